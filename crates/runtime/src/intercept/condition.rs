@@ -1,8 +1,9 @@
 //! `pthread_cond_*`. Waiters are known by the variable's address; nothing is kept in the variable itself
-//! but its clock and whether it was destroyed (glibc's flag word at 36), and, if processes share it, a count of signals ([`shared`]).
+//! but its clock and whether it was destroyed (glibc's flag word), and, if processes share it, a count of signals ([`shared`]).
 
 use super::{interpose, mutex, shared};
 use crate::clock;
+use crate::held::Held;
 use crate::lock_order;
 use crate::misuse;
 use crate::observe;
@@ -10,20 +11,45 @@ use crate::thread::{NEVER, Thread};
 use crate::token::{first_waiting, point, scheduler, wait, wake};
 use crate::wait::{Outcome, Wait, word};
 use core::ffi::c_void;
+use core::sync::atomic::AtomicI32;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{LockMode, ObjectKind, Operation};
 use libc::{c_int, timespec};
 
-const FLAGS: u64 = 36;
 const MONOTONIC: i32 = 2;
 const SHARED: i32 = 1;
 const DESTROYED: i32 = 4;
 const SIZE: u64 = 48;
 
+/// The flag word of a condition variable.
+unsafe fn flags(c: u64) -> &'static AtomicI32 {
+    static OFFSET: Held<Option<u64>> = Held::new(None);
+    // SAFETY: within the caller's condition variable.
+    unsafe { word(c + *OFFSET.get().get_or_insert_with(flags_offset)) }
+}
+
+/// Where the C library that is loaded keeps the flags. The word moved in glibc 2.41, and distributions have taken that
+/// change into older versions, so no version tells: a variable that is initialised with one flag does.
+#[cold]
+fn flags_offset() -> u64 {
+    // SAFETY: our own attributes and variable, in calls that only write to them.
+    let words: [i32; SIZE as usize / 4] = unsafe {
+        let (mut attributes, mut probe) = (core::mem::zeroed(), libc::PTHREAD_COND_INITIALIZER);
+        libc::pthread_condattr_init(&mut attributes);
+        libc::pthread_condattr_setclock(&mut attributes, libc::CLOCK_MONOTONIC);
+        libc::pthread_cond_init(&mut probe, &attributes);
+        core::mem::transmute(probe)
+    };
+    match words.iter().position(|word| *word == MONOTONIC) {
+        Some(at) => at as u64 * 4,
+        None => crate::start::refuse("the condition variables of this C library have a layout that is not known"),
+    }
+}
+
 /// Clock that a condition variable's time-outs are on.
 unsafe fn clock_of(c: u64) -> c_int {
     // SAFETY: a live condition variable.
-    let monotonic = unsafe { word(c + FLAGS) }.load(Relaxed) & MONOTONIC != 0;
+    let monotonic = unsafe { flags(c) }.load(Relaxed) & MONOTONIC != 0;
     if monotonic {
         libc::CLOCK_MONOTONIC
     } else {
@@ -33,13 +59,13 @@ unsafe fn clock_of(c: u64) -> c_int {
 
 unsafe fn is_shared(c: u64) -> bool {
     // SAFETY: a live condition variable.
-    unsafe { word(c + FLAGS).load(Relaxed) & SHARED != 0 }
+    unsafe { flags(c).load(Relaxed) & SHARED != 0 }
 }
 
 /// Tells of the use of a variable that was destroyed and not initialised since.
 unsafe fn must_be_live(t: &Thread, c: u64) {
     // SAFETY: the caller's condition variable.
-    if unsafe { word(c + FLAGS).load(Relaxed) } & (SHARED | DESTROYED) == DESTROYED {
+    if unsafe { flags(c).load(Relaxed) } & (SHARED | DESTROYED) == DESTROYED {
         misuse::uses_destroyed(t, ObjectKind::Condition, c);
     }
 }
@@ -138,7 +164,7 @@ interpose! {
         must_be_live(t, cond as u64);
         misuse::destroys_condition(t, cond as u64);
         observe::destroyed(cond as u64, SIZE);
-        word(cond as u64 + FLAGS).fetch_or(DESTROYED, Relaxed);
+        flags(cond as u64).fetch_or(DESTROYED, Relaxed);
         0
     }
 }
