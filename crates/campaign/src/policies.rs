@@ -92,12 +92,14 @@ impl Policies {
         }
     }
 
-    fn random(&self, number: u32, switch: u32) -> Policy {
+    /// A walk that switches with this probability, in 1/1024.
+    pub fn random(&self, number: u32, switch: u32) -> Policy {
         let seed = self.seed_of(number);
         Policy::Random { seed, switch }
     }
 
-    fn pct(&self, number: u32) -> Policy {
+    /// Probabilistic concurrency testing.
+    pub fn pct(&self, number: u32) -> Policy {
         Policy::Pct {
             seed: self.seed_of(number),
             depth: DEPTH,
@@ -105,7 +107,8 @@ impl Policies {
         }
     }
 
-    fn pos(&self, number: u32) -> Policy {
+    /// Partial order sampling.
+    pub fn pos(&self, number: u32) -> Policy {
         let seed = self.seed_of(number);
         Policy::Pos { seed }
     }

@@ -29,6 +29,14 @@ impl Ends {
         }
     }
 
+    /// The ordinary runs are over: the next run is the first, and what they showed it shows too.
+    pub fn count_anew(&self) {
+        self.runs.store(0, Ordering::Relaxed);
+        if let Ok(mut first) = self.first.lock() {
+            first.iter_mut().for_each(|(_, number)| *number = 1);
+        }
+    }
+
     /// The number, from 1, of the first run that ended in a way of which this is true. Of runs that are made at the same
     /// time those that end first are counted first.
     pub fn first(&self, is_meant: impl Fn(&Outcome) -> bool) -> Option<u64> {
