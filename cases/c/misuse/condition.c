@@ -9,7 +9,7 @@ pthread_cond_t changed = PTHREAD_COND_INITIALIZER, gone = PTHREAD_COND_INITIALIZ
 struct timespec soon, later;
 
 static void *waits(void *mutex) {
-    pthread_mutex_lock(mutex);
+    pthread_mutex_lock(mutex); // RACE!(life)
     pthread_cond_timedwait(&changed, mutex, &later); // RACE!(two) RACE!(mutex)
     return mutex;
 }
@@ -38,6 +38,6 @@ int main(void) {
     pthread_cond_timedwait(&changed, &a, &soon); // RACE!(two)
     pthread_mutex_unlock(&a);
     pthread_cond_destroy(&gone); // RACE!(condition)
-    pthread_mutex_destroy(&b); // RACE!(mutex)
+    pthread_mutex_destroy(&b); // RACE!(mutex) RACE!(life)
     return 0;
 }

@@ -1,6 +1,6 @@
 //@ expect: real
 // A mutex is destroyed and begun again at the same address. The first and the second life are two
-// objects: nothing orders the critical sections of one with those of the other.
+// objects: nothing orders the critical sections of one with those of the other, nor the two lives.
 // Clang's TSan keeps no lifetimes here and is silent on the counter.
 #include <pthread.h>
 #include <stdatomic.h>
@@ -10,11 +10,11 @@ atomic_int turn;
 int counter;
 
 static void use(void) {
-    pthread_mutex_init(&lock, 0);
-    pthread_mutex_lock(&lock);
+    pthread_mutex_init(&lock, 0); // RACE!(begun) RACE!(begun_used) RACE!(begun_ended)
+    pthread_mutex_lock(&lock); // RACE!(begun_used) RACE!(used_ended)
     counter++; // RACE!(a)
     pthread_mutex_unlock(&lock);
-    pthread_mutex_destroy(&lock);
+    pthread_mutex_destroy(&lock); // RACE!(ended) RACE!(begun_ended) RACE!(used_ended)
 }
 
 static void *first(void *arg) {

@@ -23,7 +23,7 @@ use crate::exploration::{self, Explored};
 use crate::input::Input;
 use crate::known_code;
 use crate::minimisation;
-use crate::phase_one::PhaseOne;
+use crate::phase_one::{Ending, PhaseOne};
 use crate::progress::Progress;
 use crate::store::{self, Store, Tried};
 use crate::waiting_cycle::{self, WaitingCycle};
@@ -34,7 +34,7 @@ use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::minimise::Minimiser;
 use deadheat_confirm::misuse::SeenMisuse;
-use deadheat_confirm::{BadEnd, Baseline, Case, Isolation, Program, Stage, StageOptions};
+use deadheat_confirm::{BadEnd, Baseline, Case, Isolation, Outcome, Program, Stage, StageOptions};
 use deadheat_model::SiteId;
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -118,6 +118,7 @@ pub fn hunt(program: Program, options: &Options) -> Result<Hunt, HuntError> {
     let mut rules = rules(options);
     let proves = options.extent != Extent::Detect;
     let baseline = Baseline::take(&stage, if proves { FIFO_RUNS } else { 1 })?;
+    stage.ends.count_anew();
     rules.plan.hang_yields = baseline.hang_yields(&rules.plan);
     rules.plan.poison = baseline.poison;
     if stage.interrupted() {
@@ -179,7 +180,7 @@ fn plain_failures(stage: &Stage, baseline: &Baseline, runs: u32) -> Result<u32, 
         if stage.interrupted() {
             break;
         }
-        let outcome = deadheat_confirm::Outcome::of(&stage.run_natively()?);
+        let outcome = Outcome::of(&stage.run_natively()?);
         failures += u32::from(baseline.is_failure(&outcome));
     }
     Ok(failures)
@@ -340,7 +341,11 @@ impl Work<'_> {
             Ok(ordinary) => found.extend(ordinary),
             Err(error) => self.trouble = self.trouble.take().or(Some(error.to_string())),
         }
-        for ending in &phase.endings {
+        // Detecting bodies have frames and addresses of their own: what they come to under `fifo` too is no schedule's doing.
+        let anyway = phase.ordinary.as_ref().map(|ending| &ending.outcome);
+        let schedules =
+            |ending: &&Ending| anyway.is_none_or(|end| *end == Outcome::Deadlock || !end.alike(&ending.outcome));
+        for ending in phase.endings.iter().filter(schedules) {
             let Some(harm) = self.baseline.harm(&ending.outcome) else {
                 continue;
             };

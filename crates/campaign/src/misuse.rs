@@ -8,13 +8,24 @@ use crate::describe::{Described, Names, kind_of_object};
 use crate::hash::Fnv;
 use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_model::{Evidence, FindingKind, MisuseKind, Verdict};
-use deadheat_report::finding::{Finding, Frame, Lock, Misuse};
+use deadheat_report::finding::{Finding, Frame, Lock, Misuse, own};
 use deadheat_wire::record;
 
 /// Places by which a statement is named.
 const PLACES: usize = 2;
 
 impl Names<'_> {
+    /// The note on a [hazard](MisuseKind::is_hazard).
+    pub fn hazard(&mut self, seen: &SeenMisuse) -> String {
+        let context = Context::of(&seen.shown.run.records, seen.misuse.process);
+        let misuse = self.of(&context).misuse(&seen.misuse, seen.ordinary);
+        let frame = own(&misuse.stack).or(own(&misuse.taken));
+        let place = frame.map_or(String::new(), |frame| {
+            format!(": {} at {}", frame.function, frame.place())
+        });
+        format!("a thread {}{place}", misuse.what)
+    }
+
     /// The finding of a misuse.
     pub fn misuse(&mut self, seen: &SeenMisuse) -> Finding {
         let context = Context::of(&seen.shown.run.records, seen.misuse.process);
@@ -154,6 +165,12 @@ fn what(kind: MisuseKind, objects: &[Lock], who: &dyn Fn(&str) -> String) -> Str
         MisuseKind::StackOfHeld => format!("ends, and with its stack goes {it}, {holds}"),
         MisuseKind::EndHolding => format!("ends and still holds {it}"),
         MisuseKind::ExitHolding => format!("still holds {it}, which other processes use, when the process ends"),
+        MisuseKind::UseUninitialised => format!("locks {it}, which was not initialised, or was overwritten"),
+        MisuseKind::ThreadLeak => "has ended and is neither joined nor detached (a thread leak)".into(),
+        MisuseKind::HandlerAllocates => {
+            "calls the allocator in a signal's handler, which is not safe if the signal interrupts the allocator".into()
+        }
+        MisuseKind::HandlerSpoilsErrno => "returns from a signal's handler that changed `errno`".into(),
     }
 }
 

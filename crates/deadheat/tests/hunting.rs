@@ -231,3 +231,24 @@ fn an_interrupted_hunt_tells_what_it_found() {
     assert!(told.contains("interrupted"), "{told}");
     assert!(matches!(status, Some(1 | 3)), "{status:?} {told}");
 }
+
+#[test]
+fn hazards_are_notes_with_their_places() {
+    const HAZARDS: &str = "#include <errno.h>\n#include <pthread.h>\n#include <signal.h>\n#include <stdlib.h>\n#include <unistd.h>\n\
+        void *volatile kept;\n\
+        static void careless(int s) { kept = malloc(8); errno = EDOM; }\n\
+        static void *forgotten(void *a) { return a; }\n\
+        int main(int n, char **v) { pthread_t t; pthread_create(&t, 0, forgotten, 0); signal(SIGALRM, careless);\n\
+        if (n > 1) { raise(SIGALRM); pthread_join(t, 0); } else { ualarm(1000, 0); usleep(50000); } return 0; }\n";
+    let place = Place::new("hazards");
+    place.build("hazards", HAZARDS);
+    let notes = [
+        "the allocator: careless at hazards.c:7",
+        "`errno`: careless at hazards.c:7",
+        "leak): forgotten at hazards.c:8",
+    ];
+    let (status, told) = place.run(&["hunt", "--runs", "2", "--", "./hazards"]);
+    assert!(status == 0 && notes.iter().all(|note| told.contains(note)), "{told}");
+    let (status, told) = place.run(&["hunt", "--runs", "2", "--", "./hazards", "careful"]);
+    assert!(status == 0 && !notes.iter().any(|note| told.contains(note)), "{told}");
+}

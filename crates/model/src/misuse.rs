@@ -38,4 +38,22 @@ pub enum MisuseKind {
     EndHolding,
     /// A process ends and holds a lock that other processes use.
     ExitHolding,
+    /// A mutex is locked whose bytes no initialisation leaves.
+    UseUninitialised,
+    /// A process ends, and a thread that has ended was neither joined nor detached.
+    ThreadLeak,
+    /// The handler of a signal that may come at any time calls the allocator.
+    HandlerAllocates,
+    /// Such a handler returns with another `errno`.
+    HandlerSpoilsErrno,
+}
+
+impl MisuseKind {
+    /// Whether this broke no contract in the run that showed it, though it may in another: a note, not a finding.
+    pub fn is_hazard(self) -> bool {
+        matches!(
+            self,
+            Self::ThreadLeak | Self::HandlerAllocates | Self::HandlerSpoilsErrno
+        )
+    }
 }

@@ -179,7 +179,9 @@ impl<'a> Detector<'a> {
             (SiteKind::BackEdge, _) => self.back_edge(statement, desc),
             (SiteKind::CompareExchangeResult, _) => self.exchanged(statement),
             (kind, _) if kind.is_atomic() => self.call("dh_atomic", C_CONVENTION, &[ir.ptr, ir.ptr], &[pointer, desc]),
-            (_, Extent::Dynamic(length)) => self.range_call(pointer, ir.widen(length), writes, statement.desc),
+            (_, Extent::Dynamic(length) | Extent::Sent { length, .. }) => {
+                self.range_call(pointer, ir.widen(length), writes, statement.desc)
+            }
             (_, Extent::CString) => self.call("dh_cstring_r", C_CONVENTION, &[ir.ptr, ir.ptr], &[pointer, desc]),
             (_, Extent::CopyOf(source)) => self.range_call(pointer, string_size(ir, source), writes, statement.desc),
             (_, Extent::Appended(source)) => {

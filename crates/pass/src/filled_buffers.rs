@@ -7,6 +7,8 @@ use crate::watched_statements::{Extent, Statement};
 use deadheat_model::SiteKind;
 use llvm_sys::LLVMIntPredicate::{LLVMIntEQ, LLVMIntNE, LLVMIntSGT};
 use llvm_sys::core::*;
+use llvm_sys::prelude::LLVMUseRef;
+use llvm_sys::{LLVMAtomicOrdering, LLVMOpcode};
 
 /// Bytes of structures that calls fill in.
 const TIME: u64 = 16;
@@ -40,6 +42,27 @@ fn behind(call: Value) -> Option<Value> {
         let mut instructions = ir::instructions(block).into_iter();
         instructions.find(|i| alone && LLVMIsAPHINode(*i).is_null())
     })
+}
+
+/// Whether all that is done with a pointer is to compare it and to store it by a relaxed atomic store.
+fn is_published_relaxed(pointer: Value) -> bool {
+    let some = |link: LLVMUseRef| (!link.is_null()).then_some(link);
+    let uses = std::iter::successors(some(llvm!(LLVMGetFirstUse(pointer))), |link| {
+        some(llvm!(LLVMGetNextUse(*link)))
+    });
+    let users = uses.map(|link| llvm!(LLVMGetUser(link)));
+    let mut users = users
+        .filter(|user| ir::opcode(*user) != LLVMOpcode::LLVMICmp)
+        .peekable();
+    users.peek().is_some()
+        && users.all(|user| match ir::opcode(user) {
+            LLVMOpcode::LLVMPtrToInt => is_published_relaxed(user),
+            LLVMOpcode::LLVMStore => {
+                operand(user, 0) == pointer
+                    && llvm!(LLVMGetOrdering(user)) == LLVMAtomicOrdering::LLVMAtomicOrderingMonotonic
+            }
+            _ => false,
+        })
 }
 
 struct Filled<'a> {
@@ -131,8 +154,23 @@ impl Filled<'_> {
         }
     }
 
+    /// A new block of as many items as the first argument says. Allocating writes it, but is watched only where it is
+    /// published as it is, without order: elsewhere the statements that fill it in say the same, and each race would be told twice.
+    fn allocated(&mut self, item: Option<Value>) {
+        if !is_published_relaxed(self.call) {
+            return;
+        }
+        self.ir.position(self.before, self.call);
+        let any = self.ir.compare(LLVMIntNE, self.call, llvm!(LLVMConstNull(self.ir.ptr)));
+        let count = self.argument(0);
+        let length = self.if_so(any, item.map_or(count, |size| self.ir.multiply(count, size)));
+        self.write(self.call, length);
+    }
+
     fn library(mut self, name: &str, checked: bool) {
         match name {
+            "malloc" | "_Znwm" | "_Znam" if self.shaped("n", 'p') => self.allocated(None),
+            "calloc" if self.shaped("nn", 'p') => self.allocated(Some(self.argument(1))),
             "read" | "pread" | "pread64" | "recv" | "recvfrom" if self.shaped("ipn", 'n') => self.counted(1, None),
             "readlink" if self.shaped("ppn", 'n') => self.counted(1, None),
             "getrandom" if self.shaped("pni", 'n') => self.counted(0, None),

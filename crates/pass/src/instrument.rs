@@ -160,6 +160,10 @@ fn detecting_body(ir: &Ir, tables: &mut Tables, plain: Value, statements: &[Stat
                 Extent::Dynamic(length) => Extent::Dynamic(mapped(length)),
                 Extent::CopyOf(source) => Extent::CopyOf(mapped(source)),
                 Extent::Appended(source) => Extent::Appended(mapped(source)),
+                Extent::Sent { descriptor, length } => Extent::Sent {
+                    descriptor: mapped(descriptor),
+                    length: mapped(length),
+                },
                 fixed => fixed,
             },
             ..*s

@@ -27,6 +27,7 @@ mod instrument;
 mod ir;
 mod kept_bitcode;
 mod library_calls;
+mod lock_lifetime;
 mod made_loads;
 mod plain_body;
 mod range_checks;

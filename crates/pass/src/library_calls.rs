@@ -7,6 +7,7 @@
 use crate::descriptors;
 use crate::filled_buffers;
 use crate::ir::{self, Ir, Value, constant, is_integer, is_plain_pointer, llvm, operand};
+use crate::lock_lifetime;
 use crate::watched_statements::{Extent, Statement, result_of};
 use deadheat_model::{MemoryOrder, SiteKind};
 use deadheat_wire::object::{FLAG_INEXACT, FLAG_VOLATILE};
@@ -32,6 +33,7 @@ pub fn of_call(ir: &Ir, call: Value, found: &mut Vec<Statement>) {
         let Call { ir, call, found } = call.library(name, checked);
         if !checked {
             descriptors::of_call(ir, call, name, found);
+            lock_lifetime::of_call(call, name, found);
         }
         filled_buffers::of_call(ir, call, name, checked, found);
     }
@@ -95,15 +97,6 @@ impl Call<'_> {
         Extent::Dynamic(self.argument(n))
     }
 
-    /// Some of these bytes, if any.
-    fn may_read_some(&mut self, n: u32, extent: Extent) {
-        let extent = match extent {
-            Extent::Bytes(bytes) => Extent::Bytes(bytes),
-            _ => Extent::Bytes(1),
-        };
-        self.add(SiteKind::Read, self.argument(n), extent, FLAG_INEXACT);
-    }
-
     /// Items of a size: as many bytes; none if they are fewer than `least`.
     fn items(&self, count: u32, size: u32, least: u64) -> Value {
         let (ir, number) = (self.ir, self.argument(count));
@@ -164,7 +157,8 @@ impl Call<'_> {
                 self.add(SiteKind::Write, self.argument(0), elements, FLAG_INEXACT);
             }
             "write" | "pwrite" | "pwrite64" | "send" | "sendto" if self.shaped("ipn") => {
-                self.may_read_some(1, self.bytes(2));
+                let (descriptor, length) = (self.argument(0), self.argument(2));
+                self.may_read(1, Extent::Sent { descriptor, length });
             }
             "getline" if self.shaped("ppp") => {
                 self.read(0, Extent::Bytes(8));

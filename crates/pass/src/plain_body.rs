@@ -51,6 +51,14 @@ impl<'a> PlainBody<'a> {
                 self.write(statement, "{disp32} nopl ($0)", "r,", &[ir.widen(success)], false)
             }
             (_, Extent::Dynamic(length)) => self.range(statement, statement.pointer, ir.widen(length)),
+            (_, Extent::Sent { descriptor, length }) => {
+                let high = ir.multiply(ir.widen(descriptor), ir.int(1 << 32));
+                self.range(
+                    statement,
+                    statement.pointer,
+                    ir.or(high, ir.and(length, ir.int(u32::MAX.into()))),
+                )
+            }
             (_, Extent::CopyOf(source)) => self.range(statement, statement.pointer, string_size(ir, source)),
             (_, Extent::Appended(source)) => {
                 let end = ir.offset(statement.pointer, string_length(ir, statement.pointer));

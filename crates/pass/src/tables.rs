@@ -87,6 +87,7 @@ impl Tables {
         let (size, more_flags) = match statement.extent {
             Extent::Bytes(n) => (n, 0),
             Extent::Dynamic(_) | Extent::CopyOf(_) | Extent::Appended(_) => (0, FLAG_DYNAMIC),
+            Extent::Sent { .. } => (0, FLAG_DYNAMIC | FLAG_SENT),
             Extent::CString => (0, FLAG_CSTRING),
             Extent::None => (0, 0),
         };

@@ -10,7 +10,7 @@ use crate::{inline_assembly, library_calls, made_loads, read_modify_write, segme
 use deadheat_model::{MemoryOrder, SiteKind};
 use deadheat_wire::object::*;
 use llvm_sys::core::*;
-use llvm_sys::{LLVMAtomicOrdering, LLVMOpcode};
+use llvm_sys::{LLVMAtomicOrdering, LLVMIntPredicate, LLVMOpcode};
 use std::collections::HashMap;
 use std::ffi::c_void;
 
@@ -29,6 +29,8 @@ pub enum Extent {
     CopyOf(Value),
     /// The same, behind the C string at the operand (over its terminator).
     Appended(Value),
+    /// As many of so many bytes as a descriptor takes.
+    Sent { descriptor: Value, length: Value },
 }
 
 /// One watched statement.
@@ -146,17 +148,7 @@ pub fn find(ir: &Ir, function: Value) -> Watched {
 fn of_instruction(ir: &Ir, i: Value, found: &mut Watched) {
     match ir::opcode(i) {
         LLVMOpcode::LLVMLoad => load(ir, i, found),
-        LLVMOpcode::LLVMStore => {
-            let size = ir.store_size(ir::type_of(ir::operand(i, 0)));
-            memory_instruction(
-                i,
-                ir::operand(i, 1),
-                size,
-                SiteKind::Write,
-                SiteKind::AtomicStore,
-                found,
-            );
-        }
+        LLVMOpcode::LLVMStore => store(ir, i, found),
         LLVMOpcode::LLVMAtomicRMW => {
             let size = ir.store_size(ir::type_of(ir::operand(i, 1)));
             memory_instruction(
@@ -231,6 +223,27 @@ fn load(ir: &Ir, i: Value, found: &mut Watched) {
         if let (made_loads::Sure::FirstByte, Extent::Bytes(size)) = (sure, statement.extent) {
             statement.extent = Extent::Dynamic(ir.int(size.into()));
         }
+    }
+}
+
+fn store(ir: &Ir, i: Value, found: &mut Watched) {
+    let from = found.statements.len();
+    let (value, pointer) = (ir::operand(i, 0), ir::operand(i, 1));
+    let size = ir.store_size(ir::type_of(value));
+    memory_instruction(i, pointer, size, SiteKind::Write, SiteKind::AtomicStore, found);
+    // A destructor begins by storing the virtual-table pointer of its own class. Where that is there already the source
+    // has no such write, and the destructor may go on to wait for a thread that still makes virtual calls.
+    if let Some(statement) = found.statements.get_mut(from)
+        && statement.flags & FLAG_VPTR != 0
+        && ir::is_plain_pointer(value)
+        && llvm!(shim::dh_is_own(pointer)) == 0
+    {
+        ir.position(i, i);
+        let there = ir.load(ir.ptr, pointer, statement.align);
+        // In a constructor nothing was stored there yet, of which nothing may be concluded.
+        llvm!(LLVMSetVolatile(there, 1));
+        let changes = ir.compare(LLVMIntPredicate::LLVMIntNE, there, value);
+        statement.extent = Extent::Dynamic(ir.select(changes, ir.int(size), ir.int(0)));
     }
 }
 

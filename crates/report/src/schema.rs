@@ -32,7 +32,7 @@ const HARM_KINDS: [HarmKind; 12] = [
     HarmKind::DoubleFree,
 ];
 
-const MISUSE_KINDS: [MisuseKind; 16] = [
+const MISUSE_KINDS: [MisuseKind; 17] = [
     MisuseKind::UnlockByAnother,
     MisuseKind::UnlockUnlocked,
     MisuseKind::DestroyHeld,
@@ -49,6 +49,7 @@ const MISUSE_KINDS: [MisuseKind; 16] = [
     MisuseKind::StackOfHeld,
     MisuseKind::EndHolding,
     MisuseKind::ExitHolding,
+    MisuseKind::UseUninitialised,
 ];
 
 /// The schema of [`Report`] as JSON text, as it stands in `docs/schema/findings-1.json`.

@@ -28,6 +28,8 @@ pub fn closed(fd: i32) {
 
 static POLLED: Held<Vec<libc::pollfd>> = Held::new(Vec::new());
 
+/// Bytes for which a pipe or socket that is ready has room at least.
+const ROOM: u32 = 1024;
 /// How long a retry waits when nothing else can run.
 const RETRY: u64 = 1_000_000;
 
@@ -100,6 +102,28 @@ pub fn ready(fd: i32, events: i16) -> bool {
     let mut one = libc::pollfd { fd, events, revents: 0 };
     // SAFETY: one entry.
     unsafe { sys!(libc::SYS_poll, &raw mut one, 1usize, 0i32) != 0 }
+}
+
+/// How many of so many bytes a descriptor takes now: a write that fails or waits has read none of them.
+pub fn takes(fd: i32, len: u32) -> u32 {
+    let mut one = libc::pollfd {
+        fd,
+        events: libc::POLLOUT,
+        revents: 0,
+    };
+    settle();
+    // SAFETY: one entry; reads flags.
+    let flags = unsafe {
+        sys!(libc::SYS_poll, &raw mut one, 1usize, 0i32);
+        sys!(libc::SYS_fcntl, fd, libc::F_GETFL) as i32
+    };
+    if one.revents != libc::POLLOUT || flags & libc::O_ACCMODE == libc::O_RDONLY {
+        0
+    } else if file_type(fd) == libc::S_IFREG {
+        len
+    } else {
+        len.min(ROOM)
+    }
 }
 
 /// Whether a call on this descriptor never blocks: it is non-blocking, or no descriptor.

@@ -184,6 +184,7 @@ pub fn finish(how: EndKind, place: Option<Place>) {
     crate::intercept::mutex::process_ends();
     if matches!(how, EndKind::Exit(_)) {
         crate::misuse::process_ends();
+        crate::hazards::process_ends();
     }
     let s = scheduler();
     s.trail.flush();

@@ -39,6 +39,7 @@ mod event_trace;
 mod family;
 mod functions;
 mod granules;
+mod hazards;
 mod heap;
 mod held;
 mod images;

@@ -44,9 +44,9 @@ static STATE: Held<State> = Held::new(State {
 });
 
 /// Another thread's part: who, and where it took the object or waits.
-struct Other {
-    thread: ThreadId,
-    at: Vec<u64>,
+pub struct Other {
+    pub thread: ThreadId,
+    pub at: Vec<u64>,
 }
 
 impl Other {
@@ -68,7 +68,7 @@ impl Other {
 
 /// Records what `t` does by a call from its frame, or, without a call, at its end.
 #[cold]
-fn tell(t: &Thread, kind: MisuseKind, objects: &[(ObjectKind, u64)], other: Option<Other>, by_call: bool) {
+pub fn tell(t: &Thread, kind: MisuseKind, objects: &[(ObjectKind, u64)], other: Option<Other>, by_call: bool) {
     let objects: Vec<(ObjectKind, ObjectId)> = objects.iter().map(|o| (o.0, observe::object(o.1))).collect();
     record(t, kind, &objects, other, by_call);
 }
@@ -192,6 +192,16 @@ fn unheld(t: &Thread, a: u64, other: Option<Other>, waits: Option<u64>) {
 #[cold]
 pub fn uses_destroyed(t: &Thread, kind: ObjectKind, a: u64) {
     tell(t, MisuseKind::UseDestroyed, &[(kind, a)], None, true);
+}
+
+/// `t` locks a mutex of a kind that there is not. In a freed block that is a use after free, and told as one.
+#[cold]
+pub fn locks_invalid(t: &Thread, a: u64, kind: i32) {
+    if kind == -1 {
+        uses_destroyed(t, ObjectKind::Mutex, a);
+    } else if !crate::quarantine::is_near(a) {
+        tell(t, MisuseKind::UseUninitialised, &[(ObjectKind::Mutex, a)], None, true);
+    }
 }
 
 /// `t` destroys a mutex.

@@ -182,6 +182,8 @@ pub fn finish() {
 /// In the child of a fork: only `t` lives on.
 pub fn forked(t: ThreadId) {
     OBSERVER.get().unjoined = 0;
+    unordered::forked(t);
+    crate::hazards::forked();
     refresh(t);
 }
 

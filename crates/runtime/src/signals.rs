@@ -258,6 +258,9 @@ pub fn post_from_within(signal: i32, code: i32, value: u64) {
 
 /// Sends a signal to a thread, from within.
 pub fn send(t: &mut Thread, signal: i32, code: i32, value: u64) {
+    if code != libc::SI_TIMER && t.id == crate::token::current() {
+        t.raised = bit(signal);
+    }
     let awaited = matches!(t.wait, Wait::SignalSet(set) if set & bit(signal) != 0);
     if watched(signal) && t.mask & bit(signal) != 0 && !awaited {
         return to_kernel(Some(t.kernel_id), signal, sent(None, signal, code, value).info);
@@ -450,6 +453,8 @@ fn run(t: &mut Thread, signal: i32) {
     t.wait = Wait::None;
     t.deadline = crate::thread::NEVER;
     t.handlers += 1;
+    let any_time = core::mem::take(&mut t.raised) != bit(signal);
+    let interrupted = core::mem::replace(&mut t.interrupted, any_time);
     let mut context = [0u64; 128];
     // SAFETY: the program's handler, called as the kernel would; it may never return (siglongjmp).
     let function: Function = unsafe { core::mem::transmute(handler.address) };
@@ -476,6 +481,10 @@ fn run(t: &mut Thread, signal: i32) {
     }
     t.alternate_stack = before;
     t.handlers -= 1;
+    t.interrupted = interrupted;
+    if any_time && errno() != error {
+        crate::hazards::spoiled_errno(t, handler.address);
+    }
     t.mask = mask;
     t.wait = wait;
     t.deadline = deadline;

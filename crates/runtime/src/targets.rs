@@ -15,7 +15,7 @@ use crate::thread::Frame;
 use crate::{journal, meeting, observe, quarantine, tls, token, unordered};
 use alloc::vec::Vec;
 use deadheat_model::{Access, ByteRange, Operation, SiteKind, ThreadId};
-use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC, FLAG_INEXACT};
+use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC, FLAG_INEXACT, FLAG_SENT};
 use deadheat_wire::plan::{Mode, Stop};
 
 /// Where a thread is, or was last, at a site.
@@ -161,6 +161,7 @@ fn stop() {
 fn extent(site: &Site, address: u64, len: u64) -> u64 {
     match site.kind {
         SiteKind::Free => crate::heap::usable(address),
+        _ if site.flags & FLAG_SENT != 0 => crate::descriptors::takes((len >> 32) as i32, len as u32).into(),
         _ if site.flags & FLAG_INEXACT != 0 => match site.flags & (FLAG_CSTRING | FLAG_DYNAMIC) {
             0 => 0,
             FLAG_DYNAMIC => len.min(1),

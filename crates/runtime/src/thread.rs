@@ -76,6 +76,10 @@ pub struct Thread {
     pub handler_flags: i32,
     /// Handlers of signals that it runs, one within another, in the midst of whatever it was at.
     pub handlers: u32,
+    /// It runs the handler of a signal that could as well have come inside the C library.
+    pub interrupted: bool,
+    /// The signal that it is sending to itself, as a bit.
+    pub raised: u64,
     /// The stack apart on which the innermost of them runs, from where to where; 0, 0 if it runs on the thread's own.
     pub alternate_stack: (u64, u64),
     /// Cancellation was asked for.
@@ -178,6 +182,8 @@ impl Threads {
             pending: 0,
             handler_flags: libc::SA_RESTART,
             handlers: 0,
+            interrupted: false,
+            raised: 0,
             alternate_stack: (0, 0),
             cancelled: false,
             uncancellable: false,

@@ -9,7 +9,7 @@ use crate::targets::Place;
 use crate::thread::FixedState;
 use crate::{memory, observe, shadow, stacks, statements, token};
 use deadheat_detect::{AccessFlags, Exact, Lockset, TargetAccess};
-use deadheat_model::{Access, SiteId, SiteKind};
+use deadheat_model::{Access, SiteId, SiteKind, ThreadId};
 use deadheat_wire::record::{Record, Unordered, Witness};
 use hashbrown::HashSet;
 
@@ -26,11 +26,14 @@ struct Moment {
 struct History {
     detector: Option<Exact<Moment>>,
     reported: HashSet<(SiteId, SiteId), FixedState>,
+    /// In a child process: the thread that forked, and how many threads had been created by then.
+    forked: (ThreadId, u32),
 }
 
 static HISTORY: Held<History> = Held::new(History {
     detector: None,
     reported: HashSet::with_hasher(FixedState),
+    forked: (ThreadId::MAIN, 0),
 });
 
 /// Switches this on.
@@ -51,6 +54,11 @@ pub fn publishes_handler() {
     }
 }
 
+/// In the child of a fork by this thread.
+pub fn forked(thread: ThreadId) {
+    HISTORY.get().forked = (thread, token::scheduler().threads.count());
+}
+
 /// Accesses not kept for want of room.
 pub fn dropped() -> u64 {
     HISTORY.get().detector.as_ref().map_or(0, |d| d.cut)
@@ -65,7 +73,11 @@ pub fn forget(start: u64, len: u64) {
 
 /// A thread makes a target access; `kind` is what it turned out to be.
 pub fn executed(place: &Place, kind: SiteKind) {
-    let History { detector, reported } = HISTORY.get();
+    let History {
+        detector,
+        reported,
+        forked,
+    } = HISTORY.get();
     let (Some(detector), Some(clocks)) = (detector, observe::clocks()) else {
         return;
     };
@@ -88,7 +100,10 @@ pub fn executed(place: &Place, kind: SiteKind) {
     };
     let lockset = clocks.lockset(access.thread);
     for (_, past) in detector.access(clocks, target, || moment(place, access, lockset)) {
-        if reported.insert((past.access.site, access.site)) {
+        // What a child overwrites is its own copy: threads that the fork left behind never see it.
+        let behind = past.access.thread != forked.0 && past.access.thread.0 < forked.1;
+        let apart = behind && (!past.access.kind.writes() || matches!(kind, SiteKind::Write | SiteKind::Free));
+        if !apart && reported.insert((past.access.site, access.site)) {
             let low = past.access.bytes.start.max(access.bytes.start);
             crate::report::write(&Record::Unordered(Unordered {
                 first: Witness {

@@ -17,7 +17,7 @@ use deadheat_model::{MemoryOrder, SiteKind};
 
 /// Version of these layouts, and of all that compiled code and the runtime expect of each other. Each unit row and each
 /// linked module's table carries it; code of another version is not watched, and the user is told to build it again.
-pub const VERSION: u32 = 5;
+pub const VERSION: u32 = 6;
 
 /// Name of the section of site descriptors.
 pub const DESCS: &str = "dh_descs";
@@ -81,6 +81,8 @@ pub const FLAG_VPTR: u8 = 8;
 pub const FLAG_BITFIELD: u8 = 16;
 /// Flag: the claimed bytes may exceed those really touched (masked vectors, hoisted ranges).
 pub const FLAG_INEXACT: u8 = 32;
+/// Flag: the range is sent to a descriptor, whose number a plain body has in the upper half of the length's register.
+pub const FLAG_SENT: u8 = 64;
 
 /// Unit flag: the unit has inline assembly that may synchronise unseen.
 pub const UNIT_OPAQUE_ASSEMBLY: u32 = 1;

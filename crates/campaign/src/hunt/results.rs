@@ -69,8 +69,11 @@ impl Work<'_> {
         if let Some(end) = crash {
             found.push((bad_end::crash(&mut names, end), Some(self.execution(&end.shown))));
         }
+        let (hazards, misuses): (Vec<&SeenMisuse>, Vec<_>) = misuses.iter().partition(|m| m.misuse.kind.is_hazard());
+        let hazards: std::collections::BTreeSet<String> = hazards.into_iter().map(|seen| names.hazard(seen)).collect();
+        self.notices.extend(hazards);
         // One that repeated stands for all at its statement.
-        let (repeated, others): (Vec<&SeenMisuse>, Vec<_>) = misuses.iter().partition(|m| m.repeated);
+        let (repeated, others): (Vec<&SeenMisuse>, Vec<_>) = misuses.into_iter().partition(|m| m.repeated);
         for misuse in repeated.into_iter().chain(others) {
             let execution = misuse.repeated.then(|| Execution {
                 meeting: Some(misuse.misuse.number),

@@ -34,14 +34,14 @@ interpose! {
     fn dup2(_t; from: c_int, to: c_int) -> c_int {
         let result = real!(dup2: fn(c_int, c_int) -> c_int)(from, to);
         if from != to {
-            closed(to);
+            inside::closed(to);
             inside::copied(from, result);
         }
         result
     }
     fn dup3(_t; from: c_int, to: c_int, flags: c_int) -> c_int {
         let result = real!(dup3: fn(c_int, c_int, c_int) -> c_int)(from, to, flags);
-        closed(to);
+        inside::closed(to);
         inside::copied(from, result);
         result
     }

@@ -70,9 +70,12 @@ unsafe fn open_at(t: &mut Thread, directory: c_int, path: *const c_char, flags: 
         let call = |flags: c_int| sys!(libc::SYS_openat, directory, path, flags, mode);
         if flags & libc::O_NONBLOCK != 0 || flags & libc::O_ACCMODE == libc::O_RDWR || !is_fifo(directory, path) {
             let fd = c_result(call(flags)) as c_int;
-            // That the file is there, or is not, may be another thread's doing.
-            observe::told(t.id, ObjectKind::Descriptor, None);
-            note(fd, matches!(c_string(path), b"/dev/urandom" | b"/dev/random"));
+            let random = matches!(c_string(path), b"/dev/urandom" | b"/dev/random");
+            // That any other file is there, or is not, may be another thread's doing.
+            if !random && !matches!(c_string(path), b"/dev/null" | b"/dev/zero") {
+                observe::told(t.id, ObjectKind::Descriptor, None);
+            }
+            note(fd, random);
             return fd;
         }
         point(Operation::External);

@@ -6,6 +6,7 @@
 //! `malloc`: such early calls are served from a small static buffer, which is never freed.
 
 use super::frame;
+use crate::hazards;
 use crate::observe;
 use crate::quarantine;
 use crate::real::{find, real, resolving};
@@ -84,6 +85,7 @@ macro_rules! told {
         if let Some(t) = token::me_unsettled()
             && !block.is_null()
         {
+            hazards::allocates(t, frame!());
             observe::allocated(t.id, frame!(), block as u64, $size as u64);
             token::progress();
         }
@@ -125,6 +127,7 @@ pub unsafe extern "C" fn free(block: *mut c_void) {
         // SAFETY: the caller's block.
         return unsafe { give_back(block as u64) };
     };
+    hazards::allocates(t, frame!());
     let outer = core::mem::replace(&mut t.frame, frame!());
     if quarantine::is_free(block as u64) {
         quarantine::freed_again(FreedUseKind::Free, t.id, t.frame, block as u64);

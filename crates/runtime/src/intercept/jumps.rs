@@ -21,6 +21,7 @@ unsafe fn jumps(t: &mut Thread, buffer: *const c_void) {
             t.mask = *buffer.byte_add(MASK_AT).cast::<u64>();
         }
     }
+    t.interrupted = false;
     (t.wait, t.deadline) = (Wait::None, NEVER);
 }
 

@@ -137,7 +137,6 @@ const HARMLESS: &[&str] = &[
     "pthread_setconcurrency",
     "pthread_atfork",
     "pthread_mutex_init",
-    "pthread_mutex_getprioceiling",
     "pthread_cond_init",
     "pthread_rwlock_init",
     "pthread_barrier_init",

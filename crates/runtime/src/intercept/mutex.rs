@@ -15,6 +15,7 @@ use crate::thread::{Frame, NEVER, Thread};
 use crate::token::{self, point, released, wait};
 use crate::wait::{Outcome, Wait, word};
 use core::ffi::c_void;
+use core::sync::atomic::AtomicI32;
 use core::sync::atomic::Ordering::{Relaxed, Release};
 use deadheat_model::{LockMode, ObjectKind, Operation, ThreadId};
 use libc::{c_int, timespec};
@@ -23,11 +24,17 @@ const COUNT: u64 = 4;
 const OWNER: u64 = 8;
 const USERS: u64 = 12;
 const KIND: u64 = 16;
+const CEILING: u64 = 20;
 const SIZE: u64 = 40;
 const RECURSIVE: i32 = 1;
 const ERRORCHECK: i32 = 2;
 const ROBUST: i32 = 16;
+const PROTECTS: i32 = 64;
 const SHARED: i32 = 128;
+/// All bits that a kind may have.
+const KINDS: i32 = 0x3f3;
+/// Where the lock word of a mutex that was just initialised has its priority ceiling.
+const CEILING_SHIFT: u32 = 19;
 /// Owner of a robust mutex whose owner died.
 const INCONSISTENT: i32 = 0x7fff_ffff;
 /// Owner of a robust mutex that was not made consistent.
@@ -43,6 +50,25 @@ pub fn acquire(a: u64) -> Operation {
 /// The word by which `t` owns a mutex of this kind.
 fn own(t: &Thread, kind: i32) -> i32 {
     shared::owner_word(t, kind & SHARED != 0)
+}
+
+/// The priority ceiling of a mutex that has one. glibc puts it into the lock word, which must be 0 for a free mutex here: it
+/// moves to a word that only glibc's spinning uses.
+///
+/// # Safety
+/// A live mutex.
+unsafe fn ceiling(a: u64) -> Option<&'static AtomicI32> {
+    // SAFETY: fields of a live mutex.
+    unsafe {
+        if word(a + KIND).load(Relaxed) & (PROTECTS | !KINDS) != PROTECTS {
+            return None;
+        }
+        let initial = word(a).fetch_and((1 << CEILING_SHIFT) - 1, Relaxed) >> CEILING_SHIFT;
+        if initial != 0 {
+            word(a + CEILING).store(initial, Relaxed);
+        }
+        Some(word(a + CEILING))
+    }
 }
 
 /// Whether the robust mutex at `a`, which processes share, is held by a process that has ended. Asks the kernel.
@@ -79,10 +105,13 @@ pub unsafe fn lock(t: &mut Thread, a: u64, deadline: u64, count: i32) -> c_int {
     // SAFETY: fields of a live mutex.
     unsafe {
         let kind = word(a + KIND).load(Relaxed);
+        if kind & !KINDS != 0 {
+            misuse::locks_invalid(t, a, kind);
+        }
         if kind < 0 {
-            misuse::uses_destroyed(t, ObjectKind::Mutex, a);
             return libc::EINVAL;
         }
+        ceiling(a);
         let owner = word(a + OWNER);
         if word(a).load(Relaxed) != 0 && owner.load(Relaxed) == own(t, kind) {
             match kind & 3 {
@@ -301,6 +330,7 @@ interpose! {
     fn pthread_mutex_trylock(t; mutex: *mut c_void) -> c_int {
         let a = mutex as u64;
         point(acquire(a));
+        ceiling(a);
         let kind = word(a + KIND).load(Relaxed);
         if word(a).load(Relaxed) == 0 || (kind & 3 == RECURSIVE && word(a + OWNER).load(Relaxed) == own(t, kind)) {
             return lock(t, a, 0, 1);
@@ -310,6 +340,7 @@ interpose! {
     }
     fn pthread_mutex_destroy(t; mutex: *mut c_void) -> c_int {
         let a = mutex as u64;
+        ceiling(a);
         misuse::destroys_mutex(t, a);
         if word(a).load(Relaxed) != 0 {
             return libc::EBUSY;
@@ -326,8 +357,24 @@ interpose! {
         0
     }
     fn pthread_mutex_consistent_np(_t; mutex: *mut c_void) -> c_int { pthread_mutex_consistent(mutex) }
-    fn pthread_mutex_setprioceiling(_t; _mutex: *mut c_void, _ceiling: c_int, _old: *mut c_int) -> c_int {
-        libc::EINVAL
+    fn pthread_mutex_getprioceiling(_t; mutex: *mut c_void, value: *mut c_int) -> c_int {
+        let Some(ceiling) = ceiling(mutex as u64) else { return libc::EINVAL };
+        *value = ceiling.load(Relaxed);
+        0
+    }
+    fn pthread_mutex_setprioceiling(t; mutex: *mut c_void, new: c_int, old: *mut c_int) -> c_int {
+        let a = mutex as u64;
+        let Some(ceiling) = ceiling(a).filter(|_| (1..=99).contains(&new)) else { return libc::EINVAL };
+        point(coming(t, a));
+        let status = lock(t, a, NEVER, 1);
+        if status != 0 {
+            return status;
+        }
+        let before = ceiling.swap(new, Relaxed);
+        if !old.is_null() {
+            *old = before;
+        }
+        unlock(t, a, None).err().unwrap_or(0)
     }
 }
 

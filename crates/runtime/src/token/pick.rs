@@ -310,6 +310,12 @@ impl Scheduler {
 
     /// Time goes to the earliest deadline.
     fn jump(&mut self, deadline: u64, wants: bool) -> bool {
+        // A watchdog's signal shall not hide what it was there for.
+        if deadline == timers::signal_deadline()
+            && let Some(first) = self.ring()
+        {
+            stuck::deadlock_of(first);
+        }
         if !family::lets_pass(deadline) {
             descriptors::retry();
             if self.list(wants) {

@@ -1,0 +1,40 @@
+//! Locks, condition variables, barriers and semaphores as memory: the call that initialises or destroys one writes its first
+//! byte, a call that uses it reads that byte, as in ThreadSanitizer. So a use races with the beginning and the end of the
+//! object's life, `free` included, and with no other use.
+//!
+//! The read stands before the call, hence before all that the call releases: whoever is let go by it may destroy the
+//! object at once, as POSIX says. Unlocking reads nothing, since the thread did when it locked.
+
+use crate::ir::{self, Value, is_plain_pointer, operand};
+use crate::watched_statements::{Extent, Statement};
+use deadheat_model::SiteKind;
+
+/// Beginnings of the names of functions whose first argument is such an object.
+const FAMILIES: [&str; 8] = [
+    "pthread_mutex_",
+    "pthread_rwlock_",
+    "pthread_spin_",
+    "pthread_cond_",
+    "pthread_barrier_",
+    "sem_",
+    "mtx_",
+    "cnd_",
+];
+
+/// Adds the access that a call of this function is.
+pub fn of_call(call: Value, name: &str, found: &mut Vec<Statement>) {
+    let Some(operation) = FAMILIES.iter().find_map(|family| name.strip_prefix(family)) else {
+        return;
+    };
+    let plain = ["try", "timed", "clock"]
+        .iter()
+        .find_map(|how| operation.strip_prefix(how));
+    let kind = match plain.unwrap_or(operation) {
+        "init" | "destroy" => SiteKind::Write,
+        "lock" | "rdlock" | "wrlock" | "wait" | "signal" | "broadcast" | "post" => SiteKind::Read,
+        _ => return,
+    };
+    if ir::argument_count(call) > 0 && is_plain_pointer(operand(call, 0)) {
+        found.push(Statement::access(call, kind, operand(call, 0), Extent::Bytes(1)));
+    }
+}
