@@ -1,7 +1,8 @@
 //! `cargo xtask real`: programs that nobody here wrote, from Debian's source packages, unmodified.
 //!
 //! Each is built by the system's compiler and by `deadheat build`, passes checks of its own when run plainly, gives
-//! the same output under the scheduler as when run natively, goes through `hunt`, and, with one race put into it by
+//! the same output under the scheduler as when run natively, has one schedule for one seed,
+//! goes through `hunt`, and, with one race put into it by
 //! a patch in `cases/real`, has that race proven. What is real in the unmodified programs is argued in
 //! `docs/real-programs.md` and listed in their recipes; anything beyond that is a failure.
 
@@ -12,12 +13,13 @@ pub mod sources;
 pub mod steps;
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Instant;
 
 use programs::PROGRAMS;
 use recipe::Program;
 
-use crate::{Outcome, layout};
+use crate::{Outcome, layout, process};
 
 const USAGE: &str = "usage: cargo xtask real [PROGRAM...] [--budget DURATION] [--keep]";
 
@@ -78,7 +80,7 @@ impl Table {
             Err(error) => ("FAIL", error),
         };
         let seconds = begun.elapsed().as_secs_f64();
-        println!("{word:4}  {program:9}  {step:22}  {seconds:7.1}s  {}", text.trim_end());
+        println!("{word:4}  {program:9}  {step:28}  {seconds:7.1}s  {}", text.trim_end());
         self.passed += usize::from(result.is_ok());
         self.failed += usize::from(result.is_err());
         result.is_ok()
@@ -92,6 +94,17 @@ pub fn run(arguments: &[String]) -> Outcome {
     if !tool.exists() {
         return Err(format!("{} is missing: `cargo xtask build` makes it", tool.display()).into());
     }
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
+    cargo.args([
+        "build",
+        "--quiet",
+        "--release",
+        "-p",
+        "deadheat-confirm",
+        "--example",
+        "repeats",
+    ]);
+    process::run(cargo.current_dir(layout::root()))?;
     let place = layout::target().join("real");
     std::fs::create_dir_all(&place)?;
     let input = place.join("input.bin");
@@ -151,6 +164,11 @@ fn one(
     for task in program.tasks {
         if !task.output.is_empty() {
             table.step(name, &format!("{}: same output", task.name), || bench.same_output(task));
+        }
+        if task.client.is_none() {
+            table.step(name, &format!("{}: same schedule", task.name), || {
+                bench.same_schedule(task)
+            });
         }
         table.step(name, &format!("{}: hunt", task.name), || bench.hunt(task));
     }

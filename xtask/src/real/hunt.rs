@@ -77,7 +77,13 @@ impl Report {
 
     /// Whether a race with an access in one of these functions was shown.
     pub fn shows(&self, functions: &[&str]) -> bool {
-        let within = |access: &Access| functions.contains(&access.function.as_str());
+        let within = |access: &Access| {
+            access
+                .function
+                .split('(')
+                .next()
+                .is_some_and(|name| functions.contains(&name))
+        };
         self.findings.iter().any(|f| f.shown() && f.accesses.iter().any(within))
     }
 }

@@ -178,6 +178,27 @@ const CHECK_LIBUV: &str =
 done
 echo '18 tests'";
 
+/// The library as one translation unit, as its `unity.a` has it, which takes minutes instead of an hour; the thread pool
+/// stands apart, so that a change to it is soon built.
+const BUILD_ROCKSDB: &str = "F='-std=c++17 -gline-tables-only -w -I. -Iinclude -Ithird-party/gtest-1.8.1/fused-src \
+  -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX -DOS_LINUX -DROCKSDB_USE_RTTI -DROCKSDB_SCHED_GETCPU_PRESENT'
+test -e library.o || $CXX $F -c library.cc
+test -e tests.o || $CXX $F -c tests.cc
+$CXX $F -c util/threadpool_imp.cc
+$CXX library.o tests.o threadpool_imp.o -pthread -o db_write_test";
+
+const PREPARE_ROCKSDB: &str = "make unity.cc; grep -v threadpool_imp unity.cc > library.cc
+printf '#include \"%s.cc\"\\n' db/db_write_test db/db_test_util test_util/testharness test_util/testutil \
+  test_util/mock_time_env gtest/gtest-all > tests.cc";
+
+/// Threads that write while the database stalls them and flushes.
+const ROCKSDB: &[&str] = &["--gtest_filter=*WriteThreadHangOnWriteStall/0"];
+
+const BUILD_ONETBB: &str = "F='-g -O1 -w -Iinclude -Itest -I. -mrtm -mwaitpkg -D__TBB_DYNAMIC_LOAD_ENABLED=0'
+make -j2 -f /dev/null CXX=\"$CXX\" CXXFLAGS=\"$F -D__TBB_BUILD\" $(ls src/tbb/*.cpp | sed 's/cpp$/o/')
+make -f /dev/null CXX=\"$CXX\" CXXFLAGS=\"$F\" test/conformance/conformance_task_group.o
+$CXX src/tbb/*.o test/conformance/conformance_task_group.o -pthread -o conformance_task_group";
+
 /// All programs.
 pub const PROGRAMS: &[Program] = &[
     Program {
@@ -438,6 +459,10 @@ $CC -g -O2 -I. \"$CASES/sqlite_client.c\" sqlite3.o -pthread -ldl -lm -o sqlite_
         known: &[
             ["crawler_expired_init", "clock_handler"],
             ["crawler_expired_doneclass", "clock_handler"],
+            ["crawler_expired_doneclass", "lru_maintainer_crawler_check"],
+            ["do_item_link", "clock_handler"],
+            ["do_item_remove", "limited_get"],
+            ["do_item_bump", "lru_pull_tail"],
         ],
         injected: Some(Injected {
             patch: "memcached-injected.patch",
@@ -471,7 +496,7 @@ $CC -g -O2 -I. \"$CASES/sqlite_client.c\" sqlite3.o -pthread -ldl -lm -o sqlite_
             arguments: REDIS,
             again: &[],
             output: "",
-            client: Some(("./benchmark -p 21999 -q -n 100 -c 10 -t set,get", "21999")),
+            client: Some(("./benchmark -p 21999 -q -n 5000 -c 10 -P 50 -t set,get", "21999")),
         }],
         known: &[],
         injected: Some(Injected {
@@ -586,6 +611,70 @@ $CC -g -O2 -I. \"$CASES/sqlite_client.c\" sqlite3.o -pthread -ldl -lm -o sqlite_
                 name: "injected",
                 setup: "",
                 arguments: &["threadpool_multiple_event_loops"],
+                again: &[],
+                output: "",
+                client: None,
+            },
+        }),
+    },
+    Program {
+        name: "rocksdb",
+        package: "rocksdb",
+        needs: &["patch", "dpkg-dev"],
+        prepare: PREPARE_ROCKSDB,
+        build: BUILD_ROCKSDB,
+        rebuild: BUILD_ROCKSDB,
+        file: "db_write_test",
+        environment: &[("TEST_TMPDIR", "db")],
+        check: "./db_write_test > check.log; tail -n 1 check.log",
+        tasks: &[Task {
+            name: "write stall",
+            setup: "",
+            arguments: ROCKSDB,
+            again: &[],
+            output: "",
+            client: None,
+        }],
+        known: &[],
+        injected: Some(Injected {
+            patch: "rocksdb-injected.patch",
+            functions: &["rocksdb::ThreadPoolImpl::Impl::BGThread"],
+            task: Task {
+                name: "injected",
+                setup: "",
+                arguments: ROCKSDB,
+                again: &[],
+                output: "",
+                client: None,
+            },
+        }),
+    },
+    Program {
+        name: "onetbb",
+        package: "onetbb",
+        needs: &["patch", "dpkg-dev"],
+        prepare: "",
+        build: BUILD_ONETBB,
+        rebuild: BUILD_ONETBB,
+        file: "conformance_task_group",
+        environment: &[],
+        check: "./conformance_task_group > check.log; grep 'test cases' check.log",
+        tasks: &[Task {
+            name: "task groups",
+            setup: "",
+            arguments: &[],
+            again: &[],
+            output: "",
+            client: None,
+        }],
+        known: &[],
+        injected: Some(Injected {
+            patch: "onetbb-injected.patch",
+            functions: &["tbb::detail::r1::small_object_pool_impl::deallocate_impl"],
+            task: Task {
+                name: "injected",
+                setup: "",
+                arguments: &[],
                 again: &[],
                 output: "",
                 client: None,

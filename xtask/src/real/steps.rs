@@ -14,6 +14,8 @@ use crate::layout;
 pub const INPUT_BYTES: usize = 5_000_000;
 /// Schedules under which the output is compared.
 const SEEDS: u64 = 3;
+/// Runs of one seed whose schedules are compared.
+const REPETITIONS: &str = "50";
 
 /// Text of made-up words with some noise, the same every time: it compresses to a third.
 pub fn input(bytes: usize) -> Vec<u8> {
@@ -90,8 +92,11 @@ impl Bench<'_> {
         vec![("CC", "cc".into()), ("CXX", "c++".into()), ("CASES", cases())]
     }
 
-    /// Builds with the system's compiler.
+    /// Builds with the system's compiler, if some task has an output to compare.
     pub fn build_natively(&self, source: &Path) -> Step {
+        if self.program.tasks.iter().all(|task| task.output.is_empty()) {
+            return Ok("not needed: the program or its client checks the results".into());
+        }
         if self.kept("native") {
             return Ok("kept".into());
         }
@@ -148,6 +153,19 @@ impl Bench<'_> {
         Ok(format!("{} bytes, {SEEDS} schedules", wanted.len()))
     }
 
+    /// One seed gives one schedule.
+    pub fn same_schedule(&self, task: &Task) -> Step {
+        let place = self.place("repeated", task)?;
+        let mut command = Command::new(layout::target().join("release/examples/repeats"));
+        command
+            .arg(REPETITIONS)
+            .arg(self.directory.join("built").join(self.program.file));
+        command
+            .args(task.arguments)
+            .envs(self.program.environment.iter().copied());
+        logged(&mut command, &place, "repeats")
+    }
+
     /// A hunt in the unmodified program: what it shows must be known, and files must be as before.
     pub fn hunt(&self, task: &Task) -> Step {
         let place = self.place("hunted", task)?;
@@ -165,11 +183,14 @@ impl Bench<'_> {
 
     /// The program with a race put into it: that one must be shown.
     pub fn injected(&self, race: &Injected) -> Step {
-        let tree = self.fresh(&self.directory.join("built"), "injected")?;
-        let patch = cases().join(race.patch);
-        let mut command = Command::new("patch");
-        logged(command.args(["-p1", "-i"]).arg(patch), &tree, "patch")?;
-        self.with_tool(&tree, self.program.rebuild, "build")?;
+        if !self.kept("injected") {
+            let tree = self.fresh(&self.directory.join("built"), "injected")?;
+            let patch = cases().join(race.patch);
+            let mut command = Command::new("patch");
+            logged(command.args(["-p1", "-i"]).arg(patch), &tree, "patch")?;
+            self.with_tool(&tree, self.program.rebuild, "build")?;
+            self.done("injected")?;
+        }
         let place = self.place("hunted", &race.task)?;
         let report = self.report("injected", &race.task, &place)?;
         match report.shows(race.functions) {
@@ -264,7 +285,7 @@ impl Bench<'_> {
         fs::create_dir_all(&place).map_err(|error| format!("{}: {error}", place.display()))?;
         let mut environment = self.environment();
         environment.push(("INPUT", self.input.to_owned()));
-        environment.push(("PROGRAM", self.directory.join("native").join(self.program.file)));
+        environment.push(("PROGRAM", self.directory.join("built").join(self.program.file)));
         run(&place, &environment, task.setup, "setup")?;
         Ok(place)
     }
