@@ -4,8 +4,10 @@ use super::interpose;
 use crate::processor::{self, Mask};
 use crate::real::real;
 use crate::switching;
+use crate::sys::sys;
+use crate::thread::Thread;
 use core::ffi::{c_char, c_void};
-use libc::{c_int, pid_t, pthread_t, size_t};
+use libc::{c_int, c_uint, pid_t, pthread_t, size_t};
 
 /// Puts what is to be told in the place of the kernel's answer about a thread, 0 for one of this process.
 ///
@@ -21,7 +23,30 @@ pub unsafe fn tell(thread: pid_t, mask: *mut u8, size: size_t) {
     }
 }
 
+/// The processor that a thread is told it runs on: of those that it may use, one by its number. Where it does run differs
+/// from run to run, and programs choose their data by it.
+fn own(t: &Thread) -> c_uint {
+    let mut mask = [0u8; size_of::<Mask>()];
+    // SAFETY: a mask of ours.
+    unsafe {
+        sys!(libc::SYS_sched_getaffinity, t.kernel_id, mask.len(), mask.as_mut_ptr());
+        tell(0, mask.as_mut_ptr(), mask.len());
+    }
+    let count: u32 = mask.iter().map(|byte| byte.count_ones()).sum();
+    let mut allowed = (0..mask.len() * 8).filter(|n| mask[n / 8] >> (n % 8) & 1 != 0);
+    allowed.nth((t.id.0 % count.max(1)) as usize).unwrap_or(0) as c_uint
+}
+
 interpose! {
+    fn sched_getcpu(t;) -> c_int { own(t) as c_int }
+    fn getcpu(t; processor: *mut c_uint, node: *mut c_uint) -> c_int {
+        for (place, value) in [(processor, own(t)), (node, 0)] {
+            if !place.is_null() {
+                *place = value;
+            }
+        }
+        0
+    }
     fn sched_getaffinity(t; process: pid_t, size: size_t, mask: *mut u8) -> c_int {
         switching::go_home(t);
         let result = real!(sched_getaffinity: fn(pid_t, size_t, *mut u8) -> c_int)(process, size, mask);

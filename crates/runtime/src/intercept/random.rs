@@ -49,6 +49,9 @@ interpose! {
         fill(buffer, len);
         0
     }
+    /// libstdc++'s `std::random_device`, which asks the processor.
+    #[allow(non_snake_case)]
+    fn _ZNSt13random_device9_M_getvalEv(_t; _device: *mut c_void) -> c_uint { next() as c_uint }
     fn arc4random(_t;) -> c_uint { next() as c_uint }
     fn arc4random_uniform(_t; bound: c_uint) -> c_uint {
         if bound < 2 { 0 } else { (next() % u64::from(bound)) as c_uint }

@@ -19,14 +19,12 @@ macro_rules! at_home {
 }
 
 at_home! { go_home:
-    fn getcpu(processor: *mut c_uint, node: *mut c_uint) -> c_int;
     fn getpriority(which: c_int, who: id_t) -> c_int;
     fn getrusage(who: c_int, usage: *mut c_void) -> c_int;
     fn gettid() -> pid_t;
     fn nice(by: c_int) -> c_int;
     fn pthread_getname_np(thread: pthread_t, name: *mut c_char, size: size_t) -> c_int;
     fn pthread_setname_np(thread: pthread_t, name: *const c_char) -> c_int;
-    fn sched_getcpu() -> c_int;
     fn sched_getparam(process: pid_t, parameters: *mut c_void) -> c_int;
     fn sched_getscheduler(process: pid_t) -> c_int;
     fn sched_setparam(process: pid_t, parameters: *const c_void) -> c_int;
