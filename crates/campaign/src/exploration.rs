@@ -191,7 +191,8 @@ pub fn explore(
     Ok(explorer.done())
 }
 
-struct Explorer<'a> {
+/// Makes runs and keeps what they came to.
+pub(crate) struct Explorer<'a> {
     judge: Judge<'a>,
     watched: &'a Targets,
     policies: Policies,
@@ -208,7 +209,7 @@ struct Explorer<'a> {
 }
 
 impl<'a> Explorer<'a> {
-    fn new(
+    pub(crate) fn new(
         judge: Judge<'a>,
         watched: &'a Targets,
         ordinary: &Records,
@@ -230,7 +231,7 @@ impl<'a> Explorer<'a> {
         }
     }
 
-    fn done(mut self) -> Explored {
+    pub(crate) fn done(mut self) -> Explored {
         self.explored.runs = self.made.into_inner();
         self.explored
     }
@@ -293,9 +294,9 @@ impl<'a> Explorer<'a> {
             }
             if !is_directed(&walk.plan.policy) {
                 self.orders.add(walk.order);
-                self.places.extend(walk.places);
-                self.policies.busy.extend(walk.busy);
             }
+            self.places.extend(walk.places);
+            self.policies.busy.extend(walk.busy);
         }
         Ok(!self.explored.bad.is_empty() && !new || self.explored.good.is_some() || (self.stop)())
     }

@@ -231,10 +231,7 @@ impl Work<'_> {
             order.alone.extend(order.together.drain(..).flatten());
         }
         let suspicious: Arc<[SiteId]> = exploration::watched(candidates.iter().map(|c| &c.targets)).first.into();
-        let mut cases: Vec<Case> = candidates
-            .iter()
-            .map(|c| self.case_so_far(c, &phase, &suspicious))
-            .collect();
+        let mut cases: Vec<Case> = candidates.iter().map(|c| self.case(c, &phase)).collect();
         let mut rings: Vec<CycleCase> = cycles.iter().map(|c| self.cycle_case(c)).collect();
         let mut bad: Vec<BadRun> = Vec::new();
         // Those of the ordinary runs and of phase 1, before the budget is used up.
@@ -244,6 +241,7 @@ impl Work<'_> {
         suspects
             .cases
             .iter_mut()
+            .chain(&mut cases)
             .for_each(|c| c.suspicious = suspicious.clone());
         if self.options.extent != Extent::Detect {
             bad = self.bad_endings(&phase);

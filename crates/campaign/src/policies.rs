@@ -55,15 +55,6 @@ impl Policies {
         }
     }
 
-    /// Of the early undirected run with this number, beside such that are directed at pairs.
-    pub fn early(&self, number: u32) -> Policy {
-        match number % 5 {
-            2 => self.overtaken(!number, Vec::new()),
-            3 => self.random(!number, EVEN),
-            _ => self.apart(number),
-        }
-    }
-
     /// Of one of many short runs: SURW, with a number, and so a seed, that no other run has.
     pub fn apart(&self, number: u32) -> Policy {
         self.surw(!number)

@@ -237,7 +237,8 @@ fn policy(plan: &Plan, first: ThreadId) -> AnyPolicy {
     let kind = match &plan.policy {
         Policy::Fifo => Kind::Fifo { quantum: plan.quantum },
         Policy::Newest => Kind::Newest { quantum: plan.quantum },
-        Policy::Delayed { place } => Kind::Delayed {
+        Policy::Delayed { place, first } => Kind::Delayed {
+            first: *first,
             place: *place,
             quantum: plan.quantum,
         },

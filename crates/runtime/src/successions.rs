@@ -80,15 +80,26 @@ struct Visited {
     present: HashMap<u64, Visits, FixedState>,
     /// At which object each thread was first.
     begun: HashMap<u32, u64, FixedState>,
+    /// Who came from each place first.
+    by: HashMap<u64, ThreadId, FixedState>,
     /// Places of objects that several threads came to.
     sets: BTreeSet<deadheat_wire::record::Visited>,
+    /// Those of them that were come to most often, descending.
+    busy: Vec<Busy>,
     cut: u64,
 }
 
 impl Visited {
-    fn is_over(&mut self, visits: Visits) {
+    fn is_over(&mut self, object: u64, visits: Visits) {
+        if visits.several {
+            let (counts, all) = (visits.counts, |counts: &[u64]| counts.iter().sum::<u64>());
+            let at = self.busy.partition_point(|busy| all(&busy.counts) >= all(&counts));
+            self.busy.insert(at, Busy { object, counts });
+            self.busy.truncate(BUSY);
+        }
         self.cut += visits.cut;
         let set = deadheat_wire::record::Visited {
+            by: visits.places.iter().map(|place| self.by[place]).collect(),
             places: visits.places,
             later: visits.later,
             again: visits.again,
@@ -177,6 +188,7 @@ fn note(t: &Thread, object: u64, place: u64, what: u64) {
         && let Some(visited) = &mut all.visited
     {
         let later = *visited.begun.entry(t.id.0).or_insert(object) != object;
+        visited.by.entry(place).or_insert(t.id);
         visited.present.entry(object).or_default().by(t.id, place, later);
     }
 }
@@ -188,7 +200,7 @@ pub fn forget(object: u64) {
     if let Some(visited) = &mut all.visited
         && let Some(visits) = visited.present.remove(&object)
     {
-        visited.is_over(visits);
+        visited.is_over(object, visits);
     }
 }
 
@@ -199,17 +211,10 @@ pub fn finish() {
     };
     let mut present: Vec<(u64, Visits)> = visited.present.drain().collect();
     present.sort_unstable_by_key(|(object, _)| *object);
-    let shared = present.iter().filter(|(_, visits)| visits.several);
-    let mut busy: Vec<Busy> = shared
-        .map(|(object, visits)| Busy {
-            object: *object,
-            counts: visits.counts.clone(),
-        })
-        .collect();
-    busy.sort_by_key(|busy| core::cmp::Reverse(busy.counts.iter().sum::<u64>()));
-    busy.truncate(BUSY);
-    crate::report::write(&Record::Busy(busy));
-    present.into_iter().for_each(|(_, visits)| visited.is_over(visits));
+    present
+        .into_iter()
+        .for_each(|(object, visits)| visited.is_over(object, visits));
+    crate::report::write(&Record::Busy(visited.busy));
     crate::report::write(&Record::Places(visited.sets.into_iter().collect()));
     if visited.cut > 0 {
         crate::report::write(&Record::Notice(Notice::Cut {

@@ -31,6 +31,8 @@ pub enum Kind {
     Delayed {
         /// Where.
         place: u64,
+        /// Who goes before the others until somebody was there.
+        first: ThreadId,
         /// Of the schedule in between, see [`Fifo`].
         quantum: u32,
     },
@@ -141,7 +143,7 @@ impl AnyPolicy {
         let one = match kind {
             Kind::Fifo { quantum } => One::Fifo(Fifo::new(quantum)),
             Kind::Newest { quantum } => One::Newest(Newest::new(quantum)),
-            Kind::Delayed { place, quantum } => One::Delayed(Delayed::new(place, quantum)),
+            Kind::Delayed { place, first, quantum } => One::Delayed(Delayed::new(place, first, quantum)),
             Kind::Random { seed, switch } => One::Random(Random::alone(seed, switch)),
             Kind::RaceDirected(parameters) => One::RaceDirected(RaceDirected::new(pair.clone(), parameters)),
             Kind::CycleDirected(parameters) => One::CycleDirected(CycleDirected::new(parameters)),

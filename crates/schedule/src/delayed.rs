@@ -29,19 +29,23 @@ struct Held {
 #[derive(Clone, Debug)]
 pub struct Delayed {
     place: u64,
+    /// Goes before the others until somebody was held back, or they would be done by then.
+    first: ThreadId,
     turns: Fifo,
     held: Vec<Held>,
     delays: BTreeMap<ThreadId, u32>,
-    /// Those that were overtaken: they come next, not last.
-    overtaken: Vec<ThreadId>,
+    /// Those that were overtaken: they come next, not last, and before anybody else is at their object.
+    overtaken: Vec<Held>,
     /// Points in a row at which a thread gave way.
     ways: u64,
 }
 
 impl Delayed {
-    /// At this place; a thread loses the turn after `quantum` scheduling points in a row (0: never for that reason).
-    pub fn new(place: u64, quantum: u32) -> Delayed {
+    /// At this place, to which `first` comes; a thread loses the turn after `quantum` scheduling points in a row
+    /// (0: never for that reason).
+    pub fn new(place: u64, first: ThreadId, quantum: u32) -> Delayed {
         Delayed {
+            first,
             place,
             turns: Fifo::new(quantum),
             held: Vec::new(),
@@ -51,12 +55,10 @@ impl Delayed {
         }
     }
 
-    fn comes(&mut self, q: &Question<'_>) {
-        let arriving = q.entry(q.running).filter(|_| q.cause == Cause::Point).and_then(object);
-        let Some((object, place)) = arriving else { return };
+    fn comes(&mut self, q: &Question<'_>, object: u64, place: u64) {
         if place != self.place {
             let passed = self.held.iter().filter(|held| held.object == object);
-            self.overtaken.extend(passed.map(|held| held.thread));
+            self.overtaken.extend(passed);
             self.held.retain(|held| held.object != object);
             return;
         }
@@ -80,14 +82,23 @@ impl Policy for Delayed {
             let entry = q.entry(held.thread).filter(|_| held.thread != q.running);
             entry.and_then(object) == Some((held.object, place)) && q.step.saturating_sub(held.since) <= PATIENCE
         });
-        self.overtaken.retain(|thread| q.entry(*thread).is_some());
-        self.comes(q);
+        let arriving = q.entry(q.running).filter(|_| q.cause == Cause::Point).and_then(object);
+        self.overtaken
+            .retain(|held| held.thread != q.running && q.entry(held.thread).is_some());
         let leaves = matches!(q.cause, Cause::Blocked | Cause::Ended);
-        if let Some(at) = self.overtaken.iter().position(|thread| leaves && *thread != q.running) {
+        let is_due = |held: &Held| leaves || arriving.is_some_and(|(object, _)| object == held.object);
+        if let Some(at) = self.overtaken.iter().position(is_due) {
             self.turns.switched();
-            return Answer::run(self.overtaken.remove(at));
+            return Answer::run(self.overtaken.remove(at).thread);
+        }
+        if let Some((object, place)) = arriving {
+            self.comes(q, object, place);
         }
         self.ways = if q.cause.gives_way() { self.ways + 1 } else { 0 };
+        if leaves && self.delays.is_empty() && q.step <= PATIENCE && q.entry(self.first).is_some_and(|e| !e.timeout) {
+            self.turns.switched();
+            return Answer::run(self.first);
+        }
         if self.held.is_empty() {
             return self.turns.choose(q);
         }
@@ -144,7 +155,7 @@ mod tests {
 
     #[test]
     fn who_comes_there_waits_until_another_came_from_elsewhere() {
-        let mut policy = Delayed::new(7, 0);
+        let mut policy = Delayed::new(7, ThreadId::MAIN, 0);
         assert_eq!(
             ask(&mut policy, 0, Cause::Point, &[entry(0, 7), entry(1, 7), entry(2, 8)]),
             1
@@ -162,7 +173,7 @@ mod tests {
 
     #[test]
     fn who_was_overtaken_comes_next() {
-        let mut policy = Delayed::new(7, 0);
+        let mut policy = Delayed::new(7, ThreadId::MAIN, 0);
         let mut late = entry(0, 7);
         late.stamp = 9;
         assert_eq!(ask(&mut policy, 0, Cause::Point, &[late, entry(1, 8), entry(2, 8)]), 1);
@@ -172,7 +183,7 @@ mod tests {
 
     #[test]
     fn who_is_left_alone_goes_on() {
-        let mut policy = Delayed::new(7, 0);
+        let mut policy = Delayed::new(7, ThreadId::MAIN, 0);
         assert_eq!(ask(&mut policy, 0, Cause::Point, &[entry(0, 7), entry(1, 8)]), 1);
         assert_eq!(ask(&mut policy, 1, Cause::Blocked, &[entry(0, 7)]), 0);
     }

@@ -20,6 +20,9 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use deadheat_model::{Access, Operation, SiteId, ThreadId};
 
+/// Postponements for which a thread stays [`Parameters::last`]: the first ones may be at another object, or under the lock.
+const LAST_FOR: u64 = 8;
+
 /// What a run is directed by.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Parameters {
@@ -33,7 +36,7 @@ pub struct Parameters {
     pub patience: u64,
     /// Resolve the meeting with this number the other way.
     pub flip: Option<u32>,
-    /// Runs only where nobody else can, until some thread stands before a target, and is let go last: one that comes to
+    /// Runs only where nobody else can, unless some thread stands before a target, and is let go last: one that comes to
     /// its statement with a lock that the other statement is behind has to come second.
     pub last: Option<ThreadId>,
     /// Whose thread goes first where the two statements meet: the first one's or the second's; by a coin if that is not
@@ -50,6 +53,8 @@ pub struct RaceDirected {
     first_goes_first: Option<bool>,
     held: HeldBack,
     last: Option<ThreadId>,
+    /// Postponements so far.
+    postponed: u64,
     /// Whether several threads could run at some point.
     several: bool,
     /// The first thread after that which came to a statement while nobody else could run: it was not held back.
@@ -81,6 +86,7 @@ impl RaceDirected {
             first_goes_first,
             held: HeldBack::new(seed, switch, postponements, patience).with_last(last),
             last,
+            postponed: 0,
             several: false,
             alone: None,
             executing: VecDeque::new(),
@@ -126,7 +132,8 @@ impl RaceDirected {
     }
 
     fn postpone(&mut self, q: &Question<'_>, access: &Access) {
-        self.last = None;
+        self.postponed += 1;
+        self.last = self.last.filter(|_| self.postponed < LAST_FOR);
         self.held.postpone(q.step, access.thread, statement(access.site));
     }
 
@@ -145,9 +152,8 @@ impl RaceDirected {
             // It may be what the others wait for.
             self.last = None;
         }
-        self.executing
-            .pop_front()
-            .unwrap_or_else(|| self.held.go_on(q, self.last))
+        let last = self.last.filter(|_| self.held.is_empty());
+        self.executing.pop_front().unwrap_or_else(|| self.held.go_on(q, last))
     }
 }
 

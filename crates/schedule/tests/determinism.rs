@@ -20,7 +20,11 @@ fn kinds(seed: u64) -> [Kind; 7] {
         Kind::Fifo { quantum: 0 },
         Kind::Fifo { quantum: 3 },
         Kind::Newest { quantum: 3 },
-        Kind::Delayed { place: 0, quantum: 3 },
+        Kind::Delayed {
+            place: 0,
+            first: deadheat_model::ThreadId(1),
+            quantum: 3,
+        },
         Kind::Random { seed, switch: 200 },
         directed(1024, 100),
         directed(200, 2),

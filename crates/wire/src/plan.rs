@@ -296,6 +296,8 @@ pub enum Policy {
     Delayed {
         /// The place, as in [`Record::Places`](crate::record::Record).
         place: u64,
+        /// A thread that comes there: it goes before the others until it has.
+        first: ThreadId,
     },
     /// Threads that are about to change a word are held back until another has.
     Stale {

@@ -347,6 +347,8 @@ pub struct Pair {
 pub struct Visited {
     /// From which places, ascending. A place is a number as policies see it.
     pub places: Vec<u64>,
+    /// For each of them the first thread of the run that came from there.
+    pub by: Vec<ThreadId>,
     /// Those of them to which a thread came that had been at another object before, ascending.
     pub later: Vec<u64>,
     /// Whether some thread came more than once.

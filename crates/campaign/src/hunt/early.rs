@@ -1,30 +1,27 @@
-//! What is tried when phase 1 has looked under one schedule, and under two, before it looks under others: a few undirected
-//! runs, such as are directed at pairs, and a few tries of the first candidates. Much of what a hunt shows is shown here, and
-//! phase 1 takes longest. Until a run has failed, the first of the candidates that a later schedule adds are tried as soon as
-//! it did.
+//! What is tried between phase 1's schedules: single runs directed at the pairs and cycles that are new, and a few undirected
+//! ones. Many failures show here, and phase 1 takes longest. After the second schedule this goes on only while no run has
+//! failed and schedules add candidates.
 
 use super::{PHASE_ONE, Work};
 use crate::candidate::Candidate;
+use crate::cause;
 use crate::describe::Names;
-use crate::exploration::early::{self, Aim};
-use crate::exploration::{self, Explored};
+use crate::exploration::early::Aim;
+use crate::exploration::{self, Explored, Explorer};
 use crate::phase_one::PhaseOne;
 use crate::waiting_cycle::WaitingCycle;
-use crate::{cause, confirmation};
-use deadheat_confirm::{Case, RunError};
-use deadheat_model::SiteId;
+use deadheat_confirm::RunError;
 use deadheat_wire::plan::{Side, Targets};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::ops::Range;
-use std::sync::Arc;
 use std::time::Instant;
 
-/// Candidates that are tried early.
-const CANDIDATES: usize = 4;
-/// Tries of each.
-const TRIES: u32 = 2;
 /// Schedules after which phase 1 waits for early runs.
 const LOOKS: u32 = 2;
+/// Most directed runs after the first, the second, and each further schedule.
+const DIRECTED: [usize; 3] = [4, 4, 8];
+/// Least runs after the first and the second, directed ones included.
+const LEAST: [usize; LOOKS as usize] = [3, 8];
 
 /// A statement with more copies, say of a function that is inlined wherever it is called, is no place in what a program
 /// does: pairs of others come first.
@@ -33,14 +30,14 @@ const COPIES: usize = 16;
 /// What the early runs came to.
 #[derive(Debug, Default)]
 pub(super) struct Early {
-    /// Those that are no tries of one candidate before the judge.
+    /// Their bad ends.
     pub explored: Explored,
-    /// How many of those were made.
+    /// How many were made.
     made: u32,
     /// Candidates at which some were directed, by their fingerprints.
     aimed: HashSet<String>,
-    /// Candidates that were tried, by their fingerprints.
-    tried: HashMap<String, Case>,
+    /// Places that were delayed.
+    delayed: Vec<u64>,
     /// Candidates that phase 1 had found by then.
     found: usize,
 }
@@ -53,11 +50,12 @@ impl Work<'_> {
         if !begins && (found == phase.candidates.len() || self.first_failure().is_some()) {
             return;
         }
+        // Of what an earlier hunt laid to a pair other runs would tell once more.
+        if self.is_harmed(&[]) {
+            return;
+        }
         let mut candidates = phase.candidates.clone().in_order();
-        candidates.retain(|c| {
-            let fingerprint = c.fingerprint();
-            !self.options.proven.contains(&fingerprint) && !self.early.tried.contains_key(&fingerprint)
-        });
+        candidates.retain(|c| !self.options.proven.contains(&c.fingerprint()));
         self.suppress(&mut candidates, &mut Vec::new(), phase);
         if let Err(error) = self.early_runs(&candidates, phase) {
             self.trouble = self.trouble.take().or(Some(error.to_string()));
@@ -77,44 +75,29 @@ impl Work<'_> {
         let few = ordered.iter().take_while(|c| !has_many_copies(c)).count();
         let plain = if few > 0 { &ordered[..few] } else { &ordered[..] };
         let watched = exploration::watched(plain.iter().map(|c| &c.targets));
-        let first = &ordered[..ordered.len().min(CANDIDATES)];
-        // Of what an earlier hunt laid to a pair other runs would tell once more.
-        if phase.schedules <= LOOKS && !self.is_harmed(&[]) {
-            let (cycles, _) = phase.cycles.clone().in_order(&mut Names::new(&phase.sites));
-            let numbers = self.early_numbers(phase, !first.is_empty() || !cycles.is_empty());
-            let aims = self.aims(plain, &cycles, &watched, numbers.len() / 2);
-            let explored = early::explore(judge, &aims, &watched, numbers, self.jobs(), &stop)?;
-            self.early.explored.take_in(explored);
-        }
-        if phase.schedules < LOOKS {
-            return Ok(());
-        }
-        let suspicious: Arc<[SiteId]> = exploration::watched(candidates.iter().map(|c| &c.targets)).first.into();
-        let mut cases: Vec<Case> = first.iter().map(|c| self.case(c, phase)).collect();
-        cases.iter_mut().for_each(|c| c.suspicious = suspicious.clone());
-        let tries = judge.rules.tries.min(TRIES);
-        let result = confirmation::in_parallel(cases.iter_mut().collect(), self.jobs(), &stop, &|case, halt| {
-            judge.advance(case, tries, halt)
+        let (cycles, _) = phase.cycles.clone().in_order(&mut Names::new(&phase.sites));
+        let most = DIRECTED[(phase.schedules as usize).min(DIRECTED.len()) - 1];
+        let aims = self.aims(plain, &cycles, &watched, most);
+        let numbers = self.early_numbers(match phase.schedules {
+            n @ 1..=LOOKS => aims.len().max(LEAST[n as usize - 1]),
+            _ => aims.len(),
         });
-        self.early
-            .tried
-            .extend(first.iter().map(|c| c.fingerprint()).zip(cases));
-        result
+        let mut explorer = Explorer::new(judge, &watched, &judge.baseline.run.records, self.jobs(), &stop);
+        explorer.early(&aims, numbers, &mut self.early.delayed)?;
+        self.early.explored.take_in(explorer.done());
+        Ok(())
     }
 
-    /// Which of the early runs come now.
-    fn early_numbers(&mut self, phase: &PhaseOne, aims: bool) -> Range<u32> {
-        let until = match (phase.schedules, aims) {
-            (1, false) => 0,
-            (1, true) => early::RUNS[0],
-            _ => early::RUNS[1],
-        };
-        let from = std::mem::replace(&mut self.early.made, until);
-        from..self.walks(until).max(from)
+    /// The numbers of so many further early runs, as far as they are wanted.
+    fn early_numbers(&mut self, many: usize) -> Range<u32> {
+        let from = self.early.made;
+        self.early.made = self.walks(from + many as u32);
+        from..self.early.made
     }
 
-    /// What so many of them are directed at: first each of the candidates and cycles at which none was yet, pairs the other
-    /// way round than they were seen; then all pairs at once; then each as it was seen, but that both stand there at once.
+    /// What at most so many runs are directed at: the candidates and cycles at which none was yet. First all pairs at once, then
+    /// each the other way round than it was seen. The first pair comes last: it tends to stand where its thread begins, and
+    /// turning that is little more than the reverse order of threads, which phase 1 looks at anyway.
     fn aims<'a>(
         &mut self,
         candidates: &[&'a Candidate],
@@ -122,31 +105,24 @@ impl Work<'_> {
         watched: &'a Targets,
         many: usize,
     ) -> Vec<Aim<'a>> {
+        let aimed = &mut self.early.aimed;
+        let new = |(fingerprint, _): &(String, Aim<'_>)| !aimed.contains(fingerprint);
         let pairs = candidates
             .iter()
             .map(|c| (c.fingerprint(), Aim::Pair(&c.targets, c.later())));
+        let mut pairs: Vec<_> = pairs.filter(new).take(many - 1).collect();
+        let all = match pairs[..] {
+            [] => None,
+            // No coin is needed for the order that is left.
+            [(_, Aim::Pair(only, later))] => Some(Aim::Pair(only, later.map(Side::other))),
+            _ => Some(Aim::Pair(watched, None)),
+        };
+        pairs.rotate_left(usize::from(all.is_some()));
         let cycles = cycles.iter().map(|c| (c.fingerprint.clone(), Aim::Cycle(&c.places)));
-        let aimed = &mut self.early.aimed;
-        let mut new = by_turns(pairs, cycles);
-        new.retain(|(fingerprint, _)| !aimed.contains(fingerprint));
-        new.truncate(many.min(CANDIDATES));
-        aimed.extend(new.iter().map(|(fingerprint, _)| fingerprint.clone()));
-        let all = (candidates.len() > 1).then_some(Aim::Pair(watched, None));
-        let again = candidates
-            .iter()
-            .map(|c| Aim::Pair(&c.targets, c.later().map(Side::other)));
-        let aims = new.into_iter().map(|(_, aim)| aim).chain(all).chain(again);
-        aims.take(many).collect()
-    }
-
-    /// The candidate before the judge, who may have tried it early.
-    pub(super) fn case_so_far(&mut self, candidate: &Candidate, phase: &PhaseOne, suspicious: &Arc<[SiteId]>) -> Case {
-        let tried = self.early.tried.remove(&candidate.fingerprint());
-        // Harm is laid to it anew if there is more by now that may be the cause.
-        let tried = tried.filter(|case| case.harm.is_none() || case.suspicious == *suspicious);
-        let mut case = tried.unwrap_or_else(|| self.case(candidate, phase));
-        case.suspicious = suspicious.clone();
-        case
+        let mut each = by_turns(pairs.into_iter(), cycles.filter(new));
+        each.truncate(many - 1);
+        aimed.extend(each.iter().map(|(fingerprint, _)| fingerprint.clone()));
+        all.into_iter().chain(each.into_iter().map(|(_, aim)| aim)).collect()
     }
 }
 

@@ -288,7 +288,11 @@ impl Work<'_> {
 
     /// The first run that ended badly, whatever other schedules lead to.
     pub(super) fn first_failure(&self) -> Option<u64> {
-        let always = self.baseline.always_fails();
+        // An exit status that all ordinary runs have may be the one that is meant.
+        let always = self
+            .baseline
+            .always_fails()
+            .filter(|end| !matches!(end, Outcome::Exit(_)));
         self.stage.ends.first(|end| match end {
             Outcome::Deadlock => true,
             Outcome::Hang => self.stage.hangs_for_good(),
