@@ -40,6 +40,22 @@ fn a_race_in_a_file_is_shown_with_its_functions_name() {
 }
 
 #[test]
+fn without_the_plugin_a_race_is_shown_through_the_sanitizers_interface() {
+    let place = Place::new("rust-sanitizer");
+    place.write("racy.rs", RACY);
+    let mut rustc = Command::new(programs::dist().join("bin/deadheat-rustc"));
+    rustc.args(["--edition", "2024", "racy.rs"]).current_dir(place.join(""));
+    let built = rustc.env("DEADHEAT_FRONTEND", "clang").output().expect("it starts");
+    assert!(built.status.success(), "{}", text(&built));
+    let (status, told) = installed(&place, "deadheat", &["hunt", "--runs", "4", "--", "./racy"]);
+    assert_eq!(status, 1, "{told}");
+    assert!(
+        told.contains("racy.rs:4:") && told.contains("ThreadSanitizer"),
+        "{told}"
+    );
+}
+
+#[test]
 fn what_cannot_be_watched_is_refused_with_a_way_out() {
     let place = Place::new("rust-refused");
     place.write("a.rs", RACY);

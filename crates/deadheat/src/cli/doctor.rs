@@ -2,7 +2,7 @@
 
 use crate::driver::installation;
 use crate::driver::rust::command_line::TARGET;
-use crate::driver::rust::toolchain::Toolchain;
+use crate::driver::rust::toolchain::{Sites, Toolchain};
 use deadheat_campaign::confirm::isolation::Isolation;
 use deadheat_campaign::confirm::{Program, Stage, StageOptions};
 use deadheat_campaign::report::exit;
@@ -79,7 +79,11 @@ fn rustc() -> Result<String, String> {
             toolchain.libraries.display()
         ));
     }
-    Ok(format!("{} with LLVM {}", toolchain.release, toolchain.llvm))
+    let how = match toolchain.sites().map_err(|e| e.to_string())? {
+        Sites::Plugin => "",
+        Sites::Sanitizer { .. } => ", through ThreadSanitizer's interface (the plugin needs LLVM 22.1)",
+    };
+    Ok(format!("{} with LLVM {}{how}", toolchain.release, toolchain.llvm))
 }
 
 fn parts() -> Result<String, String> {

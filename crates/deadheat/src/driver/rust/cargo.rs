@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::command_line::TARGET;
-use super::toolchain::Toolchain;
+use super::toolchain::{Sites, Toolchain};
 use super::{own_name, standard_library};
 use crate::driver::DriverError;
 use crate::driver::installation::{self, Parts};
@@ -30,7 +30,9 @@ impl Cargo {
         installation::clang()?;
         let toolchain = Toolchain::of(&super::rustc()?)?;
         toolchain.check()?;
-        standard_library::prepare(&toolchain, &parts)?;
+        if toolchain.sites()? == Sites::Plugin {
+            standard_library::prepare(&toolchain, &parts)?;
+        }
         let target = target_directory(&program, arguments)?;
         Ok(Cargo { program, target })
     }

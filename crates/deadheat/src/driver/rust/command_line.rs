@@ -8,6 +8,7 @@
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
+use super::toolchain::Sites;
 use crate::driver::DriverError;
 use crate::driver::installation::Parts;
 
@@ -15,6 +16,14 @@ use crate::driver::installation::Parts;
 pub const TARGET: &str = "x86_64-unknown-linux-gnu";
 /// Tells our linker that the code has sites, so the standard library is to have them too.
 pub const WITH_SITES: &str = "--deadheat-sites";
+
+/// What has rustc instrument for ThreadSanitizer, by direct calls, and leave the runtime to us.
+const SANITIZER: [&str; 4] = [
+    "-Zsanitizer=thread",
+    "-Zexternal-clangrt",
+    "-Zplt=yes",
+    "-Cllvm-args=-tsan-instrument-read-before-write",
+];
 
 /// Options of rustc that take the next word when nothing is joined to them.
 const WITH_VALUE: [&str; 24] = [
@@ -199,7 +208,13 @@ fn expanded(words: &[OsString]) -> Vec<String> {
 }
 
 /// The whole command line for rustc.
-pub fn plan(line: &RustcLine, words: &[OsString], parts: &Parts, linker: &Path) -> Result<Vec<OsString>, DriverError> {
+pub fn plan(
+    line: &RustcLine,
+    words: &[OsString],
+    sites: Sites,
+    parts: &Parts,
+    linker: &Path,
+) -> Result<Vec<OsString>, DriverError> {
     if let Some(why) = line.refusal() {
         return Err(DriverError::Refused(why));
     }
@@ -211,7 +226,16 @@ pub fn plan(line: &RustcLine, words: &[OsString], parts: &Parts, linker: &Path) 
     }
     let end = words.iter().position(|word| word == "--").unwrap_or(words.len());
     let mut all = words[..end].to_vec();
-    all.push(joined("-Zllvm-plugins=", parts.pass.as_os_str()));
+    match sites {
+        Sites::Plugin => {
+            all.push(joined("-Zllvm-plugins=", parts.pass.as_os_str()));
+            all.push(format!("-Clink-arg={WITH_SITES}").into());
+        }
+        Sites::Sanitizer { checks_abi } => {
+            all.extend(SANITIZER.map(OsString::from));
+            all.extend(checks_abi.then(|| "-Cunsafe-allow-abi-mismatch=sanitizer".into()));
+        }
+    }
     // It would fold the two bodies of a function where they are alike.
     all.push("-Zmerge-functions=disabled".into());
     all.extend(
@@ -231,7 +255,6 @@ pub fn plan(line: &RustcLine, words: &[OsString], parts: &Parts, linker: &Path) 
         all.push("-Cdebuginfo=2".into());
     }
     all.push(joined("-Clinker=", linker.as_os_str()));
-    all.push(format!("-Clink-arg={WITH_SITES}").into());
     all.extend_from_slice(&words[end..]);
     Ok(all)
 }
@@ -253,7 +276,13 @@ mod tests {
     fn planned(text: &str) -> Result<Vec<String>, String> {
         let words: Vec<OsString> = text.split_whitespace().map(OsString::from).collect();
         let parts = Parts::under(Path::new("/lib/deadheat"));
-        let all = plan(&RustcLine::parse(&words), &words, &parts, Path::new("/bin/linker"));
+        let all = plan(
+            &RustcLine::parse(&words),
+            &words,
+            Sites::Plugin,
+            &parts,
+            Path::new("/bin/linker"),
+        );
         let text = |all: Vec<OsString>| all.iter().map(|w| w.to_string_lossy().into_owned()).collect();
         all.map(text).map_err(|e| e.to_string())
     }

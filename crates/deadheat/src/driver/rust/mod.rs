@@ -24,7 +24,7 @@ use std::process::{Command, ExitCode, Stdio};
 use super::DriverError;
 use super::installation::{self, Parts};
 use command_line::RustcLine;
-use toolchain::Toolchain;
+use toolchain::{Sites, Toolchain};
 
 /// Compiles Rust: replaces this process by rustc, or says why not.
 pub fn compile(arguments: &[OsString]) -> ExitCode {
@@ -63,14 +63,13 @@ fn run(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
         return Err(become_program(Command::new(&rustc).args(rest), &rustc));
     }
     let parts = Parts::find()?;
-    if !wrapped {
-        let toolchain = Toolchain::of(&rustc)?;
-        toolchain.check()?;
-        if line.links() {
-            standard_library::prepare(&toolchain, &parts)?;
-        }
+    let toolchain = Toolchain::of(&rustc)?;
+    toolchain.check()?;
+    let sites = toolchain.sites()?;
+    if !wrapped && line.links() && sites == Sites::Plugin {
+        standard_library::prepare(&toolchain, &parts)?;
     }
-    let words = command_line::plan(&line, rest, &parts, &linker()?)?;
+    let words = command_line::plan(&line, rest, sites, &parts, &linker()?)?;
     let mut command = Command::new(&rustc);
     command.args(&words);
     // The plugin's option is one of those that rustc keeps to itself; language features stay as they were.
@@ -102,7 +101,12 @@ fn version(rustc: &Path, arguments: &[OsString]) -> Result<ExitCode, DriverError
         .output()
         .map_err(failed)?;
     print!("{}", String::from_utf8_lossy(&output.stdout));
-    println!("deadheat: {} {}", env!("CARGO_PKG_VERSION"), installation::stamp());
+    let frontend = super::frontend::Frontend::take(&mut Vec::new())?;
+    println!(
+        "deadheat: {} {} {frontend:?}",
+        env!("CARGO_PKG_VERSION"),
+        installation::stamp()
+    );
     Ok(ExitCode::from(output.status.code().map_or(1, |code| code as u8)))
 }
 

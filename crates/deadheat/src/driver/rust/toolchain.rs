@@ -5,9 +5,27 @@ use std::process::Command;
 
 use super::command_line::TARGET;
 use crate::driver::DriverError;
+use crate::driver::frontend::Frontend;
 
 /// The LLVM that the plugin is made for.
 const LLVM: &str = "22.1";
+
+/// The first release 1.N that can leave a sanitizer's runtime to the linker.
+const EXTERNAL_RUNTIME: u32 = 79;
+/// The first that must be allowed to mix a sanitizer's code with a standard library without.
+const CHECKS_ABI: u32 = 91;
+
+/// How Rust code gets its sites.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sites {
+    /// By the pass; so does the standard library.
+    Plugin,
+    /// By rustc's instrumentation for ThreadSanitizer; the standard library stays as it was shipped.
+    Sanitizer {
+        /// Whether rustc minds that.
+        checks_abi: bool,
+    },
+}
 
 /// A toolchain, from what its rustc says.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +64,7 @@ impl Toolchain {
         Ok(toolchain)
     }
 
-    /// Whether the plugin can be loaded.
+    /// Whether it is one for this machine.
     pub fn check(&self) -> Result<(), DriverError> {
         if self.host != TARGET {
             return Err(DriverError::NoRustc(format!(
@@ -54,16 +72,23 @@ impl Toolchain {
                 self.host
             )));
         }
-        let fits = self
-            .llvm
-            .strip_prefix(LLVM)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
-        match fits {
-            true => Ok(()),
-            false => Err(DriverError::NoRustc(format!(
-                "rustc {} has LLVM {}, and deadheat's plugin is for LLVM {LLVM}. Take a toolchain with that, \
-                 for example: rustup toolchain install 1.95.0; cargo +1.95.0 deadheat …",
-                self.release, self.llvm
+        Ok(())
+    }
+
+    /// How its code gets sites: by the plugin if that fits its LLVM, unless another front end is asked for.
+    pub fn sites(&self) -> Result<Sites, DriverError> {
+        let rest = self.llvm.strip_prefix(LLVM);
+        let fits = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
+        let minor = self.release.split('.').nth(1).and_then(|minor| minor.parse().ok());
+        match minor {
+            _ if fits && Frontend::take(&mut Vec::new())? == Frontend::Pass => Ok(Sites::Plugin),
+            Some(minor @ EXTERNAL_RUNTIME..) => Ok(Sites::Sanitizer {
+                checks_abi: minor >= CHECKS_ABI,
+            }),
+            _ => Err(DriverError::NoRustc(format!(
+                "rustc {} is too old: deadheat needs 1.{EXTERNAL_RUNTIME}, and does best with LLVM {LLVM}. \
+                 For example: rustup toolchain install 1.95.0; cargo +1.95.0 deadheat …",
+                self.release
             ))),
         }
     }
@@ -87,12 +112,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_toolchain_with_another_llvm_is_refused_by_name() {
-        let text = |llvm: &str| format!("rustc 1.95.0\nhost: {TARGET}\nrelease: 1.95.0\nLLVM version: {llvm}\n");
-        assert!(parse(&text("22.1.2")).check().is_ok());
-        for other in ["21.1.8", "22.10.0", ""] {
-            let told = parse(&text(other)).check().unwrap_err().to_string();
-            assert!(told.contains("1.95.0") && told.contains("LLVM 22.1"), "{told}");
-        }
+    fn a_toolchain_with_another_llvm_instruments_by_itself() {
+        let sites = |release: &str, llvm: &str| {
+            parse(&format!("release: {release}\nLLVM version: {llvm}\n"))
+                .sites()
+                .ok()
+        };
+        assert_eq!(sites("1.95.0", "22.1.2"), Some(Sites::Plugin));
+        assert_eq!(sites("1.99.0", "22.10.0"), Some(Sites::Sanitizer { checks_abi: true }));
+        assert_eq!(sites("1.85.0", "19.1.7"), Some(Sites::Sanitizer { checks_abi: false }));
+        assert_eq!(sites("1.63.0", "14.0.6"), None);
     }
 }
