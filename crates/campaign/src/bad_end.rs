@@ -4,12 +4,10 @@ use crate::candidate::Context;
 use crate::describe::{Described, Names};
 use crate::hash::Fnv;
 use deadheat_confirm::candidate::BadRun;
-use deadheat_confirm::minimise::Story;
 use deadheat_confirm::outcome::Outcome;
 use deadheat_model::{Evidence, FindingKind, Harm, HarmKind, ObjectKind, Verdict, WaitReason};
 use deadheat_report::finding::{self, Finding, Frame};
-use deadheat_wire::plan::Switch;
-use deadheat_wire::record::{Step, StepKind, Waiting};
+use deadheat_wire::record::Waiting;
 use std::collections::HashSet;
 
 /// The kind of a bad end. A crash or an abort is a crash, wherever it came from; a failed expectation
@@ -18,27 +16,9 @@ fn kind(bad: &BadRun) -> FindingKind {
     let kind = by_harm(bad);
     let failed = matches!(kind, FindingKind::OrderViolation | FindingKind::Crash);
     match &bad.shown.story {
-        Some(story) if failed && interrupted_in_two_halves(story) => FindingKind::AtomicityViolation,
+        Some(story) if failed && story.is_unserialisable() => FindingKind::AtomicityViolation,
         _ => kind,
     }
-}
-
-/// Whether a thread used an object, was interrupted before it used it again, another thread used it in between, and
-/// without that the run ends well: the two uses were to be one (an atomicity violation, shown as created).
-fn interrupted_in_two_halves(story: &Story) -> bool {
-    let Some(swap) = &story.swap else { return false };
-    let (between, again) = (&story.steps[swap.first], &story.steps[swap.second]);
-    let same = |a: &Step, b: &Step| match (&a.access, &b.access) {
-        (Some(x), Some(y)) => x.bytes.overlaps(y.bytes),
-        _ => a.object.is_some() && a.object == b.object,
-    };
-    let takes = matches!(again.kind, StepKind::Takes | StepKind::Accesses);
-    let own = |s: &&Step| s.thread == again.thread && same(s, again);
-    let Some(before) = story.steps[..swap.second].iter().rfind(own) else {
-        return false;
-    };
-    let interrupts = |s: &Switch| s.preempts && (before.step..between.step).contains(&s.step);
-    takes && same(between, again) && story.switches.iter().any(interrupts)
 }
 
 fn by_harm(bad: &BadRun) -> FindingKind {

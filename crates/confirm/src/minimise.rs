@@ -12,6 +12,9 @@
 //! waits.
 
 mod attempts;
+mod story;
+
+pub use story::{Story, Swap, averted};
 
 use crate::bad_end::BadEnd;
 use crate::candidate::{meetings, unordered};
@@ -24,9 +27,10 @@ use crate::outcome::Outcome;
 use crate::stage::{Run, RunError, Stage};
 use attempts::{Attempts, targets};
 pub(crate) use attempts::{deviations, with};
-use deadheat_model::{Harm, ThreadId};
+use deadheat_model::Harm;
 use deadheat_wire::plan::{CyclePlace, Deviation, Plan, Switch, Targets};
-use deadheat_wire::record::{Meeting, Step};
+use deadheat_wire::record::Meeting;
+use story::{of_meeting, of_switch};
 
 /// Threads to which a switch is tried instead.
 const THREADS: usize = 4;
@@ -115,55 +119,6 @@ pub struct Minimal {
     pub story: Story,
 }
 
-/// What happens in a minimised execution, in the process that it is about.
-#[derive(Clone, Debug)]
-pub struct Story {
-    /// Index of the process.
-    pub process: usize,
-    /// Its events in order.
-    pub steps: Vec<Step>,
-    /// Its switches.
-    pub switches: Vec<Switch>,
-    /// The two events whose swap makes the finding go away.
-    pub swap: Option<Swap>,
-    /// Runs that the minimisation took.
-    pub runs: u32,
-}
-
-impl Story {
-    /// What happens in a process of a run that told its events.
-    fn of(run: &Run, process: usize, runs: u32) -> Story {
-        let records = &run.records;
-        Story {
-            process,
-            steps: records
-                .processes
-                .get(process)
-                .map(|p| p.steps.clone())
-                .unwrap_or_default(),
-            switches: records.switches_of(records.name(process)).copied().collect(),
-            swap: None,
-            runs,
-        }
-    }
-
-    /// Switches by which a thread lost the turn that could have gone on.
-    pub fn preemptions(&self) -> u32 {
-        self.switches.iter().filter(|s| s.preempts).count() as u32
-    }
-}
-
-/// Two events in the order of the finding, and what comes of it the other way round.
-#[derive(Clone, Debug)]
-pub struct Swap {
-    /// Index of the event that comes first in the finding.
-    pub first: usize,
-    /// Index of the one that comes second, or would come.
-    pub second: usize,
-    /// How the run ends if the second comes first.
-    pub outcome: Outcome,
-}
-
 /// Minimises runs of one program.
 #[derive(Clone, Copy)]
 pub struct Minimiser<'a> {
@@ -223,7 +178,39 @@ impl Minimiser<'_> {
         {
             kept = vec![one];
         }
+        while self.detour(&mut attempts, &mut kept)? {}
         self.told(&mut attempts, &kept)
+    }
+
+    /// Of few switches, leaves out two that only make up for each other, or joins two in a row; whether there were such.
+    fn detour(&self, attempts: &mut Attempts<'_>, kept: &mut Vec<Deviation>) -> Result<bool, RunError> {
+        let all = kept.clone();
+        if !(3..=DECISIVE).contains(&all.len()) {
+            return Ok(false);
+        }
+        let pairs = (1..all.len()).flat_map(|b| (0..b).rev().map(move |a| (a, b)));
+        let without = pairs.map(|(a, b)| [&all[..a], &all[a + 1..b], &all[b + 1..]].concat());
+        let joined = (1..all.len()).map(|b| {
+            [
+                &all[..b - 1],
+                &[Deviation {
+                    to: all[b].to,
+                    ..all[b - 1]
+                }],
+                &all[b + 1..],
+            ]
+            .concat()
+        });
+        for fewer in joined.chain(without) {
+            if !attempts.longer() || (self.stop)() {
+                break;
+            }
+            if attempts.run(&fewer)?.is_some() {
+                *kept = fewer;
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Of many switches, the one that does alone, if it is among those after which a thread did not run for longest: a
@@ -423,7 +410,7 @@ impl Minimiser<'_> {
         Ok(())
     }
 
-    /// The run without the last of its switches that it needs.
+    /// The run without one of its switches that it needs: the last, unless one parts two uses of an object.
     fn leave_out(
         &self,
         attempts: &Attempts<'_>,
@@ -431,86 +418,22 @@ impl Minimiser<'_> {
         traced: &Run,
         minimal: &mut Minimal,
     ) -> Result<(), RunError> {
+        let mut clean = 0;
         for (n, needed) in kept.iter().enumerate().rev() {
             let without = [&kept[..n], &kept[n + 1..]].concat();
             let other = self.stage.run(&with(&attempts.plan, &without))?;
-            if let Some(outcome) = self.clean(&other) {
-                let mut processes = traced.records.processes.iter();
-                if let Some(process) = processes.position(|p| p.name == needed.process) {
-                    minimal.story = Story::of(traced, process, minimal.story.runs);
-                }
-                minimal.story.swap = of_switch(&minimal.story, needed, outcome);
-                return Ok(());
+            let Some(outcome) = self.clean(&other) else { continue };
+            let process = traced.records.processes.iter().position(|p| p.name == needed.process);
+            let mut story = Story::of(traced, process.unwrap_or(minimal.story.process), minimal.story.runs);
+            story.swap = of_switch(&story, needed, outcome);
+            if minimal.story.swap.is_none() || story.is_unserialisable() {
+                minimal.story = story;
+            }
+            clean += 1;
+            if minimal.story.is_unserialisable() || clean == DECISIVE || (self.stop)() {
+                break;
             }
         }
         Ok(())
     }
-}
-
-/// The two events whose order in `averting`, a minimised run that ends well, keeps it from ending as `failing` does, in
-/// the order that they have there.
-pub fn averted(failing: &Story, averting: &Minimal) -> Option<Swap> {
-    let story = &averting.story;
-    let swap = story.swap.as_ref()?;
-    let same = |a: &Step, b: &Step| {
-        let site = |s: &Step| s.access.map(|access| access.site);
-        (a.thread, a.kind, a.object, site(a)) == (b.thread, b.kind, b.object, site(b))
-    };
-    // The same event is the one that comes as often before.
-    let there = |at: usize| {
-        let event = &story.steps[at];
-        let times = story.steps[..at].iter().filter(|s| same(s, event)).count();
-        let mut all = failing.steps.iter().enumerate().filter(|(_, s)| same(s, event));
-        all.nth(times).map(|(n, _)| n)
-    };
-    let (first, second) = (there(swap.second)?, there(swap.first)?);
-    let outcome = Outcome::of(&averting.run);
-    (first < second).then_some(Swap { first, second, outcome })
-}
-
-/// The two accesses of a meeting.
-fn of_meeting(steps: &[Step], meeting: &Meeting, outcome: Outcome) -> Option<Swap> {
-    let (a, p) = (&meeting.arriving.access, &meeting.postponed.access);
-    let last = |thread: ThreadId| {
-        let at = |s: &Step| s.thread == thread && s.step <= meeting.step && s.access.is_some();
-        steps.iter().rposition(at)
-    };
-    let (arriving, postponed) = (last(a.thread)?, last(p.thread)?);
-    let (first, second) = if meeting.arriving_first {
-        (arriving, postponed)
-    } else {
-        (postponed, arriving)
-    };
-    Some(Swap { first, second, outcome })
-}
-
-/// What the thread that lost the turn was about to do, and what another did first.
-fn of_switch(story: &Story, needed: &Deviation, outcome: Outcome) -> Option<Swap> {
-    let turns: Vec<Deviation> = deviations(&story.switches);
-    // The turn may have gone to another thread than the one that is named.
-    let at_point = |d: &Deviation| (d.process, d.of, d.point, d.waits);
-    let at = turns.iter().position(|d| at_point(d) == at_point(needed))?;
-    let step = story.switches[at].step;
-    // Where the turn was lost behind an operation, what the thread was about to do comes later.
-    let own = |s: &Step| s.thread == needed.of;
-    let there = story.steps.iter().position(|s| own(s) && s.step == step);
-    let later_own = || story.steps.iter().position(|s| own(s) && s.step > step);
-    let second = match there.or_else(later_own) {
-        Some(at) => at,
-        None => story.steps.iter().rposition(own)?,
-    };
-    let pending = &story.steps[second];
-    let later = || {
-        story
-            .steps
-            .iter()
-            .enumerate()
-            .filter(|(_, s)| s.step > step && s.thread != needed.of)
-    };
-    let same = |s: &Step| match (&s.access, &pending.access) {
-        (Some(a), Some(b)) => a.bytes.overlaps(b.bytes),
-        _ => s.object.is_some() && s.object == pending.object,
-    };
-    let first = later().find(|(_, s)| same(s)).or_else(|| later().next())?.0;
-    Some(Swap { first, second, outcome })
 }
