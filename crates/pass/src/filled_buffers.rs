@@ -143,6 +143,22 @@ impl Filled<'_> {
         self.write(line, length);
     }
 
+    /// The token that the result points to, if there is one, was read. Whether its end was written or was there is not known.
+    fn token(&mut self) {
+        self.ir.position(self.before, self.call);
+        let any = self.ir.compare(LLVMIntNE, self.call, llvm!(LLVMConstNull(self.ir.ptr)));
+        let site = Statement::access(
+            self.call,
+            SiteKind::Read,
+            self.call,
+            Extent::Dynamic(self.if_so(any, self.ir.int(1))),
+        );
+        self.found.push(Statement {
+            before: self.before,
+            ..site
+        });
+    }
+
     /// The first byte of each argument from `first` on that was converted.
     fn converted(&mut self, first: u32) {
         self.ir.position(self.before, self.call);
@@ -178,6 +194,7 @@ impl Filled<'_> {
                 self.counted(0, Some(self.argument(1)));
             }
             "fgets" | "fgets_unlocked" | "getcwd" | "gets" if self.shaped("p", 'p') => self.if_given_back(0, 1),
+            "strtok" | "strtok_r" | "__strtok_r" | "strsep" if self.shaped("pp", 'p') => self.token(),
             "realpath" if self.shaped("pp", 'p') => self.if_given_back(1, 1),
             "inet_ntop" if self.shaped("ipp", 'p') => self.if_given_back(2, 1),
             "localtime_r" | "gmtime_r" if self.shaped("pp", 'p') => self.if_given_back(1, BROKEN_DOWN_TIME),

@@ -19,6 +19,7 @@ pub mod threads;
 
 mod annotations;
 mod assertion;
+mod asynchronous;
 mod atomic_calls;
 mod c11;
 pub mod cancel;

@@ -7,13 +7,12 @@
 use super::{interpose, not_modelled};
 use crate::real::real;
 use core::ffi::c_void;
-use core::ptr::null;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use libc::{SIGEV_THREAD, aiocb, c_int, sigevent};
+use libc::{SIGEV_THREAD, c_int, sigevent};
 
 static MAY_WAKE: AtomicBool = AtomicBool::new(false);
 
-/// A timer of the kernel's was made.
+/// A timer of the kernel's was made, or an asynchronous operation begun.
 static TIMED: AtomicBool = AtomicBool::new(false);
 
 /// Whether real time may bring what somebody polls for.
@@ -30,7 +29,7 @@ pub fn may_wake() -> bool {
 ///
 /// # Safety
 /// Null or the caller's.
-unsafe fn tells(event: *const sigevent) {
+pub unsafe fn tells(event: *const sigevent) {
     // SAFETY: as our caller promises.
     if unsafe { event.as_ref() }.is_some_and(|event| event.sigev_notify == SIGEV_THREAD) {
         MAY_WAKE.store(true, Relaxed);
@@ -38,24 +37,9 @@ unsafe fn tells(event: *const sigevent) {
     }
 }
 
-/// How the completion of an operation is told.
-///
-/// # Safety
-/// Null or the caller's.
-unsafe fn of(control: *const aiocb) -> *const sigevent {
-    // SAFETY: as our caller promises.
-    unsafe { control.as_ref() }.map_or(null(), |control| &raw const control.aio_sigevent)
-}
-
-/// The same of each operation of a list.
-///
-/// # Safety
-/// The caller's list of so many.
-unsafe fn each(list: *const *mut aiocb, count: c_int) {
-    for n in 0..usize::try_from(count).unwrap_or(0) {
-        // SAFETY: as our caller promises.
-        unsafe { tells(of(*list.add(n))) };
-    }
+/// Something was begun that real time brings to its end.
+pub fn takes_real_time() {
+    TIMED.store(true, Relaxed);
 }
 
 /// A timer of the kernel's is made that tells so.
@@ -64,7 +48,7 @@ unsafe fn each(list: *const *mut aiocb, count: c_int) {
 /// Null or the caller's.
 pub unsafe fn timer(event: *const sigevent) {
     not_modelled("timer_create");
-    TIMED.store(true, Relaxed);
+    takes_real_time();
     // SAFETY: as our caller promises.
     unsafe { tells(event) };
 }
@@ -80,12 +64,6 @@ macro_rules! counted {
 }
 
 counted! {
-    fn aio_read(control: *mut aiocb) -> c_int { { crate::unordered::stop(); tells(of(control)) } }
-    fn aio_write(control: *mut aiocb) -> c_int { { crate::unordered::stop(); tells(of(control)) } }
-    fn aio_fsync(operation: c_int, control: *mut aiocb) -> c_int { { crate::unordered::stop(); tells(of(control)) } }
-    fn lio_listio(mode: c_int, list: *const *mut aiocb, count: c_int, event: *mut sigevent) -> c_int {
-        { crate::unordered::stop(); each(list, count); tells(event) }
-    }
     fn mq_notify(queue: c_int, event: *const sigevent) -> c_int { tells(event) }
     fn getaddrinfo_a(mode: c_int, list: *mut c_void, count: c_int, event: *mut sigevent) -> c_int { tells(event) }
 }
