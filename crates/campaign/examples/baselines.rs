@@ -17,11 +17,10 @@ const USAGE: &str = "usage: baselines TRIALS SCHEDULES PROGRAM [ARGUMENT...]";
 /// The policy of the schedule with a number.
 type Numbered = fn(&Policies, u32) -> Policy;
 
-const POLICIES: [(&str, Numbered); 4] = [
+const POLICIES: [(&str, Numbered); 3] = [
     ("PCT", Policies::pct),
     ("POS", Policies::pos),
     ("random", |policies, number| policies.random(number, 1024)),
-    ("SURW", Policies::apart),
 ];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -51,6 +51,8 @@ const ORDINARY: u32 = 4;
 const PHASE_ONE: u32 = 5;
 /// But no less than this.
 const LEAST_LIMIT: Duration = Duration::from_secs(10);
+/// Files without sites that a note names.
+const NAMED: usize = 4;
 
 struct Work<'a> {
     options: &'a Options,
@@ -214,7 +216,10 @@ impl Work<'_> {
         self.notices.extend(std::mem::take(&mut phase.limits).told());
         let foreign: std::collections::BTreeSet<&str> = phase.sites.foreign().collect();
         if !foreign.is_empty() {
-            let names = foreign.into_iter().collect::<Vec<_>>().join(", ");
+            let mut names = foreign.iter().take(NAMED).copied().collect::<Vec<_>>().join(", ");
+            if foreign.len() > NAMED {
+                names += &format!(", and {} more", foreign.len() - NAMED);
+            }
             let told = format!("code without sites ({names}): it is not watched, races in it are not seen");
             self.notices.push(told);
         }
@@ -295,7 +300,7 @@ impl Work<'_> {
                 break;
             }
             self.progress.candidates(phase.candidates.len());
-            if self.options.extent == Extent::Detect {
+            if self.options.extent == Extent::Detect || self.baseline.has_one_schedule() {
                 break;
             }
             self.try_early(phase);
@@ -448,7 +453,7 @@ impl Work<'_> {
     /// Undirected schedules, where no race is real: what is left then is what only an order of events shows. With a
     /// budget, for at most a third of what is left of it.
     fn explore(&mut self, cases: &[Case]) -> Explored {
-        if self.options.extent != Extent::Hunt || self.is_harmed(cases) {
+        if self.options.extent != Extent::Hunt || self.baseline.has_one_schedule() || self.is_harmed(cases) {
             return Explored::default();
         }
         self.progress.phase("exploring", self.stage.runs());

@@ -15,17 +15,6 @@ use deadheat_wire::record;
 const PLACES: usize = 2;
 
 impl Names<'_> {
-    /// The note on a [hazard](MisuseKind::is_hazard).
-    pub fn hazard(&mut self, seen: &SeenMisuse) -> String {
-        let context = Context::of(&seen.shown.run.records, seen.misuse.process);
-        let misuse = self.of(&context).misuse(&seen.misuse, seen.ordinary);
-        let frame = own(&misuse.stack).or(own(&misuse.taken));
-        let place = frame.map_or(String::new(), |frame| {
-            format!(": {} at {}", frame.function, frame.place())
-        });
-        format!("a thread {}{place}", misuse.what)
-    }
-
     /// The finding of a misuse.
     pub fn misuse(&mut self, seen: &SeenMisuse) -> Finding {
         let context = Context::of(&seen.shown.run.records, seen.misuse.process);
@@ -76,6 +65,15 @@ impl Names<'_> {
             fingerprint: hash.hex(),
         }
     }
+}
+
+/// The note on a [hazard](MisuseKind::is_hazard).
+pub fn note(misuse: &Misuse) -> String {
+    let frame = own(&misuse.stack).or(own(&misuse.taken));
+    let place = frame.map_or(String::new(), |frame| {
+        format!(": {} at {}", frame.function, frame.place())
+    });
+    format!("a thread {}{place}", misuse.what)
 }
 
 /// The innermost places of the user's own code, or of any code if none is.

@@ -106,6 +106,12 @@ impl Baseline {
         (back_edges / u64::from(plan.back_edges.max(1)) * 10).clamp(least, plan.hang_yields)
     }
 
+    /// Whether there is nothing to choose: one thread, one process, and runs that repeat.
+    pub fn has_one_schedule(&self) -> bool {
+        let ended = self.run.records.ended.as_ref();
+        self.repeatable && ended.is_some_and(|ended| ended.threads == 1 && !ended.others)
+    }
+
     /// How many of how many ordinary runs did not end.
     pub fn endless(&self) -> (usize, usize) {
         (self.all().filter(|o| o.inconclusive()).count(), self.all().count())

@@ -5,9 +5,8 @@
 //! `IsSuppressed` in `tsan_rtl_report.cpp`) a finding is suppressed by the first line that matches the function, the
 //! source file or the module of a frame of its stacks, those included that created its threads; a race also by the name
 //! of its global variable; `race_top` looks at the innermost frames only. What differs: `called_from_lib` suppresses
-//! findings at code that such a library contains or calls (there is nothing to ignore in advance), `signal` and thread
-//! leaks have no findings here, and what ThreadSanitizer does not report (crashes, failed assertions, hangs) nothing
-//! suppresses.
+//! findings at code that such a library contains or calls (there is nothing to ignore in advance), and what
+//! ThreadSanitizer does not report (crashes, failed assertions, hangs) nothing suppresses.
 //!
 //! Cost: one pass over the lines for each frame of a finding.
 
@@ -130,10 +129,10 @@ impl Line {
         };
         let of_kind = match self.of {
             Type::Race | Type::RaceTop => finding.kind == FindingKind::DataRace,
-            Type::Mutex => finding.misuse.as_ref().is_some_and(|m| !of_thread(m.kind)),
-            Type::Thread => finding.misuse.as_ref().is_some_and(|m| of_thread(m.kind)),
+            Type::Mutex | Type::Thread | Type::Signal => {
+                finding.misuse.as_ref().is_some_and(|m| type_of(m.kind) == self.of)
+            }
             Type::Deadlock => matches!(finding.kind, FindingKind::Deadlock | FindingKind::LostWakeup),
-            Type::Signal => false,
             Type::CalledFromLibrary => true,
         };
         match self.of {
@@ -158,16 +157,14 @@ impl Line {
     }
 }
 
-/// Whether the misuse is one of a thread's handle.
-fn of_thread(kind: MisuseKind) -> bool {
-    matches!(
-        kind,
-        MisuseKind::JoinJoined
-            | MisuseKind::JoinJoining
-            | MisuseKind::JoinDetached
-            | MisuseKind::DetachDetached
-            | MisuseKind::DetachJoined
-    )
+/// The type of the lines that suppress a misuse.
+fn type_of(kind: MisuseKind) -> Type {
+    use MisuseKind::*;
+    match kind {
+        JoinJoined | JoinJoining | JoinDetached | DetachDetached | DetachJoined | ThreadLeak => Type::Thread,
+        HandlerAllocates | HandlerSpoilsErrno => Type::Signal,
+        _ => Type::Mutex,
+    }
 }
 
 /// Where the threads of a finding stand.

@@ -69,11 +69,8 @@ impl Work<'_> {
         if let Some(end) = crash {
             found.push((bad_end::crash(&mut names, end), Some(self.execution(&end.shown))));
         }
-        let (hazards, misuses): (Vec<&SeenMisuse>, Vec<_>) = misuses.iter().partition(|m| m.misuse.kind.is_hazard());
-        let hazards: std::collections::BTreeSet<String> = hazards.into_iter().map(|seen| names.hazard(seen)).collect();
-        self.notices.extend(hazards);
         // One that repeated stands for all at its statement.
-        let (repeated, others): (Vec<&SeenMisuse>, Vec<_>) = misuses.into_iter().partition(|m| m.repeated);
+        let (repeated, others): (Vec<&SeenMisuse>, Vec<_>) = misuses.iter().partition(|m| m.repeated);
         for misuse in repeated.into_iter().chain(others) {
             let execution = misuse.repeated.then(|| Execution {
                 meeting: Some(misuse.misuse.number),
@@ -93,6 +90,9 @@ impl Work<'_> {
         let mut seen = std::collections::HashSet::new();
         found.retain(|(f, _)| seen.insert(f.fingerprint.clone()));
         self.suppress_found(&mut found);
+        let hazards = found.extract_if(.., |(f, _)| f.misuse.as_ref().is_some_and(|m| m.kind.is_hazard()));
+        self.notices
+            .extend(hazards.filter_map(|(f, _)| f.misuse.as_ref().map(crate::misuse::note)));
         bad_end::leave_out_laid(&mut found, |(f, _)| f);
         if let Err(error) = self.keep(&judged, &mut found) {
             self.trouble = self.trouble.take().or(Some(error.to_string()));

@@ -675,11 +675,16 @@ pub struct Output {
     #[arg(long, value_name = "VERDICT", default_value = "real", value_parser = verdict)]
     pub fail_on: deadheat_campaign::report::exit::Threshold,
     /// Exit with this status, not 1, if something was found (ThreadSanitizer's is 66)
-    #[arg(long, value_name = "N", default_value_t = deadheat_campaign::report::exit::FOUND)]
+    #[arg(long, value_name = "N", default_value_t = usual_exit_code())]
     pub exit_code: u8,
     /// No progress line
     #[arg(short, long)]
     pub quiet: bool,
+}
+
+fn usual_exit_code() -> u8 {
+    let named = super::tsan_options::value("exitcode").and_then(|code| code.parse().ok());
+    named.unwrap_or(deadheat_campaign::report::exit::FOUND)
 }
 
 fn verdict(name: &str) -> Result<deadheat_campaign::report::exit::Threshold, String> {

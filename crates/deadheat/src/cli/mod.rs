@@ -16,6 +16,7 @@ mod scan;
 mod selecting;
 mod stdin;
 mod table;
+mod tsan_options;
 
 use crate::driver;
 use arguments::{Command, Deadheat};
