@@ -53,7 +53,7 @@ const DIRECTED_POINTS: u64 = 2_000_000;
 const LEAST_DIRECTED: u64 = 16;
 const MOST_DIRECTED: u64 = 800;
 /// The budget for which these bounds are made.
-const USUAL_BUDGET: Duration = Duration::from_secs(60);
+pub const USUAL_BUDGET: Duration = Duration::from_secs(60);
 /// Runs between two looks at what they showed: the same whatever runs at the same time.
 const BATCH: usize = 40;
 /// Chance that a further run shows an order of events that none showed, below which there are no further ones: one in
@@ -98,6 +98,8 @@ pub struct Explored {
     pub good: Option<Shown>,
     /// Groups of objects at which no run was directed, for want of room.
     pub left_out: usize,
+    /// Those whose runs all ended well: the stack of a thread that came to one of the objects again, and how many runs.
+    pub harmless: Vec<(Vec<u64>, u32)>,
 }
 
 impl Explored {
@@ -105,6 +107,7 @@ impl Explored {
     pub fn take_in(&mut self, later: Explored) {
         self.runs += later.runs;
         self.left_out += later.left_out;
+        self.harmless.extend(later.harmless);
         self.good = self.good.take().or(later.good);
         let new = later.bad.into_iter().filter(|bad| !bad.is_among(&self.bad));
         let new: Vec<BadRun> = new.collect();
@@ -257,7 +260,7 @@ impl<'a> Explorer<'a> {
 
     /// The same of runs that are directed at groups of objects.
     fn directed(&mut self, undirected: u32) -> Result<bool, RunError> {
-        let again = self.places.iter().filter(|visited| visited.again);
+        let again = self.places.iter().filter(|visited| visited.again.is_some());
         let mut groups = groups(again.map(|visited| visited.places.as_slice()));
         let room = (DIRECTED_POINTS / self.policies.steps.max(1)).clamp(LEAST_DIRECTED, MOST_DIRECTED);
         let tried = groups.len().min(room as usize / 2);
@@ -273,6 +276,15 @@ impl<'a> Explorer<'a> {
             if self.batch(batch.iter().map(walk).collect())? {
                 return Ok(true);
             }
+        }
+        if self.explored.bad.is_empty() && !self.fails {
+            let again = self
+                .places
+                .iter()
+                .filter_map(|visited| Some((visited.places.first()?, visited.again.as_ref()?)));
+            let stacks: HashMap<_, _> = again.collect();
+            let of_groups = groups.iter().filter_map(|places| stacks.get(&places[0]));
+            self.explored.harmless = of_groups.map(|stack| (stack.to_vec(), tries)).collect();
         }
         Ok(false)
     }

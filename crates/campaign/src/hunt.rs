@@ -259,6 +259,7 @@ impl Work<'_> {
             self.minimise(&mut cases, &mut rings, &mut bad);
         }
         let misuses = self.judge_misuses();
+        let harmless = std::mem::take(&mut explored.harmless);
         let mut crash = None;
         match self.fails_always(explored, &cases, &phase) {
             Some(AlwaysBad::Schedule(always)) => bad.push(always),
@@ -276,6 +277,7 @@ impl Work<'_> {
             crash,
             misuses,
             suspects,
+            harmless,
         };
         self.report(judged, &phase)
     }
@@ -450,8 +452,8 @@ impl Work<'_> {
         asked.fold(usual, u32::min)
     }
 
-    /// Undirected schedules, where no race is real: what is left then is what only an order of events shows. With a
-    /// budget, for at most a third of what is left of it.
+    /// Undirected schedules, where no race harms: what is left then is what only an order of events shows. With a
+    /// budget, for at most a third of what is left of it; of a long one only so much is kept as of a usual one.
     fn explore(&mut self, cases: &[Case]) -> Explored {
         if self.options.extent != Extent::Hunt || self.baseline.has_one_schedule() || self.is_harmed(cases) {
             return Explored::default();
@@ -459,7 +461,8 @@ impl Work<'_> {
         self.progress.phase("exploring", self.stage.runs());
         let judge = self.judge;
         let budget = self.options.budget.filter(|_| self.options.runs.is_none());
-        let until = budget.map(|b| self.begun + (self.begun.elapsed() * 2 + b) / 3);
+        let kept = |b: Duration| b.saturating_sub(self.begun.elapsed()).min(exploration::USUAL_BUDGET) * 2 / 3;
+        let until = budget.map(|b| self.begun + (b - kept(b)));
         let stage = self.stage;
         let stop = || stage.stopped() || until.is_some_and(|until| Instant::now() >= until);
         let runs = self.walks(exploration::runs(&self.baseline.run.records, budget));

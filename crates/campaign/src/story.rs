@@ -106,6 +106,12 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
         });
     Some(finding::Story {
         preemptions: story.preemptions(),
+        stalled_ms: shown
+            .run
+            .records
+            .ended
+            .as_ref()
+            .map_or(0, |end| (end.hurried_ns + 500_000) / 1_000_000),
         left_out: (plot.events.len() - told.len()) as u32,
         swap,
         events: told

@@ -409,6 +409,7 @@ mod tests {
             let_go: None,
             order: 0,
             wakes: 0,
+            hurried_ns: 0,
             others: false,
             stopped: false,
             at: None,

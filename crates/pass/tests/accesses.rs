@@ -75,7 +75,7 @@ fn virtual_table_pointers_are_marked() {
     for level in ALL {
         let found = statements(&build(Language::Cpp, &[level], source));
         assert!(found.contains(&"3 Read 8 vptr".to_string()), "{level} {found:?}");
-        assert!(found.contains(&"4 Write 8 vptr".to_string()), "{level} {found:?}");
+        assert!(found.contains(&"4 Write dynamic vptr".to_string()), "{level} {found:?}");
     }
 }
 

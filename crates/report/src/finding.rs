@@ -232,6 +232,9 @@ pub struct Order {
 pub struct Story {
     /// Times that a thread lost the turn though it could have gone on.
     pub preemptions: u32,
+    /// Milliseconds in all for which threads that could run stand still, so that a sleep or a timed wait of another ends first.
+    #[serde(default)]
+    pub stalled_ms: u64,
     /// What the threads do, in order: the beginning, what is around the swap, the end. A gap in their numbers is what
     /// is left out.
     pub events: Vec<Event>,
@@ -379,9 +382,21 @@ pub struct Stats {
     /// same time those that end first are counted first, so it may differ from hunt to hunt.
     #[serde(default)]
     pub first_failure: Option<u64>,
+    /// Candidates for atomicity violations whose runs all ended well.
+    #[serde(default)]
+    pub harmless: Vec<AtomicityCandidate>,
     /// What an exploration of inputs came to, if there was one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exploration: Option<Exploration>,
+}
+
+/// Locks or atomics to which a thread comes more than once, and others too: its visits may be meant to be one step.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct AtomicityCandidate {
+    /// Where a thread came to one of them again, innermost frame first.
+    pub stack: Vec<Frame>,
+    /// Runs in which threads were held back there for others to come between.
+    pub tries: u32,
 }
 
 /// An exploration of inputs, in figures.
@@ -434,6 +449,7 @@ impl Stats {
         self.untried += one.untried;
         self.inconclusive += one.inconclusive;
         self.suppressed += one.suppressed;
+        self.harmless.extend_from_slice(&one.harmless);
         self.plain_seconds += one.plain_seconds;
         self.detecting_seconds += one.detecting_seconds;
         self.confirming_seconds += one.confirming_seconds;

@@ -205,6 +205,7 @@ mod tests {
         events.extend((3..40).map(|thread| event(thread + 3, thread, "writes `x`")));
         let story = Story {
             preemptions: 1,
+            stalled_ms: 0,
             events,
             left_out: 2,
             swap: Some(Swap {

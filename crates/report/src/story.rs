@@ -79,9 +79,15 @@ fn round(events: &[Event], swap: Option<&Swap>) -> (usize, usize) {
 
 /// What stands over a story.
 pub fn heading(story: &Story) -> String {
-    match story.preemptions {
-        0 => "how it comes about, without a preemption:".into(),
-        n => format!("how it comes about, with {}:", words::count(n.into(), "preemption")),
+    let preemptions = match story.preemptions {
+        0 => "without a preemption".into(),
+        n => format!("with {}", words::count(n.into(), "preemption")),
+    };
+    match story.stalled_ms {
+        0 => format!("how it comes about, {preemptions}:"),
+        ms => format!(
+            "how it comes about, {preemptions}, where a sleep or time limit ends while other threads stall ({ms} ms):"
+        ),
     }
 }
 
@@ -163,6 +169,7 @@ mod tests {
         };
         let story = Story {
             preemptions: 1,
+            stalled_ms: 0,
             events: vec![
                 event(3, 1, "takes mutex `a`"),
                 event(4, 2, "takes mutex `b`"),
@@ -195,6 +202,7 @@ mod tests {
         });
         let mut story = Story {
             preemptions: 0,
+            stalled_ms: 0,
             events: events.collect(),
             left_out: 0,
             swap: None,

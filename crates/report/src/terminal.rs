@@ -4,7 +4,9 @@
 //! thread does there, the object, what either order leads to, the harm, how often, and how to see it again.
 
 use crate::cause;
-use crate::finding::{Access, Finding, Frame, FreedBlock, Lock, Misuse, Report, Thread, Waiting, own};
+use crate::finding::{
+    Access, AtomicityCandidate, Finding, Frame, FreedBlock, Lock, Misuse, Report, Thread, Waiting, own,
+};
 use crate::format::Options;
 use crate::freed_block;
 use crate::interval::Interval;
@@ -137,8 +139,30 @@ fn write_summary(out: &mut String, report: &Report, shown: &[&Finding], options:
         let told = format!("{} of {} candidates are settled{untried}", s.settled, s.candidates);
         writeln!(out, "{why}: {told}")?;
     }
+    write_harmless(out, &s.harmless, options)?;
     for notice in &report.notices {
         writeln!(out, "{} {notice}", paint(BOLD, "note:"))?;
+    }
+    Ok(())
+}
+
+fn write_harmless(out: &mut String, harmless: &[AtomicityCandidate], options: &Options) -> std::fmt::Result {
+    if harmless.is_empty() {
+        return Ok(());
+    }
+    let count = words::count(harmless.len() as u64, "atomicity candidate");
+    if !options.suspected {
+        return writeln!(out, "{count} tried without harm (--suspected lists them)");
+    }
+    writeln!(
+        out,
+        "{count} tried without harm; threads were held back before they used a lock or an atomic again"
+    )?;
+    for AtomicityCandidate { stack, tries } in harmless {
+        let at = own(stack).map_or("unknown code".into(), |f| {
+            format!("{} at {}", words::short(&f.function), f.place())
+        });
+        writeln!(out, "  in {at}, {}", words::count((*tries).into(), "run"))?;
     }
     Ok(())
 }

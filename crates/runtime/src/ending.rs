@@ -221,6 +221,7 @@ pub fn finish(how: EndKind, place: Option<Place>) {
         target_hits: observe::target_hits(),
         let_go: s.let_go(),
         wakes: s.wakes,
+        hurried_ns: s.hurried,
         others: s.others,
         stopped: targets::has_stopped(),
         at,

@@ -93,19 +93,25 @@ fn futex(wait: Wait) -> Option<u64> {
 /// The thread that has taken the hand-made lock (Rust's mutex is one) whose word is at a futex's address.
 fn word_holder(address: u64) -> Option<(ThreadId, ObjectId)> {
     let mut threads = scheduler().threads.iter();
-    threads.find_map(|t| {
+    let holder = threads.find_map(|t| {
         let held = crate::observe::held(t.id);
         let word = held
             .iter()
             .find(|h| h.kind == ObjectKind::LockWord && h.object.address == address)?;
         Some((t.id, word.object))
-    })
+    });
+    // A thread that parks counts its token down from 0, which looks like the taking of a lock until it sleeps on the -1.
+    // SAFETY: a word that is held is mapped.
+    holder.filter(|_| unsafe { word(address) }.load(Relaxed) != -1)
 }
 
 /// Whether a lock is a word that some thread sleeps on: of what was taken once, that proves a lock.
 fn is_waited_for(held: &record::Held) -> bool {
     let mut threads = scheduler().threads.iter();
-    held.kind == ObjectKind::LockWord && threads.any(|t| futex(t.wait) == Some(held.object.address))
+    let address = held.object.address;
+    held.kind == ObjectKind::LockWord
+        && threads.any(|t| futex(t.wait) == Some(address))
+        && word_holder(address).is_some()
 }
 
 /// The stack of a thread where it left the program's code.

@@ -14,7 +14,7 @@
 
 use crate::held::Held;
 use crate::thread::{FixedState, Thread};
-use alloc::collections::BTreeSet;
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use deadheat_model::{ObjectKind, Operation, ThreadId};
 use deadheat_wire::record::{Busy, Notice, Record};
@@ -35,11 +35,10 @@ const BUSY: usize = 16;
 #[derive(Default)]
 struct Visits {
     first: Option<ThreadId>,
-    last: Option<ThreadId>,
     /// Several threads came.
     several: bool,
-    /// One of them came more than once.
-    again: bool,
+    /// The stack of the first that came more than once.
+    again: Option<Vec<u64>>,
     /// From where, ascending.
     places: Vec<u64>,
     /// Those of them to which a thread came that had been at another object before.
@@ -51,15 +50,17 @@ struct Visits {
 }
 
 impl Visits {
-    fn by(&mut self, thread: ThreadId, place: u64, later: bool) {
+    fn by(&mut self, t: &Thread, place: u64, later: bool) {
+        let thread = t.id;
         let first = *self.first.get_or_insert(thread);
         self.several |= first != thread;
-        self.again |= self.last.is_some() && (first == thread || self.last == Some(thread));
-        self.last = Some(thread);
         if self.counts.len() <= thread.index() {
             self.counts.resize(thread.index() + 1, 0);
         }
         self.counts[thread.index()] += 1;
+        if self.counts[thread.index()] == 2 {
+            self.again.get_or_insert_with(|| crate::stuck::stack(t));
+        }
         if later
             && self.later.len() < PLACES
             && let Err(at) = self.later.binary_search(&place)
@@ -82,8 +83,8 @@ struct Visited {
     begun: HashMap<u32, u64, FixedState>,
     /// Who came from each place first.
     by: HashMap<u64, ThreadId, FixedState>,
-    /// Places of objects that several threads came to.
-    sets: BTreeSet<deadheat_wire::record::Visited>,
+    /// Places of objects that several threads came to, one for all that differ in their stacks alone.
+    sets: BTreeMap<(Vec<u64>, Vec<u64>, bool), deadheat_wire::record::Visited>,
     /// Those of them that were come to most often, descending.
     busy: Vec<Busy>,
     cut: u64,
@@ -104,9 +105,10 @@ impl Visited {
             later: visits.later,
             again: visits.again,
         };
-        if !visits.several || self.sets.contains(&set) {
+        let key = (set.places.clone(), set.later.clone(), set.again.is_some());
+        if !visits.several || self.sets.contains_key(&key) {
         } else if self.sets.len() < SETS {
-            self.sets.insert(set);
+            self.sets.insert(key, set);
         } else {
             self.cut += 1;
         }
@@ -189,7 +191,7 @@ fn note(t: &Thread, object: u64, place: u64, what: u64) {
     {
         let later = *visited.begun.entry(t.id.0).or_insert(object) != object;
         visited.by.entry(place).or_insert(t.id);
-        visited.present.entry(object).or_default().by(t.id, place, later);
+        visited.present.entry(object).or_default().by(t, place, later);
     }
 }
 
@@ -215,7 +217,7 @@ pub fn finish() {
         .into_iter()
         .for_each(|(object, visits)| visited.is_over(object, visits));
     crate::report::write(&Record::Busy(visited.busy));
-    crate::report::write(&Record::Places(visited.sets.into_iter().collect()));
+    crate::report::write(&Record::Places(visited.sets.into_values().collect()));
     if visited.cut > 0 {
         crate::report::write(&Record::Notice(Notice::Cut {
             what: "places of synchronisation".into(),

@@ -78,7 +78,7 @@ pub struct Scheduler {
     alone: bool,
     waited_outside: bool,
     /// Virtual time that passed before its turn by the policy's choice, nanoseconds.
-    hurried: u64,
+    pub hurried: u64,
     /// A thread that waits for itself by way of others, and since which point.
     ring: Option<(ThreadId, u64)>,
 }

@@ -343,7 +343,7 @@ pub struct Pair {
 }
 
 /// From where several threads came to an object of synchronisation.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Visited {
     /// From which places, ascending. A place is a number as policies see it.
     pub places: Vec<u64>,
@@ -351,8 +351,8 @@ pub struct Visited {
     pub by: Vec<ThreadId>,
     /// Those of them to which a thread came that had been at another object before, ascending.
     pub later: Vec<u64>,
-    /// Whether some thread came more than once.
-    pub again: bool,
+    /// If some thread came more than once: the stack of the first to come again.
+    pub again: Option<Vec<u64>>,
 }
 
 /// How often threads came to an object of synchronisation.
@@ -525,6 +525,8 @@ pub struct Ended {
     /// Signals and broadcasts of condition variables: they wake whoever waits at that moment, and nobody who comes
     /// later.
     pub wakes: u64,
+    /// Virtual nanoseconds that the policy let pass, to end a sleep or a timed wait, while other threads could have run.
+    pub hurried_ns: u64,
     /// Whether it started other processes, or became another program.
     pub others: bool,
     /// Whether the thread of [`Targets::stop`](crate::plan::Targets::stop) stopped at one of the statements.

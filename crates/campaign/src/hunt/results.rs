@@ -14,7 +14,7 @@ use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
-use deadheat_report::finding::{self, Finding, Report, Stats};
+use deadheat_report::finding::{self, AtomicityCandidate, Finding, Report, Stats};
 
 /// What a hunt has judged.
 pub(super) struct Judged {
@@ -32,6 +32,8 @@ pub(super) struct Judged {
     pub misuses: Vec<SeenMisuse>,
     /// Warnings of the static stage.
     pub suspects: Suspects,
+    /// See [`crate::exploration::Explored::harmless`].
+    pub harmless: Vec<(Vec<u64>, u32)>,
 }
 
 /// A finding and the execution that shows it.
@@ -48,6 +50,7 @@ impl Work<'_> {
             crash,
             misuses,
             suspects,
+            ..
         } = &judged;
         let mut names = Names::new(&phase.sites);
         let mut found: Vec<Found> = Vec::new();
@@ -282,8 +285,19 @@ impl Work<'_> {
             plain_runs: self.options.plain,
             plain_failures: self.failures,
             first_failure: self.first_failure(),
+            harmless: self.harmless(judged, phase),
             exploration: None,
         }
+    }
+
+    fn harmless(&self, judged: &Judged, phase: &PhaseOne) -> Vec<AtomicityCandidate> {
+        let context = Context::of(&self.baseline.run.records, 0);
+        let mut names = Names::new(&phase.sites);
+        let named = judged.harmless.iter().map(|(stack, tries)| AtomicityCandidate {
+            stack: names.of(&context).stack(stack, false),
+            tries: *tries,
+        });
+        named.collect()
     }
 
     /// The first run that ended badly, whatever other schedules lead to.

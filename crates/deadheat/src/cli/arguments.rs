@@ -668,7 +668,7 @@ pub struct Output {
     /// Write the report to a file
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
-    /// List suspected findings too
+    /// List suspected findings too, and the atomicity candidates that a hunt tried without harm
     #[arg(long)]
     pub suspected: bool,
     /// Exit with status 1 from this verdict on: suspected, real or harmful
