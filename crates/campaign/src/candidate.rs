@@ -5,7 +5,8 @@ use crate::site_index::SiteIndex;
 use crate::statement::Statement;
 use deadheat_confirm::candidate::meetings;
 use deadheat_confirm::{Case, Records};
-use deadheat_model::{FindingKind, ObjectId, SiteId};
+use deadheat_model::{FindingKind, ObjectId, ObjectKind, SiteId};
+use deadheat_wire::object::FLAG_STREAM;
 use deadheat_wire::plan::{Plan, Scheduling, Side, Targets};
 use deadheat_wire::record::{Memory, Module, Pair, ThreadCreated, Witness};
 use serde::{Deserialize, Serialize};
@@ -110,7 +111,7 @@ impl Candidates {
                 continue;
             };
             let known = named.get(&(a.min(b), a.max(b))).copied();
-            if known.is_some_and(|precise| precise || !pair.precise) {
+            if known.is_some_and(|precise| precise || !pair.precise) || under_stream_locks(pair, sites) {
                 continue;
             }
             named.insert((a.min(b), a.max(b)), pair.precise);
@@ -148,6 +149,19 @@ impl Candidates {
         all.sort_by_key(|c| !c.precise);
         all
     }
+}
+
+/// Whether a lock that the C library takes inside a call may keep the two apart. The call's site stands outside that lock, and
+/// does not tell of which stream it is.
+fn under_stream_locks(pair: &Pair, sites: &SiteIndex) -> bool {
+    let in_call = |w: &Witness| {
+        sites
+            .site(w.access.site)
+            .is_some_and(|site| site.desc.flags & FLAG_STREAM != 0)
+    };
+    let holds = |w: &Witness| w.held.iter().any(|lock| lock.kind == ObjectKind::Stream);
+    let (a, b) = (&pair.first, &pair.second);
+    in_call(a) && (holds(b) || in_call(b)) || holds(a) && in_call(b)
 }
 
 /// The two statements of a pair, in order.

@@ -189,7 +189,7 @@ fn order(m: &Meeting, run: &Run, role: &dyn Fn(&Witness) -> String) -> Order {
         before: value(&first.before, size).filter(|_| same_start),
         after: value(&m.after, size).filter(|_| same_start),
         outcome: if m.torn {
-            format!("between the other's read and its write: {}", ending(&Outcome::of(run)))
+            format!("{}{}", words::TORN, ending(&Outcome::of(run)))
         } else {
             ending(&Outcome::of(run))
         },
@@ -445,10 +445,18 @@ impl Described<'_> {
     pub fn waiting(&mut self, threads: &[record::Waiting]) -> Vec<Waiting> {
         let one = |w: &record::Waiting| {
             let stack = self.stack(&w.stack, false);
+            let is_before = |other: &&record::Waiting| match w.reason {
+                WaitReason::Object(ObjectKind::RwLock, lock) => {
+                    Some(other.thread) == w.holder && other.held.iter().all(|held| held.object != lock)
+                }
+                _ => false,
+            };
+            let writer = threads.iter().find(is_before);
+            let behind = writer.map(|w| format!(" behind {}, which waits to write", self.thread(w.thread).label()));
             Waiting {
                 thread: self.standing(w.thread, &stack),
-                wants: self.wants(&w.reason),
-                holder: w.holder.map(|h| h.0),
+                wants: self.wants(&w.reason) + &behind.unwrap_or_default(),
+                holder: w.holder.filter(|_| writer.is_none()).map(|h| h.0),
                 locks: w.held.iter().map(|h| self.lock(h)).collect(),
                 stack,
             }
@@ -477,6 +485,7 @@ pub(crate) fn kind_of_object(kind: ObjectKind) -> &'static str {
         ObjectKind::Mutex => "mutex",
         ObjectKind::RwLock => "read-write lock",
         ObjectKind::SpinLock => "spin lock",
+        ObjectKind::Stream => "stream",
         ObjectKind::Condition => "condition variable",
         ObjectKind::Barrier => "barrier",
         ObjectKind::Semaphore => "semaphore",

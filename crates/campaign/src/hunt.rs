@@ -515,7 +515,12 @@ impl Work<'_> {
             stop: &|| stage.stopped() || until.is_some_and(|until| Instant::now() >= until),
             harm: &|outcome| baseline.harm(outcome),
         };
+        let stop = minimiser.stop;
         let result = minimisation::minimise(minimiser, cases, rings, bad, self.jobs());
+        if stop() && (!bad.is_empty() || cases.iter().any(|case| case.harm.is_some())) {
+            let told = "time ran out while schedules were minimised: stories may be missing, or have more preemptions than needed";
+            self.notices.push(told.into());
+        }
         self.trouble = self.trouble.take().or(result.err().map(|e| e.to_string()));
     }
 

@@ -163,7 +163,7 @@ fn what(kind: MisuseKind, objects: &[Lock], who: &dyn Fn(&str) -> String) -> Str
         MisuseKind::StackOfHeld => format!("ends, and with its stack goes {it}, {holds}"),
         MisuseKind::EndHolding => format!("ends and still holds {it}"),
         MisuseKind::ExitHolding => format!("still holds {it}, which other processes use, when the process ends"),
-        MisuseKind::UseUninitialised => format!("locks {it}, which was not initialised, or was overwritten"),
+        MisuseKind::UseUninitialised => format!("uses {it}, which was not initialised, or was overwritten"),
         MisuseKind::ThreadLeak => "has ended and is neither joined nor detached (a thread leak)".into(),
         MisuseKind::HandlerAllocates => {
             "calls the allocator in a signal's handler, which is not safe if the signal interrupts the allocator".into()

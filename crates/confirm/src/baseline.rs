@@ -221,8 +221,15 @@ fn fifo(stage: &Stage, plan: &Plan, number: usize) -> Result<Vec<Run>, RunError>
     Ok(runs)
 }
 
-/// Whether the program was ever ready for its client.
+/// Whether the program was ever ready for its client, and the shell found that.
 fn ready(run: &Run) -> Result<(), RunError> {
+    if let Some(client) = run
+        .client
+        .as_ref()
+        .filter(|client| matches!(client.status, Some(126 | 127)))
+    {
+        return Err(RunError::Client(std::io::Error::other(client.output.trim())));
+    }
     let never = run.client.as_ref().is_some_and(|client| !client.started);
     let stopped = |reason| matches!(run.end, End::Stopped(given) if given == reason);
     if !never || stopped(StopReason::Interrupted) {

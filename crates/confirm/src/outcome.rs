@@ -90,6 +90,8 @@ impl Outcome {
             return Outcome::Sanitizer(line.trim().to_string());
         }
         let end = match (run.end, ended.map(|e| e.how)) {
+            // A server is asked to end when its client has.
+            (End::Exit(0), Some(EndKind::Signal(libc::SIGTERM))) if run.client.is_some() => End::Exit(0),
             // A child process crashed, and its parent did not mind.
             (End::Exit(0), Some(EndKind::Signal(signal))) => End::Signal(signal),
             (end, _) => end,

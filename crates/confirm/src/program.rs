@@ -69,7 +69,7 @@ pub enum ProgramError {
     Foreign(PathBuf),
     /// Built by an ordinary compiler.
     #[error(
-        "`{0}` was not built with deadheat.\n  Build it again, for example:\n    deadheat cc -g -O1 -pthread {1}.c -o {1}\n    CC=\"deadheat cc\" CXX=\"deadheat c++\" make\n    deadheat build -- make -j4"
+        "`{0}` was not built with deadheat.\n  Build it again, for example:\n    deadheat cc -g -O1 -pthread {1}.c -o {1}\n    CC=\"deadheat cc\" CXX=\"deadheat c++\" make\n    deadheat build -- make -j4\n  Objects of a ThreadSanitizer build only need to be linked again: deadheat cc -fsanitize=thread *.o"
     )]
     NotBuilt(PathBuf, String),
     /// Built by another version of deadheat, or some of it was.

@@ -39,6 +39,8 @@ pub enum ObjectKind {
     LockWord,
     /// A file descriptor.
     Descriptor,
+    /// The lock of a `FILE`.
+    Stream,
 }
 
 /// How a lock is held.

@@ -114,6 +114,15 @@ impl Filled<'_> {
         self.write(self.argument(n), length);
     }
 
+    /// What was received, unless the flags ask for the length of what is thrown away (`MSG_TRUNC`).
+    fn received(&mut self, flags: u32) {
+        const MSG_TRUNC: i32 = 0x20;
+        self.ir.position(self.before, self.call);
+        let truncates = self.ir.and(self.argument(flags), self.ir.int32(MSG_TRUNC));
+        let stores = self.ir.compare(LLVMIntEQ, truncates, self.ir.int32(0));
+        self.counted(1, Some(self.if_so(stores, self.ir.int(1))));
+    }
+
     /// So many bytes if the result is zero.
     fn if_zero(&mut self, n: u32, bytes: u64) {
         self.ir.position(self.before, self.call);
@@ -187,7 +196,9 @@ impl Filled<'_> {
         match name {
             "malloc" | "_Znwm" | "_Znam" if self.shaped("n", 'p') => self.allocated(None),
             "calloc" if self.shaped("nn", 'p') => self.allocated(Some(self.argument(1))),
-            "read" | "pread" | "pread64" | "recv" | "recvfrom" if self.shaped("ipn", 'n') => self.counted(1, None),
+            "read" | "pread" | "pread64" if self.shaped("ipn", 'n') => self.counted(1, None),
+            "recv" | "recvfrom" if !checked && self.shaped("ipni", 'n') => self.received(3),
+            "recv" | "recvfrom" if checked && self.shaped("ipnni", 'n') => self.received(4),
             "readlink" if self.shaped("ppn", 'n') => self.counted(1, None),
             "getrandom" if self.shaped("pni", 'n') => self.counted(0, None),
             "fread" | "fread_unlocked" if !checked && self.shaped("pnnp", 'n') => {

@@ -10,7 +10,7 @@ use crate::ir::{self, Ir, Value, constant, is_integer, is_plain_pointer, llvm, o
 use crate::lock_lifetime;
 use crate::watched_statements::{Extent, Statement, result_of};
 use deadheat_model::{MemoryOrder, SiteKind};
-use deadheat_wire::object::{FLAG_INEXACT, FLAG_VOLATILE};
+use deadheat_wire::object::{FLAG_INEXACT, FLAG_STREAM, FLAG_VOLATILE};
 use llvm_sys::LLVMIntPredicate;
 use llvm_sys::core::*;
 
@@ -30,13 +30,54 @@ pub fn of_call(ir: &Ir, call: Value, found: &mut Vec<Statement>) {
         // The checking variants of _FORTIFY_SOURCE take the same arguments first.
         let plain = name.strip_prefix("__").and_then(|n| n.strip_suffix("_chk"));
         let (name, checked) = (plain.unwrap_or(&name), plain.is_some());
+        let first = call.found.len();
         let Call { ir, call, found } = call.library(name, checked);
         if !checked {
             descriptors::of_call(ir, call, name, found);
             lock_lifetime::of_call(call, name, found);
         }
         filled_buffers::of_call(ir, call, name, checked, found);
+        if locks_stream(name) {
+            found[first..]
+                .iter_mut()
+                .for_each(|statement| statement.flags |= FLAG_STREAM);
+        }
     }
+}
+
+/// Whether a function holds its stream's lock while it uses the caller's buffers.
+fn locks_stream(name: &str) -> bool {
+    let name = name.trim_start_matches("__isoc99_").trim_start_matches("__isoc23_");
+    matches!(
+        name,
+        "fread"
+            | "fgets"
+            | "gets"
+            | "getline"
+            | "getdelim"
+            | "__getdelim"
+            | "fscanf"
+            | "scanf"
+            | "fwrite"
+            | "fputs"
+            | "puts"
+    )
+}
+
+/// Stands for the position that `strtok` keeps between its calls: one variable in a linked program.
+fn strtok_position(ir: &Ir) -> Value {
+    let name = c"strtok_saved_position";
+    llvm!({
+        let known = LLVMGetNamedGlobal(ir.module, name.as_ptr());
+        if !known.is_null() {
+            return known;
+        }
+        let position = LLVMAddGlobal(ir.module, ir.ptr, name.as_ptr());
+        LLVMSetLinkage(position, llvm_sys::LLVMLinkage::LLVMWeakAnyLinkage);
+        LLVMSetVisibility(position, llvm_sys::LLVMVisibility::LLVMHiddenVisibility);
+        LLVMSetInitializer(position, LLVMConstNull(ir.ptr));
+        position
+    })
 }
 
 struct Call<'a> {
@@ -141,6 +182,7 @@ impl Call<'_> {
                 self.read(0, CString);
                 self.may_read(1, self.at_most(2));
             }
+            "strtok" if self.shaped("pp") => self.add(SiteKind::Write, strtok_position(self.ir), Extent::Bytes(8), 0),
             "strtok_r" | "__strtok_r" if self.shaped("ppp") => self.write(2, Extent::Bytes(8)),
             "strsep" | "__strsep_g" if self.shaped("pp") => self.read(0, Extent::Bytes(8)),
             "snprintf" | "vsnprintf" if self.shaped("pn") => {

@@ -520,6 +520,8 @@ impl Frame {
             .iter()
             .any(|d| self.file.starts_with(d))
             || self.file.contains("/rustlib/src/rust/library/")
+            // Some releases of rustc name them from the top of their own tree.
+            || ["library/core/src/", "library/alloc/src/", "library/std/src/", "library/test/src/"].iter().any(|d| self.file.starts_with(d))
     }
 }
 

@@ -227,7 +227,10 @@ fn write_finding(out: &mut String, f: &Finding, sources: &mut Sources) -> std::f
         let first = first.map_or(order.first.clone(), |a| {
             format!("{} ({})", a.thread.label(), words::access(a.kind))
         });
-        writeln!(out, "  if {first} goes first: {values}{}", order.outcome)?;
+        match order.outcome.strip_prefix(words::TORN) {
+            Some(outcome) => writeln!(out, "  if {first} comes {}{values}{outcome}", words::TORN)?,
+            None => writeln!(out, "  if {first} goes first: {values}{}", order.outcome)?,
+        }
     }
     if f.verdict == Verdict::Real && f.orders.len() > 1 && f.orders.iter().all(words::ends_badly) {
         writeln!(out, "  either order ends badly: laid to no order")?;

@@ -4,6 +4,9 @@ use crate::finding::{Access, Finding, Object, Order, own};
 use crate::freed_block;
 use deadheat_model::{AccessKind, Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
 
+/// How the outcome of an order begins in which a statement that reads and writes came apart.
+pub const TORN: &str = "between the other's read and its write: ";
+
 /// `read`, `write`, and so on.
 pub fn access(kind: AccessKind) -> &'static str {
     match kind {

@@ -97,6 +97,11 @@ pub fn retry() {
     }
 }
 
+/// A thread has a table of descriptors of its own: a number is no longer one object.
+pub fn unshared() {
+    crate::annotations::benign(dh_descriptors.as_ptr() as u64, DESCRIPTORS * DESCRIPTOR_SIZE);
+}
+
 /// Whether a descriptor has one of these events now.
 pub fn ready(fd: i32, events: i16) -> bool {
     let mut one = libc::pollfd { fd, events, revents: 0 };

@@ -12,8 +12,8 @@ use deadheat_wire::record::{Memory, Notice, Record, Step, StepKind};
 const MOST: u64 = 20_000;
 /// Events are written in chunks of this many.
 const CHUNK: usize = 64;
-/// Frames kept of each event's stack.
-const FRAMES: usize = 6;
+/// Frames kept of each event's stack: enough to get out of a standard library that was not optimised.
+const FRAMES: usize = 14;
 
 struct Trace {
     on: bool,

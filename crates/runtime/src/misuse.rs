@@ -194,9 +194,9 @@ pub fn uses_destroyed(t: &Thread, kind: ObjectKind, a: u64) {
     tell(t, MisuseKind::UseDestroyed, &[(kind, a)], None, true);
 }
 
-/// `t` locks a mutex of a kind that there is not. In a freed block that is a use after free, and told as one.
+/// `t` uses a mutex of a kind that there is not. In a freed block that is a use after free, and told as one.
 #[cold]
-pub fn locks_invalid(t: &Thread, a: u64, kind: i32) {
+pub fn uses_invalid(t: &Thread, a: u64, kind: i32) {
     if kind == -1 {
         uses_destroyed(t, ObjectKind::Mutex, a);
     } else if !crate::quarantine::is_near(a) {
@@ -210,7 +210,7 @@ pub fn destroys_mutex(t: &Thread, a: u64) {
     let (taken, kind) = unsafe { (word(a).load(Relaxed) != 0, word(a + KIND).load(Relaxed)) };
     let mutex = (ObjectKind::Mutex, a);
     if kind < 0 {
-        return uses_destroyed(t, ObjectKind::Mutex, a);
+        return uses_invalid(t, a, kind);
     }
     if kind & SHARED != 0 {
         return;

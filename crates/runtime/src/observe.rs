@@ -322,7 +322,7 @@ pub fn destroyed(addr: u64, len: u64) {
 
 /// The same; `freed` tells that the running thread frees the memory.
 fn gone(addr: u64, len: u64, freed: bool) {
-    const KINDS: [ObjectKind; 8] = [
+    const KINDS: [ObjectKind; 9] = [
         ObjectKind::Mutex,
         ObjectKind::RwLock,
         ObjectKind::SpinLock,
@@ -331,6 +331,7 @@ fn gone(addr: u64, len: u64, freed: bool) {
         ObjectKind::Semaphore,
         ObjectKind::Once,
         ObjectKind::Futex,
+        ObjectKind::Stream,
     ];
     let mut held = Vec::new();
     let observer = OBSERVER.get();

@@ -6,8 +6,9 @@
 
 use deadheat_model::SiteKind;
 
-/// Operations in a row that make a spin.
-const ROUNDS: u32 = 64;
+/// Operations in a row that make a spin: more than the hundred after which Rust's locks announce themselves and sleep, or
+/// no schedule would get them there while another thread can run. One that goes on loses its turn after half as many.
+const ROUNDS: u32 = 128;
 /// Addresses that a spin loop may look at.
 const WIDTH: usize = 4;
 
@@ -53,7 +54,7 @@ impl Spin {
         if self.rounds < ROUNDS {
             return None;
         }
-        self.rounds = 0;
+        self.rounds = ROUNDS / 2;
         Some((self.count == 1).then_some(address))
     }
 

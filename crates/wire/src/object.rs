@@ -83,6 +83,8 @@ pub const FLAG_BITFIELD: u8 = 16;
 pub const FLAG_INEXACT: u8 = 32;
 /// Flag: the range is sent to a descriptor, whose number a plain body has in the upper half of the length's register.
 pub const FLAG_SENT: u8 = 64;
+/// Flag: the C library makes the access while it holds the lock of a stream.
+pub const FLAG_STREAM: u8 = 128;
 
 /// Unit flag: the unit has inline assembly that may synchronise unseen.
 pub const UNIT_OPAQUE_ASSEMBLY: u32 = 1;

@@ -97,6 +97,14 @@ impl Work<'_> {
     fn always_bad(&mut self, outcome: Outcome, harm: Harm) -> Option<BadRun> {
         let judge = self.judge;
         match judge.happened(&Baseline::plan(), &self.baseline.run) {
+            Ok(None) if self.stop() && !matches!(outcome, Outcome::Exit(_)) => {
+                let told = format!(
+                    "the ordinary runs end badly ({}), and no time was left to look into it",
+                    harm.detail
+                );
+                self.trouble.get_or_insert(told);
+                None
+            }
             Ok(shown) => shown.map(|shown| BadRun {
                 outcome,
                 harm,

@@ -258,7 +258,8 @@ impl Work<'_> {
         let settled =
             cases().filter(|c| c.settled.is_some()).count() + rings.iter().filter(|c| c.settled.is_some()).count();
         let candidates = cases().count() + rings.len();
-        let done = settled == candidates && (phase.done(true) || self.options.extent != Extent::Hunt);
+        let looked = phase.done(true) || self.baseline.has_one_schedule();
+        let done = settled == candidates && (looked || self.options.extent != Extent::Hunt);
         let stopped = match () {
             () if self.interrupted() => Some("interrupted".to_string()),
             () if self.trouble.is_some() => self.trouble.clone(),

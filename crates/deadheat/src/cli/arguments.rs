@@ -156,8 +156,9 @@ to the list's directory.
 
 Columns: seconds of a run without deadheat, of phase 1 (detection), of phase 2 (directed
 and undirected runs, minimising); runs; predicted pairs and cycles; findings that were
-shown, and those that harm; runs without deadheat that failed; and how often a directed
-run shows a finding, as a mean over findings. Findings themselves: deadheat report.
+shown, and those that harm; runs without deadheat that failed; the number of the first
+run of this hunt that failed; and how often a directed run shows a finding, as a mean
+over findings. Findings themselves: deadheat report.
 
 Exit status: 0 nothing real, 1 a real finding in some program, 2 wrong usage, 3 some
 program could not be hunted in.";

@@ -132,6 +132,8 @@ fn test(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     let log = each_test::Log::new().map_err(|e| DriverError::Refused(format!("no temporary file: {e}")))?;
     let mut command = cargo.command("test", &ours, Some(&words))?;
     command.env(each_test::LOG, log.path());
+    // A backtrace reads all debug information in every run that panics; reports have stacks of their own.
+    command.env("RUST_BACKTRACE", "0");
     let status = finished(command)?;
     // Runners end well whatever they find; another status is cargo's own.
     Ok(if status == ExitCode::SUCCESS {
@@ -159,7 +161,7 @@ fn select(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
 
 /// `deadheat report` and `deadheat replay` on this workspace's store.
 fn stored(command: &OsString, arguments: &[OsString]) -> Result<ExitCode, DriverError> {
-    let cargo = Cargo::prepare(&[])?;
+    let cargo = Cargo::find(&[])?;
     let mut deadheat = Command::new(runner("deadheat")?);
     deadheat.arg(command);
     if !names(before_dashes(arguments), "--store") {

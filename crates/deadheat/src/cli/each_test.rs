@@ -98,7 +98,9 @@ fn one(each: &EachTest, program: &OsString, name: &str, arguments: &[OsString]) 
     anstream::println!("test {name} ... {told}");
     let status = exit::status(&hunt.report, each.output.fail_on.0, hunt.interrupted);
     log(if hunt.trouble.is_some() { exit::FAILED } else { status });
-    if real > 0 || each.output.suspected && suspected > 0 || hunt.trouble.is_some() {
+    // Of a failure that is laid to no schedule the notes tell.
+    let failed = real > 0 || stats.first_failure.is_some();
+    if failed || each.output.suspected && suspected > 0 || hunt.trouble.is_some() {
         let _ = output::finish(
             &hunt.report,
             &quiet,

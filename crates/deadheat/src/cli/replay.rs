@@ -9,7 +9,7 @@ use deadheat_campaign::confirm::{Oracle, Outcome, Program, Stage, StageOptions};
 use deadheat_campaign::describe::ending;
 use deadheat_campaign::input::{Input, hash_file};
 use deadheat_campaign::replay::{self, ReplayError};
-use deadheat_campaign::report::{Finding, exit};
+use deadheat_campaign::report::{Finding, exit, words};
 use deadheat_campaign::store::{Execution, StoreError};
 use deadheat_campaign::token::{Token, TokenError};
 use std::io::Write;
@@ -41,6 +41,9 @@ pub fn replay(arguments: Arguments) -> ExitCode {
     let token = arguments.id.starts_with("dh1.");
     if token && arguments.program.is_empty() {
         return misused(&"with a token, name the program: deadheat replay TOKEN -- PROGRAM ARGS");
+    }
+    if !token && arguments.serving.client().is_some() {
+        return misused(&"a stored finding is replayed with the client of its hunt; --with is for tokens");
     }
     let found = if token {
         from_token(&arguments)
@@ -144,6 +147,17 @@ fn run(
     let shown = again.by_policy.run();
     let _ = std::io::stdout().write_all(&shown.stdout.kept);
     let _ = std::io::stderr().write_all(&shown.stderr.kept);
+    for line in shown.client.iter().flat_map(|client| client.output.lines()) {
+        anstream::eprintln!("client: {line}");
+    }
+    if let Some(finding) = finding {
+        anstream::eprintln!(
+            "deadheat: {} is of {}: {}",
+            arguments.id,
+            input.told(),
+            words::summary(finding)
+        );
+    }
     let name = if arguments.id.starts_with("dh1.") {
         "the execution"
     } else {

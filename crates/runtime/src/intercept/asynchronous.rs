@@ -2,23 +2,22 @@
 //! nothing is called unordered after one. Who waits for an operation gives the turn up and looks again, since it may be another
 //! thread of the program that lets it complete. On x86-64 the names that end in 64 take the same.
 
-use super::{cancel, interpose, not_modelled, unmodelled};
+use super::{cancel, interpose, not_modelled, notification, unmodelled};
 use crate::real::real;
 use crate::sys::fail;
 use crate::thread::{NEVER, Thread};
 use crate::token::{give_way, wait};
 use crate::wait::{Outcome, Wait};
 use crate::{clock, unordered};
+use core::iter::once;
 use deadheat_model::Operation;
 use libc::{aiocb, c_int, sigevent, timespec};
 
 /// An operation is begun.
-unsafe fn begins(call: &'static str, control: *const aiocb) {
+fn begins(call: &'static str) {
     not_modelled(call);
     unordered::stop();
     unmodelled::takes_real_time();
-    // SAFETY: the caller's control block.
-    unsafe { unmodelled::tells(&raw const (*control).aio_sigevent) };
 }
 
 /// The control blocks of the caller's list.
@@ -29,9 +28,23 @@ unsafe fn listed(list: *const *const aiocb, count: c_int) -> impl Iterator<Item 
         .filter(|control| !control.is_null())
 }
 
-fn error(control: *const aiocb) -> c_int {
+fn real_error(control: *const aiocb) -> c_int {
     // SAFETY: a control block of the program's.
     unsafe { real!(aio_error: fn(*const aiocb) -> c_int)(control) }
+}
+
+/// Whether the C library is still at an operation.
+pub fn is_in_progress(control: *const aiocb) -> bool {
+    real_error(control) == libc::EINPROGRESS
+}
+
+/// The state of an operation, for the program.
+fn error(control: *const aiocb) -> c_int {
+    let error = real_error(control);
+    if error != libc::EINPROGRESS {
+        notification::collect();
+    }
+    error
 }
 
 fn is_done(control: *const aiocb) -> bool {
@@ -53,17 +66,20 @@ fn wait_until(t: &mut Thread, deadline: u64, done: impl Fn() -> bool) -> c_int {
 }
 
 interpose! {
-    fn aio_read(_t; control: *mut aiocb) -> c_int {
-        begins("aio_read", control);
-        real!(aio_read: fn(*mut aiocb) -> c_int)(control)
+    fn aio_read(t; control: *mut aiocb) -> c_int {
+        begins("aio_read");
+        let begin = real!(aio_read: fn(*mut aiocb) -> c_int);
+        notification::by_blocks(t, once(control), |_| begin(control))
     }
-    fn aio_write(_t; control: *mut aiocb) -> c_int {
-        begins("aio_write", control);
-        real!(aio_write: fn(*mut aiocb) -> c_int)(control)
+    fn aio_write(t; control: *mut aiocb) -> c_int {
+        begins("aio_write");
+        let begin = real!(aio_write: fn(*mut aiocb) -> c_int);
+        notification::by_blocks(t, once(control), |_| begin(control))
     }
-    fn aio_fsync(_t; operation: c_int, control: *mut aiocb) -> c_int {
-        begins("aio_fsync", control);
-        real!(aio_fsync: fn(c_int, *mut aiocb) -> c_int)(operation, control)
+    fn aio_fsync(t; operation: c_int, control: *mut aiocb) -> c_int {
+        begins("aio_fsync");
+        let begin = real!(aio_fsync: fn(c_int, *mut aiocb) -> c_int);
+        notification::by_blocks(t, once(control), |_| begin(operation, control))
     }
     fn aio_error(t; control: *const aiocb) -> c_int {
         if !is_done(control) {
@@ -79,18 +95,27 @@ interpose! {
     }
     fn lio_listio(t; mode: c_int, list: *const *const aiocb, count: c_int, event: *mut sigevent) -> c_int {
         let mut all = listed(list, count).filter(|control| (**control).aio_lio_opcode != libc::LIO_NOP);
-        all.clone().for_each(|control| begins("lio_listio", control));
-        let begin = real!(lio_listio: fn(c_int, *const *const aiocb, c_int, *mut sigevent) -> c_int);
-        if mode != libc::LIO_WAIT {
-            unmodelled::tells(event);
-            return begin(mode, list, count, event);
+        begins("lio_listio");
+        let begin = real!(lio_listio: fn(c_int, *const *const aiocb, c_int, *const sigevent) -> c_int);
+        let waits = mode == libc::LIO_WAIT;
+        let (mode, event) = if waits { (libc::LIO_NOWAIT, core::ptr::null_mut()) } else { (mode, event) };
+        let begun = notification::by_blocks(t, all.clone().map(<*const aiocb>::cast_mut), |t| {
+            notification::by_event(t, event, |event| begin(mode, list, count, event))
+        });
+        if !waits {
+            return begun;
         }
-        let begun = begin(libc::LIO_NOWAIT, list, count, core::ptr::null_mut());
         match wait_until(t, NEVER, || all.clone().all(is_done)) {
             0 if begun != 0 || all.any(|control| error(control) != 0) => fail(libc::EIO),
             status => status,
         }
     }
+    fn aio_cancel(_t; fd: c_int, control: *mut aiocb) -> c_int {
+        let status = real!(aio_cancel: fn(c_int, *mut aiocb) -> c_int)(fd, control);
+        notification::collect();
+        status
+    }
+    fn aio_cancel64(_t; fd: c_int, control: *mut aiocb) -> c_int { aio_cancel(fd, control) }
     fn aio_read64(_t; control: *mut aiocb) -> c_int { aio_read(control) }
     fn aio_write64(_t; control: *mut aiocb) -> c_int { aio_write(control) }
     fn aio_fsync64(_t; operation: c_int, control: *mut aiocb) -> c_int { aio_fsync(operation, control) }

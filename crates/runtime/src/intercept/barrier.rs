@@ -1,4 +1,4 @@
-//! `pthread_barrier_*`: arrived at 0, round at 4, count at 8 (where glibc's init puts it).
+//! `pthread_barrier_*`: arrived at 0, round at 4, count at 8 (where glibc's init puts it), threads yet to leave at 16.
 //!
 //! Happens-before edges are kept per round, so that a thread that runs ahead into the next round gives
 //! nothing to those that still leave the last one.
@@ -10,13 +10,14 @@ use crate::thread::NEVER;
 use crate::token::{point, progress, wait};
 use crate::wait::{Wait, word};
 use core::ffi::c_void;
-use core::sync::atomic::Ordering::Relaxed;
+use core::sync::atomic::Ordering::{Relaxed, Release};
 use deadheat_model::{ObjectKind, Operation};
 use libc::c_int;
 
 const ROUND: u64 = 4;
 const COUNT: u64 = 8;
 const SHARED: u64 = 12;
+const LEAVING: u64 = 16;
 const SIZE: u64 = 32;
 const SERIAL_THREAD: c_int = -1;
 
@@ -37,7 +38,8 @@ interpose! {
         progress();
         if arrived == word(a + COUNT).load(Relaxed) {
             word(a).store(0, Relaxed);
-            word(a + ROUND).store(round.wrapping_add(1), Relaxed);
+            word(a + LEAVING).fetch_add(arrived - 1, Relaxed);
+            word(a + ROUND).store(round.wrapping_add(1), Release);
             observe::acquire_edge(t.id, ObjectKind::Barrier, edge(a, round));
             if is_shared {
                 shared::taken(t);
@@ -49,6 +51,7 @@ interpose! {
             t.shared = is_shared;
             wait(t, Wait::Barrier(a, round), Operation::Continue, NEVER);
         }
+        word(a + LEAVING).fetch_sub(1, Release);
         observe::acquire_edge(t.id, ObjectKind::Barrier, edge(a, round));
         if is_shared {
             shared::taken(t);
@@ -56,8 +59,10 @@ interpose! {
         0
     }
     fn pthread_barrier_destroy(t; barrier: *mut c_void) -> c_int {
-        misuse::destroys_barrier(t, barrier as u64, word(barrier as u64 + ROUND).load(Relaxed));
-        observe::destroyed(barrier as u64, SIZE);
+        let a = barrier as u64;
+        misuse::destroys_barrier(t, a, word(a + ROUND).load(Relaxed));
+        shared::until_left(t, ObjectKind::Barrier, a + LEAVING, word(a + SHARED).load(Relaxed) != 0);
+        observe::destroyed(a, SIZE);
         0
     }
 }

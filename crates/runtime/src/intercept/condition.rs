@@ -1,5 +1,6 @@
 //! `pthread_cond_*`. Waiters are known by the variable's address; nothing is kept in the variable itself
-//! but its clock and whether it was destroyed (glibc's flag word), and, if processes share it, a count of signals ([`shared`]).
+//! but its clock and whether it was destroyed (glibc's flag word), and, if processes share it, counts of signals
+//! and waiters ([`shared`]).
 
 use super::{interpose, mutex, shared};
 use crate::clock;
@@ -19,6 +20,7 @@ use libc::{c_int, timespec};
 const MONOTONIC: i32 = 2;
 const SHARED: i32 = 1;
 const DESTROYED: i32 = 4;
+const WAITERS: u64 = 8;
 const SIZE: u64 = 48;
 
 /// The flag word of a condition variable.
@@ -92,13 +94,19 @@ pub unsafe fn wait_on(t: &mut Thread, c: u64, m: u64, deadline: Option<u64>) -> 
         let is_shared = is_shared(c);
         // Before the mutex is given back, or a signal could come between.
         t.signals_seen = if is_shared { shared::signals(c) } else { 0 };
+        let count_waiter = |by| is_shared.then(|| word(c + WAITERS).fetch_add(by, Relaxed));
+        count_waiter(1);
         let count = match mutex::unlock(t, m, Some(c)) {
             Ok(count) => count,
-            Err(error) => return error,
+            Err(error) => {
+                count_waiter(-1);
+                return error;
+            }
         };
         t.shared = is_shared;
         let next = mutex::coming(t, m);
         let outcome = wait(t, Wait::Condition(c), next, deadline);
+        count_waiter(-1);
         if outcome == Outcome::Ready {
             observe::acquire_edge(t.id, ObjectKind::Condition, c);
             if is_shared {
@@ -163,6 +171,9 @@ interpose! {
     fn pthread_cond_destroy(t; cond: *mut c_void) -> c_int {
         must_be_live(t, cond as u64);
         misuse::destroys_condition(t, cond as u64);
+        if is_shared(cond as u64) {
+            shared::until_left(t, ObjectKind::Condition, cond as u64 + WAITERS, true);
+        }
         observe::destroyed(cond as u64, SIZE);
         flags(cond as u64).fetch_or(DESTROYED, Relaxed);
         0

@@ -106,7 +106,7 @@ pub unsafe fn lock(t: &mut Thread, a: u64, deadline: u64, count: i32) -> c_int {
     unsafe {
         let kind = word(a + KIND).load(Relaxed);
         if kind & !KINDS != 0 {
-            misuse::locks_invalid(t, a, kind);
+            misuse::uses_invalid(t, a, kind);
         }
         if kind < 0 {
             return libc::EINVAL;
@@ -184,7 +184,7 @@ pub unsafe fn unlock(t: &mut Thread, a: u64, waits: Option<u64>) -> Result<i32, 
     unsafe {
         let kind = word(a + KIND).load(Relaxed);
         if kind < 0 {
-            misuse::uses_destroyed(t, ObjectKind::Mutex, a);
+            misuse::uses_invalid(t, a, kind);
             return Err(libc::EINVAL);
         }
         let owner = word(a + OWNER).load(Relaxed);

@@ -102,9 +102,11 @@ interpose! {
         point(Operation::Continue);
         0
     }
-    fn sem_getvalue(_t; sem: *mut c_void, value: *mut c_int) -> c_int {
+    fn sem_getvalue(t; sem: *mut c_void, value: *mut c_int) -> c_int {
         point(acquire(sem as u64));
         *value = word(sem as u64).load(Relaxed);
+        // It tells of posts and of waits.
+        observe::told(t.id, ObjectKind::Semaphore, Some(sem as u64));
         0
     }
     fn sem_destroy(t; sem: *mut c_void) -> c_int {

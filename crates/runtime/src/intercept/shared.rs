@@ -5,11 +5,12 @@
 //! the same numbers, so owners are named by process and thread. What another process orders in between is not seen: in
 //! runs that look for pairs that nothing orders, whoever takes such an object is ordered after all that was done so far.
 
-use crate::thread::Thread;
-use crate::wait::word;
+use crate::thread::{NEVER, Thread};
+use crate::token::wait;
+use crate::wait::{Wait, word};
 use crate::{observe, sys};
 use core::sync::atomic::Ordering::Relaxed;
-use deadheat_model::{ObjectKind, ThreadId};
+use deadheat_model::{ObjectKind, Operation, ThreadId};
 
 /// Bits of an owner's word that hold the thread's number plus one; the process's id lies above, below the sign.
 const THREAD_BITS: u32 = 10;
@@ -95,4 +96,14 @@ pub fn signals(condition: u64) -> i32 {
 pub fn signal(condition: u64) {
     // SAFETY: as above.
     unsafe { word(condition) }.fetch_add(1, Relaxed);
+}
+
+/// Waits until the count at an address is zero. Whoever was let go looks at the object once more, so, as in the C library,
+/// destroying it waits for them.
+pub fn until_left(t: &mut Thread, kind: ObjectKind, count: u64, is_shared: bool) {
+    // SAFETY: a word of an object that lives until this returns.
+    while unsafe { word(count) }.load(Relaxed) != 0 {
+        t.shared = is_shared;
+        wait(t, Wait::Lock(kind, count), Operation::Continue, NEVER);
+    }
 }

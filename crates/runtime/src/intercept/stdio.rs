@@ -1,8 +1,9 @@
 //! stdio. `flockfile` is kept in the model only: taken for real it would make other threads block inside
-//! libc. Calls that read wait for the descriptor when the buffer is empty and it is a pipe, socket or
+//! libc. Once a program has used it, calls that lock their stream by themselves wait for that lock first.
+//! Calls that read wait for the descriptor when the buffer is empty and it is a pipe, socket or
 //! terminal; what libc reads beyond its first fill blocks with the token held.
 
-use super::{frame, interpose};
+use super::{frame, frame_at, interpose};
 use crate::descriptors::{file_type, told, until_ready};
 use crate::held::Held;
 use crate::observe;
@@ -12,7 +13,7 @@ use crate::wait::Wait;
 use alloc::boxed::Box;
 use core::arch::global_asm;
 use core::ffi::{CStr, c_void};
-use core::sync::atomic::{AtomicI32, Ordering::Relaxed};
+use core::sync::atomic::{AtomicBool, AtomicI32, AtomicUsize, Ordering::Relaxed};
 use deadheat_model::{LockMode, ObjectKind, Operation};
 use hashbrown::HashMap;
 use libc::{c_char, c_int, c_uint};
@@ -32,7 +33,11 @@ struct FileLock {
 
 static LOCKS: Held<HashMap<u64, Box<FileLock>, FixedState>> = Held::new(HashMap::with_hasher(FixedState));
 
+/// Whether there are any.
+static ANY_LOCK: AtomicBool = AtomicBool::new(false);
+
 fn lock_of(file: File) -> &'static mut FileLock {
+    ANY_LOCK.store(true, Relaxed);
     let fresh = || {
         Box::new(FileLock {
             word: AtomicI32::new(0),
@@ -63,17 +68,21 @@ pub unsafe extern "C" fn flockfile(file: File) {
     };
     t.frame = frame!();
     point(Operation::Continue);
+    lock(t, file);
+}
+
+fn lock(t: &mut Thread, file: File) {
     let lock = lock_of(file);
     while !take(t, lock) {
         wait(
             t,
-            Wait::Lock(ObjectKind::SpinLock, &raw const lock.word as u64),
+            Wait::Lock(ObjectKind::Stream, &raw const lock.word as u64),
             Operation::Continue,
             NEVER,
         );
     }
     if lock.count == 1 {
-        observe::acquired(t.id, ObjectKind::SpinLock, file as u64, LockMode::Write);
+        observe::acquired(t.id, ObjectKind::Stream, file as u64, LockMode::Write);
     }
     token::progress();
 }
@@ -86,15 +95,27 @@ pub unsafe extern "C" fn funlockfile(file: File) {
         return unsafe { crate::real::real!(funlockfile: fn(File) -> ())(file) };
     };
     t.frame = frame!();
+    unlock(t, file);
+    point(Operation::Continue);
+}
+
+fn unlock(t: &Thread, file: File) {
     let lock = lock_of(file);
     if lock.owner == t.id.0 && lock.count > 0 {
         lock.count -= 1;
         if lock.count == 0 {
-            observe::released(t.id, ObjectKind::SpinLock, file as u64, LockMode::Write);
+            observe::released(t.id, ObjectKind::Stream, file as u64, LockMode::Write);
             lock.word.store(0, Relaxed);
         }
     }
-    point(Operation::Continue);
+}
+
+/// A call locks the file and gives it back, with no scheduling point between.
+fn pass_lock(t: &mut Thread, file: File) {
+    if LOCKS.get().contains_key(&(file as u64)) {
+        lock(t, file);
+        unlock(t, file);
+    }
 }
 
 /// Waits until reading from the file will not block at once.
@@ -123,6 +144,9 @@ unsafe fn before_read(t: &mut Thread, file: File) {
 macro_rules! readers {
     ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty, $file:expr;)*) => { interpose! { $(
         fn $name(t; $($p: $ty),*) -> $r {
+            if !stringify!($name).ends_with("_unlocked") && stringify!($name) != "__uflow" {
+                pass_lock(t, $file);
+            }
             before_read(t, $file);
             crate::real::real!($name: fn($($ty),*) -> $r)($($p),*)
         }
@@ -131,6 +155,7 @@ macro_rules! readers {
 
 unsafe extern "C" {
     static stdin: File;
+    static stdout: File;
 }
 
 readers! {
@@ -173,42 +198,66 @@ interpose! {
             return libc::EBUSY;
         }
         if lock.count == 1 {
-            observe::acquired(t.id, ObjectKind::SpinLock, file as u64, LockMode::Write);
+            observe::acquired(t.id, ObjectKind::Stream, file as u64, LockMode::Write);
         }
         0
     }
 }
 
-/// Called by the forwarders below: waits if need be, gives the real function's address.
-unsafe extern "C" fn dh_before_scan(file: File, name: *const c_char) -> usize {
-    if let Some(t) = me() {
-        t.frame = frame!();
-        // SAFETY: the file of the caller of `fscanf`, or standard input.
-        unsafe { before_read(t, if file.is_null() { stdin } else { file }) };
+/// Called by the forwarders below with their frame: waits if need be, and sees to it that `real` has the function's address.
+/// A null file is the standard one.
+unsafe extern "C" fn before_call(file: File, reads: bool, name: *const c_char, real: &AtomicUsize, base: u64) {
+    if let Some(t) = me().filter(|_| reads || ANY_LOCK.load(Relaxed)) {
+        t.frame = frame_at(base);
+        // SAFETY: the caller's file, or a standard one.
+        unsafe {
+            let standard = if reads { stdin } else { stdout };
+            let file = if file.is_null() { standard } else { file };
+            pass_lock(t, file);
+            if reads {
+                before_read(t, file);
+            }
+        }
     }
-    // SAFETY: a literal below.
-    crate::real::resolve(unsafe { CStr::from_ptr(name) })
+    if real.load(Relaxed) == 0 {
+        // SAFETY: a literal below; `%m` prints this thread's `errno`.
+        unsafe {
+            let errno = *libc::__errno_location();
+            real.store(crate::real::resolve(CStr::from_ptr(name)), Relaxed);
+            *libc::__errno_location() = errno;
+        }
+    }
 }
 
-/// Variadic functions: registers are kept, the real function is jumped to. `$file` loads the file.
+/// Functions that may be variadic: registers are kept, the real function is jumped to; by those that write at once, as long
+/// as no file was locked. `$file` is the operand that holds the file.
 macro_rules! forwarders {
-    ($($name:literal, $file:literal;)*) => { $( global_asm!(
-        concat!(".globl ", $name), concat!(".type ", $name, ",@function"), concat!($name, ":"),
-        "push rdi", "push rsi", "push rdx", "push rcx", "push r8", "push r9", "push rax",
-        $file, "lea rsi, [rip + 771f]", "call {before}", "mov r11, rax",
-        "pop rax", "pop r9", "pop r8", "pop rcx", "pop rdx", "pop rsi", "pop rdi", "jmp r11",
+    ($(reads: $reads:literal, file: $file:literal, $($name:literal)*;)*) => { $($( global_asm!(
+        concat!(".globl ", $name), concat!(".type ", $name, ",@function"), concat!($name, ":"), ".cfi_startproc",
+        ".pushsection .bss", ".balign 8", concat!(".Lreal_", $name, ": .zero 8"), ".popsection",
+        ".if {reads} == 0",
+        "cmp byte ptr [rip + {any}], 0", "jne 772f",
+        concat!("cmp qword ptr [rip + .Lreal_", $name, "], 0"), "jne 773f",
+        ".endif",
+        "772: push rbp", ".cfi_def_cfa_offset 16", ".cfi_offset rbp, -16", "mov rbp, rsp", ".cfi_def_cfa_register rbp",
+        "push rdi", "push rsi", "push rdx", "push rcx", "push r8", "push r9", "push rax", "sub rsp, 136",
+        ".irp n, 0, 1, 2, 3, 4, 5, 6, 7", r"movups [rsp + 16 * \n], xmm\n", ".endr",
+        concat!("mov rdi, ", $file), "mov esi, {reads}", "lea rdx, [rip + 771f]",
+        concat!("lea rcx, [rip + .Lreal_", $name, "]"), "mov r8, rbp", "call {before}",
+        ".irp n, 0, 1, 2, 3, 4, 5, 6, 7", r"movups xmm\n, [rsp + 16 * \n]", ".endr",
+        "add rsp, 136", "pop rax", "pop r9", "pop r8", "pop rcx", "pop rdx", "pop rsi", "pop rdi",
+        "pop rbp", ".cfi_def_cfa rsp, 8", ".cfi_restore rbp",
+        concat!("773: jmp qword ptr [rip + .Lreal_", $name, "]"), ".cfi_endproc",
         concat!("771: .asciz \"", $name, "\""),
-        before = sym dh_before_scan,
-    ); )* };
+        reads = const $reads as u8, any = sym ANY_LOCK, before = sym before_call,
+    ); )*)* };
 }
 
 forwarders! {
-    "scanf", "xor edi, edi";
-    "__isoc99_scanf", "xor edi, edi";
-    "vscanf", "xor edi, edi";
-    "__isoc99_vscanf", "xor edi, edi";
-    "fscanf", "nop";
-    "__isoc99_fscanf", "nop";
-    "vfscanf", "nop";
-    "__isoc99_vfscanf", "nop";
+    reads: true, file: "0", "scanf" "__isoc99_scanf" "vscanf" "__isoc99_vscanf";
+    reads: true, file: "rdi", "fscanf" "__isoc99_fscanf" "vfscanf" "__isoc99_vfscanf";
+    reads: false, file: "0", "printf" "vprintf" "__printf_chk" "__vprintf_chk" "puts" "putchar";
+    reads: false, file: "rdi", "fprintf" "vfprintf" "__fprintf_chk" "__vfprintf_chk";
+    reads: false, file: "rsi", "fputs" "fputc" "putc";
+    reads: false, file: "rcx", "fwrite";
 }

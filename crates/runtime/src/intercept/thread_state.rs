@@ -50,10 +50,16 @@ at_home! { bind:
     fn setfsgid(id: gid_t) -> c_int;
     fn setfsuid(id: uid_t) -> c_int;
     fn setns(fd: c_int, kind: c_int) -> c_int;
-    fn unshare(flags: c_int) -> c_int;
 }
 
 interpose! {
+    fn unshare(t; flags: c_int) -> c_int {
+        bind(t);
+        if flags & libc::CLONE_FILES != 0 {
+            crate::descriptors::unshared();
+        }
+        real!(unshare: fn(c_int) -> c_int)(flags)
+    }
     fn prctl(t; option: c_int, a: c_ulong, b: c_ulong, c: c_ulong, d: c_ulong) -> c_int {
         comes(t, libc::SYS_prctl, option);
         real!(prctl: fn(c_int, c_ulong, c_ulong, c_ulong, c_ulong) -> c_int)(option, a, b, c, d)

@@ -1,10 +1,10 @@
 //! Calls that run, but whose effects come from outside the schedule: kernel timers and asynchronous I/O.
 //! They are counted, so that the record says what a replay may not repeat; who learns of their completion is not seen, so
 //! no pair is called unordered any more after an asynchronous operation. Where the program asks that a thread tells
-//! of their completion (`SIGEV_THREAD`) it is one of the C library's own, which nobody sees: from the first such call
+//! of a kernel's timer (`SIGEV_THREAD`) it is one of the C library's own, which nobody sees: from the first such call
 //! on, threads that all wait may be woken from outside.
 
-use super::{interpose, not_modelled};
+use super::{interpose, not_modelled, notification};
 use crate::real::real;
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -25,18 +25,6 @@ pub fn may_wake() -> bool {
     MAY_WAKE.load(Relaxed)
 }
 
-/// A call was made that tells of its completion like this (null: in the usual way, not by a thread).
-///
-/// # Safety
-/// Null or the caller's.
-pub unsafe fn tells(event: *const sigevent) {
-    // SAFETY: as our caller promises.
-    if unsafe { event.as_ref() }.is_some_and(|event| event.sigev_notify == SIGEV_THREAD) {
-        MAY_WAKE.store(true, Relaxed);
-        crate::unordered::stop();
-    }
-}
-
 /// Something was begun that real time brings to its end.
 pub fn takes_real_time() {
     TIMED.store(true, Relaxed);
@@ -50,20 +38,22 @@ pub unsafe fn timer(event: *const sigevent) {
     not_modelled("timer_create");
     takes_real_time();
     // SAFETY: as our caller promises.
-    unsafe { tells(event) };
+    if unsafe { event.as_ref() }.is_some_and(|event| event.sigev_notify == SIGEV_THREAD) {
+        MAY_WAKE.store(true, Relaxed);
+        crate::unordered::stop();
+    }
 }
 
-macro_rules! counted {
-    ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty { $how:expr })*) => { interpose! { $(
-        fn $name(_t; $($p: $ty),*) -> $r {
-            not_modelled(stringify!($name));
-            $how;
-            real!($name: fn($($ty),*) -> $r)($($p),*)
-        }
-    )* } };
-}
-
-counted! {
-    fn mq_notify(queue: c_int, event: *const sigevent) -> c_int { tells(event) }
-    fn getaddrinfo_a(mode: c_int, list: *mut c_void, count: c_int, event: *mut sigevent) -> c_int { tells(event) }
+interpose! {
+    fn mq_notify(t; queue: c_int, event: *const sigevent) -> c_int {
+        not_modelled("mq_notify");
+        notification::by_event(t, event, |event| real!(mq_notify: fn(c_int, *const sigevent) -> c_int)(queue, event))
+    }
+    fn getaddrinfo_a(t; mode: c_int, list: *mut c_void, count: c_int, event: *const sigevent) -> c_int {
+        const GAI_WAIT: c_int = 0;
+        not_modelled("getaddrinfo_a");
+        let request = real!(getaddrinfo_a: fn(c_int, *mut c_void, c_int, *const sigevent) -> c_int);
+        let event = if mode == GAI_WAIT { core::ptr::null() } else { event };
+        notification::by_event(t, event, |event| request(mode, list, count, event))
+    }
 }

@@ -25,7 +25,6 @@ pub struct Cargo {
 impl Cargo {
     /// Finds cargo and the workspace, checks the toolchain, and makes the standard library's objects.
     pub fn prepare(arguments: &[OsString]) -> Result<Cargo, DriverError> {
-        let program = program();
         let parts = Parts::find()?;
         installation::clang()?;
         let toolchain = Toolchain::of(&super::rustc()?)?;
@@ -33,6 +32,12 @@ impl Cargo {
         if toolchain.sites()? == Sites::Plugin {
             standard_library::prepare(&toolchain, &parts)?;
         }
+        Cargo::find(arguments)
+    }
+
+    /// Finds cargo and the workspace.
+    pub fn find(arguments: &[OsString]) -> Result<Cargo, DriverError> {
+        let program = program();
         let target = target_directory(&program, arguments)?;
         Ok(Cargo { program, target })
     }
