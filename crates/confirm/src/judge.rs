@@ -92,18 +92,19 @@ impl Judge<'_> {
                 self.weigh(case, &plan, &run, outcome, harm)?;
             }
         }
-        if met && case.harm.is_none() && case.tries <= self.rules.ordered() {
-            self.both_orders(case, &plan, &run)?;
-            if case.harm.is_none() {
-                self.torn(case, &plan, &run)?;
-            }
-        }
+        // The proof comes first: looking for harm takes a dozen runs, in which the budget may end.
         let better = case
             .shown
             .as_ref()
             .is_none_or(|s| s.evidence == Evidence::Unordered && met);
         if hit && better && case.harm.is_none() && case.unrepeated < UNREPEATED {
-            self.show(case, &plan, run)?;
+            self.show(case, &plan, run.clone())?;
+        }
+        if met && case.harm.is_none() && case.tries <= self.rules.ordered() {
+            self.both_orders(case, &plan, &run)?;
+            if case.harm.is_none() {
+                self.torn(case, &plan, &run)?;
+            }
         }
         Ok(())
     }
