@@ -1,5 +1,5 @@
 //! Phase 1: candidates from detection, under `fifo`, under `newest` (threads in the reverse order), under `fifo` with short
-//! turns, and then under other schedules while they add any.
+//! turns, under `abreast`, and then under other schedules while they add any.
 //!
 //! Each schedule takes one run to find the granules with a suspicious pair, and a second, the same
 //! execution again, only if there are any, to record the statements.
@@ -86,12 +86,13 @@ impl PhaseOne {
         self.schedules >= SCHEDULES || self.barren >= BARREN || late && self.schedules >= LEAST
     }
 
-    /// Looks at the next schedule: `fifo` first, `newest`, `fifo` with short turns, then others by turns. `hang_yields` is
+    /// Looks at the next schedule: `fifo` first, `newest`, `fifo` with short turns, `abreast`, then others by turns. `hang_yields` is
     /// the bound of a hang.
     pub fn look(&mut self, stage: &Stage, seed: u64, switch: u32, hang_yields: u64) -> Result<(), RunError> {
         let policy = match (self.schedules, &self.ordinary) {
             (1, _) => Policy::Newest,
-            (n @ 3.., Some(ordinary)) => Policies::new(seed, switch, &ordinary.run.records).detecting(n - 3),
+            (3, _) => Policy::Abreast,
+            (n @ 4.., Some(ordinary)) => Policies::new(seed, switch, &ordinary.run.records).detecting(n - 4),
             _ => Policy::Fifo,
         };
         let first = self.schedules == 0;

@@ -237,6 +237,7 @@ fn policy(plan: &Plan, first: ThreadId) -> AnyPolicy {
     let kind = match &plan.policy {
         Policy::Fifo => Kind::Fifo { quantum: plan.quantum },
         Policy::Newest => Kind::Newest { quantum: plan.quantum },
+        Policy::Abreast => Kind::Abreast { quantum: plan.quantum },
         Policy::Delayed { place, first } => Kind::Delayed {
             first: *first,
             place: *place,

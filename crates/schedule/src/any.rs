@@ -8,8 +8,8 @@
 use crate::lingering::Lingering;
 use crate::racing::Meetings;
 use crate::{
-    Answer, Cause, CycleDirected, CycleParameters, Delayed, Deviation, Deviations, Enabled, Fifo, Newest, Overtaken,
-    Parameters, Pct, Policy, Pos, Question, RaceDirected, RacingPair, Random, Replay, Stale, Surw, Turn,
+    Abreast, Answer, Cause, CycleDirected, CycleParameters, Delayed, Deviation, Deviations, Enabled, Fifo, Newest,
+    Overtaken, Parameters, Pct, Policy, Pos, Question, RaceDirected, RacingPair, Random, Replay, Stale, Surw, Turn,
 };
 use alloc::vec::Vec;
 use deadheat_model::{Operation, ThreadId};
@@ -20,6 +20,11 @@ pub enum Kind {
     /// [`Fifo`].
     Fifo {
         /// A thread loses the turn after so many scheduling points in a row; 0: never for that reason.
+        quantum: u32,
+    },
+    /// [`Abreast`].
+    Abreast {
+        /// Of the schedule in between, see [`Fifo`].
         quantum: u32,
     },
     /// [`Newest`].
@@ -104,6 +109,7 @@ pub enum Kind {
 enum One {
     Fifo(Fifo),
     Newest(Newest),
+    Abreast(Abreast),
     Delayed(Delayed),
     Random(Random),
     RaceDirected(RaceDirected),
@@ -137,12 +143,13 @@ impl AnyPolicy {
             | Kind::Overtaken { seed, .. }
             | Kind::Stale { seed }
             | Kind::RaceDirected(Parameters { seed, .. }) => Lingering::drawn(seed),
-            Kind::Newest { .. } | Kind::Delayed { .. } => Some(Lingering::always()),
+            Kind::Newest { .. } | Kind::Abreast { .. } | Kind::Delayed { .. } => Some(Lingering::always()),
             _ => None,
         };
         let one = match kind {
             Kind::Fifo { quantum } => One::Fifo(Fifo::new(quantum)),
             Kind::Newest { quantum } => One::Newest(Newest::new(quantum)),
+            Kind::Abreast { quantum } => One::Abreast(Abreast::new(quantum)),
             Kind::Delayed { place, first, quantum } => One::Delayed(Delayed::new(place, first, quantum)),
             Kind::Random { seed, switch } => One::Random(Random::alone(seed, switch)),
             Kind::RaceDirected(parameters) => One::RaceDirected(RaceDirected::new(pair.clone(), parameters)),
@@ -178,7 +185,7 @@ impl AnyPolicy {
     /// Whether the policy may let a timed wait run out while another thread can run. If not, entries with
     /// `timeout` need be listed only when there are no others.
     pub fn wants_timeouts(&self) -> bool {
-        !matches!(self.one, One::Fifo(_) | One::Newest(_))
+        !matches!(self.one, One::Fifo(_) | One::Newest(_) | One::Abreast(_))
     }
 
     fn choose_of(&mut self, q: &Question<'_>) -> Answer {
@@ -186,6 +193,7 @@ impl AnyPolicy {
             One::RaceDirected(policy) => return policy.choose(q),
             One::Fifo(policy) => policy.choose(q),
             One::Newest(policy) => policy.choose(q),
+            One::Abreast(policy) => policy.choose(q),
             One::Delayed(policy) => policy.choose(q),
             One::Random(policy) => policy.choose(q),
             One::CycleDirected(policy) => policy.choose(q),
@@ -231,6 +239,7 @@ impl Policy for AnyPolicy {
         match &mut self.one {
             One::Fifo(policy) => policy.stays(step, next),
             One::Newest(policy) => policy.stays(step, next),
+            One::Abreast(policy) => policy.stays(step, next),
             One::Delayed(policy) => policy.stays(step, next),
             One::Random(policy) => policy.stays(step, next),
             One::RaceDirected(policy) => policy.stays(step, next),

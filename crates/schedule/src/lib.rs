@@ -5,7 +5,7 @@
 //! no threads, no clock, no I/O, no unsafe; the same questions and the same seed give the same answers, so a
 //! run is named by its policy and seed.
 //!
-//! One policy a file: [`Fifo`], [`Newest`], [`Random`], [`Pct`], [`Pos`], [`Surw`], [`Overtaken`], [`Stale`], [`Delayed`], [`RaceDirected`] (RaceFuzzer's algorithm 1),
+//! One policy a file: [`Fifo`], [`Newest`], [`Abreast`], [`Random`], [`Pct`], [`Pos`], [`Surw`], [`Overtaken`], [`Stale`], [`Delayed`], [`RaceDirected`] (RaceFuzzer's algorithm 1),
 //! [`CycleDirected`] (DeadlockFuzzer's), [`Replay`], [`Deviations`];
 //! [`AnyPolicy`] is the one that a plan asks for. [`RacingPair`] has the paper's algorithm 2.
 #![no_std]
@@ -13,6 +13,7 @@
 
 extern crate alloc;
 
+mod abreast;
 mod any;
 mod cycle_directed;
 mod delayed;
@@ -33,6 +34,7 @@ mod rng;
 mod stale;
 mod surw;
 
+pub use abreast::Abreast;
 pub use any::{AnyPolicy, Kind};
 pub use cycle_directed::{CycleDirected, CycleParameters};
 pub use delayed::Delayed;

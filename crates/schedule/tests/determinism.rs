@@ -20,6 +20,7 @@ fn kinds(seed: u64) -> [Kind; 7] {
         Kind::Fifo { quantum: 0 },
         Kind::Fifo { quantum: 3 },
         Kind::Newest { quantum: 3 },
+        Kind::Abreast { quantum: 3 },
         Kind::Delayed {
             place: 0,
             first: deadheat_model::ThreadId(1),

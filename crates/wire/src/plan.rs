@@ -292,6 +292,8 @@ pub enum Policy {
     },
     /// `Fifo`, but that the newest thread comes first whenever the running one waits or ends.
     Newest,
+    /// `Fifo`, but that each thread lets the others go first before the first lock that it takes.
+    Abreast,
     /// `Fifo`, but that who comes to this place is held back until others were at the same object from elsewhere.
     Delayed {
         /// The place, as in [`Record::Places`](crate::record::Record).
