@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use tiny::oracle::conflicting;
 use tiny::{Outcome, Program, by_the_paper, pair, run};
 
-fn kinds(seed: u64) -> [Kind; 7] {
+fn kinds(seed: u64) -> [Kind; 8] {
     let directed = |switch, postponements| {
         Kind::RaceDirected(deadheat_schedule::Parameters {
             switch,
