@@ -39,9 +39,11 @@ pub(crate) fn swapped(
 ) -> Result<Option<Run>, RunError> {
     let process = run.records.name(meeting.process);
     let (own, others): (Vec<Switch>, Vec<Switch>) = run.records.switches.iter().partition(|s| s.process == process);
-    let Some((turned, rest)) = turns(process, &own, meeting) else {
+    let Some((turned, made, later)) = turns(process, &own, meeting) else {
         return Ok(None);
     };
+    let rest = without_turn(&later, made.of, made.point);
+    let turned = [turned, vec![made]].concat();
     let others = deviations(&others);
     let told_with = |own: &[Deviation], stop: Option<Stop>| {
         let mut plan = Plan {
@@ -95,21 +97,22 @@ pub(crate) fn swapped(
         }
     }
     // Or because another access that nothing orders, behind this one, came before the other thread's as well: it stays
-    // where it was.
-    if let (Some(made), false) = (turned.last().copied(), asked.suspicious.is_empty()) {
-        let after = |d: &Deviation| Deviation {
-            point: d.point + u64::from(d.of == made.of && d.point >= made.point),
-            ..*d
-        };
-        let behind: Vec<Deviation> = before.iter().map(after).collect();
-        let beside = |site: &&SiteId| !pair.first.contains(site) && !pair.second.contains(site);
-        let stop = Stop {
-            process,
-            thread: made.of,
-            point: made.point,
-            at: asked.suspicious.iter().filter(beside).take(STOPS).copied().collect(),
-        };
-        let stopped = told_with(&[&turned[..], &behind].concat(), Some(stop))?;
+    // where it was, and its thread keeps the turn in which it made it.
+    let after = |d: &Deviation| Deviation {
+        point: d.point + u64::from(d.of == made.of && d.point >= made.point),
+        ..*d
+    };
+    let beside = |site: &&SiteId| !pair.first.contains(site) && !pair.second.contains(site);
+    let stop = Stop {
+        process,
+        thread: made.of,
+        point: made.point,
+        at: asked.suspicious.iter().filter(beside).take(STOPS).copied().collect(),
+    };
+    let moved = (before != rest).then_some(before);
+    for switches in [later].into_iter().chain(moved).filter(|_| !stop.at.is_empty()) {
+        let behind: Vec<Deviation> = switches.iter().map(after).collect();
+        let stopped = told_with(&[&turned[..], &behind].concat(), Some(stop.clone()))?;
         let counts = |run: &Run| run.records.ended.as_ref().is_some_and(|ended| ended.stopped) && is_turned(run);
         if let Some(stopped) = stopped.filter(|run| counts(run) && (asked.ends_badly)(run)) {
             return Ok(Some(stopped));
@@ -118,8 +121,12 @@ pub(crate) fn swapped(
     Ok(Some(other))
 }
 
-/// A process's switches with the meeting's accesses the other way round: up to these, and after them.
-fn turns(process: ProcessName, switches: &[Switch], meeting: &Meeting) -> Option<(Vec<Deviation>, Vec<Deviation>)> {
+/// A process's switches with the meeting's accesses the other way round: up to these, the one between them, and after them.
+fn turns(
+    process: ProcessName,
+    switches: &[Switch],
+    meeting: &Meeting,
+) -> Option<(Vec<Deviation>, Deviation, Vec<Deviation>)> {
     let named = deviations(switches);
     let (arriving, postponed) = (meeting.arriving.access.thread, meeting.postponed.access.thread);
     let before = switches.iter().take_while(|s| s.step < meeting.step).count();
@@ -137,16 +144,14 @@ fn turns(process: ProcessName, switches: &[Switch], meeting: &Meeting) -> Option
         let lost = |of: ThreadId| head.iter().rfind(|d| d.of == of).map(|d| d.point);
         let since = switches[..before].last().map_or(0, |s| s.step);
         let arrived = lost(arriving).unwrap_or(0) + (meeting.step - since);
-        let made = lost(postponed)? + 1;
-        let there = [turn(arriving, arrived, postponed), turn(postponed, made, arriving)];
-        return Some(([head, &there].concat(), without_turn(tail, postponed, made)));
+        let made = turn(postponed, lost(postponed)? + 1, arriving);
+        let head = [head, &[turn(arriving, arrived, postponed)]].concat();
+        return Some((head, made, tail.to_vec()));
     }
     // The thread that lost the turn at its access loses it behind that.
     let (lost, rest) = tail.split_first()?;
-    let made = lost.point + 1;
-    let behind = turn(arriving, made, postponed);
-    let rest = without_turn(rest, arriving, made);
-    (lost.of == arriving && lost.to == postponed).then(|| ([head, &[behind]].concat(), rest))
+    let made = turn(arriving, lost.point + 1, postponed);
+    (lost.of == arriving && lost.to == postponed).then(|| (head.to_vec(), made, rest.to_vec()))
 }
 
 /// A thread made its access before: if it did no more than that in its next turn, it has none.

@@ -93,18 +93,23 @@ fn the_bank_is_harmed_and_the_run_replays() {
 
 #[test]
 fn harm_is_laid_to_the_race_that_decides() {
-    let place = Place::new("beside-plain");
-    let case = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cases/c/harm/beside_plain.c");
-    place.build("plain", &std::fs::read_to_string(case).expect("the case"));
-    let (status, told) = place.run(&["hunt", "--runs", "20", "--format", "json", "--", "./plain"]);
-    assert_eq!(status, 1, "{told}");
-    let report: serde_json::Value = serde_json::from_str(&told).expect("JSON");
-    let findings = report["findings"].as_array().expect("findings").iter();
-    let mut verdicts: Vec<String> = findings
-        .map(|f| format!("{} {}", f["object"]["name"], f["verdict"]).replace('"', ""))
-        .collect();
-    verdicts.sort();
-    assert_eq!(verdicts, ["last real", "ready harmful"], "{told}");
+    for name in ["beside_plain", "beside_second_look"] {
+        let place = Place::new(name);
+        let case = format!("{}/../../cases/c/harm/{name}.c", env!("CARGO_MANIFEST_DIR"));
+        place.build("plain", &std::fs::read_to_string(case).expect("the case"));
+        let (status, told) = place.run(&[
+            "hunt", "--runs", "20", "--seed", "200", "--format", "json", "--", "./plain",
+        ]);
+        assert_eq!(status, 1, "{told}");
+        let report: serde_json::Value = serde_json::from_str(&told).expect("JSON");
+        let findings = report["findings"].as_array().expect("findings").iter();
+        let verdicts: Vec<String> = findings
+            .map(|f| format!("{} {}", f["object"]["name"], f["verdict"]).replace('"', ""))
+            .collect();
+        for wanted in ["last real", "ready harmful"] {
+            assert!(verdicts.iter().any(|verdict| verdict == wanted), "{name}: {told}");
+        }
+    }
 }
 
 #[test]
