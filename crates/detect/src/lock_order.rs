@@ -200,10 +200,7 @@ impl LockOrder {
     pub fn waits(&mut self, thread: ThreadId, wants: Resource, mode: LockMode, place: Place, but: Option<Resource>) {
         let clock = self.now(thread);
         let record = self.thread(thread);
-        let mut holds: Vec<Hold> = record.held.clone();
-        if let Some(but) = but {
-            holds.retain(|h| h.resource != but);
-        }
+        let held = core::mem::take(&mut record.held);
         let hold = Hold {
             resource: wants,
             mode,
@@ -211,7 +208,9 @@ impl LockOrder {
             taken: true,
         };
         record.remember(hold, &clock);
+        let holds = held.iter().copied().filter(|h| Some(h.resource) != but);
         self.add(hold, holds, Moment { thread, clock });
+        self.threads[thread.index()].held = held;
     }
 
     /// `thread` would have waited for a lock, took it, and gives it back before it waits for anything else: what
@@ -247,7 +246,7 @@ impl LockOrder {
                 thread,
                 clock: clock.clone(),
             };
-            if self.add(hold, Vec::new(), moment) {
+            if self.add(hold, core::iter::empty(), moment) {
                 self.threads[thread.index()].noted[slot] = Some((hold, clock));
             }
         } else {
@@ -291,15 +290,16 @@ impl LockOrder {
         };
         for (wait, clock) in recent.iter().skip(since.map_or(0, |at| at + 1)) {
             let clock = clock.clone();
-            self.add(*wait, alloc::vec![owed], Moment { thread, clock });
+            self.add(*wait, core::iter::once(owed), Moment { thread, clock });
         }
         self.thread(thread).recent = recent;
     }
 
     /// Keeps a dependency; tells whether this moment of it is kept.
-    fn add(&mut self, wait: Hold, holds: Vec<Hold>, moment: Moment) -> bool {
+    fn add(&mut self, wait: Hold, holds: impl Iterator<Item = Hold> + Clone, moment: Moment) -> bool {
         let mut hasher = FxHasher::default();
-        (wait, &holds).hash(&mut hasher);
+        wait.hash(&mut hasher);
+        holds.clone().for_each(|hold| hold.hash(&mut hasher));
         let key = hasher.finish();
         if let Some(known) = self.index.get(&key) {
             let moments = &mut self.dependencies[*known as usize].moments;
@@ -324,7 +324,7 @@ impl LockOrder {
             wants: wait.resource,
             mode: wait.mode,
             place: wait.place,
-            holds,
+            holds: holds.collect(),
             moments: alloc::vec![moment],
         });
         true

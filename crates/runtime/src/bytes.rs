@@ -1,17 +1,31 @@
 //! Our own `memcpy` and kin. The compiler calls these names on its own account; the program's belong
 //! to the program and use vector registers that our slow paths must not touch. They are made local
-//! when the runtime is linked into one object. String instructions keep the compiler from turning a
+//! when the runtime is linked into one object. Assembly keeps the compiler from turning a
 //! loop here into a call of itself.
 
 use core::arch::asm;
 use core::ffi::c_void;
+
+/// Fewer bytes are copied before a string instruction has started; most of the runtime's copies are of a few.
+const SHORT: usize = 64;
 
 /// Copies `n` bytes forwards.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn memcpy(to: *mut c_void, from: *const c_void, n: usize) -> *mut c_void {
     // SAFETY: the caller's promise is memcpy's.
     unsafe {
-        asm!("rep movsb", inout("rcx") n => _, inout("rdi") to => _, inout("rsi") from => _, options(nostack, preserves_flags));
+        asm!(
+            "cmp rcx, {short}; jb 3f",
+            "rep movsb; jmp 6f",
+            "2: mov rax, [rsi]; mov [rdi], rax; add rsi, 8; add rdi, 8",
+            "3: sub rcx, 8; jae 2b",
+            "add rcx, 8; jz 6f",
+            "5: mov al, [rsi]; mov [rdi], al; inc rsi; inc rdi; dec rcx; jnz 5b",
+            "6:",
+            short = const SHORT,
+            inout("rcx") n => _, inout("rdi") to => _, inout("rsi") from => _, out("rax") _,
+            options(nostack),
+        );
     }
     to
 }
