@@ -56,9 +56,8 @@ impl Explorer<'_> {
         // One after the other, since each tells of places and objects.
         for (turn, number) in (0..).zip(numbers) {
             let busiest = self.policies.busy.first();
-            let loops = busiest.is_some_and(|busy| busy.counts.iter().any(|visits| *visits > FEW_VISITS));
             let place = self.contended().find(|(place, _)| !delayed.contains(place));
-            let policy = match place.filter(|_| loops == (turn > IN_A_ROW)) {
+            let policy = match place.filter(|_| self.loops() == (turn > IN_A_ROW)) {
                 Some((place, first)) => {
                     delayed.push(place);
                     Policy::Delayed { place, first }
@@ -74,6 +73,12 @@ impl Explorer<'_> {
             })])?;
         }
         Ok(())
+    }
+
+    /// Whether threads were seen to come to the busiest object in loops.
+    pub(crate) fn loops(&self) -> bool {
+        let busiest = self.policies.busy.first();
+        busiest.is_some_and(|busy| busy.counts.iter().any(|visits| *visits > FEW_VISITS))
     }
 
     /// Places from which objects were come to that others came to from elsewhere, each with a thread that comes there; first

@@ -22,6 +22,8 @@ const LOOKS: u32 = 2;
 const DIRECTED: [usize; 3] = [4, 4, 8];
 /// Least runs after the first and the second, directed ones included.
 const LEAST: [usize; LOOKS as usize] = [3, 8];
+/// Further walks after the first where threads come to an object in loops: the second, their reverse order, seldom fails there.
+const FOR_LOOPS: usize = 2;
 
 /// A statement with more copies, say of a function that is inlined wherever it is called, is no place in what a program
 /// does: pairs of others come first.
@@ -84,6 +86,9 @@ impl Work<'_> {
         });
         let mut explorer = Explorer::new(judge, &watched, &judge.baseline.run.records, self.jobs(), &stop);
         explorer.early(&aims, numbers, &mut self.early.delayed)?;
+        if phase.schedules == 1 && explorer.loops() {
+            explorer.early(&[], self.early_numbers(FOR_LOOPS), &mut self.early.delayed)?;
+        }
         self.early.explored.take_in(explorer.done());
         Ok(())
     }
@@ -97,7 +102,8 @@ impl Work<'_> {
 
     /// What at most so many runs are directed at: the candidates and cycles at which none was yet. First all pairs at once, then
     /// each the other way round than it was seen. The first pair comes last: it tends to stand where its thread begins, and
-    /// turning that is little more than the reverse order of threads, which phase 1 looks at anyway.
+    /// turning that is little more than the reverse order of threads, which phase 1 looks at anyway. Behind it still comes a
+    /// statement that races with itself, which has no other way round.
     fn aims<'a>(
         &mut self,
         candidates: &[&'a Candidate],
@@ -118,6 +124,7 @@ impl Work<'_> {
             _ => Some(Aim::Pair(watched, None)),
         };
         pairs.rotate_left(usize::from(all.is_some()));
+        pairs.sort_by_key(|(_, aim)| matches!(aim, Aim::Pair(_, None)));
         let cycles = cycles.iter().map(|c| (c.fingerprint.clone(), Aim::Cycle(&c.places)));
         let mut each = by_turns(pairs.into_iter(), cycles.filter(new));
         each.truncate(many - 1);
