@@ -18,12 +18,15 @@
 //! A few such runs come [`early`].
 //!
 //! The statements of all candidates are scheduling points too: a failure may need an order of accesses that race, and
-//! of more than two of them.
+//! of more than two of them. Beyond [`MOST`] runs, every second one of a small program stops at all its statements and lets
+//! changes come late: where an algorithm without locks gives one thing to two threads, their accesses race in that rare schedule
+//! alone, so phase 1 predicts nothing of them.
 
 pub mod early;
 
 use crate::confirmation::in_parallel;
 use crate::policies::Policies;
+use crate::site_index::SiteIndex;
 use deadheat_confirm::RunError;
 use deadheat_confirm::candidate::{BadRun, Shown};
 use deadheat_confirm::judge::Judge;
@@ -130,6 +133,13 @@ pub fn watched<'a>(candidates: impl IntoIterator<Item = &'a Targets>) -> Targets
             break;
         }
     }
+    stops_at(sites)
+}
+
+/// Most sites of a program that is stopped at all of them.
+const ALL_STATEMENTS: usize = 2048;
+
+fn stops_at(mut sites: Vec<SiteId>) -> Targets {
     sites.sort_unstable();
     sites.dedup();
     Targets {
@@ -181,12 +191,15 @@ impl Orders {
 pub fn explore(
     judge: Judge<'_>,
     watched: &Targets,
+    sites: &SiteIndex,
     runs: u32,
     jobs: usize,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Result<Explored, RunError> {
     let ordinary = ordinary(&judge, watched)?;
     let mut explorer = Explorer::new(judge, watched, &ordinary, jobs, stop);
+    let all = (runs > MOST).then(|| sites.plain_accesses());
+    explorer.all = all.filter(|all| all.len() <= ALL_STATEMENTS).map(stops_at);
     let first = runs.min(BATCH as u32);
     if !explorer.undirected(0..first)? && !explorer.directed(first)? {
         explorer.undirected(first..runs)?;
@@ -198,6 +211,8 @@ pub fn explore(
 pub(crate) struct Explorer<'a> {
     judge: Judge<'a>,
     watched: &'a Targets,
+    /// All statements, if some runs stop at them.
+    all: Option<Targets>,
     policies: Policies,
     jobs: usize,
     stop: &'a (dyn Fn() -> bool + Sync),
@@ -225,6 +240,7 @@ impl<'a> Explorer<'a> {
             wakes: ordinary.ended.as_ref().is_some_and(|e| e.wakes > 0),
             judge,
             watched,
+            all: None,
             jobs,
             stop,
             made: AtomicU32::new(0),
@@ -247,9 +263,16 @@ impl<'a> Explorer<'a> {
             }
             let to = numbers.end.min(from.saturating_add(BATCH as u32));
             let walk = |number| {
-                let mut plan = self.plan(self.policies.undirected(number));
-                plan.places = number == 0;
-                Walk::new(plan)
+                Walk::new(match &self.all {
+                    Some(all) if number > MOST && number % 2 == 1 => Plan {
+                        mode: Mode::Confirm(all.clone()),
+                        ..self.plan(self.policies.stale(number))
+                    },
+                    _ => Plan {
+                        places: number == 0,
+                        ..self.plan(self.policies.undirected(number))
+                    },
+                })
             };
             if self.batch((from..to).map(walk).collect())? {
                 return Ok(true);

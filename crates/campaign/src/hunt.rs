@@ -253,7 +253,7 @@ impl Work<'_> {
             self.confirm_cycles(&cycles, &mut rings, &phase);
             self.confirm(&candidates, &mut cases, &order, &phase, !suspects.cases.is_empty());
             self.confirm_suspects(&mut suspects, &mut candidates, &mut cases, &mut bad, &phase);
-            explored.take_in(self.explore(&cases));
+            explored.take_in(self.explore(&cases, &phase));
             explored.bad.retain(|e| !e.is_among(&bad));
             bad.append(&mut explored.bad);
             self.minimise(&mut cases, &mut rings, &mut bad);
@@ -454,7 +454,7 @@ impl Work<'_> {
 
     /// Undirected schedules, where no race harms: what is left then is what only an order of events shows. With a
     /// budget, for at most a third of what is left of it; of a long one only so much is kept as of a usual one.
-    fn explore(&mut self, cases: &[Case]) -> Explored {
+    fn explore(&mut self, cases: &[Case], phase: &PhaseOne) -> Explored {
         if self.options.extent != Extent::Hunt || self.baseline.has_one_schedule() || self.is_harmed(cases) {
             return Explored::default();
         }
@@ -469,6 +469,7 @@ impl Work<'_> {
         match exploration::explore(
             judge,
             &exploration::watched(cases.iter().map(|c| &c.targets)),
+            &phase.sites,
             runs,
             self.jobs(),
             &stop,

@@ -4,7 +4,7 @@ use crate::call_sites;
 use crate::linked_files;
 use crate::measuring::Function;
 use crate::statement::Statement;
-use deadheat_model::SiteId;
+use deadheat_model::{SiteId, SiteKind};
 use deadheat_wire::object::{DESCS, META, UNIT_OPAQUE_ASSEMBLY, UNITS};
 use deadheat_wire::record::Module;
 use deadheat_wire::sites::{Section, Site, Tables, Unit};
@@ -225,6 +225,16 @@ impl SiteIndex {
     /// All statements.
     pub fn all(&self) -> impl Iterator<Item = &Statement> {
         self.statements.iter().map(|(statement, _)| statement)
+    }
+
+    /// The sites of all plain reads and writes.
+    pub fn plain_accesses(&self) -> Vec<SiteId> {
+        use SiteKind::{Read, ReadWrite, Write};
+        let plain = self
+            .statements
+            .iter()
+            .filter(|(s, _)| matches!(s.kind, Read | Write | ReadWrite));
+        plain.flat_map(|(_, copies)| copies).copied().collect()
     }
 
     /// The number of a site's statement: equal for all its copies, meaningful in this index only.

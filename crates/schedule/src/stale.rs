@@ -4,20 +4,23 @@
 //! Algorithms without locks look at words and change one of them if it is as it was. What they get wrong needs several
 //! threads, each of them late with one change: by an element that was taken and put back meanwhile (ABA), by a link that
 //! is older than the change that it decides. Switches at random are nearly always elsewhere; here each comes between a look
-//! and a change, and ends when what was seen has become old. Three of eight changes are held back, drawn anew each time.
+//! and a change, and ends when what was seen has become old. Seven of eight changes are held back, but none of the last thread
+//! that is free: it makes those of the others late.
 //! For how long at most: the rules of [`HeldBack`].
 //!
-//! Changes are atomic stores, updates and compare-exchanges, whether these succeed or not, and writes at target statements.
+//! Changes are atomic stores, updates and compare-exchanges, whether these succeed or not. At target statements a thread
+//! is held back where the bytes change hands: before it writes what another has written, or reads what several have.
 //!
 //! Cost of a scheduling point: linear in the threads held back.
 
 use crate::held_back::HeldBack;
 use crate::{Answer, Cause, Enabled, PATIENCE, Policy, Question};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use deadheat_model::{Access, Operation, ThreadId};
 
 /// Probability that a change is held back, in 1/8.
-const HELD: u64 = 3;
+const HELD: u64 = 7;
 /// Bound of the postponements of one thread at one statement.
 const POSTPONEMENTS: u32 = 20;
 /// Probability of a switch elsewhere, in 1/1024: so that a thread that polls does not starve others.
@@ -26,6 +29,8 @@ const SWITCH: u32 = 1;
 /// A thread is held back for so many scheduling points at most: who loops without locks does not give way as long as his
 /// operations change something, and may wait for one that is held back.
 const MOST: u64 = PATIENCE / 10;
+/// Most addresses whose writers are kept; nobody is held back at further ones.
+const WRITTEN: usize = 1 << 12;
 
 /// Lets changes come late.
 #[derive(Clone, Debug)]
@@ -35,15 +40,16 @@ pub struct Stale {
     standing: Vec<Access>,
     /// Those whose words were changed.
     due: Vec<Access>,
+    /// Who has written at an address; none if several have.
+    writers: BTreeMap<u64, Option<ThreadId>>,
 }
 
-/// The change that a thread stands before.
-fn change(entry: &Enabled) -> Option<Access> {
+/// The access that a thread stands before.
+fn access(entry: &Enabled) -> Option<Access> {
     match entry.next {
-        Operation::Atomic(access) | Operation::Access(access) => Some(access),
+        Operation::Atomic(access) | Operation::Access(access) if !entry.timeout => Some(access),
         _ => None,
     }
-    .filter(|access| access.kind.writes() && !entry.timeout)
 }
 
 impl Stale {
@@ -53,13 +59,32 @@ impl Stale {
             held: HeldBack::new(seed, SWITCH, POSTPONEMENTS, MOST),
             standing: Vec::new(),
             due: Vec::new(),
+            writers: BTreeMap::new(),
+        }
+    }
+
+    /// Whether a thread may be held back before an access.
+    fn may_be_late(&self, access: &Access) -> bool {
+        match self.writers.get(&access.bytes.start) {
+            _ if access.kind.is_atomic() => access.kind.writes(),
+            Some(Some(writer)) => *writer != access.thread && access.kind.writes(),
+            several => several.is_some(),
+        }
+    }
+
+    fn note_writer(&mut self, made: &Access) {
+        let room = self.writers.len() < WRITTEN;
+        match self.writers.get_mut(&made.bytes.start) {
+            Some(writer) => *writer = writer.filter(|writer| *writer == made.thread),
+            None if room => drop(self.writers.insert(made.bytes.start, Some(made.thread))),
+            None => {}
         }
     }
 
     fn next(&mut self, q: &Question<'_>) -> ThreadId {
-        let arriving = q.entry(q.running).filter(|_| q.cause == Cause::Point).and_then(change);
-        // Alone, a thread would be released at once: that shall not use up its bound.
-        if let Some(access) = arriving.filter(|_| q.enabled.len() > 1)
+        let arriving = q.entry(q.running).filter(|_| q.cause == Cause::Point).and_then(access);
+        let free = |e: &Enabled| e.thread != q.running && !self.held.has(e.thread);
+        if let Some(access) = arriving.filter(|access| self.may_be_late(access) && q.enabled.iter().any(free))
             && self.held.rng().chance(HELD, 8)
         {
             self.held.postpone(q.step, q.running, access.site.index.into());
@@ -72,7 +97,7 @@ impl Stale {
 
 impl Policy for Stale {
     fn choose(&mut self, q: &Question<'_>) -> Answer {
-        let there = |access: &Access| q.entry(access.thread).and_then(change) == Some(*access);
+        let there = |before: &Access| q.entry(before.thread).and_then(access) == Some(*before);
         self.due.retain(there);
         let held = &self.held;
         self.standing.retain(|access| held.has(access.thread) && there(access));
@@ -80,7 +105,8 @@ impl Policy for Stale {
         self.held
             .keep(|thread| standing.iter().any(|access| access.thread == thread));
         let run = self.next(q);
-        if let Some(made) = q.entry(run).and_then(change) {
+        if let Some(made) = q.entry(run).and_then(access).filter(|made| made.kind.writes()) {
+            self.note_writer(&made);
             let old = |access: &mut Access| access.thread != run && access.bytes.overlaps(made.bytes);
             self.due.extend(self.standing.extract_if(.., old));
             let standing = &self.standing;
@@ -91,7 +117,8 @@ impl Policy for Stale {
     }
 
     fn stays(&mut self, step: u64, next: &Operation) -> bool {
-        let changes = matches!(next, Operation::Atomic(access) | Operation::Access(access) if access.kind.writes());
-        !changes && self.due.is_empty() && self.held.is_empty() && self.held.stays(step, next)
+        let counts = |access: &Access| access.kind.writes() || self.may_be_late(access);
+        let asks = matches!(next, Operation::Atomic(access) | Operation::Access(access) if counts(access));
+        !asks && self.due.is_empty() && self.held.is_empty() && self.held.stays(step, next)
     }
 }
