@@ -463,6 +463,7 @@ $CC -g -O2 -I. \"$CASES/sqlite_client.c\" sqlite3.o -pthread -ldl -lm -o sqlite_
             ["do_item_link", "clock_handler"],
             ["do_item_remove", "limited_get"],
             ["do_item_bump", "lru_pull_tail"],
+            ["do_item_bump", "item_crawler_thread"],
         ],
         injected: Some(Injected {
             patch: "memcached-injected.patch",
