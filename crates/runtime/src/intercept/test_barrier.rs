@@ -31,6 +31,7 @@ unsafe extern "C" fn __tsan_testonly_barrier_wait(barrier: *mut u32) {
     if token::running() {
         // The last to come lets the others go on, too: they have waited longer.
         if last {
+            token::progress();
             return token::yield_spin(None);
         }
         while round(word.load(Relaxed)) == mine {
