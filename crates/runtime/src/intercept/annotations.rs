@@ -84,6 +84,19 @@ fn given(t: &mut Thread, a: u64, all: bool) -> u32 {
     times
 }
 
+/// The lock's life ends: whoever held it holds nothing, not even a new lock at its address.
+fn destroyed(a: u64) {
+    DEPTHS.get().retain(|&(thread, lock), _| {
+        if lock == a
+            && let Some(holder) = token::thread(thread)
+        {
+            token::released(holder, LOCK, a);
+        }
+        lock != a
+    });
+    observe::destroyed(a, 1);
+}
+
 fn mode(shared: bool) -> LockMode {
     if shared { LockMode::Read } else { LockMode::Write }
 }
@@ -106,7 +119,7 @@ annotate! {
     }
     fn AnnotateRWLockCreateStatic(t; file: *const c_char, line: c_int, a: *const c_void) {}
     fn AnnotateRWLockDestroy(t; file: *const c_char, line: c_int, a: *const c_void) {
-        observe::destroyed(a as u64, 1);
+        destroyed(a as u64);
     }
     fn AnnotateRWLockAcquired(t; file: *const c_char, line: c_int, a: *const c_void, exclusive: isize) {
         taken(t, a as u64, mode(exclusive == 0));
@@ -118,7 +131,7 @@ annotate! {
         observe::destroyed(a as u64, 1);
     }
     fn __tsan_mutex_destroy(t; a: *const c_void, flags: u32) {
-        observe::destroyed(a as u64, 1);
+        destroyed(a as u64);
     }
     fn __tsan_mutex_pre_lock(t; a: *const c_void, flags: u32) {
         point(Operation::Acquire(LOCK, observe::object(a as u64)));
