@@ -5,9 +5,11 @@
 //! The read stands before the call, hence before all that the call releases: whoever is let go by it may destroy the
 //! object at once, as POSIX says. Unlocking reads nothing, since the thread did when it locked.
 
-use crate::ir::{self, Value, is_plain_pointer, operand};
+use crate::ir::{self, Value, is_plain_pointer, llvm, operand};
 use crate::watched_statements::{Extent, Statement};
 use deadheat_model::SiteKind;
+use llvm_sys::core::{LLVMGetTailCallKind, LLVMSetTailCallKind};
+use llvm_sys::{LLVMOpcode, LLVMTailCallKind};
 
 /// Beginnings of the names of functions whose first argument is such an object.
 const FAMILIES: [&str; 8] = [
@@ -26,6 +28,9 @@ pub fn of_call(call: Value, name: &str, found: &mut Vec<Statement>) {
     let Some(operation) = FAMILIES.iter().find_map(|family| name.strip_prefix(family)) else {
         return;
     };
+    if matches!(operation, "destroy" | "unlock") {
+        keep_caller(call);
+    }
     let plain = ["try", "timed", "clock"]
         .iter()
         .find_map(|how| operation.strip_prefix(how));
@@ -36,5 +41,14 @@ pub fn of_call(call: Value, name: &str, found: &mut Vec<Statement>) {
     };
     if ir::argument_count(call) > 0 && is_plain_pointer(operand(call, 0)) {
         found.push(Statement::access(call, kind, operand(call, 0), Extent::Bytes(1)));
+    }
+}
+
+/// A call that may be a misuse is not made a jump: reports and suppressions need the frame of the function that makes it.
+fn keep_caller(call: Value) {
+    if ir::opcode(call) == LLVMOpcode::LLVMCall
+        && llvm!(LLVMGetTailCallKind(call)) == LLVMTailCallKind::LLVMTailCallKindTail
+    {
+        llvm!(LLVMSetTailCallKind(call, LLVMTailCallKind::LLVMTailCallKindNone));
     }
 }
