@@ -10,14 +10,19 @@ use deadheat_model::{MemoryOrder, SiteKind};
 /// From a call's site to its second one.
 pub const SECOND: u64 = 2;
 
-/// What all these names begin with.
+/// What the names that compilers call begin with.
 pub const PREFIX: &str = "__tsan_";
 
 /// The sites of a call of the function of this name: the first, and the second if there are two. None if the function
 /// stands for no access and no fence. Memory orders are the run's business, arguments as they are.
 pub fn sites(name: &str) -> Option<(SiteDesc, Option<SiteDesc>)> {
-    let name = name.strip_prefix(PREFIX)?;
     let one = |kind, flags, size| Some((describe(kind, flags, size), None));
+    match name.strip_prefix("__sanitizer_unaligned_") {
+        Some("load16" | "load32" | "load64") => return one(SiteKind::Read, FLAG_DYNAMIC, 0),
+        Some("store16" | "store32" | "store64") => return one(SiteKind::Write, FLAG_DYNAMIC, 0),
+        _ => {}
+    }
+    let name = name.strip_prefix(PREFIX)?;
     match name {
         "vptr_read" => return one(SiteKind::Read, FLAG_VPTR, 8),
         "vptr_update" => return one(SiteKind::Write, FLAG_VPTR, 8),

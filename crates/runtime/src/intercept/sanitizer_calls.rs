@@ -133,6 +133,38 @@ ranges! {
     __tsan_write_range(Write);
 }
 
+/// `unaligned! { LOAD STORE: TYPE; … }`: accesses that a program has the sanitizer make for it
+/// (`sanitizer/common_interface_defs.h`).
+macro_rules! unaligned {
+    ($($load:ident $store:ident: $ty:ty;)*) => { $(
+        #[unsafe(no_mangle)]
+        unsafe extern "C" fn $load(from: *const $ty) -> $ty {
+            if call_sites::active() {
+                let frame = frame!();
+                call_sites::accessed_range(from as u64, size_of::<$ty>() as u64, frame.pc - 1, SiteKind::Read, frame);
+            }
+            // SAFETY: the caller's bytes.
+            unsafe { from.read_unaligned() }
+        }
+
+        #[unsafe(no_mangle)]
+        unsafe extern "C" fn $store(to: *mut $ty, value: $ty) {
+            if call_sites::active() {
+                let frame = frame!();
+                call_sites::accessed_range(to as u64, size_of::<$ty>() as u64, frame.pc - 1, SiteKind::Write, frame);
+            }
+            // SAFETY: the caller's bytes.
+            unsafe { to.write_unaligned(value) }
+        }
+    )* };
+}
+
+unaligned! {
+    __sanitizer_unaligned_load16 __sanitizer_unaligned_store16: u16;
+    __sanitizer_unaligned_load32 __sanitizer_unaligned_store32: u32;
+    __sanitizer_unaligned_load64 __sanitizer_unaligned_store64: u64;
+}
+
 unsafe fn copied(to: *mut c_void, from: *const c_void, len: usize, base: u64) {
     let frame = frame_at(base);
     call_sites::accessed_range(from as u64, len as u64, frame.pc - 1 - SECOND, SiteKind::Read, frame);
