@@ -82,6 +82,8 @@ fn build_scripts_are_told_the_compilers_version_as_it_is() {
 fn each_test_of_a_package_is_hunted_in_by_itself() {
     let place = Place::new("rust-package");
     std::fs::create_dir(place.join("src")).unwrap();
+    std::fs::create_dir(place.join("examples")).unwrap();
+    place.write("examples/helper.rs", "fn main() {}\n");
     place.write(
         "Cargo.toml",
         "[package]\nname = \"counts\"\nversion = \"0.1.0\"\nedition = \"2024\"\n[workspace]\n",
@@ -126,6 +128,9 @@ mod tests {
         "{told}"
     );
     assert!(told.contains("2 tests hunted in, 1 with findings"), "{told}");
+    // Tests may start the examples, which `cargo test` builds.
+    let example = place.join("target/deadheat/x86_64-unknown-linux-gnu/debug/examples/helper");
+    assert!(example.exists(), "{told}");
     let (status, told) = installed(&place, "cargo-deadheat", &["deadheat", "test", "--runs", "4", "atomic"]);
     assert_eq!(status, 0, "{told}");
     let (status, told) = installed(&place, "cargo-deadheat", &["deadheat", "replay", "F1"]);

@@ -9,6 +9,8 @@ use crate::driver::DriverError;
 use crate::driver::rust::cargo::{Cargo, before_dashes, chooses_tests, names, runner};
 use deadheat_campaign::report::exit;
 use std::ffi::OsString;
+use std::num::NonZeroU32;
+use std::ops::ControlFlow;
 use std::process::{Command, ExitCode};
 
 const HELP: &str = "\
@@ -38,7 +40,7 @@ Hunt options: --budget DURATION (of each test 10s if not given), --runs N, --wal
 --timeout DURATION, --stdin FILE, --store DIR, --no-isolation, --suspected, --fail-on VERDICT, --suppressions FILE;
 for hunt also --format FORMAT, --output FILE, --exit-code N. See deadheat hunt --help. Those of select: --setup CMD,
 --timeout DURATION, --store DIR, --no-isolation, --format FORMAT, --output FILE, --against FILE, --no-loop-assumption,
---measure-all, --pairs-only.
+--measure-all, --pairs-only. Cargo's -j N also says how many runs are made at a time.
 
 The build lies in target/deadheat and leaves the ordinary one alone. Exit status: 0 nothing real found,
 1 at least one real finding, 2 wrong usage, 3 deadheat could not do the job, 101 cargo failed.";
@@ -124,11 +126,10 @@ fn test(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     let mut words = vec![runner("cargo-deadheat")?, each_test::NAME.into()];
     words.append(&mut split.hunt);
     words.push("--".into());
-    let mut ours: Vec<OsString> = vec!["--no-fail-fast".into()];
-    if !chooses_tests(&split.cargo) {
-        ours.push("--tests".into());
-    }
-    ours.append(&mut split.cargo);
+    let ours = match build_tests(&cargo, split.cargo)? {
+        ControlFlow::Continue(ours) => ours,
+        ControlFlow::Break(status) => return Ok(status),
+    };
     let log = each_test::Log::new().map_err(|e| DriverError::Refused(format!("no temporary file: {e}")))?;
     let mut command = cargo.command("test", &ours, Some(&words))?;
     command.env(each_test::LOG, log.path());
@@ -151,12 +152,31 @@ fn select(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     let mut words: Vec<OsString> = vec![runner("deadheat")?, "select".into(), "--inputs".into(), "cargo".into()];
     words.append(&mut split.hunt);
     words.push("--".into());
+    let ours = match build_tests(&cargo, split.cargo)? {
+        ControlFlow::Continue(ours) => ours,
+        ControlFlow::Break(status) => return Ok(status),
+    };
+    finished(cargo.command("test", &ours, Some(&words))?)
+}
+
+/// The arguments under which `cargo test` runs no documentation tests, or the status of a build that failed.
+///
+/// Cargo builds no examples then, which it does otherwise and which tests may start: so all is built beforehand.
+fn build_tests(cargo: &Cargo, arguments: Vec<OsString>) -> Result<ControlFlow<ExitCode, Vec<OsString>>, DriverError> {
     let mut ours: Vec<OsString> = vec!["--no-fail-fast".into()];
-    if !chooses_tests(&split.cargo) {
+    if !chooses_tests(&arguments) {
+        let mut build = arguments.clone();
+        if !names(before_dashes(&build), "--no-run") {
+            build.insert(0, "--no-run".into());
+        }
+        let status = finished(cargo.command("test", &build, None)?)?;
+        if status != ExitCode::SUCCESS {
+            return Ok(ControlFlow::Break(status));
+        }
         ours.push("--tests".into());
     }
-    ours.append(&mut split.cargo);
-    finished(cargo.command("test", &ours, Some(&words))?)
+    ours.extend(arguments);
+    Ok(ControlFlow::Continue(ours))
 }
 
 /// `deadheat report` and `deadheat replay` on this workspace's store.
@@ -207,6 +227,9 @@ impl Split {
                 split.hunt.extend(words.next().cloned());
             }
         }
+        if let Some(jobs) = jobs(&split.cargo) {
+            split.hunt.push(format!("--jobs={jobs}").into());
+        }
         split.cargo.extend_from_slice(&arguments[own.len()..]);
         split
     }
@@ -219,6 +242,18 @@ impl Split {
     }
 }
 
+/// How many jobs cargo is told to run at a time, if by a positive number: so many runs does a hunt make at a time.
+fn jobs(arguments: &[OsString]) -> Option<NonZeroU32> {
+    arguments.iter().enumerate().find_map(|(n, word)| {
+        let word = word.to_str()?;
+        let value = match word.strip_prefix("--jobs").or_else(|| word.strip_prefix("-j"))? {
+            "" => arguments.get(n + 1)?.to_str()?,
+            joined => joined.trim_start_matches('='),
+        };
+        value.parse().ok()
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -229,5 +264,15 @@ mod tests {
         let split = Split::of(&words("--budget 5s --bin x --seed=3 --suspected -- --seed 9"), &OF_ONE);
         assert_eq!(split.hunt, words("--budget 5s --seed=3 --suspected"));
         assert_eq!(split.cargo, words("--bin x -- --seed 9"));
+    }
+
+    #[test]
+    fn the_number_of_jobs_is_that_of_both() {
+        let words = |text: &str| text.split_whitespace().map(OsString::from).collect::<Vec<_>>();
+        for given in ["-j 3", "-j3", "--jobs 3", "--jobs=3"] {
+            let split = Split::of(&words(given), &[]);
+            assert_eq!((split.hunt, split.cargo), (words("--jobs=3"), words(given)));
+        }
+        assert_eq!(Split::of(&words("-j default -- -j 3"), &[]).hunt, words(""));
     }
 }
