@@ -207,6 +207,7 @@ impl Filled<'_> {
             "fgets" | "fgets_unlocked" | "getcwd" | "gets" if self.shaped("p", 'p') => self.if_given_back(0, 1),
             "strtok" | "strtok_r" | "__strtok_r" | "strsep" if self.shaped("pp", 'p') => self.token(),
             "realpath" if self.shaped("pp", 'p') => self.if_given_back(1, 1),
+            "strerror_r" if self.shaped("ipn", 'p') => self.if_given_back(1, 1),
             "inet_ntop" if self.shaped("ipp", 'p') => self.if_given_back(2, 1),
             "localtime_r" | "gmtime_r" if self.shaped("pp", 'p') => self.if_given_back(1, BROKEN_DOWN_TIME),
             "asctime_r" | "ctime_r" if self.shaped("pp", 'p') => self.if_given_back(1, 1),
