@@ -20,7 +20,7 @@ pub struct Cache {
 }
 
 /// Raised whenever the same bitcode is lowered to something else, the representation itself being as it was.
-const LOWERING: u32 = 3;
+const LOWERING: u32 = 4;
 
 /// Length of the checksum in front of a module.
 const CHECKSUM: usize = 16;

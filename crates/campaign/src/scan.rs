@@ -5,6 +5,7 @@
 
 use deadheat_bitcode::{Counts, InputKind, ReadError, Reading, Skipped};
 use deadheat_ir::{Instruction, LinkReport, Module, Operation, Program};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 pub use deadheat_bitcode::{Options as ReadOptions, worker_in};
@@ -145,10 +146,25 @@ impl Size {
     }
 }
 
-/// A line or two about linking, where it met something.
+/// A line or two about reading and linking, where it met something.
 pub fn link_notes(report: &LinkReport, module: &Module) -> Vec<String> {
     let mut notes = Vec::new();
     const SHOWN: usize = 5;
+    let mut noted: BTreeMap<&str, (&str, usize)> = BTreeMap::new();
+    for unit in &module.units {
+        for note in &unit.notes {
+            noted.entry(note).or_insert((&unit.source, 0)).1 += 1;
+        }
+    }
+    for (note, (first, count)) in noted.iter().take(SHOWN) {
+        notes.push(match count {
+            1 => format!("{first}: {note}"),
+            _ => format!("{first} and {} more: {note}", count - 1),
+        });
+    }
+    if noted.len() > SHOWN {
+        notes.push(format!("and {} more notes on modules", noted.len() - SHOWN));
+    }
     for duplicate in report.duplicates.iter().take(SHOWN) {
         let unit = |n: usize| module.units.get(n).map_or("?", |unit| unit.source.as_str());
         let (kept, dropped) = (unit(duplicate.kept), unit(duplicate.dropped));

@@ -163,6 +163,34 @@ fn what_cannot_be_read_is_told_and_the_rest_is_analysed() {
 }
 
 #[test]
+fn foreign_and_bare_modules_are_analysed_and_a_huge_one_is_skipped() {
+    let place = Place::new("scan-foreign");
+    place.write("bare.c", "int count;\nvoid entry(void) { count++; }\n");
+    place.write("arm.c", "int total;\nvoid entry_arm(void) { total++; }\n");
+    for flags in [&["bare.c"][..], &["-g", "--target=aarch64-linux-gnu", "arm.c"]] {
+        let mut compiler = clang();
+        compiler.current_dir(place.join(".")).args(["-c", "-emit-llvm"]);
+        assert!(compiler.args(flags).status().expect("clang").success());
+    }
+    // Nearly all of it is a hole.
+    std::fs::copy(place.join("bare.bc"), place.join("huge.bc")).unwrap();
+    let huge = std::fs::File::options().write(true).open(place.join("huge.bc"));
+    huge.unwrap().set_len(2 << 30).unwrap();
+    let files = ["bare.bc", "arm.bc", "huge.bc"];
+    let (status, told) = place.run(&[&["scan", "--no-cache", "--entry", "entry*"][..], &files].concat());
+    std::fs::remove_file(place.join("huge.bc")).unwrap();
+    assert_eq!(status, 0, "{told}");
+    for expected in [
+        "skipped huge.bc: 2147483648 bytes are more than the limit",
+        "bare.c: no debug information",
+        "count",
+        "arm.c:2",
+    ] {
+        assert!(told.contains(expected), "no {expected} in\n{told}");
+    }
+}
+
+#[test]
 fn a_damaged_module_in_a_program_costs_only_itself() {
     let place = Place::new("scan-section");
     place.write("a.c", "int a(void) { return 1; }\n");

@@ -3,6 +3,7 @@
 use crate::function::Body;
 use crate::llvm::*;
 use crate::module::Lowering;
+use crate::unread::users;
 use deadheat_ir::{Callee, CastKind, Constant, Operation};
 
 /// Intrinsics that describe and do nothing.
@@ -109,8 +110,12 @@ impl Lowering {
         }
         if SAME.iter().any(|same| starts(same)) {
             let value = operand(instruction, 0);
-            // The address of a thread-local variable is no use of its address by others.
-            let value = match starts("llvm.threadlocal.address") {
+            // To read or write a thread-local variable is no use of its address.
+            let accesses = |user: Value| {
+                let written = !llvm!(LLVMIsAStoreInst(user)).is_null() && operand(user, 0) != instruction;
+                written || !llvm!(LLVMIsALoadInst(user)).is_null()
+            };
+            let value = match starts("llvm.threadlocal.address") && users(instruction).all(accesses) {
                 true => self.address_operand(body, value),
                 false => self.value(body, value),
             };

@@ -100,7 +100,8 @@ pub fn begin_with_some_value(module: LLVMModuleRef, instruction: Value) {
     });
 }
 
-fn users(value: Value) -> impl Iterator<Item = Value> {
+/// The instructions that use a value.
+pub fn users(value: Value) -> impl Iterator<Item = Value> {
     let next = |at: &llvm_sys::prelude::LLVMUseRef| Some(llvm!(LLVMGetNextUse(*at))).filter(|u| !u.is_null());
     let first = Some(llvm!(LLVMGetFirstUse(value))).filter(|u| !u.is_null());
     std::iter::successors(first, next).map(|each| llvm!(LLVMGetUser(each)))

@@ -11,6 +11,7 @@ use crate::models::Creation;
 use crate::state::{Disjunct, State, Status};
 use crate::summary::{Case, Summary};
 use crate::symbolic_value::SymbolicValue::{self, Named, Top};
+use crate::thread_specific;
 use deadheat_ir::{Callee, Constant, FunctionId, Operation, SymbolKind, Value};
 use rustc_hash::FxHashMap;
 use std::borrow::Cow;
@@ -205,7 +206,11 @@ impl Execution<'_> {
         if !harmless {
             for way in ways.iter_mut() {
                 actuals.iter().for_each(|value| way.publish(value));
-                let own = |path: &Path| self.subject.start_only.writes(self.function, path.root) && !path.loads();
+                // What it calls back may write the thread's own variables.
+                let own = |path: &Path| {
+                    let alone = self.subject.start_only.writes(self.function, path.root) && !path.loads();
+                    alone && !thread_specific::is_own(self.subject, path)
+                };
                 let Disjunct { memory, published, .. } = way;
                 memory.replace(|path, value| {
                     let private = path.root.is_made() && !published.contains(&Path::of(path.root));

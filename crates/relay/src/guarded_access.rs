@@ -4,6 +4,7 @@
 use crate::access_path::{Path, Root, Site, Step, Symbol};
 use crate::execution::{AccessEvent, AccessKind};
 use crate::guard::{self, Guards};
+use crate::idle_owner::Idle;
 use crate::state::Threads;
 use crate::subject::{Cell, Subject};
 use crate::symbolic_value::SymbolicValue;
@@ -40,6 +41,8 @@ pub struct ClassKey {
     pub barriers: Option<u8>,
     /// Whether its thread has waited, and for more than a condition.
     pub waited: [Waited; 2],
+    /// Why the thread that owns the memory does not run.
+    pub idle: Option<Idle>,
 }
 
 /// One of a class.
@@ -133,6 +136,7 @@ pub fn classes(
     subject: &Subject<'_>,
     event: &AccessEvent<'_>,
     root: usize,
+    idle: Option<Idle>,
     is_single: &dyn Fn(&Path) -> bool,
 ) -> Vec<ClassKey> {
     let function = FunctionId::new(event.site.function);
@@ -153,6 +157,7 @@ pub fn classes(
         threads: event.way.threads.clone(),
         barriers: event.way.barriers,
         waited: [event.way.waited, event.way.settled],
+        idle,
     };
     let paths = event.address.paths();
     if paths.is_empty() {
@@ -165,8 +170,9 @@ pub fn classes(
 
 /// Whether another thread may reach the memory.
 fn is_visible(subject: &Subject<'_>, event: &AccessEvent<'_>, path: &Path, cell: Option<Cell>) -> bool {
+    let shared = || cell.is_none_or(|c| subject.aliasing.is_shared(c.class));
     match path.root {
-        _ if path.loads() => cell.is_none_or(|c| subject.aliasing.is_shared(c.class)),
+        _ if path.loads() => shared(),
         Root::Global(number) => {
             let Some(symbol) = subject.symbol(number) else {
                 return false;
@@ -174,12 +180,12 @@ fn is_visible(subject: &Subject<'_>, event: &AccessEvent<'_>, path: &Path, cell:
             match &subject.module[symbol].kind {
                 SymbolKind::Variable {
                     constant, thread_local, ..
-                } => !constant && !thread_local,
+                } => !constant && (!thread_local || subject.module[symbol].address_taken && shared()),
                 _ => false,
             }
         }
         root @ (Root::Local(_) | Root::Fresh(_)) => !event.way.is_private(root),
-        _ => cell.is_none_or(|c| subject.aliasing.is_shared(c.class)),
+        _ => shared(),
     }
 }
 
@@ -240,14 +246,19 @@ fn each_its_own(p: &Path, size: u64, q: &Path, other: u64) -> bool {
         return false;
     };
     let instance = matches!(&x.symbol, Symbol::Value(v) if matches!(v.root, Root::Instance(_)) && !v.loads());
-    let stride = x.stride as i64;
-    if x != y || !instance || stride <= 0 {
+    x == y && instance && in_one_element(p.last(), size, q.last(), other)
+}
+
+/// Whether two accesses to an array stay within one element, and the same one where their indices are equal.
+pub(crate) fn in_one_element(p: &Step, size: u64, q: &Step, other: u64) -> bool {
+    let stride = |step: &Step| step.index.as_ref().map_or(0, |index| index.stride as i64);
+    let (stride @ 1.., true) = (stride(p), stride(p) == stride(q)) else {
         return false;
-    }
+    };
     let element = |offset: i64, size: u64| {
         let last = offset.wrapping_add(size as i64 - 1);
         (offset.div_euclid(stride) == last.div_euclid(stride)).then_some(offset.div_euclid(stride))
     };
-    let (a, b) = (element(p.last().offset, size), element(q.last().offset, other));
+    let (a, b) = (element(p.offset, size), element(q.offset, other));
     a.is_some() && a == b
 }

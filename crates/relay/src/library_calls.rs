@@ -7,14 +7,14 @@ use crate::fact::Fact;
 use crate::models::{Acquisition, Creation, Model, Outcome, Returned, RootKind};
 use crate::observation::counters;
 use crate::relative_lockset::{Change, Mode};
-use crate::shape;
+use crate::semaphore;
 use crate::state::{Disjunct, State, Status};
 use crate::subject::{Cell, Subject};
 use crate::symbolic_value::SymbolicValue::{self, Integer, Named, Top};
+use crate::thread_specific;
 use crate::transfer::{Place, UNKNOWN_LENGTH, any_byte, copy_memory, together};
 use crate::waited::Waited;
 use deadheat_ir::{FunctionId, Operation, Value};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Functions that a creation may start by points-to alone; beyond that it is not known what it starts.
@@ -41,10 +41,14 @@ impl Execution<'_> {
                 Returned::Unknown => Top,
                 Returned::Fresh => SymbolicValue::of(Root::Fresh(site)),
                 Returned::Argument(n) => actual(n),
+                Returned::Kept(key) => thread_specific::kept(way, &actual(key)),
             };
             way.forget(&[Root::Fresh(site), Root::Opaque(site)]);
             let fact = known(way, &result);
             self.define(at, result, fact, way);
+            if let Some((key, value)) = model.keeps {
+                thread_specific::keep(way, &actual(key), actual(value));
+            }
             model.publishes.iter().for_each(|n| way.publish(&actual(*n)));
             for n in written(model, actuals.len()) {
                 self.store(way, &actual(n), UNKNOWN_LENGTH, Top);
@@ -88,14 +92,19 @@ impl Execution<'_> {
         if let Some(creation) = &model.creates {
             self.create(at, creation, actuals, &mut ways, observer);
         }
-        if let Some(operand) = &model.releases {
+        let is_lock = model.semaphore.as_ref().is_none_or(|semaphore| {
+            let operand = arguments.get(usize::from(semaphore.argument));
+            let place = operand.and_then(|operand| semaphore::place(self.subject.module, *operand));
+            place.is_some_and(|place| self.subject.semaphore_locks.contains(&place))
+        });
+        if let Some(operand) = model.releases.as_ref().filter(|_| is_lock) {
             let lock = self.lock(operand.argument, operand.name.as_deref(), arguments, actuals);
             let given = operand.argument.and_then(|n| arguments.get(usize::from(n)));
             let cell = given.and_then(|value| self.subject.aliasing.pointee(self.function, *value));
             ways.iter_mut()
                 .for_each(|way| self.release(way, site, lock.as_ref(), cell, observer));
         }
-        let mut state = match &model.acquires {
+        let mut state = match model.acquires.as_ref().filter(|_| is_lock) {
             Some(acquisition) => self.acquire(at, acquisition, arguments, actuals, ways, observer),
             None => together(ways),
         };
@@ -366,6 +375,7 @@ impl Execution<'_> {
                 observer,
             );
             if let Some(n) = creation.handle_at {
+                self.overwrite_handles(self.site(at), way);
                 self.store(way, &actual(n), 8, SymbolicValue::of(Root::Thread(name)));
             }
             if let Some(n) = creation.argument_at {
@@ -401,6 +411,7 @@ impl Execution<'_> {
             _ => self.creation_name(site),
         };
         let counters = counters(self.subject, name);
+        let argument = &thread_specific::for_others(self.subject, argument.clone());
         observer.creation(CreationEvent {
             name,
             site,
@@ -467,172 +478,6 @@ impl Execution<'_> {
             }
         }
         self.forget_shared(way);
-    }
-
-    /// Whether a value is read from an element that a variable chooses.
-    fn is_element(&self, value: Value) -> bool {
-        match value
-            .local()
-            .and_then(|l| self.body.definition(l))
-            .map(|d| &d.operation)
-        {
-            Some(Operation::Load { address, .. }) => self.value(*address).name().is_some_and(Path::is_indexed),
-            _ => self.value(value).name().is_some_and(Path::is_indexed),
-        }
-    }
-
-    /// The end of a thread is waited for, at an instruction; `element`: it is one of several in an array.
-    pub(crate) fn join_handle(
-        &mut self,
-        way: &mut Disjunct,
-        handle: &SymbolicValue,
-        in_loop: bool,
-        at: usize,
-        element: bool,
-    ) {
-        self.threads_matter = true;
-        let shape = &self.subject.shapes[self.function.index()];
-        let around = shape.innermost[self.block_of(at)];
-        let sites: BTreeSet<Site> = handle
-            .paths()
-            .iter()
-            .filter_map(|p| match p.root {
-                Root::Thread(site) => Some(site),
-                _ => None,
-            })
-            .collect();
-        let sites = match sites.is_empty() {
-            true => self.created_in_place(at, way),
-            false => sites,
-        };
-        if sites.is_empty() {
-            if let Some(path) = handle
-                .name()
-                .filter(|p| matches!(p.root, Root::Formal(_) | Root::Global(_)))
-            {
-                let in_loop = in_loop || around.is_some();
-                let handle = path.clone();
-                if self.joined.insert(crate::summary::JoinedHandle { handle, in_loop }) {
-                    self.news();
-                }
-            }
-            match around {
-                Some(each) => {
-                    if self.joins_unknown.insert(each) {
-                        self.news();
-                    }
-                }
-                None => self.join_unknown(way, in_loop),
-            }
-            return;
-        }
-        self.named.extend(&sites);
-        // Of several that one variable may hold, the one that runs on this way.
-        let runs = |site: &&Site| matches!(way.threads.get(*site), Some(Status::Live | Status::Many));
-        let one_of_several = element || sites.iter().filter(runs).count() > 1;
-        for site in sites {
-            match (way.threads.get(&site), around) {
-                (Some(status), Some(each)) if one_of_several || *status == Status::Many => {
-                    if self.joins_in_loop.entry(each).or_default().insert(site) {
-                        self.news();
-                    }
-                }
-                (Some(Status::Many), None) if !in_loop => {}
-                (Some(_), _) => self.joined(way, site),
-                (None, _) => {}
-            }
-        }
-    }
-
-    /// Creations that leave their handles where this join reads one, by points-to: the array of handles is behind a
-    /// pointer that others may write, so that what stands there is not known.
-    fn created_in_place(&mut self, at: usize, way: &Disjunct) -> BTreeSet<Site> {
-        let Some(place) = self.subject.handle_read(self.function, at) else {
-            return BTreeSet::new();
-        };
-        self.places.insert(place);
-        let live = way.threads.iter().filter(|(_, status)| **status != Status::Joined);
-        let mut there = live
-            .map(|(site, _)| *site)
-            .filter(|site| self.subject.handle_place(*site) == Some(place));
-        // Of several it is not known whose handle it is.
-        match (there.next(), there.next()) {
-            (Some(site), None) => BTreeSet::from([site]),
-            _ => BTreeSet::new(),
-        }
-    }
-
-    /// A creation's threads are over, and what they waited for themselves.
-    fn joined(&self, way: &mut Disjunct, site: Site) {
-        Arc::make_mut(&mut way.threads).insert(site, Status::Joined);
-        let started = self.creations.get(&site).into_iter().flatten();
-        let bodies = started.filter_map(|s| self.subject.module[*s].body());
-        for summary in bodies.filter_map(|body| self.summaries.summary(body)) {
-            let over = summary.over.iter().map(|site| (*site, Status::Joined));
-            Arc::make_mut(&mut way.threads).extend(over);
-        }
-    }
-
-    /// A thread whose handle is not known: the only one, or, one after the other, all whose handles are not known.
-    fn join_unknown(&self, way: &mut Disjunct, in_loop: bool) {
-        let handles: BTreeSet<Root> = way
-            .memory
-            .values()
-            .flat_map(|v| v.paths().iter().map(|p| p.root))
-            .collect();
-        let lost: Vec<Site> = way
-            .threads
-            .iter()
-            .filter(|(site, status)| **status != Status::Joined && !handles.contains(&Root::Thread(**site)))
-            .map(|(site, _)| *site)
-            .collect();
-        let alone = lost.len() == 1 && way.threads.get(&lost[0]) == Some(&Status::Live);
-        if in_loop || alone {
-            lost.into_iter().for_each(|site| self.joined(way, site));
-        }
-    }
-
-    /// A loop is left in which threads were joined.
-    pub(crate) fn join_loop(&self, each: usize, ways: &mut [Disjunct]) {
-        let sites: Vec<Site> = self.joins_in_loop.get(&each).into_iter().flatten().copied().collect();
-        let unknown = self.joins_unknown.contains(&each);
-        if sites.is_empty() && !unknown {
-            return;
-        }
-        let joins = self.rounds(each);
-        for way in ways {
-            for site in &sites {
-                if way.threads.contains_key(site) && self.covers(joins, *site) {
-                    self.joined(way, *site);
-                }
-            }
-            if unknown {
-                self.join_unknown(way, true);
-            }
-        }
-    }
-
-    /// The rounds of a counted loop: first value and bound.
-    fn rounds(&self, each: usize) -> Option<(i64, i64)> {
-        let shape = &self.subject.shapes[self.function.index()];
-        let header = &self.body.blocks[shape.loops[each].header];
-        header.range().find_map(|n| {
-            let counted = shape::induction(self.subject.module, self.body, shape, self.body.local_of(n))?;
-            counted.start.zip(counted.bound)
-        })
-    }
-
-    /// Whether a loop that joins makes as many rounds as the one that created; where that is not known, it does.
-    fn covers(&self, joins: Option<(i64, i64)>, creation: Site) -> bool {
-        if creation.function != self.function.number() {
-            return true;
-        }
-        let shape = &self.subject.shapes[self.function.index()];
-        let created = shape.innermost[self.block_of(creation.instruction as usize)].and_then(|l| self.rounds(l));
-        match (joins, created) {
-            (Some((from, to)), Some((first, last))) => from <= first && last <= to,
-            _ => true,
-        }
     }
 }
 

@@ -12,6 +12,7 @@ use crate::access_path::{Path, Site};
 use crate::execution::AccessKind;
 use crate::guard::{self, Guard};
 use crate::guarded_access::{ClassKey, Occurrence, Occurrences};
+use crate::idle_owner::Idle;
 use crate::parallelism::{Moment, Parallelism};
 use crate::subject::Cell;
 use crate::waited::Waited;
@@ -66,7 +67,8 @@ pub struct Groups<'a> {
     pub groups: Vec<Group>,
     /// The statements of all groups.
     pub statements: Vec<Statement>,
-    parallelism: &'a Parallelism<'a>,
+    /// Who may run beside whom.
+    pub parallelism: &'a Parallelism<'a>,
     /// The first moment of each kind.
     kinds: Vec<Moment<'a>>,
     guards: Vec<&'a [Guard]>,
@@ -88,6 +90,7 @@ type Common<'a> = (
     AccessKind,
     bool,
     [Waited; 2],
+    Option<Idle>,
 );
 
 impl<'a> Groups<'a> {
@@ -134,6 +137,7 @@ impl<'a> Groups<'a> {
                 kind_of_access,
                 class.atomic,
                 waited,
+                class.idle,
             );
             let at = *group_of.entry((common, set, kind)).or_insert_with(|| {
                 groups.push(Group {

@@ -34,6 +34,8 @@ pub struct Model {
     pub acquires: Option<Acquisition>,
     /// A lock that it gives back.
     pub releases: Option<Operand>,
+    /// A semaphore that it uses: `acquires` and `releases` count only if that is a lock.
+    pub semaphore: Option<Semaphore>,
     /// A lock that it makes ready.
     pub initialises: Option<Initialisation>,
     /// Makes an attribute object say that locks are re-entrant, if the other argument has this value.
@@ -60,6 +62,8 @@ pub struct Model {
     pub signals: Option<u16>,
     /// What it gives back.
     pub returns: Returned,
+    /// The arguments that are a key and the value that the thread keeps under it.
+    pub keeps: Option<(u16, u16)>,
     /// An argument behind whose address it leaves a new object.
     pub fresh_at: Option<u16>,
     /// Arguments whose object ends.
@@ -144,6 +148,16 @@ pub enum Outcome {
     Negative,
     /// 0 or above.
     NotNegative,
+}
+
+/// A semaphore.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Semaphore {
+    /// The argument that is its address.
+    pub argument: u16,
+    /// The argument that it is set to.
+    pub value: Option<u16>,
 }
 
 /// A lock that is made ready.
@@ -276,6 +290,8 @@ pub enum Returned {
     Fresh,
     /// An argument.
     Argument(u16),
+    /// What the thread keeps under the key that this argument is.
+    Kept(u16),
 }
 
 #[derive(Deserialize)]

@@ -10,10 +10,10 @@ use crate::bottom_up::BottomUp;
 use crate::entering::Entering;
 use crate::execution::{AccessEvent, CallEvent, CreationEvent, Entry, Observer};
 use crate::guarded_access::{self, ClassKey, Occurrence};
+use crate::induction::Induction;
 use crate::models::RootKind;
 use crate::own_terms;
 use crate::relative_lockset::{Change, Mode, RelativeLockset};
-use crate::shape;
 use crate::state::{Disjunct, Status, Threads};
 use crate::subject::{Cell, Subject};
 use crate::symbolic_value::SymbolicValue;
@@ -161,7 +161,7 @@ impl Watch<'_> {
             return false;
         }
         match path.root {
-            Root::Global(_) => true,
+            Root::Global(number) => !self.subject.is_thread_local(number) || path.loads(),
             Root::Local(site) | Root::Fresh(site) => {
                 let function = site.function as usize;
                 let shape = &self.subject.shapes[function];
@@ -260,7 +260,9 @@ impl Observer for Watch<'_> {
             return;
         }
         self.seen.barriers = self.seen.barriers.max(event.way.barriers.unwrap_or(1));
-        for class in guarded_access::classes(self.subject, &event, self.root, &|p| self.is_single(p)) {
+        let once = self.single[self.function.index()];
+        let idle = self.subject.turns.idle(self.subject, &event, once);
+        for class in guarded_access::classes(self.subject, &event, self.root, idle, &|p| self.is_single(p)) {
             let occurrence = Occurrence {
                 volatile: event.volatile,
                 ..self.occurrence(event.site, event.location)
@@ -408,7 +410,7 @@ pub(crate) fn counters(subject: &Subject<'_>, name: Site) -> BTreeSet<Site> {
     for each in around {
         for n in body.blocks[each.header].range() {
             let is_phi = matches!(body.instructions[n].operation, Operation::Phi { .. });
-            let counts = |l: LocalId| shape::induction(subject.module, body, shape, l).is_some();
+            let counts = |l: LocalId| Induction::of(subject.module, body, shape, l).is_some();
             if is_phi && counts(body.local_of(n)) {
                 let instruction = n as u32;
                 counters.insert(Site { instruction, ..name });

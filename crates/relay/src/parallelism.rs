@@ -48,6 +48,11 @@ impl<'a> Parallelism<'a> {
         }
     }
 
+    /// Whether the order of threads is looked at.
+    pub fn is_enabled(&self) -> bool {
+        self.enabled
+    }
+
     /// Whether two accesses, or locks taken, may happen at the same time in different threads.
     pub fn may_be(&self, a: Moment<'_>, b: Moment<'_>) -> bool {
         if a.root == b.root && !self.roots[a.root].many {

@@ -14,7 +14,7 @@ impl Library for Models {
 fn effect(model: &Model) -> Effect {
     let mut effect = Effect {
         returns: match model.returns {
-            Returned::Unknown => Returns::Unknown,
+            Returned::Unknown | Returned::Kept(_) => Returns::Unknown,
             Returned::Fresh => Returns::Fresh,
             Returned::Argument(n) => Returns::Argument(n),
         },

@@ -9,8 +9,10 @@ use crate::execution::AccessKind;
 use crate::guard::{self, GuardName};
 use crate::guarded_access::{ClassKey, Occurrence, Occurrences};
 use crate::models::RootKind;
+use crate::subject::Subject;
 use crate::thread_root::Start;
 use crate::top_down::TopDown;
+use crate::unsharing;
 use crate::waited::Waited;
 use crate::warning::object_of;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -56,13 +58,18 @@ pub struct Sizes<'a> {
     guarded: HashMap<Root, (usize, usize)>,
     /// Classes of each statement, and how many of them hold each lock.
     at: FxHashMap<Site, (usize, FxHashMap<&'a GuardName, usize>)>,
+    /// Accesses to what was taken out of a shared structure.
+    unshared: FxHashSet<Site>,
 }
 
 impl<'a> Sizes<'a> {
     /// Of these classes.
-    pub fn of(classes: &[(&'a ClassKey, &'a Occurrences)]) -> Sizes<'a> {
+    pub fn of(subject: &Subject<'_>, classes: &[(&'a ClassKey, &'a Occurrences)]) -> Sizes<'a> {
         let mut roots: HashMap<u32, BTreeSet<Root>> = HashMap::new();
-        let mut sizes = Sizes::default();
+        let mut sizes = Sizes {
+            unshared: unsharing::accesses(subject),
+            ..Sizes::default()
+        };
         for (class, occurrences) in classes {
             for occurrence in *occurrences {
                 let (all, holding) = sizes.at.entry(occurrence.site).or_default();
@@ -97,16 +104,20 @@ impl<'a> Sizes<'a> {
 }
 
 /// What two statements weigh beside their classes: a call through a pointer leads to more functions than it does in a
-/// run, so a lock that is missing only behind one is doubtful.
+/// run, so a lock that is missing only behind one is doubtful; and so is a race for what one side has taken for itself.
 pub fn doubt(found: &TopDown, sizes: &Sizes<'_>, sides: [(&ClassKey, Occurrence); 2]) -> Option<(i32, &'static str)> {
     let doubtful = |(class, at): (&ClassKey, Occurrence), other: &ClassKey| {
         !found.contexts[at.context as usize].certain && sizes.is_missed(at.site, class, other)
     };
     let any = doubtful(sides[0], sides[1].0) || doubtful(sides[1], sides[0].0);
-    any.then_some((
-        -30,
-        "the lock is missing only behind a call through a pointer that may lead elsewhere",
-    ))
+    if any {
+        return Some((
+            -30,
+            "the lock is missing only behind a call through a pointer that may lead elsewhere",
+        ));
+    }
+    let unshared = sides.iter().any(|(_, at)| sizes.unshared.contains(&at.site));
+    unshared.then_some((-25, "one side has taken the object out of a shared structure"))
 }
 
 /// What a class promises in pairs of which the other side is not known.

@@ -1,11 +1,9 @@
-//! The shape of a function's control flow: order of its blocks, loops, and counted loops.
+//! The shape of a function's control flow: order of its blocks, loops, dominators.
 //!
 //! Loops are the strongly connected parts that back edges of a depth-first walk close; irreducible ones are taken as
 //! far as their back edges show them. Cost: linear, and loops times their blocks.
 
-use deadheat_ir::{
-    BinaryOperator, Block, Constant, Function, LocalId, Module, Operation, Predicate, Terminator, Value,
-};
+use deadheat_ir::Function;
 
 /// A loop.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -169,87 +167,5 @@ impl Shape {
             .enumerate()
             .filter(move |(_, l)| leaves(l))
             .map(|(n, _)| n)
-    }
-}
-
-/// A value that each round of a loop moves by a constant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Induction {
-    /// Its first value, if it is a constant.
-    pub start: Option<i64>,
-    /// The value that it stays below, if that is a constant.
-    pub bound: Option<i64>,
-}
-
-/// The phi as a counter of its loop: it takes another value in each round.
-pub fn induction(module: &Module, function: &Function, shape: &Shape, phi: LocalId) -> Option<Induction> {
-    let Operation::Phi { incoming } = &function.definition(phi)?.operation else {
-        return None;
-    };
-    let at = function.instruction_of(phi)?;
-    let header = function.blocks.iter().position(|b| b.range().contains(&at))?;
-    let each = shape.loops.iter().find(|l| l.header == header)?;
-    let mut start = None;
-    for (from, value) in incoming {
-        if each.blocks.binary_search(&from.index()).is_err() {
-            start = module.integer(*value);
-        } else if !moves(module, function, *value, phi) {
-            return None;
-        }
-    }
-    let bound = each
-        .blocks
-        .iter()
-        .find_map(|b| bound(module, function, &function.blocks[*b], phi));
-    Some(Induction { start, bound })
-}
-
-/// Whether the value is the phi moved by a constant other than 0.
-fn moves(module: &Module, function: &Function, value: Value, phi: LocalId) -> bool {
-    let Some(next) = value.local().and_then(|l| function.definition(l)) else {
-        return false;
-    };
-    match &next.operation {
-        Operation::Binary {
-            operator: BinaryOperator::Add | BinaryOperator::Sub,
-            left,
-            right,
-        } => *left == Value::Local(phi) && module.integer(*right).is_some_and(|n| n != 0),
-        Operation::Offset {
-            base,
-            constant,
-            indices,
-            ..
-        } => *base == Value::Local(phi) && *constant != 0 && indices.is_empty(),
-        _ => false,
-    }
-}
-
-/// The constant below which the phi stays for the loop to go on, if this block decides so.
-fn bound(module: &Module, function: &Function, block: &Block, phi: LocalId) -> Option<i64> {
-    let Terminator::Branch { condition, .. } = &block.terminator else {
-        return None;
-    };
-    let test = function.definition(condition.local()?)?;
-    let Operation::Compare { predicate, left, right } = &test.operation else {
-        return None;
-    };
-    let mut counted = left.local()?;
-    // Counters are widened to index arrays.
-    while let Some(Operation::Cast { value, .. }) = function.definition(counted).map(|d| &d.operation) {
-        counted = value.local()?;
-    }
-    let Constant::Integer { value, .. } = module.constant(*right)? else {
-        return None;
-    };
-    if counted != phi {
-        return None;
-    }
-    match predicate {
-        Predicate::Slt | Predicate::Ult | Predicate::Ne => Some(*value),
-        Predicate::Sle | Predicate::Ule => value.checked_add(1),
-        Predicate::Sge | Predicate::Uge | Predicate::Eq => Some(*value),
-        Predicate::Sgt | Predicate::Ugt => value.checked_add(1),
-        Predicate::Float => None,
     }
 }

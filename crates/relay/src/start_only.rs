@@ -2,7 +2,8 @@
 //! variable holds what was stored last, whatever other threads do meanwhile.
 //!
 //! Whatever has its address taken may be called by any thread, and so may what that calls. A variable counts whose
-//! address is used for nothing but loads and stores.
+//! address is used for nothing but loads and stores. The same holds in every function of a thread-local variable
+//! whose address is used for nothing else.
 
 use crate::access_path::{Path, Root};
 use deadheat_ir::{Callee, Constant, FunctionId, Module, Operation, SymbolId, SymbolKind, Value};
@@ -14,6 +15,8 @@ pub struct StartOnly {
     executes: Vec<bool>,
     /// By symbol: only such functions write it.
     writes: Vec<bool>,
+    /// By symbol: each thread has its own, which no other one can write.
+    own: Vec<bool>,
 }
 
 impl StartOnly {
@@ -37,17 +40,13 @@ impl StartOnly {
                 due.extend(called);
             }
         }
-        let is_variable = |kind: &SymbolKind| {
-            matches!(
-                kind,
-                SymbolKind::Variable {
-                    thread_local: false,
-                    ..
-                }
-            )
+        let variables = |local: bool| {
+            let is_such =
+                |kind: &SymbolKind| matches!(kind, SymbolKind::Variable { thread_local, .. } if *thread_local == local);
+            let symbols = module.symbols();
+            symbols.map(|(_, s)| is_such(&s.kind) && !s.address_taken).collect()
         };
-        let symbols = module.symbols();
-        let mut writes: Vec<bool> = symbols.map(|(_, s)| is_variable(&s.kind) && !s.address_taken).collect();
+        let (mut writes, own): (Vec<bool>, Vec<bool>) = (variables(false), variables(true));
         for (_, function) in module.functions().filter(|(id, _)| !executes[id.index()]) {
             for instruction in &function.instructions {
                 let (Operation::Store { address, .. }
@@ -63,7 +62,7 @@ impl StartOnly {
                 }
             }
         }
-        StartOnly { executes, writes }
+        StartOnly { executes, writes, own }
     }
 
     /// Whether only the program's start executes the function.
@@ -71,15 +70,17 @@ impl StartOnly {
         self.executes.get(function.index()).copied().unwrap_or(false)
     }
 
-    /// Whether only functions that only the program's start executes write the variable.
+    /// Whether only functions that only the program's start executes write the variable, or only its own thread.
     pub fn may_write(&self, variable: SymbolId) -> bool {
-        self.writes.get(variable.index()).copied().unwrap_or(false)
+        let is = |all: &[bool]| all.get(variable.index()).copied().unwrap_or(false);
+        is(&self.writes) || is(&self.own)
     }
 
     /// Whether nobody else than who executes the function writes the variable with this root.
     pub fn writes(&self, function: FunctionId, root: Root) -> bool {
         let Root::Global(number) = root else { return false };
-        self.executes(function) && self.writes.get(number as usize).copied().unwrap_or(false)
+        let is = |all: &[bool]| all.get(number as usize).copied().unwrap_or(false);
+        self.executes(function) && is(&self.writes) || is(&self.own)
     }
 
     /// Whether the path is the value of such a variable.

@@ -3,15 +3,17 @@
 
 use crate::access_path::{Path, Site};
 use crate::guard::Guard;
+use crate::idle_owner::Turns;
 use crate::interned::Interned;
 use crate::models::{Creation, Model, Models};
+use crate::semaphore;
 use crate::shape::Shape;
 use crate::start_only::StartOnly;
 use crate::state::{Status, Threads};
 use crate::symbolic_value::SymbolicValue;
 use deadheat_ir::{Callee, Constant, FunctionId, Module, Operation, SymbolId, SymbolKind, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Memory that a pointer may lead to: a class of objects and an offset in it.
@@ -41,6 +43,8 @@ pub trait Aliasing: Sync {
 
 /// Numbers of the locks that have only a name, above all symbols.
 const NAMED_LOCKS: u32 = 0xf000_0000;
+/// The number of what each thread keeps under keys.
+pub(crate) const KEPT_UNDER_KEYS: u32 = NAMED_LOCKS - 1;
 
 /// Instructions of a program from which on functions are executed once.
 const LARGE: usize = 250_000;
@@ -71,8 +75,12 @@ pub struct Subject<'a> {
     pub(crate) volatile_is_marked: bool,
     /// Classes of objects that some instruction reads or writes.
     pub accessed: FxHashSet<u32>,
-    /// Where creations leave the handles of their threads.
-    handle_places: FxHashSet<Cell>,
+    /// Where creations leave the handles of their threads, and which does if it is only one.
+    handle_places: FxHashMap<Cell, Option<Site>>,
+    /// Semaphores that are locks.
+    pub(crate) semaphore_locks: BTreeSet<semaphore::Place>,
+    /// Where threads that own memory begin and end.
+    pub(crate) turns: Turns,
     paths: Interned<Path>,
     guards: Interned<Vec<Guard>>,
     threads: Interned<BTreeMap<Site, Status>>,
@@ -124,7 +132,9 @@ impl<'a> Subject<'a> {
             paths: Interned::default(),
             guards: Interned::default(),
             threads: Interned::default(),
-            handle_places: FxHashSet::default(),
+            handle_places: FxHashMap::default(),
+            semaphore_locks: BTreeSet::new(),
+            turns: Turns::default(),
             registered,
             module,
             aliasing,
@@ -138,9 +148,14 @@ impl<'a> Subject<'a> {
                 instruction: n,
             };
             let all = (0..function.instructions.len() as u32).map(site);
-            all.filter_map(|site| subject.handle_place(site))
+            all.filter_map(|site| Some((subject.handle_place(site)?, site)))
         });
-        subject.handle_places = places.collect();
+        for (place, site) in places.collect::<Vec<_>>() {
+            let known = subject.handle_places.entry(place);
+            known.and_modify(|only| *only = None).or_insert(Some(site));
+        }
+        subject.semaphore_locks = semaphore::locks(&subject);
+        subject.turns = Turns::of(&subject);
         subject
     }
 
@@ -228,14 +243,25 @@ impl<'a> Subject<'a> {
         Some(constant(&self.module[at.value]))
     }
 
-    /// Where a creation leaves its thread's handle, by points-to.
-    pub fn handle_place(&self, creation: Site) -> Option<Cell> {
-        let function = self.module.functions.get(creation.function as usize)?;
-        let instruction = function.instructions.get(creation.instruction as usize)?;
-        let deadheat_ir::Operation::Call { callee, arguments, .. } = &instruction.operation else {
+    /// The model of what an instruction calls, and its arguments.
+    pub(crate) fn modelled_call(&self, call: Site) -> Option<(&'a Model, &'a [Value])> {
+        let function = self.module.functions.get(call.function as usize)?;
+        let instruction = function.instructions.get(call.instruction as usize)?;
+        let Operation::Call { callee, arguments, .. } = &instruction.operation else {
             return None;
         };
-        let handle = self.model(self.callee(*callee)?)?.creates.as_ref()?.handle_at?;
+        Some((self.model(self.callee(*callee)?)?, arguments))
+    }
+
+    /// The creation that leaves handles at a place, if no other one does.
+    pub(crate) fn only_creation(&self, place: Cell) -> Option<Site> {
+        *self.handle_places.get(&place)?
+    }
+
+    /// Where a creation leaves its thread's handle, by points-to.
+    pub fn handle_place(&self, creation: Site) -> Option<Cell> {
+        let (model, arguments) = self.modelled_call(creation)?;
+        let handle = model.creates.as_ref()?.handle_at?;
         let operand = arguments.get(usize::from(handle))?;
         self.aliasing.pointee(FunctionId::new(creation.function), *operand)
     }
@@ -250,7 +276,7 @@ impl<'a> Subject<'a> {
             return None;
         };
         let place = self.aliasing.pointee(function, address)?;
-        self.handle_places.contains(&place).then_some(place)
+        self.handle_places.contains_key(&place).then_some(place)
     }
 
     /// A short-lived view of what a call calls.

@@ -7,6 +7,7 @@ use crate::fact::Fact;
 use crate::relative_lockset::{Change, Mode};
 use crate::state::{Disjunct, State};
 use crate::symbolic_value::SymbolicValue::{self, Integer, Named, Top};
+use crate::thread_specific;
 use deadheat_ir::instruction::Access;
 use deadheat_ir::{AssemblyRole, Class, Function, LocationId, Module, Operation, RmwOperator, SymbolKind, Value};
 
@@ -335,16 +336,18 @@ impl Execution<'_> {
     }
 
     /// Stores a value, and makes known what may be found from there on.
-    pub(crate) fn store(&self, way: &mut Disjunct, to: &SymbolicValue, size: u64, value: SymbolicValue) {
+    pub(crate) fn store(&self, way: &mut Disjunct, to: &SymbolicValue, size: u64, mut value: SymbolicValue) {
         let Some(location) = to.name() else {
             way.publish(&value);
             return;
         };
-        let seen_by_others = to.paths().iter().any(|p| !way.is_private(p.root) || p.loads());
+        let is_own = |p: &Path| (way.is_private(p.root) || p.root == thread_specific::KEPT) && !p.loads();
+        let seen_by_others = !to.paths().iter().all(is_own);
         // A formal's object may be private to the caller: what is stored there is no secret of this function any more.
         let handed_back = matches!(location.root, Root::Formal(_)) && !location.loads();
         if seen_by_others && !handed_back {
             way.publish(&value);
+            value = thread_specific::for_others(self.subject, value);
         }
         if way.store(location, size, value.clone()) {
             way.publish(&value);

@@ -10,6 +10,7 @@ use crate::bucket::{self, Bucket};
 use crate::execution::AccessKind;
 use crate::guard::{Guard, GuardName};
 use crate::guarded_access::{ClassKey, Occurrence, Occurrences, may_be_equal};
+use crate::idle_owner::keeps_apart;
 use crate::likeness::{self, Decided, Groups};
 use crate::own_frame::Frames;
 use crate::parallelism::Parallelism;
@@ -112,7 +113,7 @@ pub fn warnings(
 ) -> Warnings {
     let classes: Vec<(&ClassKey, &Occurrences)> = found.classes.iter().map(|(c, o)| (c, o)).collect();
     let (sizes, groups) = rayon::join(
-        || Sizes::of(&classes),
+        || Sizes::of(subject, &classes),
         || Groups::of(subject.module, classes.clone(), parallelism),
     );
     let (keys, mut buckets): (Vec<ObjectKey>, Vec<Bucket>) = buckets(subject, &groups).into_iter().unzip();
@@ -317,12 +318,14 @@ impl Compared<'_> {
             return false;
         }
         let object = object_of(x).filter(|o| object_of(y) == Some(*o));
-        if object.is_some_and(|o| !frames.may_be_one(o, x.root, y.root)) {
+        let thread_local = |o: Root| matches!(o, Root::Global(number) if subject.is_thread_local(number));
+        if object.is_some_and(|o| thread_local(o) || !frames.may_be_one(o, x.root, y.root)) {
             return false;
         }
         let writes = |c: &ClassKey| c.kind != AccessKind::Read;
         let own = |root: Root| found.roots[x.root].own.contains(&root);
-        if lent(found, x, y) || lent(found, y, x) {
+        let apart = |a, b| lent(found, a, b) || groups.parallelism.is_enabled() && keeps_apart(&found.roots, a, b);
+        if apart(x, y) || apart(y, x) {
             return false;
         }
         let outside = |class| subject.aliasing.is_outside(class);

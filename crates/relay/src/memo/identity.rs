@@ -102,7 +102,9 @@ impl Identities {
                         false => None,
                     });
                 let own = subject.start_only.may_write(symbol);
+                let locks = subject.semaphore_locks.range((symbol, i64::MIN)..=(symbol, i64::MAX));
                 digest(&(
+                    locks.map(|(_, offset)| offset).collect::<Vec<_>>(),
                     structure.is_none(),
                     constant,
                     thread_local,
