@@ -41,6 +41,7 @@ impl Execution<'_> {
                 Returned::Unknown => Top,
                 Returned::Fresh => SymbolicValue::of(Root::Fresh(site)),
                 Returned::Argument(n) => actual(n),
+                Returned::Within(n) => within(&actual(n), site),
                 Returned::Kept(key) => thread_specific::kept(way, &actual(key)),
             };
             way.forget(&[Root::Fresh(site), Root::Opaque(site)]);
@@ -478,6 +479,16 @@ impl Execution<'_> {
             }
         }
         self.forget_shared(way);
+    }
+}
+
+/// Null or any address in what a value leads to, under the name of the call that gives it.
+fn within(value: &SymbolicValue, call: Site) -> SymbolicValue {
+    let name = Root::Opaque(call);
+    match value.paths() {
+        [] => Top,
+        paths if paths.iter().any(|path| path.mentions(|root| root == name)) => Top,
+        paths => SymbolicValue::May(Path::of(name), paths.iter().map(any_byte).collect()),
     }
 }
 

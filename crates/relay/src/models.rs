@@ -290,6 +290,8 @@ pub enum Returned {
     Fresh,
     /// An argument.
     Argument(u16),
+    /// An address in an argument's object, or null.
+    Within(u16),
     /// What the thread keeps under the key that this argument is.
     Kept(u16),
 }

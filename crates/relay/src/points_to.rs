@@ -16,7 +16,7 @@ fn effect(model: &Model) -> Effect {
         returns: match model.returns {
             Returned::Unknown | Returned::Kept(_) => Returns::Unknown,
             Returned::Fresh => Returns::Fresh,
-            Returned::Argument(n) => Returns::Argument(n),
+            Returned::Argument(n) | Returned::Within(n) => Returns::Argument(n),
         },
         fresh_at: model.fresh_at,
         copies: model.copies.map(|(from, to)| (to, from)),

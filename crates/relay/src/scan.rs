@@ -26,6 +26,8 @@ pub struct Options {
     pub always_parallel: bool,
     /// Drop what RELAY's filters drop.
     pub relay_filters: bool,
+    /// Warnings about one object that are listed; none: two dozen.
+    pub per_object: Option<usize>,
     /// Execute each function once and put what is seen in each context's terms, as in a large program.
     pub views: bool,
 }
@@ -174,7 +176,7 @@ pub fn scan_again(
         drop(summaries);
         memo.and_then(Memo::kept)
     };
-    let warn = || warning::warnings(&subject, &found, &parallelism, options.relay_filters);
+    let warn = || warning::warnings(&subject, &found, &parallelism, options);
     let (warnings, kept) = rayon::join(warn, remember);
     remembered.kept = kept;
     let (cycles, cycles_cut) = lock_order::cycles(&found, &parallelism);

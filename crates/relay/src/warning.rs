@@ -15,6 +15,7 @@ use crate::likeness::{self, Decided, Groups};
 use crate::own_frame::Frames;
 use crate::parallelism::Parallelism;
 use crate::rank::{self, Rank, Sizes};
+use crate::scan::Options;
 use crate::subject::Subject;
 use crate::top_down::TopDown;
 use deadheat_ir::TagId;
@@ -23,7 +24,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// Warnings about one object that are listed; the rest is counted.
+/// Warnings about one object that are listed unless more are asked for; the rest is counted.
 const PER_OBJECT: usize = 24;
 
 /// What two accesses are both to.
@@ -105,12 +106,7 @@ struct Comparison<'a, 'b> {
 }
 
 /// Compares the classes.
-pub fn warnings(
-    subject: &Subject<'_>,
-    found: &TopDown,
-    parallelism: &Parallelism<'_>,
-    relay_filters: bool,
-) -> Warnings {
+pub fn warnings(subject: &Subject<'_>, found: &TopDown, parallelism: &Parallelism<'_>, options: &Options) -> Warnings {
     let classes: Vec<(&ClassKey, &Occurrences)> = found.classes.iter().map(|(c, o)| (c, o)).collect();
     let (sizes, groups) = rayon::join(
         || Sizes::of(subject, &classes),
@@ -124,7 +120,7 @@ pub fn warnings(
         sizes,
         frames: Frames::of(found),
         keys,
-        filter: relay_filters,
+        filter: options.relay_filters,
     };
     let share = bucket::share(buckets.iter().map(Bucket::size).collect());
     let cut = buckets
@@ -137,7 +133,7 @@ pub fn warnings(
         .reduce(|| Comparison::new(&compared), Comparison::and);
     Warnings {
         cut,
-        ..comparison.finish()
+        ..comparison.finish(options.per_object.unwrap_or(PER_OBJECT))
     }
 }
 
@@ -249,8 +245,8 @@ impl<'a, 'b> Comparison<'a, 'b> {
         (best.bucket, a.0, b.0, a.1, b.1)
     }
 
-    /// The warnings, best first, at most [`PER_OBJECT`] about each object.
-    fn finish(mut self) -> Warnings {
+    /// The warnings, best first, at most so many about each object.
+    fn finish(mut self, per_object: usize) -> Warnings {
         let mut all: Vec<Best> = std::mem::take(&mut self.best).into_values().collect();
         // Lines in the order of their names' numbers, as far as nothing else decides.
         let line = |s: u32| likeness::line(self.of.subject.module, self.side(s).1);
@@ -264,7 +260,7 @@ impl<'a, 'b> Comparison<'a, 'b> {
         for best in all {
             let count = of_object.entry(object(&best)).or_default();
             *count += 1;
-            match *count <= PER_OBJECT {
+            match *count <= per_object {
                 true => warnings.warnings.push(self.warning(&best)),
                 false => warnings.left_out += 1,
             }

@@ -585,6 +585,9 @@ pub struct Scan {
     /// Drop what the four filters of RELAY drop
     #[arg(long)]
     pub relay_filters: bool,
+    /// Warnings about one object that are listed; 24 if not given
+    #[arg(long, value_name = "N")]
+    pub per_object: Option<usize>,
     /// List only what an earlier report (--format json) does not have
     #[arg(long, value_name = "FILE")]
     pub baseline: Option<PathBuf>,

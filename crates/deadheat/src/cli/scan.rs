@@ -132,6 +132,7 @@ fn analyse(
         entries: scan.entry.clone(),
         always_parallel: scan.always_parallel,
         relay_filters: scan.relay_filters,
+        per_object: scan.per_object,
         ..scan::Options::default()
     };
     let output = &scan.output;
