@@ -14,9 +14,9 @@ impl Library for Models {
 fn effect(model: &Model) -> Effect {
     let mut effect = Effect {
         returns: match model.returns {
-            Returned::Unknown => Returns::Unknown,
+            Returned::Unknown | Returned::Kept(_) => Returns::Unknown,
             Returned::Fresh => Returns::Fresh,
-            Returned::Argument(n) => Returns::Argument(n),
+            Returned::Argument(n) | Returned::Within(n) => Returns::Argument(n),
         },
         fresh_at: model.fresh_at,
         copies: model.copies.map(|(from, to)| (to, from)),

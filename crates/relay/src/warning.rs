@@ -10,10 +10,12 @@ use crate::bucket::{self, Bucket};
 use crate::execution::AccessKind;
 use crate::guard::{Guard, GuardName};
 use crate::guarded_access::{ClassKey, Occurrence, Occurrences, may_be_equal};
+use crate::idle_owner::keeps_apart;
 use crate::likeness::{self, Decided, Groups};
 use crate::own_frame::Frames;
 use crate::parallelism::Parallelism;
 use crate::rank::{self, Rank, Sizes};
+use crate::scan::Options;
 use crate::subject::Subject;
 use crate::top_down::TopDown;
 use deadheat_ir::TagId;
@@ -22,7 +24,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// Warnings about one object that are listed; the rest is counted.
+/// Warnings about one object that are listed unless more are asked for; the rest is counted.
 const PER_OBJECT: usize = 24;
 
 /// What two accesses are both to.
@@ -104,15 +106,10 @@ struct Comparison<'a, 'b> {
 }
 
 /// Compares the classes.
-pub fn warnings(
-    subject: &Subject<'_>,
-    found: &TopDown,
-    parallelism: &Parallelism<'_>,
-    relay_filters: bool,
-) -> Warnings {
+pub fn warnings(subject: &Subject<'_>, found: &TopDown, parallelism: &Parallelism<'_>, options: &Options) -> Warnings {
     let classes: Vec<(&ClassKey, &Occurrences)> = found.classes.iter().map(|(c, o)| (c, o)).collect();
     let (sizes, groups) = rayon::join(
-        || Sizes::of(&classes),
+        || Sizes::of(subject, &classes),
         || Groups::of(subject.module, classes.clone(), parallelism),
     );
     let (keys, mut buckets): (Vec<ObjectKey>, Vec<Bucket>) = buckets(subject, &groups).into_iter().unzip();
@@ -123,7 +120,7 @@ pub fn warnings(
         sizes,
         frames: Frames::of(found),
         keys,
-        filter: relay_filters,
+        filter: options.relay_filters,
     };
     let share = bucket::share(buckets.iter().map(Bucket::size).collect());
     let cut = buckets
@@ -136,7 +133,7 @@ pub fn warnings(
         .reduce(|| Comparison::new(&compared), Comparison::and);
     Warnings {
         cut,
-        ..comparison.finish()
+        ..comparison.finish(options.per_object.unwrap_or(PER_OBJECT))
     }
 }
 
@@ -248,8 +245,8 @@ impl<'a, 'b> Comparison<'a, 'b> {
         (best.bucket, a.0, b.0, a.1, b.1)
     }
 
-    /// The warnings, best first, at most [`PER_OBJECT`] about each object.
-    fn finish(mut self) -> Warnings {
+    /// The warnings, best first, at most so many about each object.
+    fn finish(mut self, per_object: usize) -> Warnings {
         let mut all: Vec<Best> = std::mem::take(&mut self.best).into_values().collect();
         // Lines in the order of their names' numbers, as far as nothing else decides.
         let line = |s: u32| likeness::line(self.of.subject.module, self.side(s).1);
@@ -263,7 +260,7 @@ impl<'a, 'b> Comparison<'a, 'b> {
         for best in all {
             let count = of_object.entry(object(&best)).or_default();
             *count += 1;
-            match *count <= PER_OBJECT {
+            match *count <= per_object {
                 true => warnings.warnings.push(self.warning(&best)),
                 false => warnings.left_out += 1,
             }
@@ -317,12 +314,14 @@ impl Compared<'_> {
             return false;
         }
         let object = object_of(x).filter(|o| object_of(y) == Some(*o));
-        if object.is_some_and(|o| !frames.may_be_one(o, x.root, y.root)) {
+        let thread_local = |o: Root| matches!(o, Root::Global(number) if subject.is_thread_local(number));
+        if object.is_some_and(|o| thread_local(o) || !frames.may_be_one(o, x.root, y.root)) {
             return false;
         }
         let writes = |c: &ClassKey| c.kind != AccessKind::Read;
         let own = |root: Root| found.roots[x.root].own.contains(&root);
-        if lent(found, x, y) || lent(found, y, x) {
+        let apart = |a, b| lent(found, a, b) || groups.parallelism.is_enabled() && keeps_apart(&found.roots, a, b);
+        if apart(x, y) || apart(y, x) {
             return false;
         }
         let outside = |class| subject.aliasing.is_outside(class);
