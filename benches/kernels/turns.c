@@ -1,4 +1,4 @@
-/* Two threads that do nothing but give each other the turn: what a switch costs. */
+/* Two threads that take turns by a mutex and a condition variable: what a switch costs with the calls that lead to it. */
 #include <pthread.h>
 #include <stdio.h>
 

@@ -16,9 +16,9 @@ use crate::process;
 
 /// Name of the program.
 pub const NAME: &str = "start";
-/// The program of threads that do nothing but switch.
-const TURNS: &str = "turns";
-/// Runs of it.
+/// The programs of threads that do nothing but switch: by yielding, and by a condition variable.
+const TURNS: [&str; 2] = ["yields", "turns"];
+/// Runs of each.
 const RUNS_OF_TURNS: usize = 20;
 /// Runs of a round, of each kind.
 const RUNS: usize = 400;
@@ -35,8 +35,8 @@ pub type Rate = [f64; 3];
 pub struct Rates {
     /// By itself, one by one, by a server, by one and in user space.
     pub runs: [Vec<Rate>; 4],
-    /// Switches by the kernel and in user space.
-    pub switches: [Vec<Rate>; 2],
+    /// Switches by the kernel and in user space: of threads that yield, then of those with a condition variable.
+    pub switches: [Vec<Rate>; 4],
 }
 
 /// Builds and measures.
@@ -58,7 +58,8 @@ pub fn measure(directory: &Path, rounds: usize) -> Result<Rates, Box<dyn Error>>
         tool
     };
     let native = build(NAME, "native", Command::new("clang-22"))?;
-    let (deadheat, turns) = (build(NAME, "deadheat", tool())?, build(TURNS, "deadheat", tool())?);
+    let [deadheat, yields, turns] = [NAME, TURNS[0], TURNS[1]].map(|name| build(name, "deadheat", tool()));
+    let (deadheat, turns) = (deadheat?, [yields?, turns?]);
     let mut example = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
     example.current_dir(layout::root());
     example.args([
@@ -82,11 +83,11 @@ pub fn measure(directory: &Path, rounds: usize) -> Result<Rates, Box<dyn Error>>
             command
         };
         let by_tool = |way| of(&deadheat, RUNS, way);
-        let switching = |way| of(&turns, RUNS_OF_TURNS, way);
+        let switching = |program: &PathBuf| ["served", "exchanged"].map(|way| of(program, RUNS_OF_TURNS, way));
         let commands = [itself, by_tool("alone"), by_tool("served"), by_tool("exchanged")];
-        let ways = [switching("served"), switching("exchanged")];
+        let ways = turns.each_ref().map(switching);
         let all = rates.runs.iter_mut().chain(&mut rates.switches);
-        for (rate, command) in all.zip(commands.iter().chain(&ways)) {
+        for (rate, command) in all.zip(commands.iter().chain(ways.as_flattened())) {
             let measured = numbers(command)?;
             if round > 0 {
                 rate.push(measured);

@@ -116,12 +116,13 @@ fn throughput(text: &mut String, rates: &Rates) {
          | {}{under} | {RUNS:.0} |",
         cells.join(" | ")
     );
-    let [kernel, user] = rates.switches.each_ref().map(|rounds| middle(rounds, 2));
+    let [kernel, user, calls_kernel, calls_user] = rates.switches.each_ref().map(|rounds| middle(rounds, 2));
     let over = if user <= SWITCH { "" } else { " **over**" };
     let _ = writeln!(
         text,
-        "\n## Processor time of a switch, µs, the scheduler's part and the program's included\n\n| by the kernel | in user space \
-         | at most |\n|---|---|---|\n| {kernel:.2} | {user:.2}{over} | {SWITCH} |"
+        "\n## Processor time of a switch, µs, the scheduler's part and the program's included\n\n| threads | by the kernel \
+         | in user space | at most |\n|---|---|---|---|\n| that only yield | {kernel:.2} | {user:.2}{over} | {SWITCH} |\n\
+         | that lock, signal and wait | {calls_kernel:.2} | {calls_user:.2} | |"
     );
 }
 
@@ -205,7 +206,7 @@ mod tests {
         };
         let rates = Rates {
             runs: [1200.0, 200.0, 900.0, 799.0].map(|rate| vec![[rate, 2.0 * rate, 0.0]]),
-            switches: [2.0, 0.6].map(|each| vec![[100.0, 100.0, each]]),
+            switches: [2.0, 0.6, 3.0, 0.9].map(|each| vec![[100.0, 100.0, each]]),
         };
         let text = text(&[measured], Some(&rates), 3);
         assert!(
