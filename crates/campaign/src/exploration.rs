@@ -15,6 +15,9 @@
 //! come to both from one place; the first undirected run tells which there are. [`TRIES`] runs for each group, in turns,
 //! and at most [`DIRECTED_POINTS`] scheduling points; what groups were left out is told.
 //!
+//! Then, in a small program that frees memory, [`FOR_FREED`] undirected runs stop at all statements: only a statement that is
+//! watched is seen to use a freed block, and one that holds the same lock as the `free` is no candidate.
+//!
 //! A few such runs come [`early`].
 //!
 //! The statements of all candidates are scheduling points too: a failure may need an order of accesses that race, and
@@ -138,6 +141,8 @@ pub fn watched<'a>(candidates: impl IntoIterator<Item = &'a Targets>) -> Targets
 
 /// Most sites of a program that is stopped at all of them.
 const ALL_STATEMENTS: usize = 2048;
+/// Runs that stop at all of them to see uses of freed blocks: two of each policy.
+const FOR_FREED: u32 = 18;
 
 fn stops_at(mut sites: Vec<SiteId>) -> Targets {
     sites.sort_unstable();
@@ -198,10 +203,10 @@ pub fn explore(
 ) -> Result<Explored, RunError> {
     let ordinary = ordinary(&judge, watched)?;
     let mut explorer = Explorer::new(judge, watched, &ordinary, jobs, stop);
-    let all = (runs > MOST).then(|| sites.plain_accesses());
-    explorer.all = all.filter(|all| all.len() <= ALL_STATEMENTS).map(stops_at);
+    explorer.all = sites.plain_accesses(ALL_STATEMENTS).map(stops_at);
     let first = runs.min(BATCH as u32);
-    if !explorer.undirected(0..first)? && !explorer.directed(first)? {
+    let for_freed = if sites.frees() { first.min(FOR_FREED) } else { 0 };
+    if !explorer.undirected(0..first)? && !explorer.directed(first)? && !explorer.at_all_statements(for_freed)? {
         explorer.undirected(first..runs)?;
     }
     Ok(explorer.done())
@@ -211,7 +216,7 @@ pub fn explore(
 pub(crate) struct Explorer<'a> {
     judge: Judge<'a>,
     watched: &'a Targets,
-    /// All statements, if some runs stop at them.
+    /// All statements, if they are few enough for runs to stop at them.
     all: Option<Targets>,
     policies: Policies,
     jobs: usize,
@@ -310,6 +315,25 @@ impl<'a> Explorer<'a> {
             self.explored.harmless = of_groups.map(|stack| (stack.to_vec(), tries)).collect();
         }
         Ok(false)
+    }
+
+    /// The same of so many runs that stop at all statements, or fewer where those are long.
+    fn at_all_statements(&mut self, runs: u32) -> Result<bool, RunError> {
+        let Some(all) = self.all.as_ref().filter(|_| runs > 0) else {
+            return Ok(false);
+        };
+        let judge = self.judge;
+        let ordinary = ordinary(&judge, all)?;
+        let room = ordinary.ended.as_ref().map_or(0, |e| DIRECTED_POINTS / e.steps.max(1));
+        let policies = Policies::new(judge.rules.seed, judge.rules.switch, &ordinary);
+        let walk = |number| {
+            Walk::new(Plan {
+                mode: Mode::Confirm(all.clone()),
+                ..self.plan(policies.undirected(!number))
+            })
+        };
+        let walks = (0..runs).take(room as usize).map(walk).collect();
+        self.batch(walks)
     }
 
     /// Whether that was enough: after a bad end, as soon as a batch shows no other.

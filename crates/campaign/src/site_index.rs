@@ -227,14 +227,20 @@ impl SiteIndex {
         self.statements.iter().map(|(statement, _)| statement)
     }
 
-    /// The sites of all plain reads and writes.
-    pub fn plain_accesses(&self) -> Vec<SiteId> {
+    /// The sites of all plain reads and writes, if there are at most so many.
+    pub fn plain_accesses(&self, most: usize) -> Option<Vec<SiteId>> {
         use SiteKind::{Read, ReadWrite, Write};
         let plain = self
             .statements
             .iter()
             .filter(|(s, _)| matches!(s.kind, Read | Write | ReadWrite));
-        plain.flat_map(|(_, copies)| copies).copied().collect()
+        let sites: Vec<SiteId> = plain.flat_map(|(_, copies)| copies).copied().take(most + 1).collect();
+        (sites.len() <= most).then_some(sites)
+    }
+
+    /// Whether some statement frees a block.
+    pub fn frees(&self) -> bool {
+        self.all().any(|statement| statement.kind == SiteKind::Free)
     }
 
     /// The number of a site's statement: equal for all its copies, meaningful in this index only.
