@@ -33,7 +33,7 @@ pub mod table;
 pub mod terminal;
 pub mod words;
 
-pub use deadheat_model::Verdict;
+pub use deadheat_model::{HarmKind, Verdict};
 pub use finding::{Finding, Report};
 pub use format::Format;
 pub use suppression::Suppressions;

@@ -218,7 +218,7 @@ impl Work<'_> {
         });
         if unasked > 0 {
             let told = format!(
-                "{unasked} findings of earlier hunts harm only by what `--check` or `--expect-output` said, which is not asked now: `deadheat report` tells them"
+                "findings of earlier hunts ({unasked}) harm only by what `--check` or `--expect-output` said, which is not asked now: `deadheat report` tells them"
             );
             self.notices.push(told);
         }

@@ -9,7 +9,7 @@ use deadheat_campaign::confirm::{Oracle, Outcome, Program, Stage, StageOptions};
 use deadheat_campaign::describe::ending;
 use deadheat_campaign::input::{Input, hash_file};
 use deadheat_campaign::replay::{self, ReplayError};
-use deadheat_campaign::report::{Finding, exit, words};
+use deadheat_campaign::report::{Finding, HarmKind, exit, words};
 use deadheat_campaign::store::{Execution, StoreError};
 use deadheat_campaign::token::{Token, TokenError};
 use std::io::Write;
@@ -164,6 +164,12 @@ fn run(
         arguments.id.as_str()
     };
     anstream::eprintln!("deadheat: {name}: {}", ending(&Outcome::of(shown)));
+    let harm = finding.and_then(|f| f.harm.as_ref());
+    if harm.is_some_and(|harm| harm.kind == HarmKind::Check) {
+        anstream::eprintln!(
+            "deadheat: {name}: this run's output is what the hunt rejected; a replay does not check it again"
+        );
+    }
     if let Some(misuse) = finding.and_then(|f| f.misuse.as_ref()) {
         let label = misuse.thread.label();
         if shown.records.misuses.iter().any(|m| m.kind == misuse.kind) {

@@ -6,8 +6,8 @@ use super::arguments::Report as Arguments;
 use super::{failed, output};
 use deadheat_campaign::Store;
 use deadheat_campaign::input::Input;
-use deadheat_campaign::report::Format;
 use deadheat_campaign::report::finding::{Program, Report, Stats, VERSION};
+use deadheat_campaign::report::{Format, Verdict};
 use deadheat_campaign::store::StoreError;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
@@ -41,10 +41,11 @@ fn stored(arguments: &Arguments) -> Result<Vec<(String, Report)>, StoreError> {
         Format::Human => Vec::new(),
         _ => latest.split_off(1),
     };
+    let also = also(&store, &others)?;
     let mut reports = Vec::new();
     for input in &latest {
         let mut report = of(&store, input)?;
-        report.notices.extend(also(&others));
+        report.notices.extend(also.clone());
         reports.push((input.told(), report));
     }
     Ok(reports)
@@ -58,14 +59,19 @@ fn is(input: &Input, wanted: &Path) -> bool {
 }
 
 /// What this report does not tell of.
-fn also(others: &[Input]) -> Option<String> {
-    let told: Vec<String> = others.iter().map(Input::told).collect();
-    (!told.is_empty()).then(|| {
+fn also(store: &Store, others: &[Input]) -> Result<Option<String>, StoreError> {
+    let mut told = Vec::new();
+    for input in others {
+        let findings = store.findings(input.program, input.hash())?;
+        let real = findings.iter().any(|f| f.verdict != Verdict::Suspected);
+        told.push(input.told() + if real { ", with real findings" } else { "" });
+    }
+    Ok((!told.is_empty()).then(|| {
         format!(
             "this format has one program in a file; the store also knows of {} (--program FILE chooses)",
             told.join("; ")
         )
-    })
+    }))
 }
 
 fn of(store: &Store, input: &Input) -> Result<Report, StoreError> {
