@@ -472,6 +472,7 @@ impl Described<'_> {
             WaitReason::Join(thread) => format!("the end of thread T{}", thread.0),
             WaitReason::Sleep => "time to pass".into(),
             WaitReason::External => "the world outside".into(),
+            WaitReason::Spin(0) => "the end of its loop".into(),
             WaitReason::Spin(address) => format!("a change of {}", self.name(*address, &Memory::Static)),
         }
     }

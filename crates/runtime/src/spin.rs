@@ -3,6 +3,9 @@
 //! After [`ROUNDS`] operations in a row that found only (address, value) pairs already seen, the thread
 //! loses its turn; if it looked at one address only, until that changes. A failed compare-exchange or an
 //! exchange that finds the same value again counts as such an operation; a store does not.
+//!
+//! A loop that computes and polls a flag meanwhile loses its turn likewise, but it does not idle: its locals change. It comes
+//! to a hang, and lets far time-outs come, by its back edges, as a loop without atomics does.
 
 use deadheat_model::SiteKind;
 
@@ -22,6 +25,8 @@ pub struct Spin {
     loads: u8,
     /// Whether the last operation was a load that found another value than an earlier one did: its thread waited.
     pub waited: bool,
+    /// A hash of the thread's locals when it last lost its turn.
+    locals: Option<u64>,
 }
 
 /// A spin: the address to wait for, if there is one.
@@ -56,6 +61,12 @@ impl Spin {
         }
         self.rounds = ROUNDS / 2;
         Some((self.count == 1).then_some(address))
+    }
+
+    /// Whether a thread that spins has other locals than the last time.
+    pub fn computes(&mut self, locals: Option<u64>) -> bool {
+        let before = core::mem::replace(&mut self.locals, locals);
+        before.zip(locals).is_some_and(|(before, now)| before != now)
     }
 
     /// Whether an earlier load found another value there.

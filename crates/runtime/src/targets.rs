@@ -10,7 +10,7 @@
 
 use crate::held::Held;
 use crate::site::{self, Site};
-use crate::spin::Spin;
+use crate::spin::{Lost, Spin};
 use crate::thread::Frame;
 use crate::{journal, meeting, observe, quarantine, tls, token, unordered};
 use alloc::vec::Vec;
@@ -129,7 +129,7 @@ pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
             if site.target && sure > 0 {
                 target(thread, site, address, len, frame);
             } else if kind.is_atomic() {
-                atomic(thread, site, address, len);
+                atomic(thread, site, address, len, frame);
                 quarantine::accessed(
                     &site.access(thread, address, len),
                     frame,
@@ -199,7 +199,7 @@ fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
     if site.kind.is_atomic()
         && let Some(lost) = state(thread).spin.operation(site.kind, address, value(address, len))
     {
-        token::yield_spin(lost);
+        spins(thread, lost, frame);
     }
     let found = torn(site).then(|| value(address, len));
     token::arrive(site.access(thread, address, len));
@@ -226,11 +226,19 @@ fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
     }
 }
 
-fn atomic(thread: ThreadId, site: &Site, address: u64, len: u64) {
+/// The thread's atomic operations see nothing new: it loses its turn.
+fn spins(thread: ThreadId, lost: Lost, frame: Frame) {
+    let Some(t) = token::me() else { return };
+    t.computes = state(thread).spin.computes(crate::site::locals(frame));
+    token::yield_spin(lost);
+    t.computes = false;
+}
+
+fn atomic(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
     let found = value(address, len);
     match state(thread).spin.operation(site.kind, address, found) {
         Some(lost) => {
-            token::yield_spin(lost);
+            spins(thread, lost, frame);
             // What it waited for has come while others ran.
             state(thread).spin.waited = site.kind == SiteKind::AtomicLoad && value(address, len) != found;
         }

@@ -106,6 +106,8 @@ pub struct Thread {
     pub since: u64,
     /// Back edges of the turns that it has had, less those for which it idled.
     pub spent: i64,
+    /// It gives way in a loop that polls and computes ([`crate::spin`]).
+    pub computes: bool,
     /// Clock reads, or failed tries, in a row.
     pub idle_calls: u32,
     /// Where it left the program's code last.
@@ -197,6 +199,7 @@ impl Threads {
             points: 0,
             since: 0,
             spent: 0,
+            computes: false,
             idle_calls: 0,
             frame: Frame::default(),
             start: None,

@@ -52,6 +52,8 @@ pub struct Scheduler {
     pub others: bool,
     /// Yields and turns lost to back edges since the last progress.
     idled: u64,
+    /// Those of this round in which the thread computed.
+    computed: u64,
     /// Number of that progress, by which threads know whether their own count is of before.
     idle_since: u64,
     /// What a thread's own count comes to when it idles for good.
@@ -90,6 +92,7 @@ static SCHEDULER: Held<Scheduler> = Held::new(Scheduler {
     wakes: 0,
     others: false,
     idled: 0,
+    computed: 0,
     idle_since: 0,
     hang: 0,
     starved: None,
@@ -466,10 +469,16 @@ impl Scheduler {
     fn idles(&mut self, t: Option<&mut Thread>, cause: Cause) {
         if self.idled == 0 {
             self.idle_since += 1;
+            self.computed = 0;
         }
         self.idled += 1;
         let weight = if cause == Cause::Spin { LOOP } else { 1 };
         let own = match t {
+            Some(t) if t.computes => {
+                self.count_anew(t);
+                self.computed += 1;
+                t.idled
+            }
             Some(t) => {
                 self.count_anew(t);
                 t.idled += weight;
@@ -484,6 +493,7 @@ impl Scheduler {
         if !self.idled.is_multiple_of(round) {
             return;
         }
+        let passed = round.saturating_sub(core::mem::take(&mut self.computed)) * IDLE;
         crate::report::heartbeat(self.step);
         for t in self.threads.iter() {
             if matches!(t.wait, Wait::Spin(..)) {
@@ -516,7 +526,7 @@ impl Scheduler {
             }
         }
         if deadline != NEVER {
-            clock::advance_to(deadline.min(clock::now() + round * IDLE));
+            clock::advance_to(deadline.min(clock::now() + passed));
         }
         if let Some(near) = self.near_deadline() {
             self.hurry(near);
