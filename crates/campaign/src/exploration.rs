@@ -326,7 +326,7 @@ impl<'a> Explorer<'a> {
         let ordinary = ordinary(&judge, all)?;
         let room = ordinary.ended.as_ref().map_or(0, |e| DIRECTED_POINTS / e.steps.max(1));
         let policies = Policies::new(judge.rules.seed, judge.rules.switch, &ordinary);
-        let walk = |number| {
+        let walk = |number: u32| {
             Walk::new(Plan {
                 mode: Mode::Confirm(all.clone()),
                 ..self.plan(policies.undirected(!number))
