@@ -7,6 +7,7 @@
 //! A loop that computes and polls a flag meanwhile loses its turn likewise, but it does not idle: its locals change. It comes
 //! to a hang, and lets far time-outs come, by its back edges, as a loop without atomics does.
 
+use crate::held::Held;
 use deadheat_model::SiteKind;
 
 /// Operations in a row that make a spin: more than the hundred after which Rust's locks announce themselves and sleep, or
@@ -27,6 +28,46 @@ pub struct Spin {
     pub waited: bool,
     /// A hash of the thread's locals when it last lost its turn.
     locals: Option<u64>,
+}
+
+/// Where the integer locals are of the code that came to the runtime last.
+pub struct Locals {
+    /// Its stack pointer, and so many bytes below that.
+    stack: u64,
+    below: u64,
+    /// A sum of the registers that are not on the stack.
+    registers: u64,
+}
+
+static LOCALS: Held<Locals> = Held::new(Locals {
+    stack: 0,
+    below: 0,
+    registers: 0,
+});
+
+impl Locals {
+    /// Bytes of the nearest frames.
+    const ABOVE: u64 = 512;
+
+    /// They are here now.
+    pub fn note(stack: u64, below: u64, registers: u64) {
+        *LOCALS.get() = Locals {
+            stack,
+            below,
+            registers,
+        };
+    }
+
+    /// Their hash, if they were noted with this stack pointer.
+    fn hash(&self, stack: u64) -> Option<u64> {
+        (stack == self.stack && stack != 0).then_some(())?;
+        let top = crate::stack::bounds(stack).1.clamp(stack, stack + Self::ABOVE);
+        let words = (stack - self.below..top).step_by(8);
+        // SAFETY: the running thread's stack, in use from there up to its top.
+        let words = words.map(|at| unsafe { (at as *const u64).read_unaligned() });
+        let mix = |hash: u64, word: u64| (hash.rotate_left(5) ^ word).wrapping_mul(0x517c_c1b7_2722_0a95);
+        Some(words.fold(self.registers, mix))
+    }
 }
 
 /// A spin: the address to wait for, if there is one.
@@ -63,8 +104,9 @@ impl Spin {
         Some((self.count == 1).then_some(address))
     }
 
-    /// Whether a thread that spins has other locals than the last time.
-    pub fn computes(&mut self, locals: Option<u64>) -> bool {
+    /// Whether the running thread, which spins with this stack pointer, has other locals than the last time.
+    pub fn computes(&mut self, stack: u64) -> bool {
+        let locals = LOCALS.get().hash(stack);
         let before = core::mem::replace(&mut self.locals, locals);
         before.zip(locals).is_some_and(|(before, now)| before != now)
     }

@@ -10,7 +10,7 @@
 
 use crate::held::Held;
 use crate::site::{self, Site};
-use crate::spin::{Lost, Spin};
+use crate::spin::{Locals, Lost, Spin};
 use crate::thread::Frame;
 use crate::{journal, meeting, observe, quarantine, tls, token, unordered};
 use alloc::vec::Vec;
@@ -229,7 +229,7 @@ fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
 /// The thread's atomic operations see nothing new: it loses its turn.
 fn spins(thread: ThreadId, lost: Lost, frame: Frame) {
     let Some(t) = token::me() else { return };
-    t.computes = state(thread).spin.computes(crate::site::locals(frame));
+    t.computes = state(thread).spin.computes(frame.stack);
     token::yield_spin(lost);
     t.computes = false;
 }
@@ -331,14 +331,29 @@ fn value(address: u64, len: u64) -> u64 {
 
 /// A detecting body is about to make an atomic operation.
 #[unsafe(no_mangle)]
+#[unsafe(naked)]
 unsafe extern "C" fn dh_atomic(address: u64, desc: u64) {
+    core::arch::naked_asm!(
+        ".cfi_startproc",
+        "lea rdx, [r12 + r13 * 2]",
+        "lea rdx, [rdx + r14 * 4]",
+        "lea rdx, [rdx + r15 * 8]",
+        "add rdx, rbx",
+        "jmp {}",
+        ".cfi_endproc",
+        sym detecting_atomic,
+    )
+}
+
+/// The same, with a sum of the registers that calls keep.
+unsafe extern "C" fn detecting_atomic(address: u64, desc: u64, registers: u64) {
     if !token::running() {
         return;
     }
     if let Some(site) = site::of_desc(desc) {
-        note_frame(crate::intercept::frame!());
-        let thread = token::current();
-        atomic(thread, &site, address, u64::from(site.size));
+        let frame = crate::intercept::frame!();
+        Locals::note(frame.stack, 0, registers);
+        before_atomic(&site, address, frame);
     }
 }
 
@@ -346,7 +361,7 @@ unsafe extern "C" fn dh_atomic(address: u64, desc: u64) {
 pub fn before_atomic(site: &Site, address: u64, frame: Frame) {
     if token::running() {
         note_frame(frame);
-        atomic(token::current(), site, address, u64::from(site.size));
+        atomic(token::current(), site, address, u64::from(site.size), frame);
     }
 }
 

@@ -12,7 +12,6 @@
 //! debuggers look at the byte before a return address.
 
 use super::Site;
-use crate::held::Held;
 use crate::journal;
 use crate::thread::Frame;
 use core::arch::global_asm;
@@ -166,27 +165,8 @@ unsafe extern "C" fn dispatch(address: u64, len: u64, site: *const Site, frame: 
         frame,
         stack,
     };
-    *LAST.get() = (stack, unsaved);
+    /// What stub and entry saved lies below the red zone.
+    const SAVED: u64 = 224;
+    crate::spin::Locals::note(stack, SAVED, unsaved);
     crate::targets::at_site(site, address, len, at);
-}
-
-/// The program's stack pointer at the last site that came here, and a sum of the registers that are not saved.
-static LAST: Held<(u64, u64)> = Held::new((0, 0));
-
-/// A hash of what a loop around this site may compute with: integer registers, red zone and the nearest frames. None if
-/// the site did not come by a stub.
-pub fn locals(at: Frame) -> Option<u64> {
-    const BELOW: u64 = 224;
-    const ABOVE: u64 = 512;
-    let (stack, unsaved) = *LAST.get();
-    if stack != at.stack {
-        return None;
-    }
-    let top = crate::stack::bounds(stack).1.clamp(stack, stack + ABOVE);
-    let words = (stack - BELOW..top).step_by(8);
-    // SAFETY: the running thread's stack, from what the entry pushed up to its top at most.
-    let words = words.map(|at| unsafe { (at as *const u64).read_unaligned() });
-    Some(words.fold(unsaved, |hash, word| {
-        (hash.rotate_left(5) ^ word).wrapping_mul(0x517c_c1b7_2722_0a95)
-    }))
 }

@@ -18,8 +18,6 @@ pub mod stub;
 pub use functions::FunctionSite;
 pub use group::parts as group;
 
-pub use handler::locals;
-
 use crate::held::Held;
 use alloc::string::String;
 use alloc::vec::Vec;
