@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // The lock stands first in what a pointer leads to: whatever the pointer was read from, lock and data go together.
 #include <pthread.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // The lock of the neighbour is held, the own state written.
 #include <pthread.h>
 

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // The lock of one element guards that element, not the next one.
 #include <pthread.h>
 

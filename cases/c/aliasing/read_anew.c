@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // A lock behind a pointer is the same lock when the pointer is read anew after waiting; the length is touched without it.
 #include <pthread.h>
 #include <stdlib.h>

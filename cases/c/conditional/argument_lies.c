@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // The caller says that it holds the lock, and does not.
 #include <pthread.h>
 pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // Written after it was published, without the lock.
 #include <pthread.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // The creator writes to what it gave away.
 #include <pthread.h>
 #include <stdlib.h>

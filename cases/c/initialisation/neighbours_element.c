@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // Each thread writes to its element and to the next one.
 #include <pthread.h>
 

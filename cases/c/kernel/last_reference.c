@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 //@ libraries: kernel
 //@ flags: -lkernel
 // The Linux kernel gives the last reference back under a lock, which is taken for that one only.

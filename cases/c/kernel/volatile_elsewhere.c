@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // Outside of the Linux kernel a volatile access is one like any other.
 #include <pthread.h>
 

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // Atomic on one side only.
 #include <pthread.h>
 #include <stdatomic.h>

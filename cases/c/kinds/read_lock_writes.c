@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // Written under a lock that is held for reading.
 #include <pthread.h>
 pthread_rwlock_t lock = PTHREAD_RWLOCK_INITIALIZER;

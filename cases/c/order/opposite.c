@@ -1,5 +1,5 @@
 //@ expect: deadlock
-//@ stages: scan
+//@ stages: hunt scan
 // Taken in opposite orders.
 #include <pthread.h>
 pthread_mutex_t a = PTHREAD_MUTEX_INITIALIZER, b = PTHREAD_MUTEX_INITIALIZER;

@@ -1,5 +1,5 @@
 //@ expect: deadlock
-//@ stages: scan
+//@ stages: hunt scan
 // The second lock is taken in a callee.
 #include <pthread.h>
 pthread_mutex_t a = PTHREAD_MUTEX_INITIALIZER, b = PTHREAD_MUTEX_INITIALIZER;

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 //@ libraries: loop
 //@ flags: -lloop
 // Functions registered with an event loop are called by whoever runs it: two loops, so two threads at once.

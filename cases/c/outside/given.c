@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 //@ libraries: registry
 //@ flags: -lregistry
 // Objects that code gives which is not seen may be one object, whichever function gives them; their types tell them apart.

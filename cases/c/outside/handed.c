@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 //@ libraries: events
 //@ flags: -levents
 // Functions handed to code that is not seen, alone and in a structure, may be called by any thread from then on.

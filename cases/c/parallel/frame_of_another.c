@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // A variable in the frame of the thread that both come from is one.
 #include <pthread.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // A thread that a thread created outlives it.
 #include <pthread.h>
 int value;

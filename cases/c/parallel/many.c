@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // A thread function that runs several times at once.
 #include <pthread.h>
 int value;

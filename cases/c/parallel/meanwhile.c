@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // While the thread runs.
 #include <pthread.h>
 int value;

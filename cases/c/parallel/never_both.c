@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // In each round one kind of worker runs, and is over before the next: the two kinds never meet, the last meets its creator.
 #include <pthread.h>
 

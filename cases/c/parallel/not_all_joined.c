@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // Three are created, two are waited for.
 #include <pthread.h>
 int value;

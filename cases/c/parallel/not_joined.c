@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // Joined is another thread.
 #include <pthread.h>
 int value;

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // A function starts two threads for its caller, another one waits for both: what follows is alone.
 #include <pthread.h>
 

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 //@ flags: -D_GNU_SOURCE
 // Taken twice, given back twice, then used.
 #include <pthread.h>

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // Both functions of RELAY's figure 1: the first is called with the lock and gives it back on both ways.
 #include <pthread.h>
 

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // One function stops and starts others, in five ways that its caller chooses.
 #include <pthread.h>
 #include <stdlib.h>

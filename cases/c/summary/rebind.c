@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // One function, called with other data and locks: each pair goes together, but for the last.
 #include <pthread.h>
 

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // A call through a table of many functions does what all of them do: each takes the lock.
 #include <pthread.h>
 

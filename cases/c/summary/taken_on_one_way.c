@@ -1,5 +1,5 @@
 //@ expect: real misuse
-//@ stages: scan
+//@ stages: hunt scan
 // Taken on one of two ways that nothing tells apart later: not surely held.
 #include <pthread.h>
 pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // A callee that gives back a lock of its caller: L- takes it out of the caller's lockset.
 #include <pthread.h>
 pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // A lock of which nothing is known is given back: it may be the one that is held.
 #include <pthread.h>
 

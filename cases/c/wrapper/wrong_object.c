@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // The lock of one object, the data of another.
 #include <pthread.h>
 

@@ -5,7 +5,7 @@
 #include <thread>
 
 struct Account {
-    explicit Account(int start) : balance(start), visits(0) {}
+    explicit Account(int start) : balance(start), visits(0) {} // MAY(hunt:b) MAY(hunt:c) handed over under the lock
     int balance, visits;
 };
 Account *shared;
@@ -16,8 +16,8 @@ static void visit() {
         std::lock_guard<std::mutex> guard(lock);
         done = shared != nullptr;
         if (done) {
-            shared->balance++;
-            shared->visits = 1; // RACE!(a)
+            shared->balance++; // MAY(hunt:b) the same
+            shared->visits = 1; // RACE!(a) MAY(hunt:c) the same
         }
     }
 }

@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // Two threads with one variable by reference.
 #include <mutex>
 #include <thread>

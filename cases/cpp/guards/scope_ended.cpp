@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // Used after the guard's scope has ended.
 #include <mutex>
 #include <thread>

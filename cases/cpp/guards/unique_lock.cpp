@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // std::unique_lock, given back early.
 #include <mutex>
 #include <thread>
