@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: hunt scan
+//@ stages: scan
 // A pointer to one of two objects: its lock is the lock of the object that it leads to, its neighbour's is not.
 #include <pthread.h>
 
