@@ -319,11 +319,13 @@ impl<'a> Explorer<'a> {
 
     /// The same of so many runs that stop at all statements, or fewer where those are long.
     fn at_all_statements(&mut self, runs: u32) -> Result<bool, RunError> {
-        let Some(all) = self.all.as_ref().filter(|_| runs > 0) else {
+        let Some(mut all) = self.all.clone().filter(|_| runs > 0) else {
             return Ok(false);
         };
+        // Each access is to be looked at.
+        all.unordered = true;
         let judge = self.judge;
-        let ordinary = ordinary(&judge, all)?;
+        let ordinary = ordinary(&judge, &all)?;
         let room = ordinary.ended.as_ref().map_or(0, |e| DIRECTED_POINTS / e.steps.max(1));
         let policies = Policies::new(judge.rules.seed, judge.rules.switch, &ordinary);
         let walk = |number: u32| {

@@ -155,8 +155,12 @@ impl OrdinaryUses {
 
     /// The ordinary run that tells whether what this plan's run showed is ordinary; none if it was made.
     pub fn question(&self, plan: &Plan) -> Option<Plan> {
-        let Mode::Confirm(_) = &plan.mode else { return None };
-        let ordinary = schedule_free(plan, Policy::Fifo);
+        let mut ordinary = schedule_free(plan, Policy::Fifo);
+        let Mode::Confirm(targets) = &mut ordinary.mode else {
+            return None;
+        };
+        // No access may be passed by: what this run overlooked would be laid to a schedule.
+        targets.unordered = true;
         let fresh = self.asked.lock().is_ok_and(|mut asked| asked.insert(ordinary.encode()));
         fresh.then_some(ordinary)
     }

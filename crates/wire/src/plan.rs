@@ -89,7 +89,8 @@ pub struct Symbolic {
 pub enum StopAt {
     /// At the meeting with this number, both threads before their accesses.
     Meeting(u32),
-    /// At the first meeting, or before the second access of the first pair that happens-before does not order.
+    /// At the first meeting, or before the second access of the first pair that happens-before does not order. Each access is looked at then; else
+    /// those at which the policy has nothing to decide may only be counted.
     FirstRace,
     /// At the misuse of synchronisation with this number, before its call does anything.
     Misuse(u32),
