@@ -15,7 +15,7 @@
 //! come to both from one place; the first undirected run tells which there are. [`TRIES`] runs for each group, in turns,
 //! and at most [`DIRECTED_POINTS`] scheduling points; what groups were left out is told.
 //!
-//! Then, in a small program that frees memory, [`FOR_FREED`] undirected runs stop at all statements: only a statement that is
+//! Then, in a small program that frees memory, [`FOR_FREED`] runs stop at all statements: only a statement that is
 //! watched is seen to use a freed block, and one that holds the same lock as the `free` is no candidate.
 //!
 //! A few such runs come [`early`].
@@ -141,8 +141,8 @@ pub fn watched<'a>(candidates: impl IntoIterator<Item = &'a Targets>) -> Targets
 
 /// Most sites of a program that is stopped at all of them.
 const ALL_STATEMENTS: usize = 2048;
-/// Runs that stop at all of them to see uses of freed blocks: two of each policy.
-const FOR_FREED: u32 = 18;
+/// Runs that stop at all of them to see uses of freed blocks. All overtake: the order of critical sections decides.
+const FOR_FREED: u32 = 24;
 
 fn stops_at(mut sites: Vec<SiteId>) -> Targets {
     sites.sort_unstable();
@@ -327,11 +327,10 @@ impl<'a> Explorer<'a> {
         let judge = self.judge;
         let ordinary = ordinary(&judge, &all)?;
         let room = ordinary.ended.as_ref().map_or(0, |e| DIRECTED_POINTS / e.steps.max(1));
-        let policies = Policies::new(judge.rules.seed, judge.rules.switch, &ordinary);
         let walk = |number: u32| {
             Walk::new(Plan {
                 mode: Mode::Confirm(all.clone()),
-                ..self.plan(policies.undirected(!number))
+                ..self.plan(self.policies.overtaken(!number, Vec::new()))
             })
         };
         let walks = (0..runs).take(room as usize).map(walk).collect();
