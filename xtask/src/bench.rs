@@ -39,6 +39,9 @@ const KERNELS: [(&str, Role); 7] = [
     ("lock", Role::Lock),
 ];
 
+/// Runs of each of [`Mode::CLOSE`] in a round, in turn; the middle one counts.
+const REPEATS: usize = 5;
+
 /// How a kernel is run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mode {
@@ -66,6 +69,9 @@ impl Mode {
         Mode::Run1,
         Mode::Run2,
     ];
+
+    /// Modes that differ by less than two runs of one of them may on a shared host.
+    const CLOSE: [Mode; 3] = [Mode::Native, Mode::Off, Mode::Phase2];
 
     /// Name in the table.
     pub fn name(self) -> &'static str {
@@ -159,13 +165,19 @@ fn measure_kernel(
     for round in 0..=runs {
         eprintln!("{name}: round {round} of {runs}");
         let mut flagged = Default::default();
-        for mode in Mode::ALL {
+        let mut samples: [Vec<Sample>; 6] = Default::default();
+        let close = Mode::CLOSE.into_iter().cycle().take(REPEATS * Mode::CLOSE.len());
+        for mode in close.chain(Mode::ALL.into_iter().filter(|mode| !Mode::CLOSE.contains(mode))) {
             let (sample, printed) = kernel.run(mode, &mut flagged)?;
             if *expected.get_or_insert_with(|| printed.clone()) != printed {
                 return Err(format!("{name}: {} prints {printed:?}, native {expected:?}", mode.name()).into());
             }
-            if round > 0 {
-                measured.samples[mode as usize].push(sample);
+            samples[mode as usize].push(sample);
+        }
+        if round > 0 {
+            for (all, mut samples) in measured.samples.iter_mut().zip(samples) {
+                samples.sort_by(|a, b| a.cpu.total_cmp(&b.cpu));
+                all.push(samples[samples.len() / 2]);
             }
         }
         measured.granules = flagged.addresses.len();

@@ -6,7 +6,8 @@
 //! until its start is allocated again.
 //!
 //! Cost: an allocation or a free is noted in a log, in a few instructions and without a miss in the cache; the
-//! table is brought up to date when it is asked, or the log is full.
+//! table is brought up to date when it is asked, or the log is full. Like blocks that are allocated one behind the other
+//! share an entry.
 
 use crate::held::Held;
 use crate::thread::{FixedState, Frame};
@@ -46,13 +47,15 @@ const PIECE: usize = 1 << 12;
 struct Entry {
     /// The start's lower 48 bits, then the thread.
     start: u64,
-    /// The stack's number in 24 bits, then the size.
+    /// The stack's number in 24 bits, the size in 32, then how many like blocks follow.
     rest: u64,
 }
 
 impl Entry {
     /// The size that stands for a free.
-    const FREED: u64 = (1 << 40) - 1;
+    const FREED: u64 = (1 << 32) - 1;
+    /// One more block, in `rest`.
+    const ONE_MORE: u64 = 1 << 56;
 
     /// `None` if the block does not fit.
     #[inline(always)]
@@ -83,10 +86,34 @@ impl Entry {
         self.start & ((1 << 48) - 1)
     }
 
+    fn size(self) -> u64 {
+        self.rest >> 24 & Entry::FREED
+    }
+
+    /// Blocks that it stands for.
+    fn count(self) -> u64 {
+        self.rest / Entry::ONE_MORE + 1
+    }
+
+    /// How far apart they are: as glibc cuts blocks of this size from fresh memory.
+    fn stride(self) -> u64 {
+        ((self.size() + 23) & !15).max(32)
+    }
+
+    /// Stands for one more block, if that is like its own and lies behind them.
+    #[inline(always)]
+    fn extend(&mut self, next: Entry) -> bool {
+        let follows = self.rest % Entry::ONE_MORE == next.rest
+            && self.start + self.count() * self.stride() == next.start
+            && self.count() <= u8::MAX.into();
+        self.rest += u64::from(follows) * Entry::ONE_MORE;
+        follows
+    }
+
     /// `None` for a free.
     fn block(self) -> Option<Block> {
-        (self.rest >> 24 != Entry::FREED).then(|| Block {
-            size: self.rest >> 24,
+        (self.size() != Entry::FREED).then(|| Block {
+            size: self.size(),
             thread: self.thread(),
             stack: self.stack(),
             freed: None,
@@ -100,6 +127,8 @@ struct Heap {
     full: Vec<Vec<Entry>>,
     /// Entries of the full ones.
     before: usize,
+    /// Allocations and frees in the log.
+    logged: usize,
     blocks: HashMap<u64, Block, FixedState>,
     large: BTreeSet<u64>,
     /// From the lowest start of a block to the highest end.
@@ -113,6 +142,7 @@ static HEAP: Held<Heap> = Held::new(Heap {
     log: Vec::new(),
     full: Vec::new(),
     before: 0,
+    logged: 0,
     blocks: HashMap::with_hasher(FixedState),
     large: BTreeSet::new(),
     extent: u64::MAX..0,
@@ -140,10 +170,13 @@ pub fn allocated(thread: ThreadId, at: Frame, start: u64, size: u64) {
 impl Heap {
     #[inline(always)]
     fn note(&mut self, entry: Entry) {
-        if self.log.len() == self.log.capacity() {
-            self.next_piece();
+        if !self.log.last_mut().is_some_and(|last| last.extend(entry)) {
+            if self.log.len() == self.log.capacity() {
+                self.next_piece();
+            }
+            self.log.push(entry);
         }
-        self.log.push(entry);
+        self.logged += 1;
     }
 
     #[cold]
@@ -172,13 +205,15 @@ impl Heap {
         }
         let (full, mut log) = (core::mem::take(&mut self.full), core::mem::take(&mut self.log));
         for &entry in full.iter().flatten().chain(&log) {
-            match entry.block() {
-                Some(block) => self.insert(entry.start(), block),
-                None => self.free(entry.start(), (entry.thread(), entry.stack())),
+            for start in (0..entry.count()).map(|n| entry.start() + n * entry.stride()) {
+                match entry.block() {
+                    Some(block) => self.insert(start, block),
+                    None => self.free(start, (entry.thread(), entry.stack())),
+                }
             }
         }
         log.clear();
-        (self.log, self.before) = (log, 0);
+        (self.log, self.before, self.logged) = (log, 0, 0);
     }
 
     fn free(&mut self, start: u64, by: (ThreadId, u32)) {
@@ -264,7 +299,7 @@ pub fn containing(address: u64) -> Option<Memory> {
 /// Blocks that were not kept for want of room.
 pub fn dropped() -> u64 {
     let heap = HEAP.get();
-    if heap.blocks.len() + heap.before + heap.log.len() > MOST {
+    if heap.blocks.len() + heap.logged > MOST {
         heap.settle();
     }
     heap.dropped

@@ -55,6 +55,31 @@ pub enum Passed {
 /// Locks that were passed, in their order.
 pub struct Locks<'a>(core::slice::Iter<'a, u64>);
 
+impl Locks<'_> {
+    /// Takes away the locks at the front that were given back before anything else happened, as long as `each` accepts
+    /// their addresses; how many.
+    #[inline(always)]
+    pub fn take_pairs(&mut self, mut each: impl FnMut(u64) -> bool) -> u64 {
+        let mut words = self.0.as_slice();
+        let all = words.len();
+        while let [taken, _, given, rest @ ..] = words
+            && (*taken as i64) >= 0
+            && *given == !*taken
+            && each(*taken)
+        {
+            words = rest;
+        }
+        self.0 = words.iter();
+        ((all - words.len()) / 3) as u64
+    }
+
+    /// Takes the next away if it is this lock's being given back.
+    #[inline(always)]
+    pub fn take_given(&mut self, address: u64) -> bool {
+        self.0.as_slice().first() == Some(&!address) && self.0.next().is_some()
+    }
+}
+
 impl Iterator for Locks<'_> {
     type Item = Passed;
 

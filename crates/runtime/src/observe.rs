@@ -382,6 +382,11 @@ pub fn mutex(addr: u64) -> LockId {
     clocks().map_or(LockId(0), |clocks| lock_id(clocks, ObjectKind::Mutex, addr))
 }
 
+/// Whether the clocks follow the order that locks make.
+pub fn has_lock_edges() -> bool {
+    clocks().is_some_and(|clocks| clocks.keeps_full())
+}
+
 /// `t` takes this free lock, which it does not hold, and gives it back.
 #[inline(always)]
 pub fn passed_through(t: ThreadId, lock: LockId) {

@@ -25,9 +25,23 @@ fn slot(address: u64) -> usize {
     (address.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 55) as usize & (RECENT - 1)
 }
 
+/// The hash of the events so far.
+#[derive(Clone, Copy)]
+pub struct Hash(u64);
+
+impl Hash {
+    /// Mixes an event in: one multiplication, as in FxHash.
+    #[inline(always)]
+    pub fn mix(&mut self, thread: ThreadId, event: Event, detail: u64) {
+        let who = (u64::from(thread.0) << 8 | event as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        self.0 = (self.0.rotate_left(5) ^ detail.wrapping_add(who)).wrapping_mul(0x517c_c1b7_2722_0a95);
+    }
+}
+
 /// See the module.
 pub struct Trail {
-    hash: u64,
+    /// Of all events so far.
+    pub hash: Hash,
     numbers: HashMap<u64, u32, FixedState>,
     /// Addresses used last, by [`slot`]; a number never changes.
     recent: [(u64, u32); RECENT],
@@ -60,7 +74,7 @@ impl Trail {
     /// Nothing happened yet.
     pub const fn new() -> Trail {
         Trail {
-            hash: 0xcbf2_9ce4_8422_2325,
+            hash: Hash(0xcbf2_9ce4_8422_2325),
             numbers: HashMap::with_hasher(FixedState),
             recent: [(0, 0); RECENT],
             switches: Vec::new(),
@@ -77,7 +91,7 @@ impl Trail {
     /// The hash of a run that ends at this step.
     pub fn hash(&mut self, step: u64) -> u64 {
         self.mix(ThreadId::MAIN, Event::Ends, step);
-        self.hash
+        self.hash.0
     }
 
     /// The thread loses the turn at this step.
@@ -98,11 +112,10 @@ impl Trail {
         number
     }
 
-    /// Mixes an event in: one multiplication, as in FxHash.
+    /// Mixes an event in.
     #[inline(always)]
     pub fn mix(&mut self, thread: ThreadId, event: Event, detail: u64) {
-        let who = (u64::from(thread.0) << 8 | event as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        self.hash = (self.hash.rotate_left(5) ^ detail.wrapping_add(who)).wrapping_mul(0x517c_c1b7_2722_0a95);
+        self.hash.mix(thread, event, detail);
     }
 
     /// What [`detail`](Self::detail) says of taking the object with this number.

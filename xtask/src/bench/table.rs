@@ -10,7 +10,7 @@ use super::{Measured, Mode, Role};
 /// Sites off, of native CPU.
 const OFF: f64 = 1.20;
 /// Phase 2, of native CPU.
-const PHASE_2: f64 = 1.35;
+const PHASE_2: f64 = 1.25;
 /// Run 1, of TSan's CPU, on each kernel.
 const RUN_1: f64 = 0.7;
 /// Run 1, of TSan's CPU, median of the kernels.

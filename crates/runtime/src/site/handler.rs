@@ -167,6 +167,8 @@ unsafe extern "C" fn dispatch(address: u64, len: u64, site: *const Site, frame: 
     };
     /// What stub and entry saved lies below the red zone.
     const SAVED: u64 = 224;
-    crate::spin::Locals::note(stack, SAVED, unsaved);
+    if site.kind.is_atomic() {
+        crate::spin::Locals::note(stack, SAVED, unsaved);
+    }
     crate::targets::at_site(site, address, len, at);
 }

@@ -2,7 +2,7 @@
 
 use super::Scheduler;
 use crate::held::Held;
-use crate::journal::{Passed as Point, Points};
+use crate::journal::{Locks, Passed as Point, Points};
 use crate::thread::Thread;
 use crate::trail::{Event, Trail};
 use crate::{clock, lock_order, observe, targets};
@@ -12,7 +12,7 @@ use deadheat_schedule::{AnyPolicy, Policy};
 use deadheat_wire::plan::Spot;
 
 /// Slots of the cache of locks passed.
-const PASSED: usize = 1024;
+const PASSED: usize = 4096;
 
 /// A lock passed lately: what there is to know of it.
 #[derive(Clone, Copy)]
@@ -34,7 +34,7 @@ static PASSED_LATELY: Held<[Passed; PASSED]> = Held::new(
 
 #[inline(always)]
 fn slot(address: u64) -> &'static mut Passed {
-    &mut PASSED_LATELY.get()[(address >> 3 ^ address >> 13) as usize % PASSED]
+    &mut PASSED_LATELY.get()[(address >> 3 ^ address >> 15) as usize % PASSED]
 }
 
 /// The lock at this address is gone.
@@ -87,9 +87,14 @@ impl Scheduler {
         // A lock given back goes on from a point of its own.
         let (mut entries, mut given_back) = (passed.targets, 0);
         let mut locks = passed.locks;
-        let mut next = locks.next();
-        while let Some(point) = next {
-            next = locks.next();
+        let bare = !ordered && !observe::has_lock_edges();
+        loop {
+            if bare {
+                let pairs = self.mix_pairs(t, &mut locks);
+                entries += 2 * pairs;
+                given_back += pairs;
+            }
+            let Some(point) = locks.next() else { break };
             entries += 1;
             let (Point::Taken(address, _) | Point::Given(address)) = point;
             let lately = slot(address);
@@ -116,11 +121,10 @@ impl Scheduler {
             self.idled = 0;
             t.idle_calls = 0;
             // Mostly it is given back before anything else happens.
-            if matches!(next, Some(Point::Given(given)) if given == address) {
+            if locks.take_given(address) {
                 if ordered {
                     lock_order::passed_through(t.id, address, place as u32);
                 }
-                next = locks.next();
                 entries += 1;
                 given_back += 1;
                 self.gives(t, number);
@@ -149,6 +153,28 @@ impl Scheduler {
         if first >> 10 != self.step >> 10 {
             crate::report::heartbeat(self.step);
         }
+    }
+
+    /// Makes up for the known locks at the front that were given back at once, where they leave nothing but their place
+    /// in the trail; how many. Most points of most runs are such.
+    #[inline(never)]
+    fn mix_pairs(&mut self, t: &mut Thread, locks: &mut Locks) -> u64 {
+        let (thread, mut hash) = (t.id, self.trail.hash);
+        let pairs = locks.take_pairs(|address| {
+            let lately = slot(address);
+            let known = lately.address == address;
+            if known {
+                hash.mix(thread, Event::Comes, Trail::takes(ObjectKind::Mutex, lately.number));
+                hash.mix(thread, Event::Comes, Trail::gives(ObjectKind::Mutex, lately.number));
+            }
+            known
+        });
+        if pairs > 0 {
+            self.trail.hash = hash;
+            self.idled = 0;
+            t.idle_calls = 0;
+        }
+        pairs
     }
 
     #[inline(always)]
