@@ -1,6 +1,6 @@
 //@ expect: real
-// Memory below 2 GiB and memory at an address of the program's own have no shadow: they are not watched, but what
-// else is raced for is found.
+// Memory at an address of the program's own has no shadow and is not watched. Memory below 2 GiB has one at another
+// distance than the rest.
 #define _GNU_SOURCE
 #include <pthread.h>
 #include <stddef.h>
@@ -21,19 +21,19 @@ int shared;
 
 static void touch(int n)
 {
-    low->letter += n; // MISS(hunt:b) below 2 GiB there is no shadow
+    low->letter += n; // RACE!(b)
     low->small += n;
     low->count += n;
     low->large += n;
     low->real += n;
     memset(low->text, n, sizeof low->text);
-    low[1] = low[0];
+    memcpy(low[1].text, low->text, sizeof low->text);
 }
 
 static void *work(void *a)
 {
     shared = 1;      // RACE!(a)
-    low->letter = 9; // MISS(hunt:b) as above
+    low->letter = 9; // RACE!(b)
     return a;
 }
 

@@ -1,4 +1,4 @@
-//@ expect: none
+//@ expect: crash
 // A mutex is made again in a block that is free, and used, in every run: that is laid to no schedule, neither the taking nor
 // the giving back, which nobody contends.
 #include <pthread.h>

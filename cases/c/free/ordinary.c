@@ -1,4 +1,4 @@
-//@ expect: real
+//@ expect: real crash
 // Freed memory is read in every run, whoever comes first: that is laid to no schedule. The counter races beside it.
 #include <pthread.h>
 #include <stdlib.h>

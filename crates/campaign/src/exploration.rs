@@ -212,6 +212,24 @@ pub fn explore(
     Ok(explorer.done())
 }
 
+/// Watches all statements in the one schedule of a short program, for the uses of freed blocks in it.
+pub fn watch_only_schedule(judge: Judge<'_>, sites: &SiteIndex) -> Result<(), RunError> {
+    let ended = judge.baseline.run.records.ended.as_ref();
+    let short = ended.is_some_and(|ended| ended.back_edges <= DIRECTED_POINTS);
+    match sites.plain_accesses(ALL_STATEMENTS).filter(|_| short && sites.frees()) {
+        Some(all) => ordinary(&judge, &each_access(stops_at(all))).map(drop),
+        None => Ok(()),
+    }
+}
+
+/// The same statements, of which no access is passed without a look.
+fn each_access(targets: Targets) -> Targets {
+    Targets {
+        unordered: true,
+        ..targets
+    }
+}
+
 /// Makes runs and keeps what they came to.
 pub(crate) struct Explorer<'a> {
     judge: Judge<'a>,
@@ -319,11 +337,9 @@ impl<'a> Explorer<'a> {
 
     /// The same of so many runs that stop at all statements, or fewer where those are long.
     fn at_all_statements(&mut self, runs: u32) -> Result<bool, RunError> {
-        let Some(mut all) = self.all.clone().filter(|_| runs > 0) else {
+        let Some(all) = self.all.clone().filter(|_| runs > 0).map(each_access) else {
             return Ok(false);
         };
-        // Each access is to be looked at.
-        all.unordered = true;
         let judge = self.judge;
         let ordinary = ordinary(&judge, &all)?;
         let room = ordinary.ended.as_ref().map_or(0, |e| DIRECTED_POINTS / e.steps.max(1));

@@ -241,6 +241,8 @@ impl Work<'_> {
         let mut bad: Vec<BadRun> = Vec::new();
         // Those of the ordinary runs and of phase 1, before the budget is used up.
         self.judge_misuses();
+        let mut ordinary_uses = Vec::new();
+        self.judge_ordinary_uses(&mut ordinary_uses);
         let mut explored = std::mem::take(&mut self.early.explored);
         let mut suspects = self.suspects(&candidates, &phase);
         suspects
@@ -259,6 +261,7 @@ impl Work<'_> {
             self.minimise(&mut cases, &mut rings, &mut bad);
         }
         let misuses = self.judge_misuses();
+        self.judge_ordinary_uses(&mut ordinary_uses);
         let harmless = std::mem::take(&mut explored.harmless);
         let mut crash = None;
         match self.fails_always(explored, &cases, &phase) {
@@ -276,6 +279,7 @@ impl Work<'_> {
             bad,
             crash,
             misuses,
+            ordinary_uses,
             suspects,
             harmless,
         };
@@ -390,6 +394,19 @@ impl Work<'_> {
         })
     }
 
+    /// Repeats the runs of those uses of freed blocks in ordinary runs that have no entry yet.
+    fn judge_ordinary_uses(&mut self, judged: &mut Vec<Option<BadRun>>) {
+        for seen in self.stage.freed_uses.told().iter().skip(judged.len()) {
+            if self.stop() || self.options.extent == Extent::Detect {
+                return;
+            }
+            judged.push(self.judge.ordinary_use(seen).unwrap_or_else(|error| {
+                self.trouble = self.trouble.take().or(Some(error.to_string()));
+                None
+            }));
+        }
+    }
+
     /// Phase 2 for cycles of waiting; with a budget, for at most a third of what is left of it.
     fn confirm_cycles(&mut self, cycles: &[WaitingCycle], cases: &mut [CycleCase], phase: &PhaseOne) {
         let judge = self.judge;
@@ -455,7 +472,12 @@ impl Work<'_> {
     /// Undirected schedules, where no race harms: what is left then is what only an order of events shows. With a
     /// budget, for at most a third of what is left of it; of a long one only so much is kept as of a usual one.
     fn explore(&mut self, cases: &[Case], phase: &PhaseOne) -> Explored {
-        if self.options.extent != Extent::Hunt || self.baseline.has_one_schedule() || self.is_harmed(cases) {
+        if self.options.extent != Extent::Hunt || self.is_harmed(cases) {
+            return Explored::default();
+        }
+        if self.baseline.has_one_schedule() {
+            let result = exploration::watch_only_schedule(self.judge, &phase.sites);
+            self.trouble = self.trouble.take().or(result.err().map(|e| e.to_string()));
             return Explored::default();
         }
         self.progress.phase("exploring", self.stage.runs());

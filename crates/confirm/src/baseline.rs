@@ -210,7 +210,7 @@ fn fifo(stage: &Stage, plan: &Plan, number: usize) -> Result<Vec<Run>, RunError>
     for _ in 0..number {
         let mut run = stage.run(plan)?;
         ready(&run)?;
-        stage.freed_uses.learn(&mut run.records);
+        stage.freed_uses.learn(plan, &mut run.records);
         stage.ordinary_ends.learn(&mut run);
         runs.push(run);
         // A run that does not end is not waited for again.

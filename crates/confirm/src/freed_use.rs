@@ -2,12 +2,16 @@
 //!
 //! A run that confirms sees accesses of its target statements, second frees and faults. What an ordinary run shows too
 //! is no schedule's doing: the runs under `fifo` tell of second frees and of faults; for an access, the same statements
-//! are watched in one more run under `fifo`, once for each set of statements with which one was seen.
+//! are watched in one more run under `fifo`, once for each set of statements with which one was seen. Such a use is a
+//! finding of its own, if its run repeats.
 
+use crate::candidate::{BadRun, Shown};
+use crate::judge::Judge;
 use crate::outcome::Outcome;
 use crate::records::{Of, Records};
 use crate::replay::schedule_free;
-use deadheat_model::{Harm, HarmKind, SiteKind, WaitReason};
+use crate::stage::RunError;
+use deadheat_model::{Evidence, Harm, HarmKind, SiteKind, WaitReason};
 use deadheat_wire::plan::{Mode, Plan, Policy};
 use deadheat_wire::record::{FreedUse, FreedUseKind};
 use std::collections::HashSet;
@@ -66,7 +70,7 @@ pub(crate) fn outcome(freed_use: &Of<FreedUse>, records: &Records, then: Option<
 }
 
 /// What was done with the block.
-fn told(freed_use: &FreedUse) -> String {
+pub fn told(freed_use: &FreedUse) -> String {
     let by = freed_use.thread.0;
     let block = match freed_use.len {
         0 => "a block".into(),
@@ -96,12 +100,59 @@ fn told(freed_use: &FreedUse) -> String {
     format!("T{by} {done} {block} {freed}")
 }
 
+/// A use in an ordinary run.
+#[derive(Clone, Debug)]
+pub struct OrdinaryUse {
+    /// What was done.
+    pub freed_use: Of<FreedUse>,
+    /// What names its addresses.
+    pub context: Records,
+    plan: Plan,
+    hash: Option<u64>,
+}
+
+impl Judge<'_> {
+    /// The use in a repetition of its run, if that is the same execution.
+    pub fn ordinary_use(&self, seen: &OrdinaryUse) -> Result<Option<BadRun>, RunError> {
+        let mut run = self.stage.run_whole(&seen.plan)?;
+        let wanted = key(&seen.freed_use, &seen.context);
+        let mut freed_uses = std::mem::take(&mut run.records.freed_uses);
+        freed_uses.retain(|freed_use| key(freed_use, &run.records) == wanted);
+        let hash = run.records.schedule_hash().filter(|hash| seen.hash == Some(*hash));
+        let (Some(hash), false) = (hash, freed_uses.is_empty()) else {
+            return Ok(None);
+        };
+        run.records.freed_uses = freed_uses;
+        let outcome = Outcome::of(&run);
+        Ok(outcome.as_harm().map(|harm| BadRun {
+            outcome,
+            harm,
+            shown: Shown {
+                evidence: Evidence::Happened,
+                plan: seen.plan.clone(),
+                run,
+                hash,
+                varies: false,
+                meeting: None,
+                other: None,
+                story: None,
+            },
+            met: false,
+        }))
+    }
+}
+
+/// What is the same of one use in all runs.
+fn key(freed_use: &Of<FreedUse>, records: &Records) -> (HarmKind, FreedUsePlace) {
+    (harm_kind(freed_use.kind), FreedUsePlace::of(freed_use, records))
+}
+
 /// The uses that ordinary runs of a program show.
 #[derive(Debug, Default)]
 pub struct OrdinaryUses {
     known: Mutex<HashSet<(HarmKind, FreedUsePlace)>>,
     /// For the reader: the first records of each.
-    told: Mutex<Vec<(Of<FreedUse>, Records)>>,
+    told: Mutex<Vec<OrdinaryUse>>,
     /// Plans' sets of statements, by their bytes, that were looked at.
     asked: Mutex<HashSet<Vec<u8>>>,
 }
@@ -110,21 +161,25 @@ pub struct OrdinaryUses {
 const TOLD: usize = 8;
 
 impl OrdinaryUses {
-    /// An ordinary run showed these; they leave its records.
-    pub fn learn(&self, records: &mut Records) {
+    /// The ordinary run under this plan showed these; they leave its records.
+    pub fn learn(&self, plan: &Plan, records: &mut Records) {
         let freed_uses = std::mem::take(&mut records.freed_uses);
         let (Ok(mut known), Ok(mut told)) = (self.known.lock(), self.told.lock()) else {
             return;
         };
         for freed_use in freed_uses {
-            let place = FreedUsePlace::of(&freed_use, records);
-            if known.insert((harm_kind(freed_use.kind), place)) && told.len() < TOLD {
+            if known.insert(key(&freed_use, records)) && told.len() < TOLD {
                 let context = Records {
                     modules: records.modules.clone(),
                     processes: records.processes.clone(),
                     ..Records::default()
                 };
-                told.push((freed_use, context));
+                told.push(OrdinaryUse {
+                    freed_use,
+                    context,
+                    plan: plan.clone(),
+                    hash: records.schedule_hash(),
+                });
             }
         }
     }
@@ -136,7 +191,7 @@ impl OrdinaryUses {
         }
         let Ok(known) = self.known.lock() else { return };
         let mut freed_uses = std::mem::take(&mut records.freed_uses);
-        freed_uses.retain(|m| !known.contains(&(harm_kind(m.kind), FreedUsePlace::of(m, records))));
+        freed_uses.retain(|m| !known.contains(&key(m, records)));
         records.freed_uses = freed_uses;
     }
 
@@ -148,7 +203,7 @@ impl OrdinaryUses {
         };
         let lies_in = |address: u64, block: &FreedUse| (block.start..block.start + block.len).contains(&address);
         deadlock.threads.iter().any(|t| match t.reason {
-            WaitReason::Object(_, object) => told.iter().any(|(block, _)| lies_in(object.address, block)),
+            WaitReason::Object(_, object) => told.iter().any(|seen| lies_in(object.address, &seen.freed_use)),
             _ => false,
         })
     }
@@ -165,8 +220,8 @@ impl OrdinaryUses {
         fresh.then_some(ordinary)
     }
 
-    /// Those that are told of, each with what names its addresses.
-    pub fn told(&self) -> Vec<(Of<FreedUse>, Records)> {
+    /// Those that are told of, in the order in which they were seen.
+    pub fn told(&self) -> Vec<OrdinaryUse> {
         self.told.lock().map(|told| told.clone()).unwrap_or_default()
     }
 }
@@ -174,6 +229,7 @@ impl OrdinaryUses {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Baseline;
     use crate::records::Process;
     use deadheat_model::{ObjectId, ObjectKind, ThreadId};
     use deadheat_wire::record::{Deadlock, Module, Waiting};
@@ -209,7 +265,7 @@ mod tests {
     #[test]
     fn what_ordinary_runs_show_is_left_out_wherever_it_was_loaded() {
         let ordinary = OrdinaryUses::default();
-        ordinary.learn(&mut freed_twice(0x30, 0x1000));
+        ordinary.learn(&Baseline::plan(), &mut freed_twice(0x30, 0x1000));
         let mut same = freed_twice(0x30, 0x7000);
         ordinary.leave_out(&mut same);
         assert!(same.freed_uses.is_empty());
@@ -224,7 +280,7 @@ mod tests {
         let ordinary = OrdinaryUses::default();
         let mut records = freed_twice(0x30, 0);
         records.freed_uses[0].record.kind = FreedUseKind::Synchronisation;
-        ordinary.learn(&mut records);
+        ordinary.learn(&Baseline::plan(), &mut records);
         let waits_for = |address: u64| {
             let mutex = ObjectId { address, generation: 0 };
             let waiting = Waiting {

@@ -253,6 +253,11 @@ impl Stage {
         self.run_with(plan, self.given(plan))
     }
 
+    /// The same, with nothing left out.
+    pub(crate) fn run_whole(&self, plan: &Plan) -> Result<Run, RunError> {
+        self.controlled(plan, &self.given(plan))
+    }
+
     fn run_with(&self, plan: &Plan, given: Plan) -> Result<Run, RunError> {
         let mut run = self.controlled(plan, &given)?;
         self.ordinary_ends.set_apart(&mut run.records);
@@ -260,8 +265,8 @@ impl Stage {
         if !run.records.freed_uses.is_empty()
             && let Some(ordinary) = self.freed_uses.question(plan)
         {
-            let given = self.given(&ordinary);
-            self.freed_uses.learn(&mut self.controlled(&ordinary, &given)?.records);
+            self.freed_uses
+                .learn(&ordinary, &mut self.run_whole(&ordinary)?.records);
             self.freed_uses.leave_out(&mut run.records);
         }
         self.ends.note(Outcome::of(&run));

@@ -70,7 +70,7 @@ impl Locksets {
                 exclusive: false,
             }],
             index: HashTable::new(),
-            changes: vec![(0, u64::MAX, 0); CACHE],
+            changes: vec![(0, 0, 0); CACHE],
             tests: vec![(0, 0, 0); CACHE],
         }
     }
@@ -184,7 +184,8 @@ impl Locksets {
         let slot = (set.0.wrapping_mul(0x9E37_79B1) >> 15).wrapping_add(element >> 1);
         let slot = (slot ^ (key as u32 & 3) << 8) as usize & (CACHE - 1);
         let (from, by, to) = self.changes[slot];
-        if from == set.0 && by == key {
+        // Keys are kept as their complements, so that a table of zeros is empty and costs no pages.
+        if from == set.0 && by == !key {
             return Lockset(to);
         }
         let mut elements = self.elements_of(set).to_vec();
@@ -194,7 +195,7 @@ impl Locksets {
             _ => {}
         }
         let to = self.intern(&elements);
-        self.changes[slot] = (set.0, key, to.0);
+        self.changes[slot] = (set.0, !key, to.0);
         to
     }
 

@@ -195,6 +195,11 @@ impl Filled<'_> {
     fn library(mut self, name: &str, checked: bool) {
         match name {
             "malloc" | "_Znwm" | "_Znam" if self.shaped("n", 'p') => self.allocated(None),
+            _ if name.ends_with("__rust_alloc") || name.ends_with("__rust_alloc_zeroed") => {
+                if self.shaped("nn", 'p') {
+                    self.allocated(None);
+                }
+            }
             "calloc" if self.shaped("nn", 'p') => self.allocated(Some(self.argument(1))),
             "read" | "pread" | "pread64" if self.shaped("ipn", 'n') => self.counted(1, None),
             "recv" | "recvfrom" if !checked && self.shaped("ipni", 'n') => self.received(3),

@@ -128,7 +128,8 @@ impl Line {
             names.into_iter().any(|name| matches(&self.template, name))
         };
         let of_kind = match self.of {
-            Type::Race | Type::RaceTop => finding.kind == FindingKind::DataRace,
+            // ThreadSanitizer's lines for races are those for uses after free, too.
+            Type::Race | Type::RaceTop => finding.kind == FindingKind::DataRace || finding.freed.is_some(),
             Type::Mutex | Type::Thread | Type::Signal => {
                 finding.misuse.as_ref().is_some_and(|m| type_of(m.kind) == self.of)
             }
@@ -172,7 +173,12 @@ fn stacks(finding: &Finding) -> impl Iterator<Item = &Vec<Frame>> {
     let misuse = finding.misuse.iter().flat_map(|m| [&m.stack, &m.taken]);
     let waiting = finding.threads.iter().map(|t| &t.stack);
     let accesses = finding.accesses.iter().map(|a| &a.stack);
-    accesses.chain(waiting).chain(misuse)
+    let freed = finding.freed.iter().filter(|_| finding.accesses.is_empty());
+    let freed = freed.flat_map(|block| std::iter::once(&block.used).chain(&block.freed));
+    accesses
+        .chain(waiting)
+        .chain(misuse)
+        .chain(freed.map(|place| &place.stack))
 }
 
 fn threads(finding: &Finding) -> impl Iterator<Item = &Thread> {

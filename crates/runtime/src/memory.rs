@@ -235,8 +235,13 @@ fn loaded_at(address: u64) -> Option<(String, u64)> {
     search.found
 }
 
-/// Path of the executable.
+/// Path of the executable, without links.
 pub fn executable() -> String {
+    static PATH: Held<Option<String>> = Held::new(None);
+    PATH.get().get_or_insert_with(ask_for_executable).clone()
+}
+
+fn ask_for_executable() -> String {
     let mut path = [0u8; 4096];
     // SAFETY: a path with its end and a buffer of ours.
     let len = unsafe {

@@ -199,8 +199,16 @@ pub fn uses_destroyed(t: &Thread, kind: ObjectKind, a: u64) {
 pub fn uses_invalid(t: &Thread, a: u64, kind: i32) {
     if kind == -1 {
         uses_destroyed(t, ObjectKind::Mutex, a);
-    } else if !crate::quarantine::is_near(a) {
-        tell(t, MisuseKind::UseUninitialised, &[(ObjectKind::Mutex, a)], None, true);
+    } else {
+        uses_uninitialised(t, ObjectKind::Mutex, a);
+    }
+}
+
+/// `t` uses an object whose words neither its initialisation nor its use leaves.
+#[cold]
+pub fn uses_uninitialised(t: &Thread, kind: ObjectKind, a: u64) {
+    if !crate::quarantine::is_near(a) {
+        tell(t, MisuseKind::UseUninitialised, &[(kind, a)], None, true);
     }
 }
 

@@ -50,7 +50,7 @@ impl Objects {
 
     fn look_up(&mut self, address: u64) -> ObjectId {
         if self.filter.is_empty() {
-            self.filter.resize(FILTER, 0);
+            self.filter = alloc::vec![0; FILTER];
         }
         let filter = &mut self.filter[Self::bucket(address)];
         let generation = *self.generations.entry(address).or_insert_with(|| {

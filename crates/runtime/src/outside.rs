@@ -1,15 +1,15 @@
-//! Accesses of detecting bodies to memory that has no shadow.
+//! Accesses of detecting bodies to memory that has no cells where checks look for them.
 //!
 //! Shadow lies beside position-independent programs, their heaps, ordinary mappings and stacks. A program may map
 //! memory elsewhere: below 4 GiB on demand (`MAP_32BIT`), at an address of its own, or so much that the usual
-//! range is full. Such memory is not watched, and the inlined check of an access to it faults, since its cell's
-//! address is none. The fault's handler lets the check find what it compares with: it points the GS base so that
-//! the operand lies in a window filled with the running context, has the instruction run as a copy that puts the
-//! base back behind it, and counts. The program's own access follows as always; if it faults too (a null
-//! pointer), that is the program's crash.
+//! range is full. The inlined check of an access to such memory faults, since its cell's address is none. The fault's
+//! handler moves the GS base, and has the instruction run as a copy that puts the base back behind it. Below 4 GiB it
+//! moves it to the cells that this memory has elsewhere, for the thunks too. Other memory is not watched, and counted:
+//! the operand then lies in a window filled with the running context. The program's own access follows as always; if it
+//! faults too (a null pointer), that is the program's crash.
 //!
-//! Invariant: a check that is let through this way finds no difference, so no thunk sees such an address.
-//! Cost: a signal for each access, microseconds.
+//! Invariant: a check of memory without shadow finds no difference, so no thunk sees such an address.
+//! Cost: a signal for each look at a cell, microseconds.
 
 use crate::check::{self, Use};
 use crate::held::Held;
@@ -59,22 +59,28 @@ pub fn let_through(context: *mut ucontext_t) -> bool {
         address.wrapping_add(value(register) << scale)
     });
     let address = address.wrapping_add_signed(access.displacement.into());
-    if !shadow::covered(address, 64).is_empty() {
+    let low = shadow::LOW.contains(&address);
+    if address >= shadow::LOW.end && !shadow::covered(address, 64).is_empty() {
         return false;
     }
     let Some(copy) = copy(&code[..access.len], at + access.len as u64) else {
         return false;
     };
+    let base = if low { shadow::LOW_CELLS } else { unwatched(address) };
+    // SAFETY: the instruction is there, since detection runs; the copied code puts the base back.
+    unsafe { asm!("wrgsbase {}", in(reg) base, options(nostack, nomem, preserves_flags)) };
+    registers[libc::REG_RIP as usize] = copy as i64;
+    true
+}
+
+/// The base with which a check of this address finds the running context.
+fn unwatched(address: u64) -> u64 {
     granules::outside(1);
     let window = FILLED.get();
     if window.0[0] != check::context() {
         window.0 = [check::context(); WINDOW];
     }
-    let middle = &raw const window.0[WINDOW / 2] as u64;
-    // SAFETY: the instruction is there, since detection runs; the copied code puts the base back.
-    unsafe { asm!("wrgsbase {}", in(reg) middle.wrapping_sub(address), options(nostack, nomem, preserves_flags)) };
-    registers[libc::REG_RIP as usize] = copy as i64;
-    true
+    (&raw const window.0[WINDOW / 2] as u64).wrapping_sub(address)
 }
 
 /// Registers in the order of the instruction set.

@@ -108,7 +108,7 @@ pub fn is_empty() -> bool {
 pub fn start(poison: bool) {
     let quarantine = QUARANTINE.get();
     quarantine.poison = poison;
-    quarantine.ring = alloc::vec![Kept { start: 0, end: 0 }; BLOCKS];
+    quarantine.ring = Vec::with_capacity(BLOCKS);
     quarantine.lines = alloc::vec![0; COUNTERS];
     ON.store(true, Relaxed);
 }
@@ -255,7 +255,10 @@ pub fn keep(start: u64, len: u64, mut give_back: impl FnMut(u64)) -> bool {
         // Locks in freed blocks are to be seen from now on.
         crate::journal::no_plain();
     }
-    quarantine.ring[quarantine.next as usize % BLOCKS] = block;
+    match quarantine.ring.get_mut(quarantine.next as usize % BLOCKS) {
+        Some(oldest) => *oldest = block,
+        None => quarantine.ring.push(block),
+    }
     quarantine.by_start.insert(block.start, block.end);
     quarantine.bytes += len;
     quarantine.count(block, u16::wrapping_add);

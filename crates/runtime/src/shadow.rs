@@ -6,8 +6,9 @@
 //! bit 1: the cells of the 512-byte block are not valid, the block's one word stands for all). Per granule
 //! a set number, per block a word; both are touched only where a side byte says so.
 //! The distance is not a multiple of 4 KiB: cells would compete with their data for cache sets.
-//! The GS base needs FSGSBASE. Only two ranges of addresses have a shadow: position-independent executables with their heap, and
-//! mappings with stacks; accesses elsewhere are let through ([`crate::outside`]). Everything is reserved without commitment and stays out of core dumps.
+//! The GS base needs FSGSBASE. Two ranges of addresses have their cells there: position-independent executables with their heap, and
+//! mappings with stacks. The lowest 4 GiB have theirs at another distance, and accesses elsewhere are let through (for both see
+//! [`crate::outside`]). Everything is reserved without commitment and stays out of core dumps.
 
 use crate::sys::sys;
 use alloc::format;
@@ -28,14 +29,23 @@ pub const IS_UNIFORM: u8 = 2;
 
 /// Distance from the program's memory to its cells, to be added with wrap-around.
 pub const CELLS: u64 = 0x1540u64.wrapping_sub(0x1000_0000_0000);
+/// The same for [`LOW`].
+pub const LOW_CELLS: u64 = 0x1500_0000_1540;
 /// Start of the side bytes.
 pub const SIDE: u64 = 0x0100_0000_0000;
 /// Start of the set numbers.
-pub const SETS: u64 = 0x1000_0000_0000;
+pub const SETS: u64 = 0x1400_0000_0000;
 const BLOCKS: u64 = 0x0e00_0000_0000;
 
-/// Addresses that have a shadow.
+/// Addresses that have a shadow, but no room for it at the usual distance: those of `MAP_32BIT`.
+pub const LOW: Range<u64> = 0x4_0000..1 << 32;
+/// Addresses that have their cells at the usual distance.
 pub const RANGES: [Range<u64>; 2] = [0x5500_0000_0000..0x5700_0000_0000, 0x7d00_0000_0000..0x8000_0000_0000];
+
+const ALL: [Range<u64>; 3] = {
+    let [heap, mappings] = RANGES;
+    [heap, mappings, LOW]
+};
 
 /// Beyond this many bytes pages of the shadow are given back rather than zeroed.
 const GIVE_BACK: u64 = 256 << 10;
@@ -44,7 +54,8 @@ const PAGE: u64 = 4096;
 /// A cell: the contexts of the last write (low half) and the last read.
 #[inline(always)]
 pub fn cell(address: u64) -> *mut u64 {
-    (address & !7).wrapping_add(CELLS) as *mut u64
+    let distance = if address < LOW.end { LOW_CELLS } else { CELLS };
+    (address & !7).wrapping_add(distance) as *mut u64
 }
 
 /// The side byte of the 64 bytes around an address.
@@ -68,7 +79,7 @@ pub fn block(address: u64) -> *mut u64 {
 /// The part of `address..address + len` that has a shadow (accesses do not straddle ranges).
 pub fn covered(address: u64, len: u64) -> Range<u64> {
     let end = address.saturating_add(len);
-    for range in RANGES {
+    for range in ALL {
         if address < range.end && end > range.start {
             return address.max(range.start)..end.min(range.end);
         }
@@ -85,7 +96,7 @@ pub fn start() -> Result<(), String> {
             "this processor or kernel has no FSGSBASE (Linux 5.9 and later on processors since 2012 have)".into(),
         );
     }
-    for (at, bytes) in RANGES.into_iter().flat_map(parts) {
+    for (at, bytes) in ALL.into_iter().flat_map(parts) {
         if !reserve(at, bytes) {
             return Err(format!(
                 "no room for shadow memory: {} GiB of address space at {at:#x} were refused; lift the limit on \
@@ -111,7 +122,7 @@ fn parts(range: Range<u64>) -> [(u64, u64); 4] {
 
 /// Forgets all accesses. Costs time for the pages that were touched, not for the range.
 pub fn clear_all() {
-    for (at, bytes) in RANGES.into_iter().flat_map(parts) {
+    for (at, bytes) in ALL.into_iter().flat_map(parts) {
         // SAFETY: shadow.
         unsafe { give_back(at, bytes) };
     }

@@ -2,6 +2,7 @@
 
 use crate::held::Held;
 use crate::thread::{FixedState, Frame};
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use deadheat_wire::record::Stack;
 use hashbrown::HashMap;
@@ -14,6 +15,7 @@ const WALKS: usize = 256;
 
 /// A walk: where it began, the words that it went by, and what it came to. As long as they are the same, so is the
 /// stack.
+#[derive(Default)]
 struct Walk {
     at: Frame,
     exact: bool,
@@ -35,7 +37,7 @@ impl Walk {
 struct Stacks {
     list: Vec<Stack>,
     numbers: HashMap<Stack, u32, FixedState>,
-    walks: Vec<Walk>,
+    walks: Vec<Option<Box<Walk>>>,
 }
 
 static STACKS: Held<Stacks> = Held::new(Stacks {
@@ -54,20 +56,15 @@ pub fn number(at: Frame, exact: bool, bounds: (u64, u64)) -> u32 {
     let stacks = STACKS.get();
     let mixed = (at.pc ^ at.frame.rotate_left(23) ^ at.stack).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let slot = (mixed >> 56) as usize % WALKS;
-    if stacks.walks.get(slot).is_some_and(|walk| walk.holds(at, exact, bounds)) {
-        return stacks.walks[slot].number;
+    if let Some(Some(walk)) = stacks.walks.get(slot)
+        && walk.holds(at, exact, bounds)
+    {
+        return walk.number;
     }
-    if stacks.walks.is_empty() {
-        stacks.walks.resize_with(WALKS, || Walk {
-            at: Frame::default(),
-            exact: false,
-            bounds: (1, 0),
-            words: Vec::with_capacity(2 * DEPTH),
-            number: 0,
-        });
-    }
+    stacks.walks.resize_with(WALKS, || None);
+    let mut walk = stacks.walks[slot].take().unwrap_or_default();
     let mut frames = ([0; DEPTH], 0);
-    let mut words = core::mem::take(&mut stacks.walks[slot].words);
+    let mut words = core::mem::take(&mut walk.words);
     words.clear();
     let visit = |frame: Frame| {
         frames.0[frames.1] = frame.pc;
@@ -75,13 +72,14 @@ pub fn number(at: Frame, exact: bool, bounds: (u64, u64)) -> u32 {
     };
     crate::stack::frames_by(at, exact, bounds, DEPTH, visit, |at, word| words.push((at, word)));
     let number = stacks.intern(&frames.0[..frames.1]);
-    stacks.walks[slot] = Walk {
+    *walk = Walk {
         at,
         exact,
         bounds,
         words,
         number,
     };
+    stacks.walks[slot] = Some(walk);
     number
 }
 

@@ -149,7 +149,12 @@ fn take_control(plan: Plan) {
     self_check(&images);
     observe::start(plan);
     site::attach_all();
-    if seen && plan.exchanges.as_ref().is_some_and(|program| *program == own_path()) {
+    if seen
+        && plan
+            .exchanges
+            .as_ref()
+            .is_some_and(|program| *program == crate::memory::executable())
+    {
         switching::start(main);
     }
     if let Some(symbolic) = &plan.symbolic {
@@ -158,22 +163,6 @@ fn take_control(plan: Plan) {
             refuse(why);
         }
     }
-}
-
-/// The path of this program, without links.
-fn own_path() -> String {
-    let mut own = [0u8; libc::PATH_MAX as usize];
-    // SAFETY: a path with its end, a buffer of ours.
-    let len = unsafe {
-        sys!(
-            libc::SYS_readlink,
-            c"/proc/self/exe".as_ptr(),
-            own.as_mut_ptr(),
-            own.len()
-        )
-    };
-    let path = own.get(..usize::try_from(len).unwrap_or(0)).unwrap_or_default();
-    String::from_utf8_lossy(path).into_owned()
 }
 
 /// The program's own limit of its stack; it was started under a smaller one, so that the kernel puts mappings where
@@ -200,7 +189,7 @@ pub fn started(parent: Option<u32>, opaque_libraries: Vec<String>) {
         pid: crate::sys::getpid() as u32,
         parent,
         name: crate::family::name(),
-        program: own_path(),
+        program: crate::memory::executable(),
         fixed_addresses: personality > 0 && personality & 0x0004_0000 != 0,
         opaque_libraries,
     }));

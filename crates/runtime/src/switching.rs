@@ -28,8 +28,9 @@ use crate::held::Held;
 use crate::sys::sys;
 use crate::thread::Thread;
 use core::ffi::c_void;
-use core::sync::atomic::{AtomicBool, AtomicU32, Ordering::*};
+use core::sync::atomic::{AtomicBool, AtomicPtr, AtomicU32, Ordering::*};
 use deadheat_model::{Operation, ThreadId};
+use deadheat_schedule::Cause;
 pub use registers::{Registers, keeping};
 use registers::{dh_exchange, dh_go_on, dh_leave};
 
@@ -143,6 +144,7 @@ pub fn adopt(t: &mut Thread) {
 
 /// In a child process: its only kernel thread is this thread's.
 pub fn forked(t: &mut Thread) {
+    HOLDER.store(t, Release);
     EXCHANGE.get().carrier = t;
 }
 
@@ -156,16 +158,52 @@ fn sleep(word: &AtomicU32, seen: u32) {
     unsafe { sys!(libc::SYS_futex, &raw const *word, WAIT, seen, 0usize) };
 }
 
+/// The same while the word is zero, for at most so many nanoseconds, less than a second; whether they have passed.
+fn sleep_for(word: &AtomicU32, nanoseconds: i64) -> bool {
+    let time = [0, nanoseconds];
+    // SAFETY: waits on a live word.
+    unsafe { sys!(libc::SYS_futex, &raw const *word, WAIT, 0i32, time.as_ptr()) == -(libc::ETIMEDOUT as isize) }
+}
+
+/// Whom the kernel was last to give the turn.
+static HOLDER: AtomicPtr<Thread> = AtomicPtr::new(core::ptr::null_mut());
+/// Nanoseconds after which the main thread, while it waits, looks whether that thread is still there: at first, and at most.
+const FIRST_LOOK: i64 = 50_000_000;
+const LAST_LOOK: i64 = 800_000_000;
+
+/// A thread may end by a system call of its own, unseen, and take the turn with it: then the caller ends it in its place.
+/// When that is noticed changes nothing, since nobody runs meanwhile.
+#[cold]
+fn look_after_holder() {
+    let holder = HOLDER.load(Acquire);
+    // SAFETY: records live as long as the process. Of one that runs only the id is read, which is set once; signal 0 only
+    // asks whether the thread exists. If it is gone and still the holder, nobody else touches anything.
+    unsafe {
+        let id = holder.as_ref().map_or(0, |t| (&raw const t.kernel_id).read_volatile());
+        let gone = id != 0 && sys!(libc::SYS_tgkill, crate::sys::getpid(), id, 0i32) == -(libc::ESRCH as isize);
+        if gone && HOLDER.load(Acquire) == holder && !(*holder).ended {
+            crate::intercept::threads::vanished(&mut *holder);
+        }
+    }
+}
+
 /// Gives the turn for good, from a thread that is at home.
 pub fn give(to: &Thread) {
+    HOLDER.store((&raw const *to).cast_mut(), Release);
     to.turn.store(GIVEN, Release);
     wake(&to.turn);
 }
 
 /// Waits at home until the turn is given to this thread.
 pub fn await_turn(own: &mut Thread) {
+    let mut patience = FIRST_LOOK;
     while own.turn.load(Acquire) != GIVEN {
-        sleep(&own.turn, 0);
+        if own.id != ThreadId::MAIN || EXCHANGE.get().begun {
+            sleep(&own.turn, 0);
+        } else if sleep_for(&own.turn, patience) {
+            look_after_holder();
+            patience = (2 * patience).min(LAST_LOOK);
+        }
     }
     own.turn.store(0, Relaxed);
     EXCHANGE.get().carrier = own;
@@ -173,7 +211,7 @@ pub fn await_turn(own: &mut Thread) {
 
 /// Passes the turn to another thread; returns with it.
 #[inline]
-pub fn pass(from: &mut Thread, to: &mut Thread) {
+pub fn pass(from: &mut Thread, to: &mut Thread, cause: Cause) {
     let exchange = EXCHANGE.get();
     if !exchange.begun || from.switching.bound > 0 {
         give(to);
@@ -184,7 +222,7 @@ pub fn pass(from: &mut Thread, to: &mut Thread) {
     let result = unsafe {
         let saved = &mut to.switching.registers;
         if exchange.goes_on && saved.are_saved() && to.mask == (*exchange.carrier).mask {
-            let in_statement = u32::from(!is_in_call(from));
+            let in_statement = u32::from(!is_in_call(from, cause));
             dh_exchange(&mut from.switching.registers, saved, GIVEN, in_statement)
         } else {
             leave(from, to)
@@ -198,9 +236,9 @@ pub fn pass(from: &mut Thread, to: &mut Thread) {
 }
 
 /// Whether a thread surely stops in a call that the program made, and that may change whatever calls may.
-fn is_in_call(t: &Thread) -> bool {
+fn is_in_call(t: &Thread, cause: Cause) -> bool {
     use Operation::{Acquire, Create, Join, Release};
-    t.handlers == 0 && matches!(t.next, Acquire(..) | Release(..) | Create | Join(_))
+    t.handlers == 0 && (cause == Cause::Yield || matches!(t.next, Acquire(..) | Release(..) | Create | Join(_)))
 }
 
 /// The carrier leaves a thread, whose turn it was, and waits apart; another kernel thread goes on with `to`.

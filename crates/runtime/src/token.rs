@@ -258,7 +258,7 @@ pub fn arrive(access: Access) {
     s.alone = s.is_alone(t);
 }
 
-/// Gives the processor up.
+/// Gives the processor up, in a call that the program made.
 pub fn give_way(t: &mut Thread) {
     yield_as(t, Cause::Yield);
 }

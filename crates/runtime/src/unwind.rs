@@ -162,17 +162,23 @@ fn by_frame_pointer(at: Frame, low: u64, high: u64, mut read: impl FnMut(u64, u6
 impl Unwinder {
     #[inline]
     fn rule(&mut self, code: u64) -> Rule {
-        let slot = (code.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 54) as usize % SLOTS;
-        match self.recent.get(slot) {
+        match self.recent.get(self.slot(code)) {
             Some((known, rule)) if *known == code => *rule,
-            _ => self.known(code, slot),
+            _ => self.known(code),
         }
     }
 
+    #[inline(always)]
+    fn slot(&self, code: u64) -> usize {
+        (code.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 54) as usize & self.recent.len().wrapping_sub(1)
+    }
+
     #[cold]
-    fn known(&mut self, code: u64, slot: usize) -> Rule {
-        if self.recent.is_empty() {
-            self.recent.resize(SLOTS, (0, Rule::Unknown));
+    fn known(&mut self, code: u64) -> Rule {
+        // It grows with the rules: a short run pays for each page that it touches.
+        let slots = (8 * self.rules.len()).next_power_of_two().clamp(64, SLOTS);
+        if self.recent.len() < slots {
+            self.recent.resize(slots, (0, Rule::Unknown));
         }
         let rule = match self.rules.get(&code) {
             Some(rule) => *rule,
@@ -185,6 +191,7 @@ impl Unwinder {
                 rule
             }
         };
+        let slot = self.slot(code);
         self.recent[slot] = (code, rule);
         rule
     }

@@ -15,6 +15,7 @@ use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use deadheat_report::finding::{self, AtomicityCandidate, Finding, Report, Stats};
+use deadheat_wire::record::FreedUseKind;
 
 /// What a hunt has judged.
 pub(super) struct Judged {
@@ -30,6 +31,8 @@ pub(super) struct Judged {
     pub crash: Option<BadRun>,
     /// Misuses of synchronisation, of all runs.
     pub misuses: Vec<SeenMisuse>,
+    /// For the first uses of freed blocks in ordinary runs: the repetition that showed it, if it did.
+    pub ordinary_uses: Vec<Option<BadRun>>,
     /// Warnings of the static stage.
     pub suspects: Suspects,
     /// See [`crate::exploration::Explored::harmless`].
@@ -49,6 +52,7 @@ impl Work<'_> {
             bad,
             crash,
             misuses,
+            ordinary_uses,
             suspects,
             ..
         } = &judged;
@@ -69,7 +73,10 @@ impl Work<'_> {
                 found.push((finding, Some(self.execution(&end.shown))));
             }
         }
-        if let Some(end) = crash {
+        let shown_uses = || ordinary_uses.iter().flatten();
+        // A fault by way of a freed block is told as that.
+        let faults = |end: &BadRun| end.shown.run.records.freed_uses[0].kind == FreedUseKind::Fault;
+        for end in crash.iter().filter(|_| !shown_uses().any(faults)).chain(shown_uses()) {
             found.push((bad_end::crash(&mut names, end), Some(self.execution(&end.shown))));
         }
         // One that repeated stands for all at its statement.
@@ -101,10 +108,9 @@ impl Work<'_> {
             self.trouble = self.trouble.take().or(Some(error.to_string()));
         }
         let findings = self.joined(found);
-        let ordinary = self.stage.freed_uses.told();
-        self.notices.extend(ordinary.iter().map(|(freed_use, records)| {
-            let context = Context::of(records, freed_use.process);
-            ordinary::freed_use(&names.of(&context).freed_use(freed_use))
+        self.notices.extend(self.stage.freed_uses.told().iter().map(|seen| {
+            let context = Context::of(&seen.context, seen.freed_use.process);
+            ordinary::freed_use(&names.of(&context).freed_use(&seen.freed_use))
         }));
         let stats = self.stats(&judged, phase);
         self.notices.extend(self.suppressed.told());

@@ -164,6 +164,10 @@ fn run(
         arguments.id.as_str()
     };
     anstream::eprintln!("deadheat: {name}: {}", ending(&Outcome::of(shown)));
+    for seen in stage.freed_uses.told() {
+        let told = deadheat_campaign::confirm::freed_use::told(&seen.freed_use);
+        anstream::eprintln!("deadheat: {name}: as in ordinary runs, {told}");
+    }
     let harm = finding.and_then(|f| f.harm.as_ref());
     if harm.is_some_and(|harm| harm.kind == HarmKind::Check) {
         anstream::eprintln!(

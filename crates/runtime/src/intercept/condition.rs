@@ -22,6 +22,8 @@ const SHARED: i32 = 1;
 const DESTROYED: i32 = 4;
 const WAITERS: u64 = 8;
 const SIZE: u64 = 48;
+/// The kernel has no more ids.
+const MOST_THREADS: u32 = 1 << 22;
 
 /// The flag word of a condition variable.
 unsafe fn flags(c: u64) -> &'static AtomicI32 {
@@ -64,10 +66,14 @@ unsafe fn is_shared(c: u64) -> bool {
     unsafe { flags(c).load(Relaxed) & SHARED != 0 }
 }
 
-/// Tells of the use of a variable that was destroyed and not initialised since.
+/// Tells of the use of a variable that was destroyed and not initialised since, or never was.
 unsafe fn must_be_live(t: &Thread, c: u64) {
     // SAFETY: the caller's condition variable.
-    if unsafe { flags(c).load(Relaxed) } & (SHARED | DESTROYED) == DESTROYED {
+    let (flags, [waited, .., signals]) = unsafe { (flags(c).load(Relaxed), (c as *const [u64; 6]).read_unaligned()) };
+    // Threads outside of control use it by the C library, which counts waiters above the flags and each wait in the first word.
+    if flags as u32 >> 3 > MOST_THREADS || flags & SHARED == 0 && waited == 0 && signals != 0 {
+        misuse::uses_uninitialised(t, ObjectKind::Condition, c);
+    } else if flags & (SHARED | DESTROYED) == DESTROYED {
         misuse::uses_destroyed(t, ObjectKind::Condition, c);
     }
 }

@@ -21,6 +21,14 @@ fn acquire(a: u64) -> Operation {
     Operation::Acquire(ObjectKind::Semaphore, observe::object(a))
 }
 
+/// Tells of the use of a semaphore whose mark is neither of glibc's two.
+unsafe fn must_be_initialised(t: &Thread, a: u64) {
+    // SAFETY: the caller's semaphore.
+    if unsafe { word(a + SHARED) }.load(Relaxed) & !libc::FUTEX_PRIVATE_FLAG != 0 {
+        crate::misuse::uses_uninitialised(t, ObjectKind::Semaphore, a);
+    }
+}
+
 /// Takes one if there is one.
 unsafe fn take(t: &mut Thread, a: u64) -> bool {
     // SAFETY: a live semaphore; another process may share it, hence the atomic update.
@@ -53,6 +61,8 @@ unsafe fn wait_for(t: &mut Thread, a: u64, deadline: Option<u64>) -> c_int {
     point(next(t));
     super::cancel::test(t);
     // SAFETY: the caller's semaphore.
+    unsafe { must_be_initialised(t, a) };
+    // SAFETY: as above.
     while !unsafe { take(t, a) } {
         // SAFETY: as above.
         t.shared = unsafe { word(a + SHARED) }.load(Relaxed) != 0;
@@ -84,6 +94,7 @@ interpose! {
     }
     fn sem_trywait(t; sem: *mut c_void) -> c_int {
         point(acquire(sem as u64));
+        must_be_initialised(t, sem as u64);
         if take(t, sem as u64) {
             return 0;
         }
@@ -93,6 +104,7 @@ interpose! {
     fn sem_post(t; sem: *mut c_void) -> c_int {
         let a = sem as u64;
         point(Operation::Release(ObjectKind::Semaphore, observe::object(a)));
+        must_be_initialised(t, a);
         if word(a).load(Relaxed) == i32::MAX {
             return fail(libc::EOVERFLOW);
         }

@@ -121,6 +121,19 @@ extern "C" fn last_destructor(record: *mut c_void) {
     token::end(t);
 }
 
+/// Another thread has ended without the C library's knowledge. Its stack may be gone, and its descriptor with it.
+pub fn vanished(t: &mut Thread) {
+    if journal::is_open(t) {
+        journal::settle(t);
+    }
+    t.gone_word = core::ptr::null();
+    mutex::abandon(t);
+    if t.detached {
+        forget(t);
+    }
+    token::end(t);
+}
+
 /// Gives back what detached threads left.
 fn reap() {
     for pthread in core::mem::take(ENDED.get()) {

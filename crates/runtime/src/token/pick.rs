@@ -78,7 +78,7 @@ impl Scheduler {
         let stands = u32::from(matches!(t.next, Operation::Access(_)));
         self.standing += stands;
         self.trail.turned(t.id, self.step);
-        switching::pass(t, to);
+        switching::pass(t, to, cause);
         self.standing -= stands;
         self.resumed(t);
     }
