@@ -3,7 +3,7 @@
 
 use deadheat_confirm::{Baseline, Program, Stage, StageOptions};
 use deadheat_wire::plan::{Plan, Policy};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut words = std::env::args_os().skip(1);
@@ -16,15 +16,23 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         policy,
         ..Baseline::plan()
     };
-    let mut schedules = BTreeSet::new();
+    // How many runs had each hash; the switches of the first.
+    let mut schedules = BTreeMap::new();
     for _ in 0..runs {
         let records = stage.run(&plan)?.records;
         let hash = records.schedule_hash().ok_or("a run did not end")?;
-        schedules.insert((hash, records.switches.len()));
+        schedules.entry(hash).or_insert((0, records.switches)).0 += 1;
     }
-    match Vec::from_iter(schedules)[..] {
-        [(_, switches)] => println!("{runs} runs, one schedule of {switches} switches"),
-        ref several => return Err(format!("{runs} runs, {} schedules", several.len()).into()),
+    match &Vec::from_iter(schedules.into_values())[..] {
+        [] => {}
+        [(_, switches)] => println!("{runs} runs, one schedule of {} switches", switches.len()),
+        several @ [(_, one), (_, other), ..] => {
+            let counts: Vec<u32> = several.iter().map(|(count, _)| *count).collect();
+            let apart = one.iter().zip(other).find(|(one, other)| one != other);
+            return Err(
+                format!("{runs} runs, schedules with {counts:?} of them; two first differ in {apart:?}").into(),
+            );
+        }
     }
     Ok(())
 }

@@ -234,6 +234,30 @@ fn what_a_run_writes_is_not_there_for_the_next_one() {
     assert!(served > 0, "{served}");
 }
 
+/// Two mutexes, one after the other, in blocks of which the second has the first one's address or not, as the input says.
+const REUSES: &str = r#"
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+static void *locked(size_t size) {
+    pthread_mutex_t *volatile m = malloc(size);
+    pthread_mutex_init(m, 0); pthread_mutex_lock(m); pthread_mutex_unlock(m); free(m);
+    return m;
+}
+int main(void) { int size = getchar(); return locked(48) == locked(size); }
+"#;
+
+#[test]
+fn a_schedule_is_the_same_wherever_the_allocator_puts_its_locks() {
+    let place = Place::new("reuses");
+    let [again, elsewhere] = [b"0", b"z"].map(|size| {
+        let stage = place.stage(REUSES, size);
+        stage.run(&Plan::new(Mode::Schedule, Policy::Fifo)).expect("a run")
+    });
+    assert_eq!((again.end, elsewhere.end), (End::Exit(1), End::Exit(0)));
+    assert_eq!(again.records.schedule_hash(), elsewhere.records.schedule_hash());
+}
+
 mod libc_signal {
     pub const SEGV: i32 = 11;
     pub const TERM: i32 = 15;

@@ -5,7 +5,8 @@
 //! run ends.
 //!
 //! Objects enter the hash as small numbers in order of first use, never as addresses, so that the hash
-//! is the same with and without address randomisation.
+//! is the same with and without address randomisation, and whether or not the allocator gives an object the address of an
+//! earlier one (which depends on as little as the digits of a process id in a string).
 
 use crate::thread::FixedState;
 use alloc::vec::Vec;
@@ -43,7 +44,9 @@ pub struct Trail {
     /// Of all events so far.
     pub hash: Hash,
     numbers: HashMap<u64, u32, FixedState>,
-    /// Addresses used last, by [`slot`]; a number never changes.
+    /// Numbers given so far.
+    given: u32,
+    /// Addresses used last, by [`slot`].
     recent: [(u64, u32); RECENT],
     switches: Vec<Switch>,
     recording: bool,
@@ -76,6 +79,7 @@ impl Trail {
         Trail {
             hash: Hash(0xcbf2_9ce4_8422_2325),
             numbers: HashMap::with_hasher(FixedState),
+            given: 0,
             recent: [(0, 0); RECENT],
             switches: Vec::new(),
             recording: false,
@@ -100,16 +104,26 @@ impl Trail {
         self.mix(thread, Event::Turn, step);
     }
 
-    /// The stable number of an address.
+    /// The number of the object at an address.
     pub fn number(&mut self, address: u64) -> u32 {
         let recent = &mut self.recent[slot(address)];
         if recent.0 == address && recent.1 != 0 {
             return recent.1;
         }
-        let next = self.numbers.len() as u32 + 1;
-        let number = *self.numbers.entry(address).or_insert(next);
+        let number = *self.numbers.entry(address).or_insert_with(|| {
+            // So that its end is told.
+            crate::observe::object(address);
+            self.given = self.given.wrapping_add(1);
+            self.given
+        });
         *recent = (address, number);
         number
+    }
+
+    /// The object at this address is gone.
+    pub fn forget(&mut self, address: u64) {
+        self.numbers.remove(&address);
+        self.recent[slot(address)] = (0, 0);
     }
 
     /// Mixes an event in.

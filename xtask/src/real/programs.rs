@@ -553,7 +553,7 @@ $CC -g -O2 -I. \"$CASES/sqlite_client.c\" sqlite3.o -pthread -ldl -lm -o sqlite_
     Program {
         name: "leveldb",
         package: "leveldb",
-        needs: &["cmake", "libsnappy-dev", "patch", "dpkg-dev"],
+        needs: &["cmake", "libsnappy-dev", "libgmock-dev", "patch", "dpkg-dev"],
         prepare: "",
         build: "cmake -S . -B b -DCMAKE_BUILD_TYPE=RelWithDebInfo -DLEVELDB_BUILD_TESTS=OFF -DCMAKE_C_COMPILER=\"$CC\" -DCMAKE_CXX_COMPILER=\"$CXX\"; make -C b -j2 db_bench",
         rebuild: "rm -rf b; cmake -S . -B b -DCMAKE_BUILD_TYPE=RelWithDebInfo -DLEVELDB_BUILD_TESTS=OFF -DCMAKE_C_COMPILER=\"$CC\" -DCMAKE_CXX_COMPILER=\"$CXX\"; make -C b -j2 db_bench",
