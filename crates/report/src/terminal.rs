@@ -175,7 +175,7 @@ pub fn finding(f: &Finding, sources: &mut Sources) -> String {
 }
 
 fn write_finding(out: &mut String, f: &Finding, sources: &mut Sources) -> std::fmt::Result {
-    let head = format!("{} {} {}", f.id, words::verdict(f.verdict), words::kind(f.kind));
+    let head = format!("{} {} {}", f.id, words::verdict(f.verdict), words::title(f));
     write!(out, "{}", paint(colour(f.verdict), head))?;
     if let Some(object) = &f.object {
         write!(out, " {}", paint(BOLD, format!("on {}", words::object(object))))?;

@@ -88,6 +88,14 @@ pub fn kind(kind: FindingKind) -> &'static str {
     }
 }
 
+/// What a finding is called: by its kind, but a freed block's use in every schedule need not crash.
+pub fn title(finding: &Finding) -> &'static str {
+    match (&finding.harm, &finding.freed) {
+        (Some(told), Some(_)) if finding.kind == FindingKind::Crash => harm(told.kind),
+        _ => kind(finding.kind),
+    }
+}
+
 /// What the other thread of a misuse does where its stack stands.
 pub fn part(kind: MisuseKind) -> &'static str {
     match kind {
@@ -166,7 +174,7 @@ const PLACES: usize = 4;
 
 /// The finding in one line, without its id.
 pub fn summary(finding: &Finding) -> String {
-    let mut text = String::from(kind(finding.kind));
+    let mut text = String::from(title(finding));
     if let Some(what) = &finding.object {
         text += &format!(" on {}", object(what));
     }

@@ -56,16 +56,14 @@ pub enum Passed {
 pub struct Locks<'a>(core::slice::Iter<'a, u64>);
 
 impl Locks<'_> {
-    /// Takes away the locks at the front that were given back before anything else happened, as long as `each` accepts
-    /// their addresses; how many.
+    /// Takes away the locks at the front that were given back before anything else happened; how many.
     #[inline(always)]
-    pub fn take_pairs(&mut self, mut each: impl FnMut(u64) -> bool) -> u64 {
+    pub fn take_pairs(&mut self) -> u64 {
         let mut words = self.0.as_slice();
         let all = words.len();
         while let [taken, _, given, rest @ ..] = words
             && (*taken as i64) >= 0
             && *given == !*taken
-            && each(*taken)
         {
             words = rest;
         }

@@ -348,7 +348,6 @@ fn gone(addr: u64, len: u64, freed: bool) {
         }
         crate::journal::forget(object.address);
         crate::token::forget_passed(object.address);
-        token::scheduler().trail.forget(object.address);
         crate::successions::forget(object.address);
         cache
             .iter_mut()

@@ -297,12 +297,7 @@ pub fn wait(t: &mut Thread, wait: Wait, next: Operation, deadline: u64) -> Outco
     s.alone = false;
     s.step += 1;
     t.since += 1;
-    let object = if wait.address() == 0 {
-        0
-    } else {
-        u64::from(s.trail.number(wait.address()))
-    };
-    s.trail.mix(t.id, Event::Waits, object);
+    s.trail.mix(t.id, Event::Waits, 0);
     t.wait = wait;
     t.deadline = deadline;
     event_trace::waits(t, s.step);
@@ -449,8 +444,7 @@ impl Scheduler {
         self.step += 1;
         self.alone &= matches!(next, Operation::Access(_));
         if !matches!(next, Operation::Access(_) | Operation::Continue) {
-            let detail = self.trail.detail(next);
-            self.trail.mix(t.id, Event::Comes, detail);
+            self.trail.mix(t.id, Event::Comes, Trail::detail(next));
         }
         event_trace::comes(t, self.step, next);
         successions::comes(t, next);

@@ -4,27 +4,16 @@
 //! back. How many of these there were is in the number of the step at which the turn goes to another thread or the
 //! run ends.
 //!
-//! Objects enter the hash as small numbers in order of first use, never as addresses, so that the hash
-//! is the same with and without address randomisation, and whether or not the allocator gives an object the address of an
-//! earlier one (which depends on as little as the digits of a process id in a string).
+//! Of an object only its kind enters the hash. Which lock of a pool a program takes may follow from an address, and that
+//! from as little as the digits of a process id in a string; the schedule is the same.
 
-use crate::thread::FixedState;
 use alloc::vec::Vec;
 use deadheat_model::{ObjectKind, Operation, ThreadId};
 use deadheat_wire::plan::Switch;
 use deadheat_wire::record::Record;
-use hashbrown::HashMap;
 
 /// Switches are written in chunks of this many.
 const CHUNK: usize = 256;
-
-/// Slots of the cache in front of the numbers.
-const RECENT: usize = 512;
-
-/// An object's slot in a cache of `RECENT` slots.
-fn slot(address: u64) -> usize {
-    (address.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 55) as usize & (RECENT - 1)
-}
 
 /// The hash of the events so far.
 #[derive(Clone, Copy)]
@@ -43,11 +32,6 @@ impl Hash {
 pub struct Trail {
     /// Of all events so far.
     pub hash: Hash,
-    numbers: HashMap<u64, u32, FixedState>,
-    /// Numbers given so far.
-    given: u32,
-    /// Addresses used last, by [`slot`].
-    recent: [(u64, u32); RECENT],
     switches: Vec<Switch>,
     recording: bool,
     /// Switches between threads.
@@ -78,9 +62,6 @@ impl Trail {
     pub const fn new() -> Trail {
         Trail {
             hash: Hash(0xcbf2_9ce4_8422_2325),
-            numbers: HashMap::with_hasher(FixedState),
-            given: 0,
-            recent: [(0, 0); RECENT],
             switches: Vec::new(),
             recording: false,
             switched: 0,
@@ -104,55 +85,33 @@ impl Trail {
         self.mix(thread, Event::Turn, step);
     }
 
-    /// The number of the object at an address.
-    pub fn number(&mut self, address: u64) -> u32 {
-        let recent = &mut self.recent[slot(address)];
-        if recent.0 == address && recent.1 != 0 {
-            return recent.1;
-        }
-        let number = *self.numbers.entry(address).or_insert_with(|| {
-            // So that its end is told.
-            crate::observe::object(address);
-            self.given = self.given.wrapping_add(1);
-            self.given
-        });
-        *recent = (address, number);
-        number
-    }
-
-    /// The object at this address is gone.
-    pub fn forget(&mut self, address: u64) {
-        self.numbers.remove(&address);
-        self.recent[slot(address)] = (0, 0);
-    }
-
     /// Mixes an event in.
     #[inline(always)]
     pub fn mix(&mut self, thread: ThreadId, event: Event, detail: u64) {
         self.hash.mix(thread, event, detail);
     }
 
-    /// What [`detail`](Self::detail) says of taking the object with this number.
+    /// What [`detail`](Self::detail) says of taking an object.
     #[inline(always)]
-    pub fn takes(kind: ObjectKind, number: u32) -> u64 {
-        3 << 56 | (kind as u64) << 48 | u64::from(number)
+    pub fn takes(kind: ObjectKind) -> u64 {
+        3 << 56 | (kind as u64) << 48
     }
 
     /// The same of giving it back.
     #[inline(always)]
-    pub fn gives(kind: ObjectKind, number: u32) -> u64 {
-        4 << 56 | (kind as u64) << 48 | u64::from(number)
+    pub fn gives(kind: ObjectKind) -> u64 {
+        4 << 56 | (kind as u64) << 48
     }
 
     /// An operation as a number that does not depend on addresses.
-    pub fn detail(&mut self, operation: &Operation) -> u64 {
+    pub fn detail(operation: &Operation) -> u64 {
         match operation {
             Operation::Start => 1 << 56,
             Operation::Continue => 2 << 56,
-            Operation::Acquire(kind, id) => Self::takes(*kind, self.number(id.address)),
+            Operation::Acquire(kind, _) => Self::takes(*kind),
             Operation::Part(part) if part.kind == ObjectKind::Thread => 9 << 56 | part.object.address,
-            Operation::Part(part) => Self::takes(part.kind, self.number(part.object.address)),
-            Operation::Release(kind, id) => Self::gives(*kind, self.number(id.address)),
+            Operation::Part(part) => Self::takes(part.kind),
+            Operation::Release(kind, _) => Self::gives(*kind),
             Operation::Access(_) => 5 << 56,
             Operation::Atomic(a) => 6 << 56 | u64::from(a.site.module) << 32 | u64::from(a.site.index),
             Operation::Yield => 7 << 56,

@@ -3,7 +3,7 @@
 //! Postponements are bounded per thread and statement. Past the bound they thin out instead of ending, so that
 //! what happens in a hot loop's late rounds can still be met: n arrivals cost bound * (1 + ln(n / bound)), and those
 //! between *pass*: a policy may let them go on without a scheduling point ([`HeldBack::passes`]). The monitor against livelocks counts scheduling points, never time: a thread postponed for longer than `patience`
-//! points is released. Threads that only spin, yield or sleep while another is postponed may well wait for that
+//! points is released; in a long run, until that happens once, only after twice the points that went before it. Threads that only spin, yield or sleep while another is postponed may well wait for that
 //! one: see [`HeldBack::idle`].
 
 use crate::{Cause, Enabled, Question, Random, Rng};
@@ -13,6 +13,8 @@ use deadheat_model::ThreadId;
 
 /// A postponed thread is released after so many scheduling points, unless the plan says otherwise.
 pub const PATIENCE: u64 = 10_000;
+/// Most points for which a thread is postponed in a long run: half a second of virtual time.
+const LONGEST: u64 = 500_000;
 /// Sleepers that get turns may let so much virtual time pass between them, in nanoseconds, before a thread that is
 /// postponed is released for them: a program that polls until its time-out has not failed, it was held up. One sleep
 /// may be of any length.
@@ -42,6 +44,8 @@ pub(crate) struct HeldBack {
     walk: Random,
     postponements: u64,
     patience: u64,
+    /// Whether a thread was released for having been postponed too long.
+    lost_patience: bool,
     /// Turns that sleepers get before a postponed thread is released for them. Drawn for each run, since a
     /// program that sleeps its way to the statements wants many, and one that sleeps until a postponed thread has
     /// done its work wants few.
@@ -72,6 +76,7 @@ impl HeldBack {
             walk,
             postponements: u64::from(postponements),
             patience,
+            lost_patience: false,
             sleeps,
             postponed: Vec::new(),
             arrivals: BTreeMap::new(),
@@ -173,8 +178,10 @@ impl HeldBack {
 
     /// Who runs next of those that are not postponed, or whom to release; `last` only if there is nobody else.
     pub fn go_on(&mut self, q: &Question<'_>, last: Option<ThreadId>) -> ThreadId {
-        let overdue = |p: &Postponed| q.step.saturating_sub(p.since) > self.patience;
+        let longest = if self.lost_patience { 0 } else { LONGEST };
+        let overdue = |p: &Postponed| q.step.saturating_sub(p.since) > (2 * p.since).min(longest).max(self.patience);
         if let Some(at) = self.postponed.iter().position(overdue) {
+            self.lost_patience = true;
             return self.postponed.remove(at).thread;
         }
         self.ways = if q.cause.gives_way() { self.ways + 1 } else { 0 };

@@ -502,7 +502,7 @@ pub struct Ended {
     pub how: EndKind,
     /// Process id.
     pub pid: u32,
-    /// Hash over (thread, event kind, object) of all scheduling points.
+    /// Hash over (thread, event kind, kind of object) of all scheduling points.
     pub schedule_hash: u64,
     /// Hash over which event came right after which other at each object, each pair once; 0 where that was not kept
     /// (under `fifo` and in replays).

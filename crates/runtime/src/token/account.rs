@@ -2,7 +2,7 @@
 
 use super::Scheduler;
 use crate::held::Held;
-use crate::journal::{Locks, Passed as Point, Points};
+use crate::journal::{Passed as Point, Points};
 use crate::thread::Thread;
 use crate::trail::{Event, Trail};
 use crate::{clock, lock_order, observe, targets};
@@ -18,16 +18,13 @@ const PASSED: usize = 4096;
 #[derive(Clone, Copy)]
 struct Passed {
     address: u64,
-    /// The trail's number of it.
-    number: u32,
-    /// The detector's.
+    /// The detector's number of it.
     lock: LockId,
 }
 
 static PASSED_LATELY: Held<[Passed; PASSED]> = Held::new(
     [Passed {
         address: 0,
-        number: 0,
         lock: LockId(0),
     }; PASSED],
 );
@@ -90,7 +87,8 @@ impl Scheduler {
         let bare = !ordered && !observe::has_lock_edges();
         loop {
             if bare {
-                let pairs = self.mix_pairs(t, &mut locks);
+                let pairs = locks.take_pairs();
+                self.passed_through(t, pairs);
                 entries += 2 * pairs;
                 given_back += pairs;
             }
@@ -99,16 +97,13 @@ impl Scheduler {
             let (Point::Taken(address, _) | Point::Given(address)) = point;
             let lately = slot(address);
             if lately.address != address {
-                *lately = Passed {
-                    address,
-                    number: self.trail.number(address),
-                    lock: observe::mutex(address),
-                };
+                let lock = observe::mutex(address);
+                *lately = Passed { address, lock };
             }
-            let Passed { number, lock, .. } = *lately;
+            let lock = lately.lock;
             let Point::Taken(_, place) = point else {
                 given_back += 1;
-                self.gives(t, number);
+                self.gives(t);
                 let held = t.locks.iter().rposition(|l| (l.0, l.1) == (MUTEX, address));
                 if let Some(at) = held {
                     t.locks.remove(at);
@@ -117,7 +112,7 @@ impl Scheduler {
                 observe::gave(t.id, MUTEX, address);
                 continue;
             };
-            self.trail.mix(t.id, Event::Comes, Trail::takes(MUTEX, number));
+            self.trail.mix(t.id, Event::Comes, Trail::takes(MUTEX));
             self.idled = 0;
             t.idle_calls = 0;
             // Mostly it is given back before anything else happens.
@@ -127,7 +122,7 @@ impl Scheduler {
                 }
                 entries += 1;
                 given_back += 1;
-                self.gives(t, number);
+                self.gives(t);
                 observe::passed_through(t.id, lock);
                 continue;
             }
@@ -155,31 +150,24 @@ impl Scheduler {
         }
     }
 
-    /// Makes up for the known locks at the front that were given back at once, where they leave nothing but their place
-    /// in the trail; how many. Most points of most runs are such.
-    #[inline(never)]
-    fn mix_pairs(&mut self, t: &mut Thread, locks: &mut Locks) -> u64 {
-        let (thread, mut hash) = (t.id, self.trail.hash);
-        let pairs = locks.take_pairs(|address| {
-            let lately = slot(address);
-            let known = lately.address == address;
-            if known {
-                hash.mix(thread, Event::Comes, Trail::takes(ObjectKind::Mutex, lately.number));
-                hash.mix(thread, Event::Comes, Trail::gives(ObjectKind::Mutex, lately.number));
-            }
-            known
-        });
+    /// So many locks were taken and given back at once, where that leaves nothing but their place in the trail. Most
+    /// points of most runs are such.
+    fn passed_through(&mut self, t: &mut Thread, pairs: u64) {
+        let mut hash = self.trail.hash;
+        for _ in 0..pairs {
+            hash.mix(t.id, Event::Comes, Trail::takes(ObjectKind::Mutex));
+            hash.mix(t.id, Event::Comes, Trail::gives(ObjectKind::Mutex));
+        }
+        self.trail.hash = hash;
         if pairs > 0 {
-            self.trail.hash = hash;
             self.idled = 0;
             t.idle_calls = 0;
         }
-        pairs
     }
 
     #[inline(always)]
-    fn gives(&mut self, t: &Thread, number: u32) {
-        let gives = Trail::gives(ObjectKind::Mutex, number);
+    fn gives(&mut self, t: &Thread) {
+        let gives = Trail::gives(ObjectKind::Mutex);
         self.trail.mix(t.id, Event::Comes, gives);
     }
 }
