@@ -3,6 +3,7 @@
 // A worker looks at a flag without its lock. The flag is set some twenty thousand scheduling points later, under the lock
 // that the worker takes next: it has to be held back for all of them.
 #include <pthread.h>
+#include <unistd.h>
 
 pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER, other = PTHREAD_MUTEX_INITIALIZER;
 pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
@@ -29,6 +30,7 @@ int main(void) {
     work(7000);
     pthread_t t;
     pthread_create(&t, 0, worker, 0);
+    usleep(1000);
     work(7000);
     pthread_mutex_lock(&lock);
     leave = 1; // RACE!(a)

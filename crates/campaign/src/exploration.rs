@@ -212,8 +212,8 @@ pub fn explore(
     Ok(explorer.done())
 }
 
-/// Watches all statements in the one schedule of a short program, for the uses of freed blocks in it.
-pub fn watch_only_schedule(judge: Judge<'_>, sites: &SiteIndex) -> Result<(), RunError> {
+/// Watches all statements in an ordinary run of a short program, for the uses of freed blocks in it.
+pub fn watch_ordinary_run(judge: Judge<'_>, sites: &SiteIndex) -> Result<(), RunError> {
     let ended = judge.baseline.run.records.ended.as_ref();
     let short = ended.is_some_and(|ended| ended.back_edges <= DIRECTED_POINTS);
     match sites.plain_accesses(ALL_STATEMENTS).filter(|_| short && sites.frees()) {

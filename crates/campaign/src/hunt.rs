@@ -314,6 +314,9 @@ impl Work<'_> {
         if phase.whole == 0 && self.trouble.is_none() && !self.interrupted() {
             self.trouble = Some(match phase.schedules {
                 0 => "the budget was used up before detection began; give more: --budget DURATION".into(),
+                _ if phase.unseen_ends > 0 => {
+                    "the program ends by a system call in assembly, so what its runs showed is lost; have it call `_exit`".into()
+                }
                 _ => format!(
                     "no run of detection came to its end (the longest was stopped after {:.0?}), so nothing can be said; give the program less to do, or more time: --budget DURATION, --timeout DURATION",
                     phase.longest
@@ -472,11 +475,11 @@ impl Work<'_> {
     /// Undirected schedules, where no race harms: what is left then is what only an order of events shows. With a
     /// budget, for at most a third of what is left of it; of a long one only so much is kept as of a usual one.
     fn explore(&mut self, cases: &[Case], phase: &PhaseOne) -> Explored {
-        if self.options.extent != Extent::Hunt || self.is_harmed(cases) {
+        if self.options.extent != Extent::Hunt {
             return Explored::default();
         }
-        if self.baseline.has_one_schedule() {
-            let result = exploration::watch_only_schedule(self.judge, &phase.sites);
+        if self.baseline.has_one_schedule() || self.is_harmed(cases) {
+            let result = exploration::watch_ordinary_run(self.judge, &phase.sites);
             self.trouble = self.trouble.take().or(result.err().map(|e| e.to_string()));
             return Explored::default();
         }

@@ -57,6 +57,8 @@ pub struct PhaseOne {
     pub inconclusive: u32,
     /// Schedules whose first run came to its end, and the longest time that one took.
     pub whole: u32,
+    /// Runs that exited without the runtime's knowledge.
+    pub unseen_ends: u32,
     /// See there.
     pub longest: Duration,
     /// How the run under `fifo` ended.
@@ -171,7 +173,9 @@ impl PhaseOne {
         let outcome = Outcome::of(&run);
         self.know(&run);
         self.inconclusive += u32::from(outcome.inconclusive());
-        self.whole += u32::from(!outcome.inconclusive());
+        let unseen = matches!(outcome, Outcome::Exit(_)) && run.records.ended.is_none();
+        self.unseen_ends += u32::from(unseen);
+        self.whole += u32::from(!outcome.inconclusive() && !unseen);
         self.longest = self.longest.max(run.elapsed);
         let harms = outcome.as_harm().is_some();
         let ending = Ending {

@@ -10,7 +10,8 @@
 //! is read from it faults, and the fault tells which block it was. A right program never looks.
 //!
 //! That a block is free is also known by one bit for its start, from its free until the address is allocated again:
-//! a second free is seen however late it comes, and never reaches the C library.
+//! a second free of a kept block never reaches the C library. One that was given back may have been allocated again behind
+//! our back (a library bound to the C library itself), so there the library judges: if it dies of the call, that is told.
 //!
 //! Cost: a free is a bit, an entry of a ring and of a tree, and the overwriting; the bytes of kept blocks are counted by
 //! small lines, so an access asks one or two counters, and the tree only near a kept block.
@@ -211,6 +212,30 @@ mod starts {
 #[inline(always)]
 pub fn is_free(start: u64) -> bool {
     on() && starts::is_free(start)
+}
+
+/// Whether a kept block starts here.
+pub fn is_kept(start: u64) -> bool {
+    is_free(start) && QUARANTINE.get().by_start.contains_key(&start)
+}
+
+/// The call of the C library that is being made with a block that may be free.
+static DOUBTED: Held<Option<(FreedUseKind, ThreadId, Frame, u64)>> = Held::new(None);
+
+/// Has the C library free or resize a block that was given back, and not seen to be allocated since.
+pub fn doubting<T>(kind: FreedUseKind, t: &Thread, start: u64, call: impl FnOnce() -> T) -> T {
+    *DOUBTED.get() = Some((kind, t.id, t.frame, start));
+    let result = call();
+    *DOUBTED.get() = None;
+    result
+}
+
+/// The process dies of a signal; whether in such a call, which is told.
+pub fn dies() -> bool {
+    let doubted = DOUBTED.get().take();
+    doubted
+        .map(|(kind, thread, at, start)| freed_again(kind, thread, at, start))
+        .is_some()
 }
 
 /// A block was allocated here, by whomever.

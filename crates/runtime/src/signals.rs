@@ -409,6 +409,9 @@ pub fn set_mask(t: &mut Thread, mask: u64) -> u64 {
 
 /// Runs the handlers of the signals that the thread has pending and does not block.
 pub fn deliver(t: &mut Thread) {
+    if t.cancel_due && t.keep == 0 {
+        crate::intercept::cancel::arrives(t);
+    }
     if arrived() {
         collect();
     }

@@ -86,6 +86,12 @@ pub struct Thread {
     pub cancelled: bool,
     /// Cancellation is switched off.
     pub uncancellable: bool,
+    /// It may be cancelled anywhere.
+    pub asynchronous: bool,
+    /// It was cancelled so, and the C library is told when it has its turn.
+    pub cancel_due: bool,
+    /// The key whose destructor ends it, where that is not the usual one.
+    pub last_key: Option<libc::pthread_key_t>,
     /// Nobody will join it.
     pub detached: bool,
     /// Somebody is joining it.
@@ -189,6 +195,9 @@ impl Threads {
             alternate_stack: (0, 0),
             cancelled: false,
             uncancellable: false,
+            asynchronous: false,
+            cancel_due: false,
+            last_key: None,
             detached: false,
             joining: false,
             rounds: 0,

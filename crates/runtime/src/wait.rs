@@ -180,7 +180,9 @@ impl Thread {
     pub fn enabled(&mut self, now: u64) -> bool {
         if self.wait.holds(self) {
             self.outcome = Outcome::Ready;
-        } else if self.pending & !self.mask != 0 || self.cancelled && !self.uncancellable && self.wait.cancellable() {
+        } else if self.pending & !self.mask != 0
+            || self.cancelled && !self.uncancellable && (self.cancel_due || self.wait.cancellable())
+        {
             self.outcome = Outcome::Interrupted;
         } else if self.deadline <= now {
             self.outcome = Outcome::TimedOut;

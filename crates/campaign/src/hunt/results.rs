@@ -73,10 +73,11 @@ impl Work<'_> {
                 found.push((finding, Some(self.execution(&end.shown))));
             }
         }
-        let shown_uses = || ordinary_uses.iter().flatten();
-        // A fault by way of a freed block is told as that.
-        let faults = |end: &BadRun| end.shown.run.records.freed_uses[0].kind == FreedUseKind::Fault;
-        for end in crash.iter().filter(|_| !shown_uses().any(faults)).chain(shown_uses()) {
+        // A fault by way of a freed block is told as the block's use, and once.
+        let faults = |end: &&BadRun| end.shown.run.records.freed_uses[0].kind == FreedUseKind::Fault;
+        let (faults, uses): (Vec<_>, Vec<_>) = ordinary_uses.iter().flatten().partition(faults);
+        let crash = crash.iter().filter(|_| faults.is_empty());
+        for end in crash.chain(if uses.is_empty() { &faults } else { &uses }.iter().copied()) {
             found.push((bad_end::crash(&mut names, end), Some(self.execution(&end.shown))));
         }
         // One that repeated stands for all at its statement.

@@ -71,7 +71,7 @@ interpose! {
 pub unsafe extern "C" fn thrd_exit(result: c_int) {
     if token::running() {
         // SAFETY: does not return.
-        unsafe { threads::pthread_exit(result as usize as *mut c_void) }
+        unsafe { libc::pthread_exit(result as usize as *mut c_void) }
     }
     // SAFETY: does not return.
     unsafe { real!(thrd_exit: fn(c_int) -> ())(result) }

@@ -24,15 +24,27 @@ pub fn test(t: &mut Thread) {
     }
 }
 
+/// The thread, which may be cancelled anywhere and was, has its turn: does not return unless it has disabled that.
+#[cold]
+pub fn arrives(t: &mut Thread) {
+    t.cancel_due = false;
+    t.cancelled = t.uncancellable;
+    // SAFETY: the calling thread; unwinds as a cancellation point does.
+    unsafe { real!(pthread_cancel: fn(pthread_t) -> c_int)(t.pthread) };
+}
+
 interpose! {
     fn pthread_cancel(t; pthread: pthread_t) -> c_int {
         let Some(target) = scheduler().threads.find(pthread) else { return libc::ESRCH };
         target.cancelled = !target.ended;
         observe::cancelled(t.id, target.id);
-        // Where it may be cancelled anywhere the library sends it a signal.
-        crate::switching::go_home(t);
-        crate::switching::recall(target);
-        let result = real!(pthread_cancel: fn(pthread_t) -> c_int)(pthread);
+        let result = if target.asynchronous && target.cancelled && target.id != t.id {
+            // The library would send it a signal, and its cleanup handlers would run out of turn.
+            target.cancel_due = true;
+            0
+        } else {
+            real!(pthread_cancel: fn(pthread_t) -> c_int)(pthread)
+        };
         point(Operation::Continue);
         result
     }
@@ -44,10 +56,10 @@ interpose! {
         result
     }
     fn pthread_setcanceltype(t; kind: c_int, old: *mut c_int) -> c_int {
-        if kind == ASYNCHRONOUS {
-            // The library's signal comes to the thread's own kernel thread, wherever that is.
-            crate::switching::bind(t);
+        let result = real!(pthread_setcanceltype: fn(c_int, *mut c_int) -> c_int)(kind, old);
+        if result == 0 {
+            t.asynchronous = kind == ASYNCHRONOUS;
         }
-        real!(pthread_setcanceltype: fn(c_int, *mut c_int) -> c_int)(kind, old)
+        result
     }
 }

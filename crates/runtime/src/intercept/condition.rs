@@ -41,7 +41,10 @@ fn flags_offset() -> u64 {
         let (mut attributes, mut probe) = (core::mem::zeroed(), libc::PTHREAD_COND_INITIALIZER);
         libc::pthread_condattr_init(&mut attributes);
         libc::pthread_condattr_setclock(&mut attributes, libc::CLOCK_MONOTONIC);
-        libc::pthread_cond_init(&mut probe, &attributes);
+        crate::real::real!(pthread_cond_init: fn(*mut libc::pthread_cond_t, *const libc::pthread_condattr_t) -> c_int)(
+            &mut probe,
+            &attributes,
+        );
         core::mem::transmute(probe)
     };
     match words.iter().position(|word| *word == MONOTONIC) {
@@ -165,6 +168,10 @@ interpose! {
     }
     fn pthread_cond_clockwait(t; cond: *mut c_void, mutex: *mut c_void, id: c_int, until: *const timespec) -> c_int {
         wait_on(t, cond as u64, mutex as u64, clock::absolute(until, id))
+    }
+    // A reference without a version would get the C library's oldest function, whose variables are others.
+    fn pthread_cond_init(_t; cond: *mut c_void, attributes: *const c_void) -> c_int {
+        crate::real::real!(pthread_cond_init: fn(*mut c_void, *const c_void) -> c_int)(cond, attributes)
     }
     fn pthread_cond_signal(t; cond: *mut c_void) -> c_int {
         signal(t, cond as u64, false);

@@ -94,6 +94,13 @@ fn futex_wake(address: u64, count: u32, mask: u32) -> c_int {
     woken as c_int
 }
 
+/// Wakes all who wait for any word, as the kernel may at any time.
+pub fn wake_all() {
+    while let Some(waiter) = first_waiting(|t| matches!(t.wait, Wait::Futex(..))) {
+        wake(waiter);
+    }
+}
+
 /// Moves up to `count` waiters to another address.
 fn requeue(from: u64, to: u64, count: u32) -> c_int {
     let mut moved = 0;
@@ -171,6 +178,29 @@ unsafe fn futex(t: &mut Thread, call: &Call) -> Option<c_int> {
                 } else {
                     0
                 }
+        }
+        libc::FUTEX_WAIT_REQUEUE_PI => {
+            let lock = Call {
+                address: call.second,
+                operation: FUTEX_LOCK_PI2 | call.operation & !libc::FUTEX_CMD_MASK,
+                ..*call
+            };
+            // SAFETY: the caller's words and time-out.
+            return Some(unsafe {
+                match futex_wait(t, call) {
+                    0 => owned(t, &lock),
+                    failed => failed,
+                }
+            });
+        }
+        libc::FUTEX_CMP_REQUEUE_PI => {
+            point(release);
+            // SAFETY: the caller's word.
+            if unsafe { word(call.address) }.load(Relaxed) as u32 != call.third {
+                return Some(fail(libc::EAGAIN));
+            }
+            // Each goes on to wait for the second word by itself.
+            futex_wake(call.address, call.value.saturating_add(call.fourth as u32), ALL)
         }
         libc::FUTEX_LOCK_PI | FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI | libc::FUTEX_UNLOCK_PI => {
             // SAFETY: the caller's word and time-out.
@@ -322,6 +352,7 @@ pub unsafe extern "C" fn syscall(number: usize, a: usize, b: usize, c: usize, d:
                 // SAFETY: the caller's arguments.
                 return unsafe { wait_for_one(t, a as *const Waiter, b, d as *const timespec, e as i32) } as isize;
             }
+            libc::SYS_exit => super::threads::exits_by_itself(t, a as c_int),
             libc::SYS_sched_yield => {
                 crate::token::give_way(t);
                 return 0;

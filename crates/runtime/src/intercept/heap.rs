@@ -129,8 +129,13 @@ pub unsafe extern "C" fn free(block: *mut c_void) {
     };
     hazards::allocates(t, frame!());
     let outer = core::mem::replace(&mut t.frame, frame!());
-    if quarantine::is_free(block as u64) {
+    if quarantine::is_kept(block as u64) {
         quarantine::freed_again(FreedUseKind::Free, t.id, t.frame, block as u64);
+    } else if quarantine::is_free(block as u64) {
+        // SAFETY: as the program would by itself.
+        quarantine::doubting(FreedUseKind::Free, t, block as u64, || unsafe {
+            give_back(block as u64)
+        });
     } else {
         // SAFETY: the caller's block, which is not free.
         unsafe { release(observe::before_free(t.id, t.frame, block as u64), block) };
@@ -208,7 +213,14 @@ unsafe fn resized_by_library(t: &mut Thread, block: *mut c_void, size: usize) ->
 
 /// A block's size is changed while freed blocks are kept.
 unsafe fn resized(t: &mut Thread, block: *mut c_void, size: usize) -> *mut c_void {
-    let free = quarantine::is_free(block as u64);
+    let free = quarantine::is_kept(block as u64);
+    if !free && quarantine::is_free(block as u64) {
+        // SAFETY: as the program would by itself.
+        let call = || unsafe { real!(realloc: fn(*mut c_void, usize) -> *mut c_void)(block, size) };
+        let moved = quarantine::doubting(FreedUseKind::Resize, t, block as u64, call);
+        quarantine::allocated(moved as u64);
+        return moved;
+    }
     if free {
         quarantine::freed_again(FreedUseKind::Resize, t.id, t.frame, block as u64);
     }

@@ -139,7 +139,7 @@ const HARMLESS: &[&str] = &[
     "pthread_setconcurrency",
     "pthread_atfork",
     "pthread_mutex_init",
-    "pthread_cond_init",
+    "pthread_exit",
     "pthread_rwlock_init",
     "pthread_barrier_init",
     "pthread_setcancelstate",

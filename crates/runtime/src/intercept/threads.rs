@@ -16,12 +16,14 @@ use alloc::vec::Vec;
 use core::ffi::c_void;
 use core::sync::atomic::AtomicU32;
 use deadheat_model::{MisuseKind, Operation, ThreadId};
-use deadheat_wire::record::{Record, ThreadCreated};
+use deadheat_wire::record::{EndKind, Record, ThreadCreated};
 use hashbrown::HashMap;
 use libc::{c_int, pthread_attr_t, pthread_t, timespec};
 
 /// Rounds of key destructors that glibc runs.
 const ROUNDS: u32 = 4;
+/// Keys that it has.
+const KEYS: libc::pthread_key_t = 1024;
 /// Stack size when neither attributes nor limits tell.
 const USUAL_STACK: u64 = 8 << 20;
 
@@ -42,13 +44,9 @@ unsafe extern "C" {
 pub fn adopt_main(main: &mut Thread) {
     // SAFETY: harmless calls of libc that are not interposed; the mask is eight bytes.
     unsafe {
-        libc::pthread_key_create(
-            KEY.as_ptr(),
-            Some(core::mem::transmute::<
-                extern "C" fn(*mut c_void),
-                unsafe extern "C" fn(*mut c_void),
-            >(last_destructor)),
-        );
+        libc::pthread_key_create(KEY.as_ptr(), Some(last_destructor));
+        // It usually ends by `exit`, but may leave or be cancelled like any other.
+        libc::pthread_setspecific(*KEY.get(), (&raw mut *main).cast());
         sys!(
             libc::SYS_rt_sigprocmask,
             libc::SIG_BLOCK,
@@ -102,6 +100,9 @@ extern "C" fn begin(record: *mut c_void) -> *mut c_void {
 }
 
 extern "C" fn last_destructor(record: *mut c_void) {
+    if !token::active() {
+        return;
+    }
     journal::settle_own();
     // SAFETY: the value that the thread set: its record.
     let t = unsafe { &mut *(record as *mut Thread) };
@@ -109,6 +110,9 @@ extern "C" fn last_destructor(record: *mut c_void) {
     if t.rounds < ROUNDS {
         // SAFETY: our key.
         unsafe { libc::pthread_setspecific(*KEY.get(), record) };
+        return;
+    }
+    if comes_again_behind_others(t) {
         return;
     }
     misuse::thread_ends(t);
@@ -121,12 +125,52 @@ extern "C" fn last_destructor(record: *mut c_void) {
     token::end(t);
 }
 
-/// Another thread has ended without the C library's knowledge. Its stack may be gone, and its descriptor with it.
+/// In the last round, destructors of higher keys are yet to be called. If any has a value, a key above them all is made
+/// for this round, whose destructor is ours again.
+fn comes_again_behind_others(t: &mut Thread) -> bool {
+    // SAFETY: any number below the limit may be asked for; the keys that are deleted are ours.
+    unsafe {
+        let own = t.last_key.take().inspect(|key| _ = libc::pthread_key_delete(*key));
+        let mut higher = own.unwrap_or(*KEY.get()) + 1..KEYS;
+        let Some(highest) = higher.rfind(|key| !libc::pthread_getspecific(*key).is_null()) else {
+            return false;
+        };
+        let (mut key, mut lower) = (0, Vec::new());
+        while t.last_key.is_none() && libc::pthread_key_create(&mut key, Some(last_destructor)) == 0 {
+            if key > highest {
+                t.last_key = Some(key);
+                libc::pthread_setspecific(key, (&raw mut *t).cast());
+            } else {
+                lower.push(key);
+            }
+        }
+        lower.into_iter().for_each(|key| _ = libc::pthread_key_delete(key));
+    }
+    t.last_key.is_some()
+}
+
+/// The running thread is about to end by the system call itself.
+pub fn exits_by_itself(t: &mut Thread, status: c_int) -> ! {
+    if scheduler().threads.live.len() == 1 {
+        crate::ending::finish(EndKind::Exit(status & 255), None);
+    } else {
+        vanished(t);
+    }
+    loop {
+        // SAFETY: what the program asked for.
+        unsafe { sys!(libc::SYS_exit, status) };
+    }
+}
+
+/// A thread ends, or has ended, without the C library's knowledge. Its stack may be gone, and its descriptor with it.
 pub fn vanished(t: &mut Thread) {
     if journal::is_open(t) {
         journal::settle(t);
     }
     t.gone_word = core::ptr::null();
+    // The kernel clears a word and wakes who waits there; the thread may have named one of its own.
+    super::futex::wake_all();
+    crate::unordered::stop();
     mutex::abandon(t);
     if t.detached {
         forget(t);
@@ -345,16 +389,4 @@ interpose! {
         }
         0
     }
-}
-
-/// Ends the calling thread.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn pthread_exit(result: *mut c_void) {
-    if let Some(t) = token::me() {
-        // The main thread has not set the key: it usually ends by `exit`.
-        // SAFETY: our key.
-        unsafe { libc::pthread_setspecific(*KEY.get(), (&raw mut *t).cast()) };
-    }
-    // SAFETY: does not return; unwinds through the caller.
-    unsafe { real!(pthread_exit: fn(*mut c_void) -> ())(result) }
 }
