@@ -191,6 +191,25 @@ pub fn post(signal: i32) {
     }
 }
 
+/// The signal of a timer of the processor's time comes to a thread that uses that: by turns to the running one and to those
+/// that spin.
+pub fn post_to_working(signal: i32) {
+    static POSTED: Held<usize> = Held::new(0);
+    let running = crate::token::me_unsettled().map(|t| t.id);
+    let works = |t: &Thread| matches!(t.wait, Wait::Spin(..)) || t.wait == Wait::None && Some(t.id) == running;
+    let takers = || {
+        scheduler()
+            .threads
+            .iter()
+            .filter(|t| works(t) && t.mask & bit(signal) == 0)
+    };
+    *POSTED.get() += 1;
+    match takers().nth(*POSTED.get() % takers().count().max(1)) {
+        Some(t) => t.pending |= bit(signal),
+        None => post(signal),
+    }
+}
+
 /// Whether the program reads this signal from a descriptor.
 fn watched(signal: i32) -> bool {
     SIGNALS.get().watched & bit(signal) != 0

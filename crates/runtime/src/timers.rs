@@ -260,7 +260,7 @@ pub fn send_signals() {
         timer.count = times - 1;
         match timer.tells {
             Tells::Descriptor(_) | Tells::Signal { signal: 0, .. } => {}
-            Tells::Signal { timer, signal, .. } if timer >= INTERVAL_TIMERS => signals::post(signal),
+            Tells::Signal { timer, signal, .. } if timer >= INTERVAL_TIMERS => signals::post_to_working(signal),
             Tells::Signal { to, signal, value, .. } => match to.and_then(|to| scheduler().threads.get(to)) {
                 Some(thread) => signals::send(thread, signal, libc::SI_TIMER, value),
                 None => signals::post_from_within(signal, libc::SI_TIMER, value),
