@@ -86,6 +86,8 @@ pub struct Thread {
     pub cancelled: bool,
     /// Cancellation is switched off.
     pub uncancellable: bool,
+    /// How often it gave the processor up with a lock that another thread waited for, since one was let in.
+    pub kept_waiting: u32,
     /// It may be cancelled anywhere.
     pub asynchronous: bool,
     /// It was cancelled so, and the C library is told when it has its turn.
@@ -195,6 +197,7 @@ impl Threads {
             alternate_stack: (0, 0),
             cancelled: false,
             uncancellable: false,
+            kept_waiting: 0,
             asynchronous: false,
             cancel_due: false,
             last_key: None,

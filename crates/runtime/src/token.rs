@@ -37,6 +37,8 @@ const IDLE_POLL: u64 = 100_000;
 const YIELDS: u64 = 20;
 /// A turn lost to back edges counts as so many yields: a quarter of what the bound names, since a loop may compute.
 const LOOP: u64 = 5;
+/// A thread that yielded so often with a lock for which another waited polls with it, perhaps for that one, who gets it next.
+const UNFAIR: u32 = 64;
 
 /// Scheduler state, see the module.
 pub struct Scheduler {
@@ -58,7 +60,7 @@ pub struct Scheduler {
     idle_since: u64,
     /// What a thread's own count comes to when it idles for good.
     hang: u64,
-    /// Could run, and idled less than others: the next turn is its.
+    /// Could run, and idled less than others or was kept from a lock: the next turn is its.
     starved: Option<ThreadId>,
     stamp: u64,
     picks: u32,
@@ -285,6 +287,9 @@ fn yield_as(t: &mut Thread, cause: Cause) {
     s.trail.mix(t.id, Event::Yields, cause as u64);
     clock::tick();
     t.stamp = next_stamp();
+    if t.locks.last().is_some_and(|lock| waits_for(lock.0, lock.1).is_some()) {
+        t.kept_waiting = t.kept_waiting.saturating_add(1);
+    }
     s.idles(Some(t), cause);
     t.next = Operation::Yield;
     s.hand_over(t, cause);
@@ -339,6 +344,11 @@ pub fn first_waiting(test: impl Fn(&Thread) -> bool) -> Option<&'static mut Thre
         .min_by_key(|t| t.stamp)
 }
 
+/// The first that waits for this lock.
+fn waits_for(kind: ObjectKind, addr: u64) -> Option<&'static mut Thread> {
+    first_waiting(|w| w.wait == Wait::Lock(kind, addr))
+}
+
 /// `t` took a lock.
 pub fn acquired(t: &mut Thread, kind: ObjectKind, addr: u64, mode: LockMode) {
     progress();
@@ -361,6 +371,10 @@ pub fn released(t: &mut Thread, kind: ObjectKind, addr: u64) {
         }
     } else {
         given_for_another(kind, addr);
+    }
+    if t.kept_waiting >= UNFAIR {
+        t.kept_waiting = 0;
+        scheduler().starved = waits_for(kind, addr).map(|w| w.id);
     }
     lock_order::gave(t.id, kind, addr);
     observe::released(t.id, kind, addr, mode);

@@ -50,7 +50,8 @@ impl Scheduler {
 
     /// How many points the thread may pass without a decision: of any kind, and if the last of them is a target.
     pub fn spare(&self, t: &Thread) -> [u32; 2] {
-        if t.keep > 0 || t.pending & !t.mask != 0 || self.restless {
+        let unfair = t.kept_waiting >= super::UNFAIR || self.starved.is_some();
+        if t.keep > 0 || t.pending & !t.mask != 0 || self.restless || unfair {
             [0; 2]
         } else if self.threads.live.len() == 1 {
             [u32::MAX; 2]

@@ -33,7 +33,7 @@ impl Scheduler {
     #[inline]
     pub(super) fn stays(&mut self, next: &Operation) -> bool {
         let picks = self.picks.wrapping_add(u32::from(self.restless));
-        if self.restless && picks.is_multiple_of(self.poll_every) {
+        if self.restless && picks.is_multiple_of(self.poll_every) || self.starved.is_some() {
             return false;
         }
         let stays = self.policy.as_mut().is_some_and(|policy| policy.stays(self.step, next));
