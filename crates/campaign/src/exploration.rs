@@ -75,6 +75,8 @@ struct Walk {
     places: Vec<Visited>,
     busy: Vec<Busy>,
     order: u64,
+    /// Whether a limit stopped it.
+    inconclusive: bool,
     bad: Option<BadRun>,
     /// Where the ordinary runs always fail: this one if it ended well.
     good: Option<Shown>,
@@ -87,6 +89,7 @@ impl Walk {
             places: Vec::new(),
             busy: Vec::new(),
             order: 0,
+            inconclusive: false,
             bad: None,
             good: None,
         }
@@ -98,6 +101,8 @@ impl Walk {
 pub struct Explored {
     /// Runs made.
     pub runs: u32,
+    /// Those that a limit stopped.
+    pub inconclusive: u32,
     /// Bad ends, each once.
     pub bad: Vec<BadRun>,
     /// Where the ordinary runs always fail: the first run that ended well, twice.
@@ -112,6 +117,7 @@ impl Explored {
     /// Adds what later runs came to.
     pub fn take_in(&mut self, later: Explored) {
         self.runs += later.runs;
+        self.inconclusive += later.inconclusive;
         self.left_out += later.left_out;
         self.harmless.extend(later.harmless);
         self.good = self.good.take().or(later.good);
@@ -362,6 +368,7 @@ impl<'a> Explorer<'a> {
         })?;
         for walk in walks {
             let explored = &mut self.explored;
+            explored.inconclusive += u32::from(walk.inconclusive);
             explored.good = explored.good.take().or(walk.good);
             let bad = walk.bad.filter(|bad| !bad.is_among(&explored.bad));
             if explored.bad.len() < BAD_RUNS {
@@ -396,6 +403,7 @@ impl<'a> Explorer<'a> {
         walk.places = std::mem::take(&mut run.records.places);
         walk.busy = std::mem::take(&mut run.records.busy);
         let outcome = Outcome::of(&run);
+        walk.inconclusive = outcome.inconclusive();
         if self.fails && outcome == Outcome::Exit(0) {
             walk.good = judge.happened(&walk.plan, &run)?;
         }

@@ -263,6 +263,7 @@ impl Work<'_> {
         let misuses = self.judge_misuses();
         self.judge_ordinary_uses(&mut ordinary_uses);
         let harmless = std::mem::take(&mut explored.harmless);
+        let inconclusive = explored.inconclusive;
         let mut crash = None;
         match self.fails_always(explored, &cases, &phase) {
             Some(AlwaysBad::Schedule(always)) => bad.push(always),
@@ -282,6 +283,7 @@ impl Work<'_> {
             ordinary_uses,
             suspects,
             harmless,
+            inconclusive,
         };
         self.report(judged, &phase)
     }

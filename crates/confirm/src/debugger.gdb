@@ -64,7 +64,9 @@ def deadheat_stopped():
         frame.select()
         gdb.execute("frame")
 
-gdb.execute("run < " + DEADHEAT_STDIN)
+# What follows `run` takes the place of the arguments, so they are said again, as gdb has quoted them.
+deadheat_arguments = gdb.execute("show args", to_string=True).split('"', 1)[1].rsplit('"', 1)[0]
+gdb.execute("run %s < %s" % (deadheat_arguments, DEADHEAT_STDIN))
 deadheat_to_the_end()
 deadheat_stopped()
 end

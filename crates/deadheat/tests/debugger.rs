@@ -81,6 +81,26 @@ int main(void)
 "#;
 
 #[test]
+fn the_program_has_its_arguments() {
+    if !gdb() {
+        return;
+    }
+    let place = Place::new("gdb-arguments");
+    let source = HEAP.replace(
+        "main(void)\n{",
+        "main(int argc, char **argv)\n{ fprintf(stderr, \"<%s|%s>\", argv[1], argv[2]);",
+    );
+    place.build_with("cc", "race.c", &source, &["-O1"]);
+    let (status, told) = place.run(&["hunt", "--runs", "4", "--store", "s", "--", "./race", "a b", "\"$c'"]);
+    assert_eq!(status, 1, "{told}");
+    let told = debug(&place, "s", "quit\n");
+    assert!(
+        told.contains("<a b|\"$c'>") && told.contains("about to access memory"),
+        "{told}"
+    );
+}
+
+#[test]
 fn both_threads_stand_at_the_race() {
     if !gdb() {
         return;

@@ -96,7 +96,7 @@ pub enum HuntError {
     Read(#[from] std::io::Error),
     /// The program does not end.
     #[error(
-        "the program did not end within {0:.0?} in its ordinary run; give it arguments with which it ends, or a longer limit: --timeout DURATION"
+        "the program did not end within {0:.0?} in its ordinary run; give it arguments with which it ends, a client if it serves (--with CMD), or a longer limit: --timeout DURATION"
     )]
     Endless(Duration),
     /// The budget ended before the ordinary runs did.

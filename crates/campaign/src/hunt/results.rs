@@ -37,6 +37,8 @@ pub(super) struct Judged {
     pub suspects: Suspects,
     /// See [`crate::exploration::Explored::harmless`].
     pub harmless: Vec<(Vec<u64>, u32)>,
+    /// Undirected runs that a limit stopped.
+    pub inconclusive: u32,
 }
 
 /// A finding and the execution that shows it.
@@ -283,6 +285,7 @@ impl Work<'_> {
             settled: settled as u32,
             untried: cases().filter(|c| c.tries == 0).count() as u32,
             inconclusive: phase.inconclusive
+                + judged.inconclusive
                 + cases().map(|c| c.inconclusive).sum::<u32>()
                 + rings.iter().map(|c| c.inconclusive).sum::<u32>(),
             suppressed: self.suppressed.count(),

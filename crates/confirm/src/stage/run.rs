@@ -33,7 +33,9 @@ pub enum RunError {
     #[error("the check cannot be run: {0}")]
     Check(io::Error),
     /// The program was never ready for its client.
-    #[error("the program was not ready for its client ({0}); say what to wait for: --ready PORT, FILE or LINE")]
+    #[error(
+        "the program was not ready for its client ({0}); check what is waited for: --ready port:N, file:PATH or line:TEXT (a line must be flushed; without --ready any socket that listens), or wait longer: --timeout DURATION"
+    )]
     NotReady(String),
     /// Files for the run could not be made.
     #[error("no room for a run's files: {0}{hint}", hint = way_out(.0))]

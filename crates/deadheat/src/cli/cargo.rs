@@ -140,7 +140,7 @@ fn test(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     Ok(if status == ExitCode::SUCCESS {
         log.conclude()
     } else {
-        status
+        of_cargo(status)
     })
 }
 
@@ -171,7 +171,7 @@ fn build_tests(cargo: &Cargo, arguments: Vec<OsString>) -> Result<ControlFlow<Ex
         }
         let status = finished(cargo.command("test", &build, None)?)?;
         if status != ExitCode::SUCCESS {
-            return Ok(ControlFlow::Break(status));
+            return Ok(ControlFlow::Break(of_cargo(status)));
         }
         ours.push("--tests".into());
     }
@@ -189,6 +189,15 @@ fn stored(command: &OsString, arguments: &[OsString]) -> Result<ExitCode, Driver
     }
     deadheat.args(arguments);
     finished(deadheat)
+}
+
+/// Cargo answers wrong usage with 1, which here says that something was found.
+fn of_cargo(status: ExitCode) -> ExitCode {
+    if status == ExitCode::from(1) {
+        ExitCode::from(exit::USAGE)
+    } else {
+        status
+    }
 }
 
 /// Runs a command to its end and gives its status.

@@ -136,6 +136,12 @@ fn run(
         if let Some(told) = finding.and_then(replay::made_before) {
             anstream::eprintln!("deadheat: {told}");
         }
+        if let Some(client) = &input.client {
+            anstream::eprintln!(
+                "deadheat: under gdb, start the client yourself once the program is ready: {}",
+                client.command
+            );
+        }
         let status = stage.debug(&plan).map_err(|e| Error::Other(e.to_string()))?;
         return Ok(if status.success() {
             ExitCode::SUCCESS
