@@ -82,13 +82,16 @@ impl ScanMemory {
             return Ok((report, notes));
         }
         let alike = self.key(&[format!("{:?}", self.named).as_bytes(), asked.as_bytes()]);
-        let kept = self.entry(&alike, EXECUTIONS, &mut notes);
+        let (points_to, kept) = rayon::join(
+            || static_findings::points_to(scanned, models),
+            || self.entry(&alike, EXECUTIONS, &mut notes),
+        );
         let mut remembered = Remembered {
             tool: self.tool.iter().fold(0, |all, byte| all << 8 | u128::from(*byte)),
             kept: Some(kept.unwrap_or_default()),
             ..Remembered::default()
         };
-        let report = static_findings::analyse(scanned, models, options, &mut remembered)?;
+        let report = static_findings::analyse_with(scanned, models, &points_to, options, &mut remembered)?;
         let executions = remembered.kept.filter(|_| remembered.executions[1] > 0);
         let text = parts(&report);
         let cache = self.cache.clone();

@@ -32,11 +32,29 @@ pub fn analyse(
     options: &Options,
     remembered: &mut Remembered,
 ) -> Result<Report, ScanError> {
+    analyse_with(scanned, models, &points_to(scanned, models), options, remembered)
+}
+
+/// What the program's pointers lead to.
+pub(crate) fn points_to(scanned: &ScannedProgram, models: &Models) -> PointsTo {
+    PointsTo::analyse(&scanned.program, models, &Limits::default())
+}
+
+/// [`analyse`], where that is known.
+pub(crate) fn analyse_with(
+    scanned: &ScannedProgram,
+    models: &Models,
+    points_to: &PointsTo,
+    options: &Options,
+    remembered: &mut Remembered,
+) -> Result<Report, ScanError> {
     let module = &scanned.program.module;
-    let points_to = PointsTo::analyse(&scanned.program, models, &Limits::default());
-    let pointers = Pointers(&points_to);
-    let scan = deadheat_relay::scan_again(module, models, &pointers, options, remembered)?;
-    let subject = Subject::new(module, models, &pointers);
+    let pointers = Pointers(points_to);
+    let (scan, subject) = rayon::join(
+        || deadheat_relay::scan_again(module, models, &pointers, options, remembered),
+        || Subject::new(module, models, &pointers),
+    );
+    let scan = scan?;
     let words = Words {
         module,
         subject: &subject,
@@ -66,7 +84,7 @@ pub fn analyse(
             candidates,
             ..Stats::default()
         },
-        notices: notices(&scan, &points_to),
+        notices: notices(&scan, points_to),
     })
 }
 

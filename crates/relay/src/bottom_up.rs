@@ -7,6 +7,7 @@
 //! number of threads.
 
 use crate::execution::{Entry, Execution, Summaries};
+use crate::kept_summary::{KeptSummary, Parts};
 use crate::memo::Memo;
 use crate::subject::Subject;
 use crate::summary::Summary;
@@ -25,25 +26,27 @@ const LARGE_ROUNDS: usize = 2;
 /// The summaries of a program.
 #[derive(Debug, Default)]
 pub struct BottomUp {
-    summaries: Vec<Option<Summary>>,
+    summaries: Vec<Option<KeptSummary>>,
     /// Functions in recursion whose summaries had not settled.
     pub unsettled: usize,
     /// What calls do that may call many functions; of functions whose summaries are final.
     any_of: Mutex<FxHashMap<Vec<FunctionId>, Arc<Summary>>>,
-    /// What tells summaries from others, where that is asked for.
-    digests: Vec<u128>,
 }
 
-/// A function's number, or its place in its component, its summary, and what tells that from others.
-type Numbered = (usize, Summary, u128);
+/// A function's number, or its place in its component, and its summary.
+type Numbered = (usize, KeptSummary);
 
 impl Summaries for BottomUp {
     fn summary(&self, function: FunctionId) -> Option<&Summary> {
-        self.summaries.get(function.index())?.as_ref()
+        self.kept(function).map(KeptSummary::whole)
+    }
+
+    fn outline(&self, function: FunctionId) -> Option<&Summary> {
+        self.kept(function).map(|kept| &kept.outline.summary)
     }
 
     fn digest(&self, function: FunctionId) -> u128 {
-        self.digests.get(function.index()).copied().unwrap_or_default()
+        self.kept(function).map_or(0, |kept| kept.digest)
     }
 
     fn any_of(&self, functions: &[FunctionId]) -> Arc<Summary> {
@@ -58,6 +61,16 @@ impl Summaries for BottomUp {
 }
 
 impl BottomUp {
+    fn kept(&self, function: FunctionId) -> Option<&KeptSummary> {
+        self.summaries.get(function.index())?.as_ref()
+    }
+
+    /// How many functions have an effect on locks.
+    pub(crate) fn changing_locks(&self) -> usize {
+        let all = self.summaries.iter().flatten();
+        all.filter(|kept| kept.outline.changes_locks).count()
+    }
+
     /// Summarises all functions.
     pub fn run(subject: &Subject<'_>) -> BottomUp {
         BottomUp::run_with(subject, None)
@@ -67,8 +80,7 @@ impl BottomUp {
     pub(crate) fn run_with(subject: &Subject<'_>, memo: Option<&Memo>) -> BottomUp {
         let graph = call_graph(subject);
         let mut all = BottomUp {
-            summaries: vec![None; graph.len()],
-            digests: vec![0; graph.len()],
+            summaries: graph.iter().map(|_| None).collect(),
             ..BottomUp::default()
         };
         let heights = heights(&graph);
@@ -79,9 +91,8 @@ impl BottomUp {
                 .collect();
             for (summaries, unsettled) in done {
                 all.unsettled += unsettled;
-                for (function, summary, digest) in summaries {
+                for (function, summary) in summaries {
                     all.summaries[function] = Some(summary);
-                    all.digests[function] = digest;
                 }
             }
         }
@@ -109,8 +120,7 @@ impl BottomUp {
         let mut known = Within {
             rest: self,
             place: &place,
-            own: vec![None; component.len()],
-            digests: vec![0; component.len()],
+            own: component.iter().map(|_| None).collect(),
             versions: vec![0; component.len()],
             any_of: Mutex::default(),
         };
@@ -125,17 +135,18 @@ impl BottomUp {
                 let now: Vec<usize> = (from..to).filter(|at| std::mem::take(&mut due[*at])).collect();
                 let execute = |at: &usize| {
                     let id = FunctionId::new(component[*at] as u32);
-                    let (summary, digest) = match memo {
+                    let summary = match memo {
                         Some(memo) => memo.summary(subject, &known, id),
-                        None => (Summary::of(Execution::run(subject, &known, id, &entry)), 0),
+                        None => {
+                            KeptSummary::made(Parts::of(Summary::of(Execution::run(subject, &known, id, &entry))), 0)
+                        }
                     };
-                    (*at, summary, digest)
+                    (*at, summary)
                 };
                 let new: Vec<Numbered> = now.par_iter().map(execute).collect();
-                for (at, summary, digest) in new {
-                    if known.own[at].as_ref() != Some(&summary) {
+                for (at, summary) in new {
+                    if known.own[at].as_ref().is_none_or(|before| !before.is(&summary)) {
                         known.own[at] = Some(summary);
-                        known.digests[at] = digest;
                         known.versions[at] += 1;
                         callers[at].iter().for_each(|caller| due[*caller] = true);
                     }
@@ -150,8 +161,7 @@ impl BottomUp {
         let summaries = component
             .iter()
             .zip(known.own)
-            .zip(known.digests)
-            .filter_map(|((f, s), digest)| Some((*f, s?, digest)))
+            .filter_map(|(f, s)| Some((*f, s?)))
             .collect();
         (summaries, unsettled)
     }
@@ -161,8 +171,7 @@ impl BottomUp {
 struct Within<'a> {
     rest: &'a BottomUp,
     place: &'a FxHashMap<usize, usize>,
-    own: Vec<Option<Summary>>,
-    digests: Vec<u128>,
+    own: Vec<Option<KeptSummary>>,
     /// How often each has changed.
     versions: Vec<u32>,
     /// What calls do that may call many functions, and how often those had changed by then.
@@ -172,19 +181,22 @@ struct Within<'a> {
 /// Summaries of sets of functions, with the sum of the functions' versions.
 type Versions = FxHashMap<Vec<FunctionId>, (u32, Arc<Summary>)>;
 
-impl Summaries for Within<'_> {
-    fn summary(&self, function: FunctionId) -> Option<&Summary> {
+impl Within<'_> {
+    fn kept(&self, function: FunctionId) -> Option<&KeptSummary> {
         match self.place.get(&function.index()) {
             Some(at) => self.own[*at].as_ref(),
-            None => self.rest.summary(function),
+            None => self.rest.kept(function),
         }
+    }
+}
+
+impl Summaries for Within<'_> {
+    fn summary(&self, function: FunctionId) -> Option<&Summary> {
+        self.kept(function).map(KeptSummary::whole)
     }
 
     fn digest(&self, function: FunctionId) -> u128 {
-        match self.place.get(&function.index()) {
-            Some(at) => self.digests[*at],
-            None => self.rest.digest(function),
-        }
+        self.kept(function).map_or(0, |kept| kept.digest)
     }
 
     fn any_of(&self, functions: &[FunctionId]) -> Arc<Summary> {

@@ -38,11 +38,15 @@ impl Bucket {
         pairs(self.writes.len(), self.reads.len())
     }
 
-    /// The pairs.
-    pub(crate) fn pairs(&self) -> impl Iterator<Item = (usize, usize)> + '_ {
-        let others = |n: usize| self.writes[n..].iter().chain(&self.reads);
-        let writes = self.writes.iter().enumerate();
-        writes.flat_map(move |(n, a)| others(n).map(|b| (*a, *b)))
+    /// Rows of its pairs: each has those of one write.
+    pub(crate) fn rows(&self) -> usize {
+        self.writes.len()
+    }
+
+    /// The pairs of a row.
+    pub(crate) fn pairs(&self, row: usize) -> impl Iterator<Item = (usize, usize)> + '_ {
+        let others = self.writes[row..].iter().chain(&self.reads);
+        others.map(move |other| (self.writes[row], *other))
     }
 
     /// Leaves the likeliest, so many that there are at most so many pairs; says how many pairs are left out.
@@ -127,7 +131,7 @@ mod tests {
         {
             bucket.add(group, kind);
         }
-        let all: Vec<_> = bucket.pairs().collect();
+        let all: Vec<_> = (0..bucket.rows()).flat_map(|row| bucket.pairs(row)).collect();
         assert_eq!(all, [(1, 1), (1, 3), (1, 0), (1, 2), (3, 3), (3, 0), (3, 2)]);
         assert_eq!(bucket.size(), all.len());
     }

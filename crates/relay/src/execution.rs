@@ -169,6 +169,11 @@ pub trait Summaries {
     /// The summary, once there is one.
     fn summary(&self, function: FunctionId) -> Option<&Summary>;
 
+    /// The same for who does not look at its cases: they may be missing.
+    fn outline(&self, function: FunctionId) -> Option<&Summary> {
+        self.summary(function)
+    }
+
     /// What tells the summary from others; 0: there is none, or nobody wants to know.
     fn digest(&self, _function: FunctionId) -> u128 {
         0

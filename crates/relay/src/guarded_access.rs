@@ -10,10 +10,11 @@ use crate::subject::{Cell, Subject};
 use crate::symbolic_value::SymbolicValue;
 use crate::waited::Waited;
 use deadheat_ir::{FunctionId, LocationId, SymbolKind, TagId};
+use hashbrown::HashTable;
 use rayon::prelude::*;
 use rustc_hash::{FxBuildHasher, FxHashMap};
 use smallvec::SmallVec;
-use std::hash::{BuildHasher, Hash, Hasher};
+use std::hash::BuildHasher;
 use std::sync::Arc;
 
 /// What accesses of one class have in common.
@@ -58,13 +59,6 @@ pub struct Occurrence {
     pub volatile: bool,
 }
 
-impl Hash for ClassKey {
-    /// By few of its parts: they tell most classes apart, and threads are many.
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        (&self.path, self.cell, self.root, self.kind, self.guards.len()).hash(state);
-    }
-}
-
 /// The accesses of a class.
 pub type Occurrences = SmallVec<[Occurrence; 1]>;
 
@@ -77,7 +71,14 @@ const PARTS: usize = 16;
 /// Classes of a program in the making. What comes is sorted out by its place, so that parts grow beside each other.
 #[derive(Debug, Default)]
 pub(crate) struct Classes {
-    parts: [FxHashMap<ClassKey, Occurrences>; PARTS],
+    parts: [Part; PARTS],
+}
+
+/// Classes as they came, and where each is by its hash: a table of the classes themselves would be moved whenever it grows.
+#[derive(Debug, Default)]
+struct Part {
+    classes: Vec<(ClassKey, Occurrences)>,
+    places: HashTable<(u64, u32)>,
 }
 
 /// Accesses, sorted out.
@@ -100,9 +101,9 @@ impl Classes {
         for each in parted {
             all.iter_mut().zip(each).for_each(|(all, part)| all.push(part));
         }
-        let take = |(part, new): (&mut FxHashMap<_, _>, Vec<Vec<_>>)| {
+        let take = |(part, new): (&mut Part, Vec<Vec<_>>)| {
             let new = new.into_iter().flatten();
-            new.filter_map(|(class, occurrence)| keep(part, class, occurrence))
+            new.filter_map(|(class, occurrence)| part.keep(class, occurrence))
                 .count()
         };
         self.parts.par_iter_mut().zip(all).map(take).sum()
@@ -110,25 +111,59 @@ impl Classes {
 
     /// All, in order.
     pub(crate) fn in_order(self) -> Vec<(ClassKey, Occurrences)> {
-        let count = self.parts.iter().map(FxHashMap::len).sum();
-        let mut all: Vec<(ClassKey, Occurrences)> = Vec::with_capacity(count);
-        all.extend(self.parts.into_iter().flatten());
-        all.par_sort_unstable_by(|a, b| a.0.cmp(&b.0));
-        all
+        let all: Vec<&(ClassKey, Occurrences)> = self.parts.iter().flat_map(|part| &part.classes).collect();
+        let (paths, guards) = rayon::join(
+            || ranks(all.iter().filter_map(|(class, _)| class.path.as_ref())),
+            || ranks(all.iter().map(|(class, _)| &class.guards)),
+        );
+        // Most are told apart by these numbers, without a look at what they point to.
+        let beginning = |class: &ClassKey| {
+            let path = class.path.as_ref().map(|path| paths[&address(path)]);
+            (class.root, path, class.cell)
+        };
+        let rest = |c: &ClassKey| (c.tag, c.size, c.kind, c.atomic, guards[&address(&c.guards)]);
+        let mut all: Vec<_> = all.into_par_iter().map(|each| (beginning(&each.0), each)).collect();
+        all.par_sort_unstable_by(|(x, (a, _)), (y, (b, _))| {
+            x.cmp(y).then_with(|| rest(a).cmp(&rest(b))).then_with(|| a.cmp(b))
+        });
+        all.into_par_iter().map(|(_, each)| each.clone()).collect()
     }
 }
 
-/// Adds one of a class; gives it back if the class has enough.
-fn keep(classes: &mut FxHashMap<ClassKey, Occurrences>, class: ClassKey, occurrence: Occurrence) -> Option<Occurrence> {
-    let kept = classes.entry(class).or_default();
-    if kept.iter().any(|o| o.site == occurrence.site) {
-        return None;
+impl Part {
+    /// Adds one of a class; gives it back if the class has enough.
+    fn keep(&mut self, class: ClassKey, occurrence: Occurrence) -> Option<Occurrence> {
+        let held_once = (class.path.as_ref().map(address), address(&class.guards));
+        let hash = FxBuildHasher.hash_one((held_once, class.cell, class.root, class.kind, &class.threads));
+        let is_it = |(other, at): &(u64, u32)| *other == hash && self.classes[*at as usize].0 == class;
+        let place = self.places.entry(hash, is_it, |(hash, _)| *hash);
+        let at = place.or_insert((hash, self.classes.len() as u32)).get().1 as usize;
+        if at == self.classes.len() {
+            self.classes.push((class, Occurrences::new()));
+        }
+        let kept = &mut self.classes[at].1;
+        if kept.iter().any(|o| o.site == occurrence.site) {
+            return None;
+        }
+        match kept.len() < OCCURRENCES {
+            true => kept.push(occurrence),
+            false => return Some(occurrence),
+        }
+        None
     }
-    match kept.len() < OCCURRENCES {
-        true => kept.push(occurrence),
-        false => return Some(occurrence),
-    }
-    None
+}
+
+/// What tells paths, or guards, of classes apart: equal ones are held once ([`crate::interned`]).
+pub(crate) fn address<T>(held_once: &Arc<T>) -> usize {
+    Arc::as_ptr(held_once) as usize
+}
+
+/// The place of each in their order, by its address.
+fn ranks<'a, T: Ord + 'a>(all: impl Iterator<Item = &'a Arc<T>>) -> FxHashMap<usize, u32> {
+    let all: FxHashMap<usize, &Arc<T>> = all.map(|each| (address(each), each)).collect();
+    let mut all: Vec<&Arc<T>> = all.into_values().collect();
+    all.sort_unstable();
+    all.into_iter().map(address).zip(0..).collect()
 }
 
 /// The classes of an access; none if no other thread can make a conflicting one.

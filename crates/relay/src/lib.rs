@@ -38,6 +38,7 @@ mod induction;
 mod interned;
 mod joined_entry;
 mod joining;
+mod kept_summary;
 mod lent_lock;
 mod library_calls;
 mod likeness;

@@ -8,15 +8,13 @@
 //! Invariant: members of a group conflict with the same classes and rank alike, so that the group's first statement on
 //! each line stands for all. Cost: moments squared, up to [`MOMENTS`] of them; beyond, each is a kind of its own.
 
-use crate::access_path::{Path, Site};
-use crate::execution::AccessKind;
+use crate::access_path::Site;
 use crate::guard::{self, Guard};
-use crate::guarded_access::{ClassKey, Occurrence, Occurrences};
+use crate::guarded_access::{ClassKey, Occurrence, Occurrences, address};
 use crate::idle_owner::Idle;
 use crate::parallelism::{Moment, Parallelism};
-use crate::subject::Cell;
 use crate::waited::Waited;
-use deadheat_ir::{Module, StringId, TagId};
+use deadheat_ir::{Module, StringId};
 use rustc_hash::FxHashMap;
 use std::ops::Range;
 
@@ -81,20 +79,14 @@ pub struct Decided {
     excluded: FxHashMap<(u32, u32), bool>,
 }
 
-/// What the members of a group have in common, but for guards and moment.
-type Common<'a> = (
-    Option<&'a Path>,
-    Option<Cell>,
-    Option<TagId>,
-    u64,
-    AccessKind,
-    bool,
-    [Waited; 2],
-    Option<Idle>,
-);
+/// Whether two classes are the same in all that comes before their moments in the order of classes.
+fn begin_alike(a: &ClassKey, b: &ClassKey) -> bool {
+    let how = |c: &ClassKey| (c.root, c.cell, c.tag, c.size, c.kind, c.atomic);
+    how(a) == how(b) && a.path == b.path && a.guards == b.guards
+}
 
 impl<'a> Groups<'a> {
-    /// Puts classes together.
+    /// Puts classes together, which are in order.
     pub fn of(
         module: &Module,
         classes: Vec<(&'a ClassKey, &'a Occurrences)>,
@@ -116,59 +108,51 @@ impl<'a> Groups<'a> {
             .collect();
         let (kind_of, kinds) = kinds(&moments, parallelism);
         let mut guards: Vec<&[Guard]> = Vec::new();
-        let mut guard_numbers: FxHashMap<&[Guard], u32> = FxHashMap::default();
+        let mut guard_numbers: FxHashMap<usize, u32> = FxHashMap::default();
         let mut lines: FxHashMap<Line, u32> = FxHashMap::default();
-        let mut group_of: FxHashMap<(Common<'a>, u32, u32), usize> = FxHashMap::default();
-        let mut groups: Vec<Group> = Vec::new();
-        let mut of_groups: Vec<Vec<Statement>> = Vec::new();
-        for (number, (class, occurrences)) in classes.iter().enumerate() {
-            let set = *guard_numbers.entry(&class.guards[..]).or_insert_with(|| {
-                guards.push(&class.guards[..]);
+        let mut groups: Vec<Group> = Vec::with_capacity(classes.len());
+        let mut statements: Vec<Statement> = Vec::with_capacity(classes.iter().map(|(_, all)| all.len()).sum());
+        let mut group_of: FxHashMap<([Waited; 2], Option<Idle>, u32), usize> = FxHashMap::default();
+        // Statements of groups that are not whole yet, beside their groups' numbers.
+        let mut open: Vec<(usize, Statement)> = Vec::new();
+        let mut numbers = 0..;
+        for alike in classes.chunk_by(|a, b| begin_alike(a.0, b.0)) {
+            let set = *guard_numbers.entry(address(&alike[0].0.guards)).or_insert_with(|| {
+                guards.push(&alike[0].0.guards[..]);
                 guards.len() as u32 - 1
             });
-            let kind = kind_of[moment_of[number]];
-            let path = class.path.as_deref();
-            let (kind_of_access, waited) = (class.kind, class.waited);
-            let common = (
-                path,
-                class.cell,
-                class.tag,
-                class.size,
-                kind_of_access,
-                class.atomic,
-                waited,
-                class.idle,
-            );
-            let at = *group_of.entry((common, set, kind)).or_insert_with(|| {
-                groups.push(Group {
-                    class: number,
-                    guards: set,
-                    kind,
-                    statements: 0..0,
+            for ((class, occurrences), number) in alike.iter().zip(&mut numbers) {
+                let kind = kind_of[moment_of[number]];
+                let at = *group_of.entry((class.waited, class.idle, kind)).or_insert_with(|| {
+                    groups.push(Group {
+                        class: number,
+                        guards: set,
+                        kind,
+                        statements: 0..0,
+                    });
+                    groups.len() - 1
                 });
-                of_groups.push(Vec::new());
-                groups.len() - 1
-            });
-            for (place, occurrence) in occurrences.iter().enumerate() {
-                let next = lines.len() as u32;
-                let line = *lines.entry(line(module, *occurrence)).or_insert(next);
-                let statements = &mut of_groups[at];
-                if statements.iter().all(|s| s.line != line) {
-                    statements.push(Statement {
-                        line,
+                for (place, occurrence) in occurrences.iter().enumerate() {
+                    let next = lines.len() as u32;
+                    let statement = Statement {
+                        line: *lines.entry(line(module, *occurrence)).or_insert(next),
                         class: number,
                         number: place,
                         occurrence: *occurrence,
                         rank: 0,
-                    });
+                    };
+                    open.push((at, statement));
                 }
             }
-        }
-        let mut statements: Vec<Statement> = Vec::new();
-        for (group, of_group) in groups.iter_mut().zip(of_groups) {
-            let first = statements.len() as u32;
-            statements.extend(of_group);
-            group.statements = first..statements.len() as u32;
+            open.sort_by_key(|(at, statement)| (*at, statement.line));
+            open.dedup_by_key(|(at, statement)| (*at, statement.line));
+            for of_group in open.chunk_by(|a, b| a.0 == b.0) {
+                let first = statements.len() as u32;
+                statements.extend(of_group.iter().map(|(_, statement)| *statement));
+                groups[of_group[0].0].statements = first..statements.len() as u32;
+            }
+            open.clear();
+            group_of.clear();
         }
         let ranks = ranks(module, &lines);
         for statement in &mut statements {

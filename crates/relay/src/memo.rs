@@ -16,6 +16,7 @@ mod sharing;
 
 use crate::entering::digest;
 use crate::execution::{Entry, Execution, Summaries};
+use crate::kept_summary::{KeptSummary, Parts};
 use crate::relative_view::RelativeView;
 use crate::subject::Subject;
 use crate::summary::Summary;
@@ -33,7 +34,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Raised whenever the same functions give something else.
-const VERSION: u32 = 4;
+const VERSION: u32 = 5;
 
 /// What a result was made from beside its function, and the result.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -78,7 +79,7 @@ pub(crate) struct Memo {
     /// The digest of each function and what points-to says of its calls.
     functions: Vec<u128>,
     /// What was kept, where results begin in it, and which these are.
-    kept: Vec<u8>,
+    kept: Arc<Vec<u8>>,
     results: usize,
     before: Results,
     after: Mutex<Results>,
@@ -86,6 +87,28 @@ pub(crate) struct Memo {
     pub(crate) found: AtomicUsize,
     /// Others.
     pub(crate) made: AtomicUsize,
+}
+
+/// A result of an earlier run, as it was written.
+#[derive(Debug)]
+pub(crate) struct Unread {
+    identities: Arc<Identities>,
+    kept: Arc<Vec<u8>>,
+    at: Range<usize>,
+}
+
+impl Unread {
+    /// The result, or its beginning; none if that names what is not here.
+    pub(crate) fn read<T: DeserializeOwned>(&self) -> Option<T> {
+        self.identities.read(self.kept.get(self.at.clone())?)
+    }
+}
+
+/// What executions are for.
+#[derive(Clone, Copy, Hash)]
+enum Kind {
+    Summary,
+    View,
 }
 
 /// Notes who is asked for his summary.
@@ -98,6 +121,11 @@ impl Summaries for Asked<'_> {
     fn summary(&self, function: FunctionId) -> Option<&Summary> {
         self.functions.borrow_mut().insert(function);
         self.summaries.summary(function)
+    }
+
+    fn outline(&self, function: FunctionId) -> Option<&Summary> {
+        self.functions.borrow_mut().insert(function);
+        self.summaries.outline(function)
     }
 
     fn any_of(&self, functions: &[FunctionId]) -> Arc<Summary> {
@@ -135,7 +163,7 @@ impl Memo {
             base,
             identities: Arc::new(identities),
             functions,
-            kept,
+            kept: Arc::new(kept),
             results,
             before,
             after: Mutex::default(),
@@ -181,55 +209,87 @@ impl Memo {
         Some(all)
     }
 
-    /// A function's summary, and its digest.
+    /// A function's summary.
     pub(crate) fn summary(
         &self,
         subject: &Subject<'_>,
         summaries: &dyn Summaries,
         function: FunctionId,
-    ) -> (Summary, u128) {
-        let entry = Entry::relative();
-        let execute = |summaries: &dyn Summaries| Summary::of(Execution::run(subject, summaries, function, &entry));
-        let digest = |written: &[u8], summary: &Summary| match summary.has_figures() {
-            true => self
-                .identities
-                .write(&summary.as_told())
-                .map_or(0, |told| digest(&told)),
-            false => digest(&written),
+    ) -> KeptSummary {
+        let key = self.key(function, Kind::Summary);
+        let outline = |unread: Unread, told| {
+            self.identities.knows(self.kept.get(unread.at.clone())?).then_some(())?;
+            Some(KeptSummary::taken_over(unread.read()?, told, unread))
         };
-        self.result(function, summaries, 0, &execute, Summary::is_portable, digest)
+        self.known(key, summaries, outline).unwrap_or_else(|| {
+            let entry = Entry::relative();
+            let execute =
+                |asked: &dyn Summaries| Parts::of(Summary::of(Execution::run(subject, asked, function, &entry)));
+            let is_portable = |parts: &Parts| parts.outline.summary.is_portable();
+            let told = |written: &[u8], parts: &Parts| self.told(written, parts);
+            let (parts, told) = self.make(key, summaries, &execute, is_portable, told);
+            KeptSummary::made(parts, told)
+        })
+    }
+
+    /// The digest of what callers learn of a summary that is written so.
+    fn told(&self, written: &[u8], parts: &Parts) -> u128 {
+        if !parts.outline.summary.has_figures() {
+            return digest(&written);
+        }
+        let told = Parts::of(Summary {
+            cases: parts.cases.clone(),
+            ..parts.outline.summary.as_told()
+        });
+        self.identities.write(&told).map_or(0, |told| digest(&told))
     }
 
     /// What a function shows.
     pub(crate) fn view(&self, subject: &Subject<'_>, summaries: &dyn Summaries, function: FunctionId) -> RelativeView {
+        let key = self.key(function, Kind::View);
         let execute = |summaries: &dyn Summaries| RelativeView::of(subject, summaries, function);
-        let (mut view, _) = self.result(function, summaries, 1, &execute, RelativeView::is_portable, |_, _| 0);
-        view.number_locksets();
-        view
+        let known = self.known(key, summaries, |unread, _| unread.read().map(RelativeView::numbered));
+        known.unwrap_or_else(|| {
+            self.make(key, summaries, &execute, RelativeView::is_portable, |_, _| 0)
+                .0
+        })
     }
 
-    fn result<T: Serialize + DeserializeOwned>(
+    fn key(&self, function: FunctionId, kind: Kind) -> u128 {
+        digest(&(self.functions[function.index()], kind))
+    }
+
+    /// What an earlier run made of the same. `read` is given that, and the digest of what callers learn of it.
+    fn known<T>(&self, key: u128, summaries: &dyn Summaries, read: impl Fn(Unread, u128) -> Option<T>) -> Option<T> {
+        let same = |(name, then): &(u64, u128)| self.digest(summaries, *name) == Some(*then);
+        let known = self
+            .before
+            .get(&key)?
+            .iter()
+            .find(|result| result.asked.iter().all(same))?;
+        let Written::Before(at) = &known.written else {
+            return None;
+        };
+        let unread = Unread {
+            identities: Arc::clone(&self.identities),
+            kept: Arc::clone(&self.kept),
+            at: self.results + at.start..self.results + at.end,
+        };
+        let result = read(unread, known.told)?;
+        self.found.fetch_add(1, Ordering::Relaxed);
+        self.keep(key, known.clone());
+        Some(result)
+    }
+
+    /// Executes, and keeps the result.
+    fn make<T: Serialize>(
         &self,
-        function: FunctionId,
+        key: u128,
         summaries: &dyn Summaries,
-        kind: u8,
         execute: &dyn Fn(&dyn Summaries) -> T,
         is_portable: impl Fn(&T) -> bool,
         told: impl Fn(&[u8], &T) -> u128,
     ) -> (T, u128) {
-        let key = digest(&(self.functions[function.index()], kind));
-        let same = |(name, then): &(u64, u128)| self.digest(summaries, *name) == Some(*then);
-        let known = self.before.get(&key).into_iter().flatten();
-        let known = known.into_iter().find(|result| result.asked.iter().all(same));
-        if let Some(known) = known
-            && let Written::Before(at) = &known.written
-            && let Some(written) = self.kept.get(self.results + at.start..self.results + at.end)
-            && let Some(result) = self.identities.read(written)
-        {
-            self.found.fetch_add(1, Ordering::Relaxed);
-            self.keep(key, known.clone());
-            return (result, known.told);
-        }
         self.made.fetch_add(1, Ordering::Relaxed);
         let asked = Asked {
             summaries,

@@ -280,7 +280,7 @@ impl Observer for Watch<'_> {
             return;
         }
         use crate::execution::Summaries;
-        let threads = self.summaries.summary(event.callee).is_none_or(|s| s.threads_matter);
+        let threads = self.summaries.outline(event.callee).is_none_or(|s| s.threads_matter);
         let (entry, unsaid) = callee_entry(self.subject, &event, self.creator_for(&event), threads);
         self.seen.unsaid += unsaid;
         let entering = Entering::new(entry);
@@ -378,7 +378,7 @@ impl Observer for Watch<'_> {
 impl Watch<'_> {
     fn summaries_create(&self, callee: FunctionId) -> bool {
         use crate::execution::Summaries;
-        self.summaries.summary(callee).is_none_or(|s| !s.creations.is_empty())
+        self.summaries.outline(callee).is_none_or(|s| !s.creations.is_empty())
     }
 
     /// The name of creations below a call that this function, or one of its callers, decides on.
@@ -386,7 +386,7 @@ impl Watch<'_> {
         use crate::execution::Summaries;
         let decides = |f| {
             self.summaries
-                .summary(f)
+                .outline(f)
                 .is_some_and(|s| s.decided_by_caller.iter().any(|site| s.is_named_by_caller(site)))
         };
         if !decides(event.callee) {
@@ -394,7 +394,7 @@ impl Watch<'_> {
         }
         let own = self
             .summaries
-            .summary(self.function)
+            .outline(self.function)
             .is_some_and(|s| s.is_named_by_caller(&event.site));
         self.creator.filter(|_| own).or(Some(event.site))
     }

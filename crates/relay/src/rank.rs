@@ -16,7 +16,7 @@ use crate::unsharing;
 use crate::waited::Waited;
 use crate::warning::object_of;
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::collections::{BTreeSet, HashMap};
+use smallvec::SmallVec;
 
 /// Which of RELAY's filters would remove a warning.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -46,16 +46,16 @@ pub struct Rank {
     /// A likelier warning is about the same object.
     pub further: bool,
     /// What speaks for it and against it, most important first.
-    pub reasons: Vec<&'static str>,
+    pub reasons: SmallVec<[&'static str; 8]>,
     /// RELAY's filters.
     pub filters: Filters,
 }
 
-/// How many different objects each points-to class stands for, and how often each object is accessed under a lock.
+/// Which points-to classes stand for several objects, and how often each object is accessed under a lock.
 #[derive(Debug, Default)]
 pub struct Sizes<'a> {
-    objects: HashMap<u32, usize>,
-    guarded: HashMap<Root, (usize, usize)>,
+    several: FxHashSet<u32>,
+    guarded: FxHashMap<Root, (usize, usize)>,
     /// Classes of each statement, and how many of them hold each lock.
     at: FxHashMap<Site, (usize, FxHashMap<&'a GuardName, usize>)>,
     /// Accesses to what was taken out of a shared structure.
@@ -65,7 +65,7 @@ pub struct Sizes<'a> {
 impl<'a> Sizes<'a> {
     /// Of these classes.
     pub fn of(subject: &Subject<'_>, classes: &[(&'a ClassKey, &'a Occurrences)]) -> Sizes<'a> {
-        let mut roots: HashMap<u32, BTreeSet<Root>> = HashMap::new();
+        let mut roots: FxHashMap<u32, Root> = FxHashMap::default();
         let mut sizes = Sizes {
             unshared: unsharing::accesses(subject),
             ..Sizes::default()
@@ -74,13 +74,14 @@ impl<'a> Sizes<'a> {
             for occurrence in *occurrences {
                 let (all, holding) = sizes.at.entry(occurrence.site).or_default();
                 *all += 1;
-                let names: FxHashSet<&GuardName> = class.guards.iter().map(|g| &g.name).collect();
-                names
-                    .into_iter()
-                    .for_each(|name| *holding.entry(name).or_default() += 1);
+                for same in class.guards.chunk_by(|g, h| g.name == h.name) {
+                    *holding.entry(&same[0].name).or_default() += 1;
+                }
             }
-            if let (Some(cell), Some(path)) = (class.cell, &class.path) {
-                roots.entry(cell.class).or_default().insert(path.root);
+            if let (Some(cell), Some(path)) = (class.cell, &class.path)
+                && *roots.entry(cell.class).or_insert(path.root) != path.root
+            {
+                sizes.several.insert(cell.class);
             }
             if let Some(root) = object_of(class) {
                 let (guarded, all) = sizes.guarded.entry(root).or_default();
@@ -88,7 +89,6 @@ impl<'a> Sizes<'a> {
                 *guarded += if class.guards.is_empty() { 0 } else { occurrences.len() };
             }
         }
-        sizes.objects = roots.into_iter().map(|(class, roots)| (class, roots.len())).collect();
         sizes
     }
 
@@ -223,7 +223,7 @@ pub fn rank(found: &TopDown, sizes: &Sizes<'_>, a: &ClassKey, b: &ClassKey) -> R
     let large = [a, b]
         .iter()
         .filter_map(|c| c.cell)
-        .any(|c| sizes.objects.get(&c.class).is_some_and(|n| *n > 1));
+        .any(|c| sizes.several.contains(&c.class));
     let large = large && !same_object;
     weigh(
         !same_object,

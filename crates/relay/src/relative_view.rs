@@ -116,7 +116,7 @@ impl RelativeView {
             at: (None, 0),
         };
         execution.observe(&mut recorder);
-        let mut view = RelativeView {
+        let view = RelativeView {
             widened: execution.overdone() > 0,
             unsettled: execution.unsettled as usize,
             left_out: execution.left_out.values().sum(),
@@ -125,15 +125,15 @@ impl RelativeView {
             places: Arc::new(execution.places),
             ..recorder.view
         };
-        view.number_locksets();
-        view
+        view.numbered()
     }
 
     /// Notes which ways have the same locks.
-    pub(crate) fn number_locksets(&mut self) {
+    pub(crate) fn numbered(mut self) -> RelativeView {
         let mut known: FxHashMap<&RelativeLockset, u32> = FxHashMap::default();
         let ways = (0..).zip(&self.ways);
         self.locksets = ways.map(|(n, way)| *known.entry(&way.locks).or_insert(n)).collect();
+        self
     }
 
     /// Whether it holds nothing that another program may not have.
@@ -153,13 +153,15 @@ impl RelativeView {
         }
     }
 
-    /// Tells an observer what happens in a context.
+    /// Tells an observer what happens in a context. Of locks that are not held it is told only where a thread starts with
+    /// the function: nobody else asks what has been given back.
     pub(crate) fn tell<'a>(
         &'a self,
         subject: &'a Subject<'a>,
         summaries: &dyn Summaries,
         function: FunctionId,
         entry: &'a Entry,
+        is_start: bool,
         observer: &mut dyn Observer,
     ) {
         let terms = Terms::new(subject, summaries, function, entry);
@@ -169,7 +171,10 @@ impl RelativeView {
             let at = *number as usize;
             let way = ways[at].get_or_insert_with(|| {
                 let first = self.locksets.get(at).map_or(at, |n| *n as usize);
-                let known = || terms.locks(&self.ways[first].locks);
+                let known = || match is_start {
+                    true => terms.locks(&self.ways[first].locks),
+                    false => terms.held(&self.ways[first].locks),
+                };
                 terms.way(&self.ways[at], || locks[first].get_or_insert_with(known).clone())
             });
             if let Some(way) = way {
@@ -205,7 +210,7 @@ impl<'a> Terms<'a> {
         if before.locks.changes().any(|(lock, _)| lock.mentions(own)) {
             before.locks.forget(|lock| lock.mentions(own));
         }
-        let decided = summaries.summary(function).map(|s| &s.decided_by_caller);
+        let decided = summaries.outline(function).map(|s| &s.decided_by_caller);
         let one = decided.filter(|d| d.len() == 1).and_then(|d| d.first());
         Terms {
             subject,
@@ -235,25 +240,27 @@ impl<'a> Terms<'a> {
         }
     }
 
-    fn path(&self, path: &Path) -> SymbolicValue {
+    /// Whether a path of the view stands for itself.
+    fn is_same(&self, path: &Path) -> bool {
         let same = |root: Root| match root {
             Root::Formal(_) | Root::Thread(_) => false,
             root => !self.before.memory.may_mention(root),
         };
-        if same(path.root) && path.indices().all(|index| same(index.root)) {
-            return Named(path.clone());
-        }
-        follow(self.subject, self.function, &self.before, path, &|root| self.root(root))
+        same(path.root) && path.indices().all(|index| same(index.root))
+    }
+
+    /// Looks at what another path of the view stands for.
+    fn followed<T>(&self, path: &'a Path, look: impl FnOnce(&SymbolicValue) -> T) -> T {
+        let new = || follow(self.subject, self.function, &self.before, path, &|root| self.root(root));
+        look(self.known.borrow_mut().entry(path).or_insert_with(new))
     }
 
     /// What a path of the view stands for.
     fn own(&self, path: &'a Path) -> SymbolicValue {
-        let known = self.known.borrow().get(&std::ptr::from_ref(path)).cloned();
-        known.unwrap_or_else(|| {
-            let value = self.path(path);
-            self.known.borrow_mut().insert(path, value.clone());
-            value
-        })
+        match self.is_same(path) {
+            true => Named(path.clone()),
+            false => self.followed(path, Clone::clone),
+        }
     }
 
     fn value(&self, value: &'a SymbolicValue) -> SymbolicValue {
@@ -272,10 +279,40 @@ impl<'a> Terms<'a> {
     }
 
     fn lock(&self, lock: &'a Path) -> Option<Cow<'a, Path>> {
-        match lock.is_constant() && !lock.loads() {
-            true => Some(Cow::Borrowed(lock)),
-            false => self.own(lock).name().cloned().map(Cow::Owned),
+        self.lock_if(lock, |name| name.is_some())
+    }
+
+    /// The name of a lock, if it has one that is wanted.
+    fn lock_if(&self, lock: &'a Path, is_wanted: impl FnOnce(Option<&Path>) -> bool) -> Option<Cow<'a, Path>> {
+        if lock.is_constant() && !lock.loads() || self.is_same(lock) {
+            return is_wanted(Some(lock)).then_some(Cow::Borrowed(lock));
         }
+        let name = |value: &SymbolicValue| is_wanted(value.name()).then(|| value.name().cloned());
+        self.followed(lock, name).flatten().map(Cow::Owned)
+    }
+
+    /// The locks of a way as far as they are held: most that a way names have only been given back.
+    fn held(&self, way: &'a RelativeLockset) -> RelativeLockset {
+        let taken = way.changes().filter(|(_, change)| change.acquired || change.level > 0);
+        let taken: Vec<Cow<'a, Path>> = taken.filter_map(|(lock, _)| self.lock(lock)).collect();
+        let before = self.before.locks.changes().map(|(lock, _)| lock);
+        let may_be_held: SmallVec<[&Path; 8]> = before.chain(taken.iter().map(AsRef::as_ref)).collect();
+        let mut new = self.before.locks.clone();
+        if may_be_held.is_empty() {
+            return new;
+        }
+        let is_lost = std::cell::Cell::new(false);
+        let is_wanted = |lock: &Path, name: Option<&Path>| {
+            if name.is_none() && !is_lost.get() {
+                is_lost.set(way.get(lock).is_some_and(|change| change.released));
+            }
+            name.is_some_and(|name| may_be_held.contains(&name))
+        };
+        new.update(&way.rebind(|lock| self.lock_if(lock, |name| is_wanted(lock, name))).0);
+        if is_lost.get() {
+            new.forget(|held| !held.is_constant());
+        }
+        new
     }
 
     /// The locks of a way.

@@ -130,7 +130,7 @@ pub fn scan_again(
         .map(|kept| Memo::new(&subject, remembered.tool, kept));
     let summaries = BottomUp::run_with(&subject, memo.as_ref());
     let start = Start::Program;
-    let creates = |f: &FunctionId| summaries.summary(*f).is_some_and(|s| !s.creations.is_empty());
+    let creates = |f: &FunctionId| summaries.outline(*f).is_some_and(|s| !s.creations.is_empty());
     let constructors = constructors(module).filter(creates);
     let program = main
         .into_iter()
@@ -158,12 +158,12 @@ pub fn scan_again(
         found.roots.iter_mut().for_each(|root| root.lent.clear());
     }
     let reached: BTreeSet<FunctionId> = found.contexts.iter().map(|c| c.function).collect();
-    let all = || module.functions().filter_map(|(f, _)| summaries.summary(f));
-    let widened = |f: FunctionId| found.widened.contains(&f) || summaries.summary(f).is_some_and(|s| s.widened);
+    let all = || module.functions().filter_map(|(f, _)| summaries.outline(f));
+    let widened = |f: FunctionId| found.widened.contains(&f) || summaries.outline(f).is_some_and(|s| s.widened);
     let mut figures = Figures {
         functions: module.functions.len(),
         reached: reached.len(),
-        lock: all().filter(|s| s.cases.iter().any(|c| !c.locks.is_empty())).count(),
+        lock: summaries.changing_locks(),
         unsaid: found.cut.unsaid + all().map(|s| s.unsaid as usize).sum::<usize>(),
         blocks: found.cut.blocks + all().map(|s| s.unsettled as usize).sum::<usize>(),
         widened: module.functions().filter(|(f, _)| widened(*f)).count(),

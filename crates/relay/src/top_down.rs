@@ -362,10 +362,13 @@ impl Work<'_> {
             let context = &self.found.contexts[due.context as usize];
             let start = self.found.roots[context.root].key.start;
             let alone = is_alone(start, &due.entering.threads);
-            (context.function, due.entering.likeness(), alone)
+            (
+                (context.function, due.entering.likeness(), alone),
+                context.caller.is_none(),
+            )
         };
         let mut groups: Vec<Vec<usize>> = Vec::new();
-        let mut known: FxHashMap<Likeness, usize> = FxHashMap::default();
+        let mut known: FxHashMap<(Likeness, bool), usize> = FxHashMap::default();
         for (at, each) in due.iter().enumerate() {
             let next = groups.len();
             let group = *known.entry(likeness(each)).or_insert(next);
@@ -376,6 +379,7 @@ impl Work<'_> {
         }
         let mut seen: Vec<(usize, Seen)> = groups
             .par_iter()
+            .with_max_len(1)
             .flat_map_iter(|group| {
                 let mut executed: Vec<usize> = Vec::new();
                 let mut all: Vec<(usize, Seen)> = Vec::with_capacity(group.len());
@@ -427,7 +431,14 @@ impl Work<'_> {
                 Some(memo) => memo.view(self.subject, self.summaries, context.function),
                 None => RelativeView::of(self.subject, self.summaries, context.function),
             });
-            view.tell(self.subject, self.summaries, context.function, entry, &mut watch);
+            view.tell(
+                self.subject,
+                self.summaries,
+                context.function,
+                entry,
+                context.caller.is_none(),
+                &mut watch,
+            );
             watch.seen.widened = view.widened;
             watch.seen.left_out = view.left_out;
             watch.seen.unsettled = view.unsettled;

@@ -23,6 +23,7 @@ use rayon::prelude::*;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Warnings about one object that are listed unless more are asked for; the rest is counted.
 const PER_OBJECT: usize = 24;
@@ -125,12 +126,23 @@ pub fn warnings(subject: &Subject<'_>, found: &TopDown, parallelism: &Parallelis
     let share = bucket::share(buckets.iter().map(Bucket::size).collect());
     let cut = buckets
         .par_iter_mut()
+        .with_max_len(16)
         .map(|bucket| bucket.cut(share, found, &compared.groups))
         .sum();
-    let numbered = buckets.par_iter().enumerate();
-    let comparison = numbered
-        .fold(|| Comparison::new(&compared), Comparison::compare)
-        .reduce(|| Comparison::new(&compared), Comparison::and);
+    // A few buckets have most of the work, and lie side by side: whoever is free takes the next row.
+    let rows = buckets.iter().enumerate();
+    let rows: Vec<(usize, usize)> = rows.flat_map(|(n, b)| (0..b.rows()).map(move |row| (n, row))).collect();
+    let next = AtomicUsize::new(0);
+    let take = || rows.get(next.fetch_add(1, Ordering::Relaxed));
+    let work = |_| {
+        let mut comparison = Comparison::new(&compared);
+        while let Some((number, row)) = take() {
+            comparison.compare(*number, buckets[*number].pairs(*row));
+        }
+        comparison
+    };
+    let all = (0..rayon::current_num_threads()).into_par_iter().map(work);
+    let comparison = all.reduce(|| Comparison::new(&compared), Comparison::and);
     Warnings {
         cut,
         ..comparison.finish(options.per_object.unwrap_or(PER_OBJECT))
@@ -161,15 +173,14 @@ impl<'a, 'b> Comparison<'a, 'b> {
         self
     }
 
-    /// Compares what is in a bucket.
-    fn compare(mut self, (number, bucket): (usize, &Bucket)) -> Self {
+    /// Compares pairs of a bucket.
+    fn compare(&mut self, number: usize, pairs: impl Iterator<Item = (usize, usize)>) {
         let key = self.of.keys[number];
-        for (a, b) in bucket.pairs() {
+        for (a, b) in pairs {
             if self.of.conflict(&mut self.decided, key, a, b) {
                 self.race(number as u32, a, b);
             }
         }
-        self
     }
 
     /// The pairs of two groups' statements that are better than what is known on their lines.
@@ -212,7 +223,9 @@ impl<'a, 'b> Comparison<'a, 'b> {
     }
 
     fn is_better(&self, new: &Best, old: &Best) -> bool {
-        (new.score, Reverse(self.met(new))) > (old.score, Reverse(self.met(old)))
+        let first = |best: &Best| (best.score, Reverse(best.bucket));
+        let order = first(new).cmp(&first(old));
+        order.then_with(|| self.met(old).cmp(&self.met(new))).is_gt()
     }
 
     fn place(&self, statement: u32) -> (u32, Site) {

@@ -235,6 +235,9 @@ pub fn demangle(symbol: &str) -> String {
 fn plain_string(name: &str) -> String {
     const WHOLE: &str = "std::__cxx11::basic_string<char, std::char_traits<char>, std::allocator<char> >";
     const CLOSE: &str = "std::__cxx11::basic_string<char, std::char_traits<char>, std::allocator<char>>";
+    if name.len() < CLOSE.len() {
+        return name.into();
+    }
     name.replace(WHOLE, "std::string").replace(CLOSE, "std::string")
 }
 

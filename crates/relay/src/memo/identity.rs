@@ -192,7 +192,13 @@ impl Identities {
         Some(all)
     }
 
-    /// A value that was written so; none if it names what is not here.
+    /// Whether all symbols and functions that such a value names are here.
+    pub(super) fn knows(&self, written: &[u8]) -> bool {
+        let is_here = |name: &u64| name & NAME == 0 || self.symbol_of.contains_key(name);
+        postcard::take_from_bytes::<Vec<u64>>(written).is_ok_and(|(table, _)| table.iter().all(is_here))
+    }
+
+    /// A value that was written so, or its beginning; none if it names what is not here.
     pub(super) fn read<T: DeserializeOwned>(self: &Arc<Self>, written: &[u8]) -> Option<T> {
         let (table, rest) = postcard::take_from_bytes(written).ok()?;
         CURRENT.set(Some(Names::of(self, table)));

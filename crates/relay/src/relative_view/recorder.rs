@@ -105,7 +105,7 @@ impl Observer for Recorder<'_> {
     }
 
     fn call(&mut self, event: CallEvent<'_>) {
-        let handles = self.summaries.summary(event.callee).is_none_or(|s| s.threads_matter);
+        let handles = self.summaries.outline(event.callee).is_none_or(|s| s.threads_matter);
         let actuals: Vec<&SymbolicValue> = event.actuals.iter().collect();
         let way = self.way(reached(event.way, &actuals, handles));
         // Those that one call may call, on one way, are one event.

@@ -9,6 +9,7 @@ use crate::own_terms;
 use crate::relative_lockset::RelativeLockset;
 use crate::state::Threads;
 use deadheat_ir::FunctionId;
+use rayon::prelude::*;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet, HashSet, btree_map, hash_map};
 use std::sync::Arc;
@@ -30,7 +31,7 @@ impl Work<'_> {
     fn most(&self, function: FunctionId) -> usize {
         let own = self.subject.module[function].instructions.len().max(1);
         let each = ALL_INSTRUCTIONS / self.subject.instructions.max(1);
-        let long = self.summaries.summary(function).is_some_and(|s| s.widened);
+        let long = self.summaries.outline(function).is_some_and(|s| s.widened);
         match each < CONTEXTS && long {
             true => LEAST_CONTEXTS,
             false => (INSTRUCTIONS / own).min(each).clamp(LEAST_CONTEXTS, CONTEXTS),
@@ -101,11 +102,15 @@ impl Work<'_> {
         self.found.cut.contexts += new.len();
         let mut by_locks: BTreeMap<RelativeLockset, Vec<(Arc<Entry>, Call)>> = BTreeMap::new();
         // Each root brings the same.
-        let mut own: FxHashMap<u128, Arc<Entry>> = FxHashMap::default();
+        let rests: FxHashMap<u128, &Entry> = new
+            .iter()
+            .map(|(_, c)| (c.entering.likeness(), c.entering.rest()))
+            .collect();
+        let rests: Vec<(u128, &Entry)> = rests.into_iter().collect();
+        let in_own_terms = |(likeness, rest)| (likeness, Arc::new(own_terms::of(rest, function)));
+        let own: FxHashMap<u128, Arc<Entry>> = rests.into_par_iter().with_min_len(16).map(in_own_terms).collect();
         for (_, call) in new {
-            let entering = &call.entering;
-            let entry = own.entry(entering.likeness());
-            let entry = Arc::clone(entry.or_insert_with(|| Arc::new(own_terms::of(entering.rest(), function))));
+            let entry = Arc::clone(&own[&call.entering.likeness()]);
             by_locks.entry(entry.way.locks.clone()).or_default().push((entry, call));
         }
         let left = if entered.joined.is_empty() { left.max(1) } else { left };
