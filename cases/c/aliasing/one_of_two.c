@@ -1,5 +1,6 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
+//@ levels: O0 O1 at O2 the two increments of the worker are one statement
 // A pointer to one of two objects: its lock is the lock of the object that it leads to, its neighbour's is not.
 #include <pthread.h>
 

@@ -1,5 +1,5 @@
 //@ expect: real misuse
-//@ stages: scan
+//@ stages: hunt scan
 // The same, but used before it is checked.
 #include <pthread.h>
 pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -21,7 +21,7 @@ static void *worker(void *arg) {
     pthread_mutex_unlock(&lock);
     return 0;
 }
-int entry = 1;
+int entry = -1;
 
 int main(void) {
     pthread_t t, u;

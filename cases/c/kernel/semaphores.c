@@ -1,29 +1,27 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 //@ libraries: kernel
 //@ flags: -lkernel
 // The Linux kernel's semaphores, those for readers and writers on each processor, and locks in a bit of a word.
 #include <pthread.h>
 
-struct semaphore { int count; };
-struct percpu_rw_semaphore { int writer; };
+struct semaphore { pthread_mutex_t lock; };
+struct percpu_rw_semaphore { pthread_rwlock_t lock; };
 
 #ifdef LIBRARY_kernel
-#define CALL(head) head { __sync_synchronize(); }
-#define TRY(head) head { __sync_synchronize(); return 0; }
+#define DOES(...) { __VA_ARGS__; }
 #else
-#define CALL(head) head;
-#define TRY(head) head;
+#define DOES(...) ;
 #endif
-CALL(void down(struct semaphore *s))
-CALL(void up(struct semaphore *s))
-TRY(int down_timeout(struct semaphore *s, long time))
-CALL(void percpu_down_write(struct percpu_rw_semaphore *s))
-CALL(void percpu_up_write(struct percpu_rw_semaphore *s))
-TRY(int percpu_down_read_trylock(struct percpu_rw_semaphore *s))
-CALL(void percpu_up_read(struct percpu_rw_semaphore *s))
-CALL(void bit_spin_lock(int bit, unsigned long *word))
-CALL(void bit_spin_unlock(int bit, unsigned long *word))
+void down(struct semaphore *s) DOES(pthread_mutex_lock(&s->lock))
+void up(struct semaphore *s) DOES(pthread_mutex_unlock(&s->lock))
+int down_timeout(struct semaphore *s, long time) DOES(return pthread_mutex_trylock(&s->lock))
+void percpu_down_write(struct percpu_rw_semaphore *s) DOES(pthread_rwlock_wrlock(&s->lock))
+void percpu_up_write(struct percpu_rw_semaphore *s) DOES(pthread_rwlock_unlock(&s->lock))
+int percpu_down_read_trylock(struct percpu_rw_semaphore *s) DOES(return !pthread_rwlock_tryrdlock(&s->lock))
+void percpu_up_read(struct percpu_rw_semaphore *s) DOES(pthread_rwlock_unlock(&s->lock))
+void bit_spin_lock(int bit, unsigned long *word) DOES(while (__sync_lock_test_and_set(word, 1)) sched_yield())
+void bit_spin_unlock(int bit, unsigned long *word) DOES(__sync_lock_release(word))
 
 #ifndef LIBRARY_kernel
 struct semaphore semaphore;

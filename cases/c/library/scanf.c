@@ -1,5 +1,6 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
+//@ stdin: 5\n
 // scanf writes where its arguments say, realloc reads the block that it is given.
 #include <pthread.h>
 #include <stdio.h>

@@ -1,5 +1,6 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
+//@ args: 1 2 3 4 5
 // Who gives up leaves a thread behind, beside which the next round begins.
 #include <pthread.h>
 

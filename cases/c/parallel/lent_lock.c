@@ -1,5 +1,5 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
 // A lock that a creator holds until its thread has been joined keeps others away from what that thread does, if they take it;
 // not if it is given back before, and not from the creator.
 #include <pthread.h>
@@ -9,13 +9,13 @@ int lent, early, own;
 
 static void *other(void *arg) {
     pthread_mutex_lock(&lock);
-    lent++;
+    lent++; // MAY(hunt:c) ordered by the lent lock
     early++; // RACE!(a)
     pthread_mutex_unlock(&lock);
     return arg;
 }
 static void *helper(void *arg) {
-    lent++;
+    lent++; // MAY(hunt:c) the same
     own++; // RACE!(b)
     return arg;
 }

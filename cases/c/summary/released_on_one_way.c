@@ -1,5 +1,5 @@
-//@ expect: real misuse
-//@ stages: scan
+//@ expect: real
+//@ stages: hunt scan
 // L- is a may set: given back on one of two ways, the lock is not surely held where they meet.
 #include <pthread.h>
 pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -15,6 +15,8 @@ static void *worker(void *arg) {
     pthread_mutex_lock(&lock);
     maybe(arg != 0);
     value++; // RACE!(a)
+    if (!arg)
+        pthread_mutex_unlock(&lock);
     return arg;
 }
 

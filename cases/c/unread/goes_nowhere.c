@@ -1,5 +1,6 @@
 //@ expect: real
-//@ stages: scan
+//@ stages: hunt scan
+//@ levels: O0 an optimised program does not make these reads
 // Reads whose values are not used, or are read a second time, race like others: what an optimiser drops is in the source.
 #include <pthread.h>
 
