@@ -381,3 +381,46 @@ fn a_hunt_tries_what_the_scan_warns_of_beyond_what_runs_predict() {
     let (_, told) = place.run(&["hunt", "--scan", "--runs", "8", "--", "./booking", "again"]);
     assert!(told.contains(" 0 not reached with this input"), "{told}");
 }
+
+#[test]
+fn what_a_variable_hands_over_is_listed_behind_races() {
+    let place = Place::new("scan-hand-over");
+    let cases = [
+        (include_str!("../../../cases/c/hand_over/flag.c"), ["late", "ready"]),
+        (
+            include_str!("../../../cases/c/hand_over/first_use.c"),
+            ["checked_twice", "made"],
+        ),
+    ];
+    for (source, expected) in cases {
+        place.build_with("cc", "case.c", source, &["-O1"]);
+        place.run(&["scan", "--no-cache", "--format", "json", "-o", "report.json", "case"]);
+        let report = std::fs::read(place.join("report.json")).unwrap();
+        let report: deadheat_campaign::report::Report = serde_json::from_slice(&report).unwrap();
+        let told = |finding: &deadheat_campaign::report::Finding| {
+            let is_handed_over = finding
+                .reasons
+                .iter()
+                .any(|reason| reason.contains("under a lock,") || reason.contains("flag"));
+            (finding.object.clone().unwrap().name.unwrap(), is_handed_over)
+        };
+        let told: Vec<_> = report.findings.iter().map(told).collect();
+        assert_eq!(told, [(expected[0].into(), false), (expected[1].into(), true)]);
+    }
+}
+
+#[test]
+fn any_two_functions_that_may_race_are_named() {
+    let place = Place::new("scan-functions");
+    let source = format!(
+        "#include <pthread.h>\nvolatile int value;\nint look(void) {{ return value; }}\n\
+         static void *work(void *arg) {{\n{}return look() ? arg : 0;\n}}\n\
+         int main(void) {{ pthread_t t; pthread_create(&t, 0, work, 0); return pthread_create(&t, 0, work, 0); }}\n",
+        "value = 1;\n".repeat(8)
+    );
+    place.build_with("cc", "many.c", &source, &["-O1"]);
+    let (_, told) = place.run(&["scan", "--no-cache", "many"]);
+    assert!(told.contains("in look") && told.contains("19 more warnings"), "{told}");
+    let (_, told) = place.run(&["scan", "--no-cache", "--per-object", "24", "many"]);
+    assert!(!told.contains("in look"), "{told}");
+}

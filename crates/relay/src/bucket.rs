@@ -7,8 +7,6 @@
 
 use crate::execution::AccessKind;
 use crate::likeness::Groups;
-use crate::rank;
-use crate::top_down::TopDown;
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 
@@ -49,8 +47,9 @@ impl Bucket {
         others.map(move |other| (self.writes[row], *other))
     }
 
-    /// Leaves the likeliest, so many that there are at most so many pairs; says how many pairs are left out.
-    pub(crate) fn cut(&mut self, share: usize, found: &TopDown, groups: &Groups<'_>) -> usize {
+    /// Leaves the likeliest, so many that there are at most so many pairs; says how many pairs are left out. `promises`: of
+    /// each group ([`crate::rank::promise`]).
+    pub(crate) fn cut(&mut self, share: usize, promises: &[i32], groups: &Groups<'_>) -> usize {
         let before = self.size();
         if before <= share {
             return 0;
@@ -61,8 +60,8 @@ impl Bucket {
         while pairs(writes, reads) > share && (writes, reads) != (1, 0) {
             (writes, reads) = ((writes - 1).max(1), reads.saturating_sub(1));
         }
-        likeliest(&mut self.writes, writes, found, groups);
-        likeliest(&mut self.reads, reads, found, groups);
+        likeliest(&mut self.writes, writes, promises, groups);
+        likeliest(&mut self.reads, reads, promises, groups);
         before - self.size()
     }
 }
@@ -86,8 +85,9 @@ pub(crate) fn share(mut sizes: Vec<usize>) -> usize {
 }
 
 /// Leaves so many: of each statement the likeliest group before any second one.
-fn likeliest(all: &mut Vec<usize>, count: usize, found: &TopDown, groups: &Groups<'_>) {
-    all.sort_by_cached_key(|n| (Reverse(rank::promise(found, groups.class(*n))), *n));
+fn likeliest(all: &mut Vec<usize>, count: usize, promises: &[i32], groups: &Groups<'_>) {
+    all.sort_unstable();
+    all.sort_by_key(|n| Reverse(promises[*n]));
     let mut seen: FxHashMap<u32, usize> = FxHashMap::default();
     let mut turn = |group: &usize| {
         let times = groups.of_group(*group).iter().map(|s| {

@@ -22,6 +22,7 @@ use crate::symbolic_value::SymbolicValue;
 use deadheat_ir::{BlockId, Function, FunctionId, LocationId, Operation, SymbolId, TagId, Terminator, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -237,6 +238,8 @@ pub struct Execution<'a> {
     pub(crate) nameless: u32,
     /// Functions handed to code that is not seen that are left out, by the call.
     pub(crate) left_out: BTreeMap<usize, usize>,
+    /// Places in formals' objects, and what was stored there that hangs on a formal.
+    pub(crate) handed_back: RefCell<BTreeSet<(Path, Path)>>,
     /// What calls made of ways, by instruction, callee and case, the latest last.
     pub(crate) applied: FxHashMap<(usize, FunctionId, usize), VecDeque<Applied>>,
     /// Calls and callees whose creations are known to be the function's.
@@ -287,6 +290,7 @@ impl<'a> Execution<'a> {
             joins_unknown: BTreeSet::new(),
             nameless: 0,
             left_out: BTreeMap::new(),
+            handed_back: RefCell::default(),
             applied: FxHashMap::default(),
             adopted: FxHashSet::default(),
             any_of: FxHashMap::default(),

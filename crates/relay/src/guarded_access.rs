@@ -34,6 +34,8 @@ pub struct ClassKey {
     pub kind: AccessKind,
     /// Whether it is atomic.
     pub atomic: bool,
+    /// It begins, uses or ends the life of a lock or condition: that is compared with nothing else.
+    pub of_lock: bool,
     /// Locks.
     pub guards: Arc<Guards>,
     /// Threads that run, as its thread knows.
@@ -66,9 +68,9 @@ pub type Occurrences = SmallVec<[Occurrence; 1]>;
 pub const OCCURRENCES: usize = 16;
 
 /// Parts into which classes are sorted out before they are put together.
-const PARTS: usize = 16;
+const PARTS: usize = 8;
 
-/// Classes of a program in the making. What comes is sorted out by its place, so that parts grow beside each other.
+/// Classes of a program in the making. What comes is sorted out by its hash, so that parts grow beside each other.
 #[derive(Debug, Default)]
 pub(crate) struct Classes {
     parts: [Part; PARTS],
@@ -81,32 +83,23 @@ struct Part {
     places: HashTable<(u64, u32)>,
 }
 
-/// Accesses, sorted out.
-type Parted = [Vec<(ClassKey, Occurrence)>; PARTS];
-
 impl Classes {
     /// Adds what one execution after the other showed; says how many occurrences their classes do not keep.
     pub(crate) fn add(&mut self, shown: Vec<Vec<(ClassKey, Occurrence)>>) -> usize {
-        let part = |each: Vec<(ClassKey, Occurrence)>| {
-            let mut parted = Parted::default();
-            for access in each {
-                let class = &access.0;
-                let hash = FxBuildHasher.hash_one((class.cell, class.tag, class.size, class.root));
-                parted[(hash >> 32) as usize % PARTS].push(access);
-            }
-            parted
+        let hash = |(class, _): &(ClassKey, Occurrence)| {
+            let held_once = (class.path.as_ref().map(address), address(&class.guards));
+            FxBuildHasher.hash_one((held_once, class.cell, class.root, class.kind, &class.threads))
         };
-        let parted: Vec<Parted> = shown.into_par_iter().map(part).collect();
-        let mut all: [Vec<Vec<(ClassKey, Occurrence)>>; PARTS] = Default::default();
-        for each in parted {
-            all.iter_mut().zip(each).for_each(|(all, part)| all.push(part));
-        }
-        let take = |(part, new): (&mut Part, Vec<Vec<_>>)| {
-            let new = new.into_iter().flatten();
-            new.filter_map(|(class, occurrence)| part.keep(class, occurrence))
+        let hashes: Vec<Vec<u64>> = shown.par_iter().map(|each| each.iter().map(hash).collect()).collect();
+        let take = |(number, part): (usize, &mut Part)| {
+            let all = hashes.iter().flatten().zip(shown.iter().flatten());
+            let own = all.filter(|(hash, _)| (**hash >> 32) as usize % PARTS == number);
+            own.filter_map(|(hash, (class, occurrence))| part.keep(*hash, class, *occurrence))
                 .count()
         };
-        self.parts.par_iter_mut().zip(all).map(take).sum()
+        let left_out = self.parts.par_iter_mut().enumerate().map(take).sum();
+        shown.into_par_iter().for_each(drop);
+        left_out
     }
 
     /// All, in order.
@@ -121,7 +114,7 @@ impl Classes {
             let path = class.path.as_ref().map(|path| paths[&address(path)]);
             (class.root, path, class.cell)
         };
-        let rest = |c: &ClassKey| (c.tag, c.size, c.kind, c.atomic, guards[&address(&c.guards)]);
+        let rest = |c: &ClassKey| (c.tag, c.size, c.kind, c.atomic, c.of_lock, guards[&address(&c.guards)]);
         let mut all: Vec<_> = all.into_par_iter().map(|each| (beginning(&each.0), each)).collect();
         all.par_sort_unstable_by(|(x, (a, _)), (y, (b, _))| {
             x.cmp(y).then_with(|| rest(a).cmp(&rest(b))).then_with(|| a.cmp(b))
@@ -132,14 +125,12 @@ impl Classes {
 
 impl Part {
     /// Adds one of a class; gives it back if the class has enough.
-    fn keep(&mut self, class: ClassKey, occurrence: Occurrence) -> Option<Occurrence> {
-        let held_once = (class.path.as_ref().map(address), address(&class.guards));
-        let hash = FxBuildHasher.hash_one((held_once, class.cell, class.root, class.kind, &class.threads));
-        let is_it = |(other, at): &(u64, u32)| *other == hash && self.classes[*at as usize].0 == class;
+    fn keep(&mut self, hash: u64, class: &ClassKey, occurrence: Occurrence) -> Option<Occurrence> {
+        let is_it = |(other, at): &(u64, u32)| *other == hash && self.classes[*at as usize].0 == *class;
         let place = self.places.entry(hash, is_it, |(hash, _)| *hash);
         let at = place.or_insert((hash, self.classes.len() as u32)).get().1 as usize;
         if at == self.classes.len() {
-            self.classes.push((class, Occurrences::new()));
+            self.classes.push((class.clone(), Occurrences::new()));
         }
         let kept = &mut self.classes[at].1;
         if kept.iter().any(|o| o.site == occurrence.site) {
@@ -180,6 +171,7 @@ pub fn classes(
         SymbolicValue::May(name, _) => Some(name),
         _ => None,
     };
+    let of_lock = is_of_lock(subject, event);
     let class = |path: Option<&Path>| ClassKey {
         root,
         guards: subject.guards(&guard::guards(&event.way.locks, path, merged, is_single)),
@@ -189,6 +181,7 @@ pub fn classes(
         size: event.size,
         kind: event.kind,
         atomic: event.atomic || event.volatile && subject.volatile_is_marked,
+        of_lock,
         threads: event.way.threads.clone(),
         barriers: event.way.barriers,
         waited: [event.way.waited, event.way.settled],
@@ -201,6 +194,12 @@ pub fn classes(
     }
     let visible = |path: &&Path| is_visible(subject, event, path, cell);
     paths.iter().filter(visible).map(|path| class(Some(path))).collect()
+}
+
+/// Whether an access is what a call does to a lock or condition itself.
+pub(crate) fn is_of_lock(subject: &Subject<'_>, event: &AccessEvent<'_>) -> bool {
+    let call = (event.size == 1).then(|| subject.modelled_call(event.site)).flatten();
+    call.is_some_and(|(model, _)| model.uses.or(model.resets).is_some())
 }
 
 /// Whether another thread may reach the memory.

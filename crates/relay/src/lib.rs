@@ -33,6 +33,7 @@ mod exhaustive_tests;
 pub mod fact;
 pub mod guard;
 pub mod guarded_access;
+mod hand_over;
 pub mod idle_owner;
 mod induction;
 mod interned;

@@ -160,14 +160,19 @@ impl Execution<'_> {
         let reads = model.reads.iter().map(|n| (*n, AccessKind::Read));
         let writes = written(model, actuals.len()).map(|n| (n, AccessKind::Write));
         let frees = model.frees.iter().map(|n| (*n, AccessKind::Free));
-        for (n, kind) in reads.chain(writes).chain(frees) {
+        let of_memory = reads
+            .chain(writes)
+            .chain(frees)
+            .map(|(n, kind)| (n, kind, UNKNOWN_LENGTH));
+        let of_lock = [(model.uses, AccessKind::Read), (model.resets, AccessKind::Write)];
+        for (n, kind, size) in of_memory.chain(of_lock.into_iter().filter_map(|(n, kind)| Some((n?, kind, 1)))) {
             let (Some(operand), Some(address)) = (arguments.get(usize::from(n)), actuals.get(usize::from(n))) else {
                 continue;
             };
             let place = Place {
                 instruction: at,
                 operand: *operand,
-                size: UNKNOWN_LENGTH,
+                size,
             };
             // The whole block ends.
             let address = match (kind, address) {

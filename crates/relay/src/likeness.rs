@@ -27,7 +27,7 @@ pub type Line = (Option<StringId>, u32, Option<StringId>);
 /// A statement of a group.
 #[derive(Clone, Copy, Debug)]
 pub struct Statement {
-    /// Number of its line.
+    /// Number of its line, in the order of [`Line`]s.
     pub line: u32,
     /// Its class's number.
     pub class: usize,
@@ -65,6 +65,8 @@ pub struct Groups<'a> {
     pub groups: Vec<Group>,
     /// The statements of all groups.
     pub statements: Vec<Statement>,
+    /// On how many lines they stand.
+    pub lines: usize,
     /// Who may run beside whom.
     pub parallelism: &'a Parallelism<'a>,
     /// The first moment of each kind.
@@ -81,7 +83,7 @@ pub struct Decided {
 
 /// Whether two classes are the same in all that comes before their moments in the order of classes.
 fn begin_alike(a: &ClassKey, b: &ClassKey) -> bool {
-    let how = |c: &ClassKey| (c.root, c.cell, c.tag, c.size, c.kind, c.atomic);
+    let how = |c: &ClassKey| (c.root, c.cell, c.tag, c.size, c.kind, c.atomic, c.of_lock);
     how(a) == how(b) && a.path == b.path && a.guards == b.guards
 }
 
@@ -155,13 +157,21 @@ impl<'a> Groups<'a> {
             group_of.clear();
         }
         let ranks = ranks(module, &lines);
+        let mut lines: Vec<(Line, u32)> = lines.into_iter().collect();
+        lines.sort_unstable();
+        let mut in_order = vec![0; lines.len()];
+        (0..)
+            .zip(&lines)
+            .for_each(|(n, (_, line))| in_order[*line as usize] = n);
         for statement in &mut statements {
             statement.rank = ranks[statement.line as usize];
+            statement.line = in_order[statement.line as usize];
         }
         Groups {
             classes,
             groups,
             statements,
+            lines: lines.len(),
             parallelism,
             kinds,
             guards,
@@ -219,7 +229,7 @@ fn kinds<'a>(moments: &[Moment<'a>], parallelism: &Parallelism<'_>) -> (Vec<u32>
 }
 
 /// The line of a statement.
-pub fn line(module: &Module, occurrence: Occurrence) -> Line {
+fn line(module: &Module, occurrence: Occurrence) -> Line {
     match occurrence.location {
         Some(location) => (Some(module[location].file), module[location].line, None),
         None => (

@@ -34,7 +34,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Raised whenever the same functions give something else.
-const VERSION: u32 = 5;
+const VERSION: u32 = 6;
 
 /// What a result was made from beside its function, and the result.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -38,6 +38,10 @@ pub struct Model {
     pub semaphore: Option<Semaphore>,
     /// A lock that it makes ready.
     pub initialises: Option<Initialisation>,
+    /// A lock, condition or barrier that must be alive: its first byte is read.
+    pub uses: Option<u16>,
+    /// One whose life begins or ends: its first byte is written.
+    pub resets: Option<u16>,
     /// Makes an attribute object say that locks are re-entrant, if the other argument has this value.
     pub makes_re_entrant: Option<ReEntrant>,
     /// A thread that it creates, or code that it has called at any time later.

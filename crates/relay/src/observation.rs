@@ -255,7 +255,8 @@ pub(crate) struct Under<'a> {
 
 impl Observer for Watch<'_> {
     fn access(&mut self, event: AccessEvent<'_>) {
-        self.taken = None;
+        self.taken
+            .take_if(|_| !guarded_access::is_of_lock(self.subject, &event));
         if self.is_alone(event.way) {
             return;
         }

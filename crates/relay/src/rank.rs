@@ -8,6 +8,7 @@ use crate::access_path::{Root, Site};
 use crate::execution::AccessKind;
 use crate::guard::{self, GuardName};
 use crate::guarded_access::{ClassKey, Occurrence, Occurrences};
+use crate::hand_over::HandOvers;
 use crate::models::RootKind;
 use crate::subject::Subject;
 use crate::thread_root::Start;
@@ -15,6 +16,7 @@ use crate::top_down::TopDown;
 use crate::unsharing;
 use crate::waited::Waited;
 use crate::warning::object_of;
+use deadheat_ir::SymbolId;
 use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
 
@@ -43,7 +45,7 @@ impl Filters {
 pub struct Rank {
     /// Higher is more likely.
     pub score: i32,
-    /// A likelier warning is about the same object.
+    /// It does not stand for its object: a likelier warning does, or something speaks for an order of its accesses.
     pub further: bool,
     /// What speaks for it and against it, most important first.
     pub reasons: SmallVec<[&'static str; 8]>,
@@ -60,6 +62,9 @@ pub struct Sizes<'a> {
     at: FxHashMap<Site, (usize, FxHashMap<&'a GuardName, usize>)>,
     /// Accesses to what was taken out of a shared structure.
     unshared: FxHashSet<Site>,
+    hand_overs: HandOvers,
+    /// The root that writes each object, if only one does.
+    writers: FxHashMap<Root, Option<usize>>,
 }
 
 impl<'a> Sizes<'a> {
@@ -70,7 +75,7 @@ impl<'a> Sizes<'a> {
             unshared: unsharing::accesses(subject),
             ..Sizes::default()
         };
-        for (class, occurrences) in classes {
+        for (class, occurrences) in classes.iter().filter(|(class, _)| !class.of_lock) {
             for occurrence in *occurrences {
                 let (all, holding) = sizes.at.entry(occurrence.site).or_default();
                 *all += 1;
@@ -84,11 +89,21 @@ impl<'a> Sizes<'a> {
                 sizes.several.insert(cell.class);
             }
             if let Some(root) = object_of(class) {
+                if class.kind != AccessKind::Read {
+                    let only = sizes.writers.entry(root).or_insert(Some(class.root));
+                    only.take_if(|writer| *writer != class.root);
+                }
                 let (guarded, all) = sizes.guarded.entry(root).or_default();
                 *all += occurrences.len();
                 *guarded += if class.guards.is_empty() { 0 } else { occurrences.len() };
             }
         }
+        let at = &sizes.at;
+        let is_guarded = |site| {
+            at.get(&site)
+                .is_some_and(|(all, holding)| holding.values().any(|n| n == all))
+        };
+        sizes.hand_overs = HandOvers::of(subject, &|site| at.contains_key(&site), &is_guarded);
         sizes
     }
 
@@ -103,9 +118,27 @@ impl<'a> Sizes<'a> {
     }
 }
 
+/// What speaks for an order of two statements that the analysis does not know of.
+pub fn order(found: &TopDown, sizes: &Sizes<'_>, sides: [(&ClassKey, Occurrence); 2]) -> Option<&'static str> {
+    let [a, b] = sides;
+    if sizes.hand_overs.at_first_use(a.1.site, b.1.site) {
+        return Some("the variable is only written where it is found unset under a lock, and read after that test");
+    }
+    // One of several that raises a flag says nothing of the others.
+    let by_flag = |(class, first): (&ClassKey, Occurrence), second: Occurrence| {
+        let is_own = |flag: SymbolId| sizes.writers.get(&Root::Global(flag.number())) == Some(&Some(class.root));
+        !found.roots[class.root].many && sizes.hand_overs.by_flag(first.site, second.site, is_own)
+    };
+    (by_flag(a, b.1) || by_flag(b, a.1))
+        .then_some("one side comes before a flag is raised that the other has seen under a lock")
+}
+
 /// What two statements weigh beside their classes: a call through a pointer leads to more functions than it does in a
 /// run, so a lock that is missing only behind one is doubtful; and so is a race for what one side has taken for itself.
 pub fn doubt(found: &TopDown, sizes: &Sizes<'_>, sides: [(&ClassKey, Occurrence); 2]) -> Option<(i32, &'static str)> {
+    if let Some(reason) = order(found, sizes, sides) {
+        return Some((-80, reason));
+    }
     let doubtful = |(class, at): (&ClassKey, Occurrence), other: &ClassKey| {
         !found.contexts[at.context as usize].certain && sizes.is_missed(at.site, class, other)
     };

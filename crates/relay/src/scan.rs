@@ -26,7 +26,7 @@ pub struct Options {
     pub always_parallel: bool,
     /// Drop what RELAY's filters drop.
     pub relay_filters: bool,
-    /// Warnings about one object that are listed; none: two dozen.
+    /// Warnings about one object that are listed; none: two dozen, and one for any two functions.
     pub per_object: Option<usize>,
     /// Execute each function once and put what is seen in each context's terms, as in a large program.
     pub views: bool,

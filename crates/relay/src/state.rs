@@ -149,7 +149,10 @@ impl Disjunct {
 
     /// Makes known what the value leads to, and all that can be reached from there.
     pub fn publish(&mut self, value: &SymbolicValue) {
-        let mut work: Vec<Path> = value.paths().to_vec();
+        let counts = |path: &&Path| path.root.is_made() || matches!(path.root, Root::Formal(_));
+        let is_known = |path: &Path| path.root.is_made() && !self.is_private(path.root);
+        let new = value.paths().iter().filter(counts).filter(|path| !is_known(path));
+        let mut work: Vec<Path> = new.cloned().collect();
         while let Some(path) = work.pop() {
             let object = match path.root {
                 root if root.is_made() => Path::of(root),

@@ -2,6 +2,7 @@
 //! initial values of constants, locks that have only a name.
 
 use crate::access_path::{Path, Site};
+use crate::bottom_up;
 use crate::guard::Guard;
 use crate::idle_owner::Turns;
 use crate::interned::Interned;
@@ -48,6 +49,8 @@ pub(crate) const KEPT_UNDER_KEYS: u32 = NAMED_LOCKS - 1;
 
 /// Instructions of a program from which on functions are executed once.
 const LARGE: usize = 250_000;
+/// The same of the functions in one recursion: what one of them is entered with comes round to all the others.
+const LARGE_RECURSION: usize = 100_000;
 /// Instructions of a program without a start up to which it is followed which of its threads run.
 const FOLLOWED: usize = 500_000;
 
@@ -154,6 +157,7 @@ impl<'a> Subject<'a> {
             let known = subject.handle_places.entry(place);
             known.and_modify(|only| *only = None).or_insert(Some(site));
         }
+        subject.is_large = subject.is_large || instructions > LARGE_RECURSION && recursion(&subject) > LARGE_RECURSION;
         subject.semaphore_locks = semaphore::locks(&subject);
         subject.turns = Turns::of(&subject);
         subject
@@ -300,6 +304,17 @@ pub fn constant(constant: &Constant) -> SymbolicValue {
         }
         Constant::Undefined | Constant::Aggregate(_) | Constant::Opaque => SymbolicValue::Top,
     }
+}
+
+/// Instructions of the largest recursion.
+fn recursion(subject: &Subject<'_>) -> usize {
+    let components = bottom_up::components(&bottom_up::call_graph(subject));
+    let size = |function: &usize| subject.module.functions[*function].instructions.len();
+    components
+        .iter()
+        .map(|all| all.iter().map(size).sum())
+        .max()
+        .unwrap_or(0)
 }
 
 /// Classes of objects that some instruction reads or writes.

@@ -173,10 +173,12 @@ impl Summary {
         let exits = execution.exits();
         let widened = execution.overdone() > 0;
         let function = execution.function.number();
+        let handed_back = execution.handed_back.take();
         let mut cases: Vec<Case> = Vec::new();
         let mut unsaid = execution.nameless + execution.any_of.values().map(|(_, any)| any.unsaid).sum::<u32>();
         for exit in exits {
-            let case = Case::of(exit, function, &mut unsaid);
+            let mut case = Case::of(exit, function, &mut unsaid);
+            case.publish_lost(handed_back.iter().map(|(place, given)| (place, given)));
             let alike = |c: &Case| c.locks.holds_the_same(&case.locks) && c.fact.class() == case.fact.class();
             match cases.iter_mut().find(|c| alike(c)) {
                 Some(known) => *known = known.join(&case, function),
@@ -299,6 +301,28 @@ impl Case {
         }
     }
 
+    /// What the caller gave was stored at these places of its objects. Where the case no longer says what stands there, the
+    /// caller cannot tell who gets at it: it is published.
+    fn publish_lost<'p>(&mut self, stored: impl Iterator<Item = (&'p Path, &'p Path)>) {
+        for (place, given) in stored.filter(|(_, given)| given.is_definite()) {
+            let is_cut = self.memory.len() >= LOCATIONS;
+            if self.memory.get(place).map_or(is_cut, |value| *value == Top) {
+                self.published.add(given.clone().split().0);
+            }
+        }
+    }
+
+    /// What the caller gave, and where it stands in the caller's objects.
+    fn handed_back(&self) -> impl Iterator<Item = (&Path, &Path)> {
+        let is_formal = |path: &Path| matches!(path.root, Root::Formal(_));
+        let places = self
+            .memory
+            .iter()
+            .filter(move |(place, _)| is_formal(place) && !place.loads());
+        let stored = places.flat_map(|(place, value)| value.paths().iter().map(move |given| (place, given)));
+        stored.filter(move |(_, given)| is_formal(given))
+    }
+
     /// Leaves so many locations, and as many that others may know of; says how many are left out.
     fn truncate(&mut self, most: usize) -> u32 {
         let over = |len: usize| len.saturating_sub(most);
@@ -327,7 +351,7 @@ impl Case {
             function,
             instruction: u32::MAX,
         };
-        Case {
+        let mut both = Case {
             locks: way.locks,
             result: self.result.join(&other.result, merge),
             fact: self.fact.or(other.fact),
@@ -338,6 +362,8 @@ impl Case {
             barriers: way.barriers,
             waited: way.waited,
             settled: way.settled,
-        }
+        };
+        both.publish_lost(self.handed_back().chain(other.handed_back()));
+        both
     }
 }

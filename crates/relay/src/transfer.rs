@@ -349,6 +349,11 @@ impl Execution<'_> {
             way.publish(&value);
             value = thread_specific::for_others(self.subject, value);
         }
+        if handed_back {
+            let given = value.paths().iter().filter(|p| matches!(p.root, Root::Formal(_)));
+            let mut all = self.handed_back.borrow_mut();
+            all.extend(given.map(|path| (location.clone(), path.clone())));
+        }
         if way.store(location, size, value.clone()) {
             way.publish(&value);
         }

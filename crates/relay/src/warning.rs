@@ -3,7 +3,8 @@
 //!
 //! Classes that are alike ([`likeness`]) are compared once, within [`bucket`]s (one object; one class of points-to; one
 //! field); what was left out is counted. A warning is a pair of statements: classes have several, and pairs that stand on
-//! the same lines are one warning, the likeliest. At most [`PER_OBJECT`] are listed about each object.
+//! the same lines are one warning, the likeliest. [`PER_OBJECT`] are listed about each object, and beyond
+//! them the likeliest of any two functions that no other warning names.
 
 use crate::access_path::{Path, Root, Site};
 use crate::bucket::{self, Bucket};
@@ -11,14 +12,14 @@ use crate::execution::AccessKind;
 use crate::guard::{Guard, GuardName};
 use crate::guarded_access::{ClassKey, Occurrence, Occurrences, may_be_equal};
 use crate::idle_owner::keeps_apart;
-use crate::likeness::{self, Decided, Groups};
+use crate::likeness::{Decided, Groups};
 use crate::own_frame::Frames;
 use crate::parallelism::Parallelism;
 use crate::rank::{self, Rank, Sizes};
 use crate::scan::Options;
 use crate::subject::Subject;
 use crate::top_down::TopDown;
-use deadheat_ir::TagId;
+use deadheat_ir::{Module, StringId, TagId};
 use rayon::prelude::*;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::Reverse;
@@ -27,6 +28,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Warnings about one object that are listed unless more are asked for; the rest is counted.
 const PER_OBJECT: usize = 24;
+
+/// Warnings beyond those that are listed because no likelier one names the same two functions.
+const OF_FUNCTIONS: usize = 10_000;
+/// What a warning's score loses for each likelier one about the same object and functions, and how often at most.
+const REPEATED: (i32, i32) = (3, 5);
 
 /// What two accesses are both to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -78,12 +84,16 @@ pub struct Warnings {
 type Met = (u32, (bool, usize), (bool, usize), usize, usize);
 
 /// The best pair of statements on two lines; of equals the one that is met first.
+#[derive(Clone, Copy)]
 struct Best {
     score: i32,
     bucket: u32,
     /// By place in the source, by number.
     sides: [u32; 2],
 }
+
+/// The lines of a pair's sides, and the pair.
+type OnLines = ([u32; 2], Best);
 
 /// Classes to be compared.
 struct Compared<'a> {
@@ -101,8 +111,8 @@ struct Compared<'a> {
 struct Comparison<'a, 'b> {
     of: &'b Compared<'a>,
     decided: Decided,
-    /// By the lines of the sides.
-    best: FxHashMap<(u32, u32), Best>,
+    /// By the line of a row's side; then by the other line, and whether that comes first. A row stays within few small tables.
+    best: Vec<FxHashMap<(u32, bool), Best>>,
     filtered: usize,
 }
 
@@ -124,10 +134,12 @@ pub fn warnings(subject: &Subject<'_>, found: &TopDown, parallelism: &Parallelis
         filter: options.relay_filters,
     };
     let share = bucket::share(buckets.iter().map(Bucket::size).collect());
+    let promise = |group| rank::promise(found, compared.groups.class(group));
+    let promises: Vec<i32> = (0..compared.groups.groups.len()).into_par_iter().map(promise).collect();
     let cut = buckets
         .par_iter_mut()
         .with_max_len(16)
-        .map(|bucket| bucket.cut(share, found, &compared.groups))
+        .map(|bucket| bucket.cut(share, &promises, &compared.groups))
         .sum();
     // A few buckets have most of the work, and lie side by side: whoever is free takes the next row.
     let rows = buckets.iter().enumerate();
@@ -139,13 +151,18 @@ pub fn warnings(subject: &Subject<'_>, found: &TopDown, parallelism: &Parallelis
         while let Some((number, row)) = take() {
             comparison.compare(*number, buckets[*number].pairs(*row));
         }
-        comparison
+        (comparison.filtered, comparison.found())
     };
-    let all = (0..rayon::current_num_threads()).into_par_iter().map(work);
-    let comparison = all.reduce(|| Comparison::new(&compared), Comparison::and);
+    let workers = (0..rayon::current_num_threads()).into_par_iter();
+    let (filtered, all): (Vec<usize>, Vec<Vec<OnLines>>) = workers.map(work).unzip();
+    let all = all.into_iter().reduce(|mut all, more| {
+        all.extend(more);
+        all
+    });
     Warnings {
         cut,
-        ..comparison.finish(options.per_object.unwrap_or(PER_OBJECT))
+        filtered: filtered.iter().sum(),
+        ..Comparison::new(&compared).finish(all.unwrap_or_default(), options.per_object)
     }
 }
 
@@ -154,23 +171,19 @@ impl<'a, 'b> Comparison<'a, 'b> {
         Comparison {
             of,
             decided: Decided::default(),
-            best: FxHashMap::default(),
+            best: vec![FxHashMap::default(); of.groups.lines],
             filtered: 0,
         }
     }
 
-    /// The better of both.
-    fn and(mut self, mut other: Self) -> Self {
-        if self.best.len() < other.best.len() {
-            std::mem::swap(&mut self, &mut other);
+    /// What was found; two lines may come twice.
+    fn found(self) -> Vec<OnLines> {
+        let mut all = Vec::with_capacity(self.best.iter().map(FxHashMap::len).sum());
+        for (line, best) in (0..).zip(self.best) {
+            let lines = |(other, is_first)| if is_first { [other, line] } else { [line, other] };
+            all.extend(best.into_iter().map(|(other, best)| (lines(other), best)));
         }
-        for (lines, new) in std::mem::take(&mut other.best) {
-            if self.best.get(&lines).is_none_or(|known| self.is_better(&new, known)) {
-                self.best.insert(lines, new);
-            }
-        }
-        self.filtered += other.filtered;
-        self
+        all
     }
 
     /// Compares pairs of a bucket.
@@ -202,15 +215,16 @@ impl<'a, 'b> Comparison<'a, 'b> {
                     self.filtered += 1;
                     continue;
                 }
-                self.offer(Best { score, bucket, sides });
+                self.offer(p, q, Best { score, bucket, sides });
             }
         }
     }
 
     /// Takes a pair that is better than what is known.
-    fn offer(&mut self, mut new: Best) {
-        let [line, other] = new.sides.map(|s| self.of.groups.statements[s as usize].line);
-        let known = self.best.get(&(line, other));
+    fn offer(&mut self, of_row: u32, other: u32, mut new: Best) {
+        let line = |statement: u32| self.of.groups.statements[statement as usize].line;
+        let (line, other) = (line(of_row) as usize, (line(other), new.sides[0] == other));
+        let known = self.best[line].get(&other);
         // Doubt only takes away.
         if known.is_some_and(|known| !self.is_better(&new, known)) {
             return;
@@ -218,7 +232,7 @@ impl<'a, 'b> Comparison<'a, 'b> {
         let sides = new.sides.map(|s| self.side(s));
         new.score += rank::doubt(self.of.found, &self.of.sizes, sides).map_or(0, |(weight, _)| weight);
         if known.is_none_or(|known| self.is_better(&new, known)) {
-            self.best.insert((line, other), new);
+            self.best[line].insert(other, new);
         }
     }
 
@@ -258,27 +272,35 @@ impl<'a, 'b> Comparison<'a, 'b> {
         (best.bucket, a.0, b.0, a.1, b.1)
     }
 
-    /// The warnings, best first, at most so many about each object.
-    fn finish(mut self, per_object: usize) -> Warnings {
-        let mut all: Vec<Best> = std::mem::take(&mut self.best).into_values().collect();
-        // Lines in the order of their names' numbers, as far as nothing else decides.
-        let line = |s: u32| likeness::line(self.of.subject.module, self.side(s).1);
-        let object = |best: &Best| self.of.keys[best.bucket as usize];
-        all.par_sort_by_cached_key(|best| (Reverse(best.score), object(best), best.sides.map(line)));
-        let mut warnings = Warnings {
-            filtered: self.filtered,
-            ..Warnings::default()
-        };
-        let mut of_object: FxHashMap<ObjectKey, usize> = FxHashMap::default();
-        for best in all {
-            let count = of_object.entry(object(&best)).or_default();
+    /// The warnings, best first; at most so many about each object, if that is said.
+    fn finish(self, mut all: Vec<OnLines>, per_object: Option<usize>) -> Warnings {
+        all.par_sort_unstable_by_key(|([line, other], _)| u64::from(*line) << 32 | u64::from(*other));
+        all.dedup_by(|new, known| {
+            if new.0 == known.0 && self.is_better(&new.1, &known.1) {
+                known.1 = new.1;
+            }
+            new.0 == known.0
+        });
+        all.par_sort_unstable_by_key(|(lines, best)| (Reverse(best.score), best.bucket, *lines));
+        let mut warnings = Warnings::default();
+        let mut of_object = vec![0; self.of.keys.len()];
+        let mut listed = Vec::new();
+        let mut named: FxHashSet<Functions> = FxHashSet::default();
+        let mut room = if per_object.is_some() { 0 } else { OF_FUNCTIONS };
+        let module = self.of.subject.module;
+        for (_, best) in all {
+            let count = &mut of_object[best.bucket as usize];
             *count += 1;
-            match *count <= per_object {
-                true => warnings.warnings.push(self.warning(&best)),
+            let fits = *count <= per_object.unwrap_or(PER_OBJECT);
+            let is_new = room > 0 && named.insert(functions(module, best.sides.map(|s| self.side(s).1)));
+            room -= usize::from(is_new && !fits);
+            match fits || is_new {
+                true => listed.push(best),
                 false => warnings.left_out += 1,
             }
         }
-        spread(&mut warnings.warnings);
+        warnings.warnings = listed.par_iter().map(|best| self.warning(best)).collect();
+        spread(module, &mut warnings.warnings);
         warnings
     }
 
@@ -289,6 +311,7 @@ impl<'a, 'b> Comparison<'a, 'b> {
             rank.score += weight;
             rank.reasons.push(reason);
         }
+        rank.further = rank::order(self.of.found, &self.of.sizes, sides).is_some();
         Warning {
             object: self.of.keys[best.bucket as usize],
             rank,
@@ -300,18 +323,36 @@ impl<'a, 'b> Comparison<'a, 'b> {
     }
 }
 
-/// Puts what says little that is new further down: the best warning about each object comes before all further ones.
-fn spread(warnings: &mut [Warning]) {
+/// The functions of two statements in the source, in order.
+type Functions = [(Option<StringId>, u32); 2];
+
+fn functions(module: &Module, sides: [Occurrence; 2]) -> Functions {
+    let mut functions = sides.map(|side| match side.location {
+        Some(location) => (Some(module[location].function), 0),
+        None => (None, side.site.function),
+    });
+    functions.sort_unstable();
+    functions
+}
+
+/// Puts what says little that is new further down: the best warning about each object comes before all further ones, and
+/// of those the ones about other functions gain on the rest.
+fn spread(module: &Module, warnings: &mut [Warning]) {
     let mut listed: FxHashSet<ObjectKey> = FxHashSet::default();
+    let mut times: FxHashMap<(ObjectKey, Functions), i32> = FxHashMap::default();
     for warning in warnings.iter_mut() {
         // Fields of what points-to does not tell apart are one object.
         let object = match warning.object {
             ObjectKey::Class(class, _) => ObjectKey::Class(class, 0),
             object => object,
         };
-        warning.rank.further = !listed.insert(object);
+        warning.rank.further = warning.rank.further || !listed.insert(object);
+        let sides = warning.sides.each_ref().map(|side| side.occurrence);
+        let times = times.entry((object, functions(module, sides))).or_default();
+        warning.rank.score -= REPEATED.0 * REPEATED.1.min(*times);
+        *times += 1;
     }
-    warnings.sort_by_key(|w| w.rank.further);
+    warnings.sort_by_cached_key(|w| (w.rank.further, Reverse(w.rank.score)));
 }
 
 impl Compared<'_> {
@@ -319,6 +360,9 @@ impl Compared<'_> {
     fn conflict(&self, decided: &mut Decided, key: ObjectKey, a: usize, b: usize) -> bool {
         let (subject, found, frames, groups) = (self.subject, self.found, &self.frames, &self.groups);
         let (x, y) = (groups.class(a), groups.class(b));
+        if x.of_lock != y.of_lock {
+            return false;
+        }
         // What goes from one object was compared there; two objects are two.
         let root = |c: &ClassKey| c.path.as_ref().map(|p| p.root).filter(|r| r.is_object());
         let same = root(x).is_some() && root(x) == root(y);

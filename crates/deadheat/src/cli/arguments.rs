@@ -585,7 +585,7 @@ pub struct Scan {
     /// Drop what the four filters of RELAY drop
     #[arg(long)]
     pub relay_filters: bool,
-    /// Warnings about one object that are listed; 24 if not given
+    /// Warnings about one object that are listed; if not given 24, and one for any two functions
     #[arg(long, value_name = "N")]
     pub per_object: Option<usize>,
     /// List only what an earlier report (--format json) does not have

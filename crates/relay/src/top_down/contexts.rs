@@ -11,7 +11,7 @@ use crate::state::Threads;
 use deadheat_ir::FunctionId;
 use rayon::prelude::*;
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::collections::{BTreeMap, BTreeSet, HashSet, btree_map, hash_map};
+use std::collections::{BTreeMap, BTreeSet, btree_map, hash_map};
 use std::sync::Arc;
 
 /// Entries for which a function is executed at most.
@@ -98,6 +98,7 @@ impl Work<'_> {
     /// Joins calls of a function into `left` more entries: those with the same locks, then those that lose least.
     fn join(&mut self, function: FunctionId, new: Vec<(Likeness, Call)>, left: usize, due: &mut Vec<Due>) {
         let mut entered = std::mem::take(self.functions.entry(function).or_default());
+        let first = due.len();
         self.found.cut.functions += usize::from(entered.joined.is_empty());
         self.found.cut.contexts += new.len();
         let mut by_locks: BTreeMap<RelativeLockset, Vec<(Arc<Entry>, Call)>> = BTreeMap::new();
@@ -193,7 +194,7 @@ impl Work<'_> {
             });
         }
         // What has grown has done so for all that enter it.
-        let again: HashSet<u32> = due.iter().map(|d| d.context).collect();
+        let again: FxHashSet<u32> = due[first..].iter().map(|d| d.context).collect();
         for ((group, root), (threads, number)) in &entered.contexts {
             if grown.contains(group) && !again.contains(number) {
                 let mut entry = entered.joined[*group].clone();
