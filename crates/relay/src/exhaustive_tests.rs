@@ -149,7 +149,7 @@ fn analysed(program: &Program, views: bool) -> Guarded {
     let found = scan(module, &models, &Pointers(&points_to), &options).unwrap().found;
     let name = |lock: usize| Path::of(Root::Global(module.find(&format!("l{lock}")).unwrap().number()));
     let mut guarded = Guarded::new();
-    for (class, occurrences) in &found.classes {
+    for (class, occurrences) in found.classes.iter().filter(|(class, _)| !class.of_lock) {
         let holds = |lock: &usize| class.guards.iter().any(|g| g.name == GuardName::Absolute(name(*lock)));
         for occurrence in occurrences {
             let line = module[occurrence.location.unwrap()].line;
