@@ -7,8 +7,6 @@
 
 use crate::execution::AccessKind;
 use crate::likeness::Groups;
-use crate::rank;
-use crate::top_down::TopDown;
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 
@@ -38,15 +36,20 @@ impl Bucket {
         pairs(self.writes.len(), self.reads.len())
     }
 
-    /// The pairs.
-    pub(crate) fn pairs(&self) -> impl Iterator<Item = (usize, usize)> + '_ {
-        let others = |n: usize| self.writes[n..].iter().chain(&self.reads);
-        let writes = self.writes.iter().enumerate();
-        writes.flat_map(move |(n, a)| others(n).map(|b| (*a, *b)))
+    /// Rows of its pairs: each has those of one write.
+    pub(crate) fn rows(&self) -> usize {
+        self.writes.len()
     }
 
-    /// Leaves the likeliest, so many that there are at most so many pairs; says how many pairs are left out.
-    pub(crate) fn cut(&mut self, share: usize, found: &TopDown, groups: &Groups<'_>) -> usize {
+    /// The pairs of a row.
+    pub(crate) fn pairs(&self, row: usize) -> impl Iterator<Item = (usize, usize)> + '_ {
+        let others = self.writes[row..].iter().chain(&self.reads);
+        others.map(move |other| (self.writes[row], *other))
+    }
+
+    /// Leaves the likeliest, so many that there are at most so many pairs; says how many pairs are left out. `promises`: of
+    /// each group ([`crate::rank::promise`]).
+    pub(crate) fn cut(&mut self, share: usize, promises: &[i32], groups: &Groups<'_>) -> usize {
         let before = self.size();
         if before <= share {
             return 0;
@@ -57,8 +60,8 @@ impl Bucket {
         while pairs(writes, reads) > share && (writes, reads) != (1, 0) {
             (writes, reads) = ((writes - 1).max(1), reads.saturating_sub(1));
         }
-        likeliest(&mut self.writes, writes, found, groups);
-        likeliest(&mut self.reads, reads, found, groups);
+        likeliest(&mut self.writes, writes, promises, groups);
+        likeliest(&mut self.reads, reads, promises, groups);
         before - self.size()
     }
 }
@@ -82,8 +85,9 @@ pub(crate) fn share(mut sizes: Vec<usize>) -> usize {
 }
 
 /// Leaves so many: of each statement the likeliest group before any second one.
-fn likeliest(all: &mut Vec<usize>, count: usize, found: &TopDown, groups: &Groups<'_>) {
-    all.sort_by_cached_key(|n| (Reverse(rank::promise(found, groups.class(*n))), *n));
+fn likeliest(all: &mut Vec<usize>, count: usize, promises: &[i32], groups: &Groups<'_>) {
+    all.sort_unstable();
+    all.sort_by_key(|n| Reverse(promises[*n]));
     let mut seen: FxHashMap<u32, usize> = FxHashMap::default();
     let mut turn = |group: &usize| {
         let times = groups.of_group(*group).iter().map(|s| {
@@ -127,7 +131,7 @@ mod tests {
         {
             bucket.add(group, kind);
         }
-        let all: Vec<_> = bucket.pairs().collect();
+        let all: Vec<_> = (0..bucket.rows()).flat_map(|row| bucket.pairs(row)).collect();
         assert_eq!(all, [(1, 1), (1, 3), (1, 0), (1, 2), (3, 3), (3, 0), (3, 2)]);
         assert_eq!(bucket.size(), all.len());
     }

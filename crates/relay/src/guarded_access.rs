@@ -10,10 +10,11 @@ use crate::subject::{Cell, Subject};
 use crate::symbolic_value::SymbolicValue;
 use crate::waited::Waited;
 use deadheat_ir::{FunctionId, LocationId, SymbolKind, TagId};
+use hashbrown::HashTable;
 use rayon::prelude::*;
 use rustc_hash::{FxBuildHasher, FxHashMap};
 use smallvec::SmallVec;
-use std::hash::{BuildHasher, Hash, Hasher};
+use std::hash::BuildHasher;
 use std::sync::Arc;
 
 /// What accesses of one class have in common.
@@ -33,6 +34,8 @@ pub struct ClassKey {
     pub kind: AccessKind,
     /// Whether it is atomic.
     pub atomic: bool,
+    /// It begins, uses or ends the life of a lock or condition: that is compared with nothing else.
+    pub of_lock: bool,
     /// Locks.
     pub guards: Arc<Guards>,
     /// Threads that run, as its thread knows.
@@ -58,13 +61,6 @@ pub struct Occurrence {
     pub volatile: bool,
 }
 
-impl Hash for ClassKey {
-    /// By few of its parts: they tell most classes apart, and threads are many.
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        (&self.path, self.cell, self.root, self.kind, self.guards.len()).hash(state);
-    }
-}
-
 /// The accesses of a class.
 pub type Occurrences = SmallVec<[Occurrence; 1]>;
 
@@ -72,63 +68,93 @@ pub type Occurrences = SmallVec<[Occurrence; 1]>;
 pub const OCCURRENCES: usize = 16;
 
 /// Parts into which classes are sorted out before they are put together.
-const PARTS: usize = 16;
+const PARTS: usize = 8;
 
-/// Classes of a program in the making. What comes is sorted out by its place, so that parts grow beside each other.
+/// Classes of a program in the making. What comes is sorted out by its hash, so that parts grow beside each other.
 #[derive(Debug, Default)]
 pub(crate) struct Classes {
-    parts: [FxHashMap<ClassKey, Occurrences>; PARTS],
+    parts: [Part; PARTS],
 }
 
-/// Accesses, sorted out.
-type Parted = [Vec<(ClassKey, Occurrence)>; PARTS];
+/// Classes as they came, and where each is by its hash: a table of the classes themselves would be moved whenever it grows.
+#[derive(Debug, Default)]
+struct Part {
+    classes: Vec<(ClassKey, Occurrences)>,
+    places: HashTable<(u64, u32)>,
+}
 
 impl Classes {
     /// Adds what one execution after the other showed; says how many occurrences their classes do not keep.
     pub(crate) fn add(&mut self, shown: Vec<Vec<(ClassKey, Occurrence)>>) -> usize {
-        let part = |each: Vec<(ClassKey, Occurrence)>| {
-            let mut parted = Parted::default();
-            for access in each {
-                let class = &access.0;
-                let hash = FxBuildHasher.hash_one((class.cell, class.tag, class.size, class.root));
-                parted[(hash >> 32) as usize % PARTS].push(access);
-            }
-            parted
+        let hash = |(class, _): &(ClassKey, Occurrence)| {
+            let held_once = (class.path.as_ref().map(address), address(&class.guards));
+            FxBuildHasher.hash_one((held_once, class.cell, class.root, class.kind, &class.threads))
         };
-        let parted: Vec<Parted> = shown.into_par_iter().map(part).collect();
-        let mut all: [Vec<Vec<(ClassKey, Occurrence)>>; PARTS] = Default::default();
-        for each in parted {
-            all.iter_mut().zip(each).for_each(|(all, part)| all.push(part));
-        }
-        let take = |(part, new): (&mut FxHashMap<_, _>, Vec<Vec<_>>)| {
-            let new = new.into_iter().flatten();
-            new.filter_map(|(class, occurrence)| keep(part, class, occurrence))
+        let hashes: Vec<Vec<u64>> = shown.par_iter().map(|each| each.iter().map(hash).collect()).collect();
+        let take = |(number, part): (usize, &mut Part)| {
+            let all = hashes.iter().flatten().zip(shown.iter().flatten());
+            let own = all.filter(|(hash, _)| (**hash >> 32) as usize % PARTS == number);
+            own.filter_map(|(hash, (class, occurrence))| part.keep(*hash, class, *occurrence))
                 .count()
         };
-        self.parts.par_iter_mut().zip(all).map(take).sum()
+        let left_out = self.parts.par_iter_mut().enumerate().map(take).sum();
+        shown.into_par_iter().for_each(drop);
+        left_out
     }
 
     /// All, in order.
     pub(crate) fn in_order(self) -> Vec<(ClassKey, Occurrences)> {
-        let count = self.parts.iter().map(FxHashMap::len).sum();
-        let mut all: Vec<(ClassKey, Occurrences)> = Vec::with_capacity(count);
-        all.extend(self.parts.into_iter().flatten());
-        all.par_sort_unstable_by(|a, b| a.0.cmp(&b.0));
-        all
+        let all: Vec<&(ClassKey, Occurrences)> = self.parts.iter().flat_map(|part| &part.classes).collect();
+        let (paths, guards) = rayon::join(
+            || ranks(all.iter().filter_map(|(class, _)| class.path.as_ref())),
+            || ranks(all.iter().map(|(class, _)| &class.guards)),
+        );
+        // Most are told apart by these numbers, without a look at what they point to.
+        let beginning = |class: &ClassKey| {
+            let path = class.path.as_ref().map(|path| paths[&address(path)]);
+            (class.root, path, class.cell)
+        };
+        let rest = |c: &ClassKey| (c.tag, c.size, c.kind, c.atomic, c.of_lock, guards[&address(&c.guards)]);
+        let mut all: Vec<_> = all.into_par_iter().map(|each| (beginning(&each.0), each)).collect();
+        all.par_sort_unstable_by(|(x, (a, _)), (y, (b, _))| {
+            x.cmp(y).then_with(|| rest(a).cmp(&rest(b))).then_with(|| a.cmp(b))
+        });
+        all.into_par_iter().map(|(_, each)| each.clone()).collect()
     }
 }
 
-/// Adds one of a class; gives it back if the class has enough.
-fn keep(classes: &mut FxHashMap<ClassKey, Occurrences>, class: ClassKey, occurrence: Occurrence) -> Option<Occurrence> {
-    let kept = classes.entry(class).or_default();
-    if kept.iter().any(|o| o.site == occurrence.site) {
-        return None;
+impl Part {
+    /// Adds one of a class; gives it back if the class has enough.
+    fn keep(&mut self, hash: u64, class: &ClassKey, occurrence: Occurrence) -> Option<Occurrence> {
+        let is_it = |(other, at): &(u64, u32)| *other == hash && self.classes[*at as usize].0 == *class;
+        let place = self.places.entry(hash, is_it, |(hash, _)| *hash);
+        let at = place.or_insert((hash, self.classes.len() as u32)).get().1 as usize;
+        if at == self.classes.len() {
+            self.classes.push((class.clone(), Occurrences::new()));
+        }
+        let kept = &mut self.classes[at].1;
+        if kept.iter().any(|o| o.site == occurrence.site) {
+            return None;
+        }
+        match kept.len() < OCCURRENCES {
+            true => kept.push(occurrence),
+            false => return Some(occurrence),
+        }
+        None
     }
-    match kept.len() < OCCURRENCES {
-        true => kept.push(occurrence),
-        false => return Some(occurrence),
-    }
-    None
+}
+
+/// What tells paths, or guards, of classes apart: equal ones are held once ([`crate::interned`]).
+pub(crate) fn address<T>(held_once: &Arc<T>) -> usize {
+    Arc::as_ptr(held_once) as usize
+}
+
+/// The place of each in their order, by its address.
+fn ranks<'a, T: Ord + 'a>(all: impl Iterator<Item = &'a Arc<T>>) -> FxHashMap<usize, u32> {
+    let all: FxHashMap<usize, &Arc<T>> = all.map(|each| (address(each), each)).collect();
+    let mut all: Vec<&Arc<T>> = all.into_values().collect();
+    all.sort_unstable();
+    all.into_iter().map(address).zip(0..).collect()
 }
 
 /// The classes of an access; none if no other thread can make a conflicting one.
@@ -145,6 +171,7 @@ pub fn classes(
         SymbolicValue::May(name, _) => Some(name),
         _ => None,
     };
+    let of_lock = is_of_lock(subject, event);
     let class = |path: Option<&Path>| ClassKey {
         root,
         guards: subject.guards(&guard::guards(&event.way.locks, path, merged, is_single)),
@@ -154,6 +181,7 @@ pub fn classes(
         size: event.size,
         kind: event.kind,
         atomic: event.atomic || event.volatile && subject.volatile_is_marked,
+        of_lock,
         threads: event.way.threads.clone(),
         barriers: event.way.barriers,
         waited: [event.way.waited, event.way.settled],
@@ -166,6 +194,12 @@ pub fn classes(
     }
     let visible = |path: &&Path| is_visible(subject, event, path, cell);
     paths.iter().filter(visible).map(|path| class(Some(path))).collect()
+}
+
+/// Whether an access is what a call does to a lock or condition itself.
+pub(crate) fn is_of_lock(subject: &Subject<'_>, event: &AccessEvent<'_>) -> bool {
+    let call = (event.size == 1).then(|| subject.modelled_call(event.site)).flatten();
+    call.is_some_and(|(model, _)| model.uses.or(model.resets).is_some())
 }
 
 /// Whether another thread may reach the memory.

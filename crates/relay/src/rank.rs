@@ -8,6 +8,7 @@ use crate::access_path::{Root, Site};
 use crate::execution::AccessKind;
 use crate::guard::{self, GuardName};
 use crate::guarded_access::{ClassKey, Occurrence, Occurrences};
+use crate::hand_over::HandOvers;
 use crate::models::RootKind;
 use crate::subject::Subject;
 use crate::thread_root::Start;
@@ -15,8 +16,9 @@ use crate::top_down::TopDown;
 use crate::unsharing;
 use crate::waited::Waited;
 use crate::warning::object_of;
+use deadheat_ir::SymbolId;
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::collections::{BTreeSet, HashMap};
+use smallvec::SmallVec;
 
 /// Which of RELAY's filters would remove a warning.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,52 +45,65 @@ impl Filters {
 pub struct Rank {
     /// Higher is more likely.
     pub score: i32,
-    /// A likelier warning is about the same object.
+    /// It does not stand for its object: a likelier warning does, or something speaks for an order of its accesses.
     pub further: bool,
     /// What speaks for it and against it, most important first.
-    pub reasons: Vec<&'static str>,
+    pub reasons: SmallVec<[&'static str; 8]>,
     /// RELAY's filters.
     pub filters: Filters,
 }
 
-/// How many different objects each points-to class stands for, and how often each object is accessed under a lock.
+/// Which points-to classes stand for several objects, and how often each object is accessed under a lock.
 #[derive(Debug, Default)]
 pub struct Sizes<'a> {
-    objects: HashMap<u32, usize>,
-    guarded: HashMap<Root, (usize, usize)>,
+    several: FxHashSet<u32>,
+    guarded: FxHashMap<Root, (usize, usize)>,
     /// Classes of each statement, and how many of them hold each lock.
     at: FxHashMap<Site, (usize, FxHashMap<&'a GuardName, usize>)>,
     /// Accesses to what was taken out of a shared structure.
     unshared: FxHashSet<Site>,
+    hand_overs: HandOvers,
+    /// The root that writes each object, if only one does.
+    writers: FxHashMap<Root, Option<usize>>,
 }
 
 impl<'a> Sizes<'a> {
     /// Of these classes.
     pub fn of(subject: &Subject<'_>, classes: &[(&'a ClassKey, &'a Occurrences)]) -> Sizes<'a> {
-        let mut roots: HashMap<u32, BTreeSet<Root>> = HashMap::new();
+        let mut roots: FxHashMap<u32, Root> = FxHashMap::default();
         let mut sizes = Sizes {
             unshared: unsharing::accesses(subject),
             ..Sizes::default()
         };
-        for (class, occurrences) in classes {
+        for (class, occurrences) in classes.iter().filter(|(class, _)| !class.of_lock) {
             for occurrence in *occurrences {
                 let (all, holding) = sizes.at.entry(occurrence.site).or_default();
                 *all += 1;
-                let names: FxHashSet<&GuardName> = class.guards.iter().map(|g| &g.name).collect();
-                names
-                    .into_iter()
-                    .for_each(|name| *holding.entry(name).or_default() += 1);
+                for same in class.guards.chunk_by(|g, h| g.name == h.name) {
+                    *holding.entry(&same[0].name).or_default() += 1;
+                }
             }
-            if let (Some(cell), Some(path)) = (class.cell, &class.path) {
-                roots.entry(cell.class).or_default().insert(path.root);
+            if let (Some(cell), Some(path)) = (class.cell, &class.path)
+                && *roots.entry(cell.class).or_insert(path.root) != path.root
+            {
+                sizes.several.insert(cell.class);
             }
             if let Some(root) = object_of(class) {
+                if class.kind != AccessKind::Read {
+                    let only = sizes.writers.entry(root).or_insert(Some(class.root));
+                    only.take_if(|writer| *writer != class.root);
+                }
                 let (guarded, all) = sizes.guarded.entry(root).or_default();
                 *all += occurrences.len();
                 *guarded += if class.guards.is_empty() { 0 } else { occurrences.len() };
             }
         }
-        sizes.objects = roots.into_iter().map(|(class, roots)| (class, roots.len())).collect();
+        let at = &sizes.at;
+        let is_guarded = |site| {
+            at.get(&site)
+                .is_some_and(|(all, holding)| holding.values().any(|n| n == all))
+        };
+        sizes.hand_overs = HandOvers::of(subject, &|site| at.contains_key(&site), &is_guarded);
         sizes
     }
 
@@ -103,9 +118,27 @@ impl<'a> Sizes<'a> {
     }
 }
 
+/// What speaks for an order of two statements that the analysis does not know of.
+pub fn order(found: &TopDown, sizes: &Sizes<'_>, sides: [(&ClassKey, Occurrence); 2]) -> Option<&'static str> {
+    let [a, b] = sides;
+    if sizes.hand_overs.at_first_use(a.1.site, b.1.site) {
+        return Some("the variable is only written where it is found unset under a lock, and read after that test");
+    }
+    // One of several that raises a flag says nothing of the others.
+    let by_flag = |(class, first): (&ClassKey, Occurrence), second: Occurrence| {
+        let is_own = |flag: SymbolId| sizes.writers.get(&Root::Global(flag.number())) == Some(&Some(class.root));
+        !found.roots[class.root].many && sizes.hand_overs.by_flag(first.site, second.site, is_own)
+    };
+    (by_flag(a, b.1) || by_flag(b, a.1))
+        .then_some("one side comes before a flag is raised that the other has seen under a lock")
+}
+
 /// What two statements weigh beside their classes: a call through a pointer leads to more functions than it does in a
 /// run, so a lock that is missing only behind one is doubtful; and so is a race for what one side has taken for itself.
 pub fn doubt(found: &TopDown, sizes: &Sizes<'_>, sides: [(&ClassKey, Occurrence); 2]) -> Option<(i32, &'static str)> {
+    if let Some(reason) = order(found, sizes, sides) {
+        return Some((-80, reason));
+    }
     let doubtful = |(class, at): (&ClassKey, Occurrence), other: &ClassKey| {
         !found.contexts[at.context as usize].certain && sizes.is_missed(at.site, class, other)
     };
@@ -223,7 +256,7 @@ pub fn rank(found: &TopDown, sizes: &Sizes<'_>, a: &ClassKey, b: &ClassKey) -> R
     let large = [a, b]
         .iter()
         .filter_map(|c| c.cell)
-        .any(|c| sizes.objects.get(&c.class).is_some_and(|n| *n > 1));
+        .any(|c| sizes.several.contains(&c.class));
     let large = large && !same_object;
     weigh(
         !same_object,
