@@ -47,6 +47,8 @@ const REPEATS: usize = 5;
 pub enum Mode {
     /// Built by clang.
     Native,
+    /// The same on one core, as runs under control are: with that core's cache alone, and nobody to contend with.
+    OneCore,
     /// Built by clang with ThreadSanitizer.
     Tsan,
     /// Built by deadheat, run by itself.
@@ -61,8 +63,9 @@ pub enum Mode {
 
 impl Mode {
     /// All modes, in the order of the table. Run 2 needs what run 1 of the same round found.
-    pub const ALL: [Mode; 6] = [
+    pub const ALL: [Mode; 7] = [
         Mode::Native,
+        Mode::OneCore,
         Mode::Tsan,
         Mode::Off,
         Mode::Phase2,
@@ -71,12 +74,13 @@ impl Mode {
     ];
 
     /// Modes that differ by less than two runs of one of them may on a shared host.
-    const CLOSE: [Mode; 3] = [Mode::Native, Mode::Off, Mode::Phase2];
+    const CLOSE: [Mode; 4] = [Mode::Native, Mode::OneCore, Mode::Off, Mode::Phase2];
 
     /// Name in the table.
     pub fn name(self) -> &'static str {
         match self {
             Mode::Native => "native",
+            Mode::OneCore => "native, one core",
             Mode::Tsan => "TSan",
             Mode::Off => "sites off",
             Mode::Phase2 => "phase 2",
@@ -93,7 +97,7 @@ pub struct Measured {
     /// What it is measured for.
     pub role: Role,
     /// Samples of each mode, in the order of [`Mode::ALL`].
-    pub samples: [Vec<Sample>; 6],
+    pub samples: [Vec<Sample>; 7],
     /// Granules that run 1 flagged.
     pub granules: usize,
 }
@@ -165,7 +169,7 @@ fn measure_kernel(
     for round in 0..=runs {
         eprintln!("{name}: round {round} of {runs}");
         let mut flagged = Default::default();
-        let mut samples: [Vec<Sample>; 6] = Default::default();
+        let mut samples: [Vec<Sample>; 7] = Default::default();
         let close = Mode::CLOSE.into_iter().cycle().take(REPEATS * Mode::CLOSE.len());
         for mode in close.chain(Mode::ALL.into_iter().filter(|mode| !Mode::CLOSE.contains(mode))) {
             let (sample, printed) = kernel.run(mode, &mut flagged)?;

@@ -74,7 +74,7 @@ impl Kernel {
     /// Runs the kernel in a mode; what it took, and what it printed. `flagged` goes from run 1 to run 2.
     pub fn run(&self, mode: Mode, flagged: &mut Granules) -> Result<(Sample, String), Box<dyn Error>> {
         let watch = match mode {
-            Mode::Native | Mode::Tsan | Mode::Off => None,
+            Mode::Native | Mode::OneCore | Mode::Tsan | Mode::Off => None,
             Mode::Phase2 => Some(plan::Mode::Confirm(self.targets.clone())),
             Mode::Run1 => Some(plan::Mode::Granules {
                 per_signature: PER_SIGNATURE,
@@ -85,7 +85,8 @@ impl Kernel {
             }),
         };
         let program = match mode {
-            Mode::Native => &self.native,
+            Mode::Native => self.native.as_path(),
+            Mode::OneCore => Path::new("taskset"),
             Mode::Tsan => &self.tsan,
             _ => &self.deadheat,
         };
@@ -105,6 +106,9 @@ impl Kernel {
             None => &[],
         };
         let mut command = Command::new(program);
+        if mode == Mode::OneCore {
+            command.args(["-c", super::starts::CORE]).arg(&self.native);
+        }
         command.envs(variables.iter().copied());
         let sample = measure::run(&command, &self.output)?;
         if !variables.is_empty() {

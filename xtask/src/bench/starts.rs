@@ -23,7 +23,7 @@ const RUNS_OF_TURNS: usize = 20;
 /// Runs of a round, of each kind.
 const RUNS: usize = 400;
 /// The core.
-const CORE: &str = "0";
+pub const CORE: &str = "0";
 /// First argument of the process that starts a program by itself.
 pub const FLAG: &str = "--start";
 

@@ -9,7 +9,7 @@ use super::{Measured, Mode, Role};
 
 /// Sites off, of native CPU.
 const OFF: f64 = 1.20;
-/// Phase 2, of native CPU.
+/// Phase 2, of native CPU on one core.
 const PHASE_2: f64 = 1.25;
 /// Run 1, of TSan's CPU, on each kernel.
 const RUN_1: f64 = 0.7;
@@ -143,20 +143,20 @@ fn table(text: &mut String, title: &str, results: &[Measured], cell: impl Fn(&Me
 fn targets(text: &mut String, results: &[Measured]) {
     let _ = writeln!(
         text,
-        "## Targets\n\n| kernel | sites off / native | phase 2 / native | run 1 / TSan | runs 1 + 2 / TSan | memory / TSan's | granules |"
+        "## Targets\n\n| kernel | sites off / native | phase 2 / native on one core | run 1 / TSan | runs 1 + 2 / TSan | memory / TSan's | granules |"
     );
     let _ = writeln!(text, "|---|---|---|---|---|---|---|");
     let of_checks = || results.iter().filter(|m| m.role != Role::Lock);
     for m in of_checks() {
         let most = |ratio: f64, limit: f64| format!("{ratio:.2}{}", if ratio <= limit { "" } else { " **over**" });
-        let of_native = |mode, limit| match m.role {
-            Role::Compute => most(m.cpu(&[mode], Mode::Native), limit),
-            _ => format!("({:.2})", m.cpu(&[mode], Mode::Native)),
+        let of_native = |mode, native, limit| match m.role {
+            Role::Compute => most(m.cpu(&[mode], native), limit),
+            _ => format!("({:.2})", m.cpu(&[mode], native)),
         };
         let memory = m.memory(Mode::Run1).max(m.memory(Mode::Run2)) / m.memory(Mode::Tsan);
         let cells = [
-            of_native(Mode::Off, OFF),
-            of_native(Mode::Phase2, PHASE_2),
+            of_native(Mode::Off, Mode::Native, OFF),
+            of_native(Mode::Phase2, Mode::OneCore, PHASE_2),
             most(m.cpu(&[Mode::Run1], Mode::Tsan), RUN_1),
             most(m.cpu(&[Mode::Run1, Mode::Run2], Mode::Tsan), BOTH),
             most(memory, 1.0),
