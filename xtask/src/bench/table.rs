@@ -197,7 +197,7 @@ mod tests {
             memory: 10.0 * cpu,
         };
         let of = |cpu: f64| vec![sample(cpu), sample(9.0 * cpu), sample(cpu / 2.0)];
-        let samples = [1.0, 4.0, 1.1, 1.5, 2.0, 1.0].map(of);
+        let samples = [1.0, 1.0, 4.0, 1.1, 1.5, 2.0, 1.0].map(of);
         let measured = Measured {
             kernel: "matmul",
             role: Role::Compute,
