@@ -210,7 +210,7 @@ mod tests {
         };
         let text = text(&[measured], Some(&rates), 3);
         assert!(
-            text.contains("| matmul | 1.000 s | 4.00 | 1.10 | 1.50 | 2.00 | 1.00 |"),
+            text.contains("| matmul | 1.000 s | 1.00 | 4.00 | 1.10 | 1.50 | 2.00 | 1.00 |"),
             "{text}"
         );
         assert!(
