@@ -1,7 +1,7 @@
-//@ expect: real
+//@ expect: real crash
 //@ stages: hunt scan
 //@ stdin: 5\n
-// scanf writes where its arguments say, realloc reads the block that it is given.
+// scanf writes where its arguments say, realloc reads its block; in ordinary runs the worker writes to that after it was moved.
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
