@@ -1,7 +1,7 @@
-//@ expect: real crash
+//@ expect: real
 //@ stages: hunt scan
 //@ stdin: 5\n
-// scanf writes where its arguments say, realloc reads its block; in ordinary runs the worker writes to that after it was moved.
+// scanf writes where its arguments say, realloc reads the block that it is given.
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +21,7 @@ int main(void) {
     pthread_create(&t, 0, worker, block);
     if (scanf("%d", &number) == 1) // RACE!(a)
         untouched++;
-    block = realloc(block, 8 * sizeof *block); // RACE!(b)
+    block = realloc(block, 3 * sizeof *block); // RACE!(b)
     pthread_join(t, 0);
     return block == 0;
 }
