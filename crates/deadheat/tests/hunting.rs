@@ -43,6 +43,30 @@ const LOOP: &str = "#include <poll.h>\n#include <pthread.h>\n#include <sys/event
     pthread_join(t, 0); return 0; }\n";
 
 #[test]
+fn a_use_after_free_does_not_hide_a_fault_by_way_of_another_block() {
+    let place = Place::new("two-freed");
+    let source = r#"#include <stdlib.h>
+void *volatile first;
+char **volatile second;
+int main(void) {
+    first = malloc(64);
+    free(first);
+    free(first);
+    second = calloc(8, 8);
+    free(second);
+    return *second[4];
+}
+"#;
+    place.build_with("cc", "two.c", source, &["-O0", "--frontend=clang"]);
+    let (status, told) = place.run(&["hunt", "--", "./two"]);
+    assert_eq!(status, 1, "{told}");
+    assert!(
+        told.contains("harmful double free") && told.contains("harmful use after free"),
+        "{told}"
+    );
+}
+
+#[test]
 fn a_loop_that_waits_for_itself_repeats() {
     let place = Place::new("loop");
     place.build("loop", LOOP);

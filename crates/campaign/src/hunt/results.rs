@@ -44,6 +44,22 @@ pub(super) struct Judged {
 /// A finding and the execution that shows it.
 pub(super) type Found = (Finding, Option<Execution>);
 
+/// What ordinary runs come to, each once: a crash by way of a freed block is told as the fault, and that as the use of a
+/// block which was freed at the same place, where one was seen.
+fn in_every_run<'a>(crash: Option<&'a BadRun>, uses: &'a [Option<BadRun>]) -> impl Iterator<Item = &'a BadRun> {
+    let uses = move || uses.iter().flatten();
+    let faults = |end: &BadRun| end.shown.run.records.freed_uses[0].kind == FreedUseKind::Fault;
+    let freed = |end: &'a BadRun| match &end.outcome {
+        Outcome::FreedUse { place, .. } => place.freed.as_ref(),
+        _ => None,
+    };
+    let told = move |fault: &'a BadRun| uses().any(|end| !faults(end) && freed(end) == freed(fault));
+    let crash = crash.filter(|_| !uses().any(faults));
+    crash
+        .into_iter()
+        .chain(uses().filter(move |end| !(faults(end) && told(end))))
+}
+
 impl Work<'_> {
     pub(super) fn report(mut self, judged: Judged, phase: &PhaseOne) -> Hunt {
         let Judged {
@@ -75,11 +91,7 @@ impl Work<'_> {
                 found.push((finding, Some(self.execution(&end.shown))));
             }
         }
-        // A fault by way of a freed block is told as the block's use, and once.
-        let faults = |end: &&BadRun| end.shown.run.records.freed_uses[0].kind == FreedUseKind::Fault;
-        let (faults, uses): (Vec<_>, Vec<_>) = ordinary_uses.iter().flatten().partition(faults);
-        let crash = crash.iter().filter(|_| faults.is_empty());
-        for end in crash.chain(if uses.is_empty() { &faults } else { &uses }.iter().copied()) {
+        for end in in_every_run(crash.as_ref(), ordinary_uses) {
             found.push((bad_end::crash(&mut names, end), Some(self.execution(&end.shown))));
         }
         // One that repeated stands for all at its statement.
