@@ -57,10 +57,10 @@ pub struct PhaseOne {
     pub inconclusive: u32,
     /// Schedules whose first run came to its end, and the longest time that one took.
     pub whole: u32,
-    /// Runs that exited without the runtime's knowledge.
-    pub unseen_ends: u32,
     /// See there.
     pub longest: Duration,
+    /// Runs that exited without the runtime's knowledge.
+    pub unseen_ends: u32,
     /// How the run under `fifo` ended.
     pub ordinary: Option<Ending>,
     /// How the runs under other schedules than `fifo` ended.
