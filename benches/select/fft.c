@@ -94,7 +94,7 @@ static void transpose(const number *from, number *to, long first, long last)
     for (long i = first; i < last; i++)
         for (long j = 0; j < rows; j++)
             to[j * rows + i] = from[i * rows + j];
-    transposed += last - first; // a count that nobody needs, without a lock
+    transposed += last - first; // without a lock: -t notices a lost update
 }
 
 static void twiddle(number *row, long i, int direction)
@@ -200,7 +200,7 @@ int main(int argc, char **argv)
     slave(NULL);
     for (int i = 1; i < threads; i++)
         pthread_join(thread[i], NULL);
-    if (test && fabs(checksum - before) > 1e-6 * n)
+    if (test && (fabs(checksum - before) > 1e-6 * n || transposed != 6 * rows))
         return 1;
     printf("%ld numbers, %.3f\n", n, x[1].re);
     return 0;

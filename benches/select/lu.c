@@ -141,7 +141,10 @@ static void compare_rows(int id)
 static void *slave(void *unused)
 {
     pthread_mutex_lock(&lock);
-    int id = next_thread++;
+    int id = next_thread;
+    pthread_mutex_unlock(&lock);
+    pthread_mutex_lock(&lock); // an atomicity violation: two threads may take one number, which -t notices
+    next_thread = id + 1;
     pthread_mutex_unlock(&lock);
     lu(id);
     if (sums)

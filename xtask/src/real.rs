@@ -142,6 +142,7 @@ fn one(
     }
     std::fs::create_dir_all(&directory)?;
     let bench = steps::Bench {
+        frontend: "pass",
         program,
         tool,
         input,

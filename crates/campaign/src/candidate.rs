@@ -1,6 +1,7 @@
 //! Candidates: suspicious pairs of statements, all copies merged.
 
 use crate::hash::Fnv;
+use crate::hunt::Earlier;
 use crate::site_index::SiteIndex;
 use crate::statement::Statement;
 use deadheat_confirm::candidate::meetings;
@@ -89,8 +90,8 @@ pub struct Candidates {
 }
 
 impl Candidates {
-    /// Adds the pairs of one run; says how many candidates are new.
-    pub fn add(&mut self, records: &Records, plan: &Plan, sites: &SiteIndex) -> usize {
+    /// Adds the pairs of one run; says how many candidates are new, to the earlier inputs too.
+    pub fn add(&mut self, records: &Records, plan: &Plan, sites: &SiteIndex, earlier: &Earlier) -> usize {
         // Of each process once.
         let mut contexts: HashMap<usize, Arc<Context>> = HashMap::new();
         let mut context = |process| {
@@ -102,7 +103,7 @@ impl Candidates {
             };
             contexts.entry(process).or_insert_with(of_process).clone()
         };
-        let before = self.by_statements.len();
+        let mut new = 0;
         // Inlining makes thousands of copies of a pair: each is named once, and once more if it is precise.
         let mut named = HashMap::new();
         for pair in &records.pairs {
@@ -128,9 +129,10 @@ impl Candidates {
                 continue;
             }
             let candidate = Candidate::new(first, second, pair.record.clone(), context(pair.process), sites);
+            new += usize::from(!earlier.has(&candidate));
             self.by_statements.insert(key, candidate);
         }
-        self.by_statements.len() - before
+        new
     }
 
     /// Number of candidates.

@@ -110,6 +110,20 @@ pub fn order(candidates: &[Candidate], sites: &SiteIndex) -> Order {
     arranged(&ranks)
 }
 
+impl Order {
+    /// Adds candidates that have had tries of their own with another input, and come behind those that it has: whether two
+    /// statements can meet, and whether that harms, may depend on the input. So those of an object share tries with this one.
+    pub fn add_shared(&mut self, candidates: &[Candidate], sites: &SiteIndex) {
+        let mut of_objects = BTreeMap::<Object, Vec<usize>>::new();
+        for (candidate, index) in candidates.iter().zip(self.causes.len()..) {
+            of_objects.entry(Object::of(candidate, sites)).or_default().push(index);
+            self.causes.push(index);
+        }
+        let groups = of_objects.values().flat_map(|all| all.chunks(MOST_TOGETHER));
+        self.together.extend(groups.map(<[usize]>::to_vec));
+    }
+}
+
 fn arranged(ranks: &[Rank]) -> Order {
     let all = turns(ranks);
     let ordered = all.iter().filter(|i| !ranks[**i].precise).count();

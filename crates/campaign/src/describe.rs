@@ -33,6 +33,15 @@ pub struct Described<'n> {
     told: HashSet<u64>,
 }
 
+/// What the tries of a candidate have shown.
+pub fn verdict(case: &Case) -> Verdict {
+    match (&case.shown, &case.harm) {
+        (Some(_), Some(_)) => Verdict::Harmful,
+        (Some(_), None) => Verdict::Real,
+        _ => Verdict::Suspected,
+    }
+}
+
 impl<'a> Names<'a> {
     /// For sites of these tables.
     pub fn new(sites: &'a SiteIndex) -> Names<'a> {
@@ -64,11 +73,7 @@ impl<'a> Names<'a> {
 
     /// The finding of a candidate after what its case has shown.
     pub fn race(&mut self, candidate: &Candidate, case: &Case) -> Finding {
-        let verdict = match (&case.shown, &case.harm) {
-            (Some(_), Some(_)) => Verdict::Harmful,
-            (Some(_), None) => Verdict::Real,
-            _ => Verdict::Suspected,
-        };
+        let verdict = verdict(case);
         let mut finding = Finding {
             id: String::new(),
             kind: FindingKind::DataRace,

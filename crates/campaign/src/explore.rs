@@ -365,7 +365,7 @@ impl Explorer<'_> {
             interrupted: self.plain.interrupted(),
             trouble,
             store: Some(directory),
-            reached: Vec::new(),
+            handed_on: Default::default(),
         })
     }
 }

@@ -1,20 +1,21 @@
 //! Detection and hunting over many inputs: under the chosen inputs only, and in their chosen functions only.
 //!
-//! The cheapest input comes first, so that what several reach is confirmed under the cheapest; what was shown under one
-//! is not tried again under another. What is found names its input, and the others that reach it.
+//! The cheapest input comes first, and a candidate belongs to the first input that predicts it: so what several reach has
+//! its own tries under the cheapest, and shared ones under the others. What is found names its input, and the others that reach it.
 
 use crate::explored_input::told;
-use crate::hunt::{Hunt, HuntError, Options, hunt};
+use crate::hunt::{Earlier, HandedOn, Hunt, HuntError, Options, hunt};
 use crate::inputs;
 use crate::left_out::{self, Reading};
 use crate::measuring::{Inputs, measure};
 use crate::selecting::{self, Granularity};
 use crate::store::{self, Store};
 use deadheat_confirm::Program;
-use deadheat_model::{SiteId, Verdict};
+use deadheat_model::Verdict;
 use deadheat_pairs::{Chosen, PairSet};
-use deadheat_report::finding::{self, Finding, Report, Stats};
+use deadheat_report::finding::{self, ChosenInput, Finding, Report, Stats};
 use deadheat_report::selection::SelectionReport;
+use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
@@ -120,70 +121,43 @@ pub fn over_inputs(
         let steps = |c: &Chosen| inputs.inputs[c.input].measured.as_ref().map_or(0, |m| m.steps);
         chosen.sort_by_key(|c| (steps(c), c.input));
     }
-    let mut findings: Vec<Finding> = Vec::new();
-    let mut stats = Stats::default();
-    let mut trouble = None;
-    let mut proven: Vec<String> = Vec::new();
-    let mut interrupted = false;
+    let mut found = Found {
+        notices,
+        ..Found::default()
+    };
+    let mut earlier = Arc::<Earlier>::default();
     for (n, one) in chosen.iter().enumerate() {
         let input = &inputs.inputs[one.input];
         let rest = (chosen.len() - n) as u32;
         let left = clocked.map(|b| b.saturating_sub(begun.elapsed()) / rest);
         if left.is_some_and(|left| left.is_zero()) {
-            stats.stopped = Some(format!(
+            found.stats.stopped = Some(format!(
                 "the budget is used up: {rest} of {} inputs were left out",
                 chosen.len()
             ));
             break;
         }
-        let functions: Option<Arc<[SiteId]>> = (!full).then(|| inputs.entries(input, &one.functions).into());
         let options = Options {
             budget: left.or(options.budget),
-            functions,
-            proven: proven.as_slice().into(),
+            functions: (!full).then(|| inputs.watched(input, &one.functions).into()),
+            earlier: earlier.clone(),
             ..options.clone()
         };
-        match hunt(input.program.clone(), &options) {
+        let hunted = hunt(input.program.clone(), &options);
+        drop(options);
+        match hunted {
             Ok(hunt) => {
-                trouble = trouble.or(hunt.trouble);
-                interrupted |= hunt.interrupted;
-                stats.take_in(&hunt.report.stats);
-                for notice in hunt.report.notices {
-                    if !notices.contains(&notice) {
-                        notices.push(notice);
-                    }
-                }
-                let id = input.input.id();
-                for finding in hunt.report.findings {
-                    if finding.verdict > Verdict::Suspected {
-                        proven.push(finding.fingerprint.clone());
-                    }
-                    let own = told(id.clone(), program, &input.program);
-                    merge(
-                        &mut findings,
-                        Finding {
-                            input: finding.input.or(Some(own)),
-                            ..finding
-                        },
-                    );
-                }
-                // Candidates that were left out, being shown already, are reached here too.
-                for fingerprint in hunt.reached {
-                    if let Some(known) = findings.iter_mut().find(|f| f.fingerprint == fingerprint) {
-                        reach(known, &id);
-                    }
-                }
+                hand_on(Arc::make_mut(&mut earlier), &hunt, full);
+                found.take_in(hunt, &told(input.input.id(), program, &input.program));
             }
-            Err(HuntError::Interrupted) => {
-                interrupted = true;
-                break;
-            }
-            Err(error) => notices.push(format!("input {}: {error}", input.input.id())),
+            Err(HuntError::Interrupted) => found.interrupted = true,
+            Err(error) => found.notices.push(format!("input {}: {error}", input.input.id())),
         }
-        if interrupted {
+        if found.interrupted {
             break;
         }
     }
+    let mut stats = found.stats;
     stats.runs += inputs.runs;
     stats.seconds = begun.elapsed().as_secs_f64();
     let own = options.input(program)?;
@@ -194,39 +168,88 @@ pub fn over_inputs(
             args: program.args.iter().map(|a| a.to_string_lossy().into_owned()).collect(),
             hash: format!("{:016x}", own.program),
         },
-        findings,
+        findings: found.findings.into_values().map(tidied).collect(),
         stats,
-        notices,
+        notices: found.notices,
     };
     report.sort();
     Ok(Hunt {
         report,
-        interrupted,
-        trouble,
+        interrupted: found.interrupted,
+        trouble: found.trouble,
         store: Some(directory(program, options)),
-        reached: Vec::new(),
+        handed_on: HandedOn::default(),
     })
 }
 
-/// Notes that a finding's statements are reached under this input too.
-fn reach(finding: &mut Finding, id: &str) {
-    if finding.input.as_ref().is_some_and(|own| own.id != id) && !finding.inputs.iter().any(|i| i == id) {
-        finding.inputs.push(id.into());
+/// Notes for the next input what a hunt came to. Without a selection that is only what needs no proof any more.
+fn hand_on(earlier: &mut Earlier, hunt: &Hunt, full: bool) {
+    earlier.sites = hunt.handed_on.sites.clone();
+    let shown = hunt.report.findings.iter().filter(|f| f.verdict > Verdict::Suspected);
+    for finding in shown {
+        let known = earlier
+            .shown
+            .entry(finding.fingerprint.clone())
+            .or_insert(finding.verdict);
+        *known = finding.verdict.max(*known);
+    }
+    if !full {
+        earlier.assigned.extend(hunt.handed_on.assigned.iter().cloned());
+        earlier.barren = hunt.handed_on.barren;
+    }
+}
+
+/// What the hunts so far came to.
+#[derive(Default)]
+struct Found {
+    /// By their fingerprints.
+    findings: BTreeMap<String, Finding>,
+    stats: Stats,
+    notices: Vec<String>,
+    /// Those of the hunts.
+    told: HashSet<String>,
+    trouble: Option<String>,
+    interrupted: bool,
+}
+
+impl Found {
+    fn take_in(&mut self, hunt: Hunt, input: &ChosenInput) {
+        self.trouble = self.trouble.take().or(hunt.trouble);
+        self.interrupted |= hunt.interrupted;
+        self.stats.take_in(&hunt.report.stats);
+        let notices = hunt.report.notices.into_iter();
+        self.notices
+            .extend(notices.filter(|notice| self.told.insert(notice.clone())));
+        for mut finding in hunt.report.findings {
+            finding.input.get_or_insert_with(|| input.clone());
+            if let Some(known) = self.findings.remove(&finding.fingerprint) {
+                finding = merged(known, finding);
+            }
+            self.findings.insert(finding.fingerprint.clone(), finding);
+        }
+        for fingerprint in &hunt.handed_on.left_out {
+            if let Some(known) = self.findings.get_mut(fingerprint) {
+                known.inputs.push(input.id.clone());
+            }
+        }
     }
 }
 
 /// The stronger verdict stands, of equal ones the first; the other input is noted.
-fn merge(all: &mut Vec<Finding>, finding: Finding) {
-    let Some(known) = all.iter_mut().find(|f| f.fingerprint == finding.fingerprint) else {
-        return all.push(finding);
-    };
-    let (mut better, other) = if known.verdict >= finding.verdict {
-        (known.clone(), finding)
+fn merged(first: Finding, second: Finding) -> Finding {
+    let (mut better, other) = if first.verdict >= second.verdict {
+        (first, second)
     } else {
-        (finding, known.clone())
+        (second, first)
     };
-    for id in other.input.iter().map(|i| &i.id).chain(&other.inputs) {
-        reach(&mut better, id);
-    }
-    *known = better;
+    better.inputs.extend(other.input.map(|input| input.id));
+    better.inputs.extend(other.inputs);
+    better
+}
+
+/// A finding that names each input once.
+fn tidied(mut finding: Finding) -> Finding {
+    let mut named: HashSet<String> = finding.input.iter().map(|own| own.id.clone()).collect();
+    finding.inputs.retain(|id| named.insert(id.clone()));
+    finding
 }

@@ -5,6 +5,7 @@
 //! number of jobs. Whatever stops it (budget, interrupt, a full disk), what was found is reported.
 
 mod always;
+mod earlier;
 mod early;
 mod options;
 mod ordinary;
@@ -13,12 +14,13 @@ mod stored;
 mod suppressed;
 mod suspects;
 
+pub use earlier::{Earlier, HandedOn};
 pub use options::{Extent, Hunt, HuntError, Options};
 
 use crate::candidate::Candidate;
 use crate::cause;
 use crate::confirmation;
-use crate::describe::Names;
+use crate::describe::{self, Names};
 use crate::exploration::{self, Explored};
 use crate::input::Input;
 use crate::known_code;
@@ -35,7 +37,7 @@ use deadheat_confirm::judge::Judge;
 use deadheat_confirm::minimise::Minimiser;
 use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{BadEnd, Baseline, Case, Isolation, Outcome, Program, Stage, StageOptions};
-use deadheat_model::SiteId;
+use deadheat_model::{SiteId, Verdict};
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -70,11 +72,13 @@ struct Work<'a> {
     detecting: Duration,
     /// Time of what follows it.
     confirming: Duration,
+    /// Of that, the time of undirected runs.
+    exploring: Duration,
     trouble: Option<String>,
     /// Different causes that the candidates have.
     causes: usize,
-    /// Candidates that were shown with another input.
-    reached: Vec<String>,
+    /// See [`HandedOn::left_out`].
+    left_out: Vec<String>,
     /// What was tried before phase 1 was done.
     early: early::Early,
     /// What the user does not want to hear of.
@@ -167,8 +171,9 @@ pub fn hunt(program: Program, options: &Options) -> Result<Hunt, HuntError> {
         failures,
         detecting: Duration::ZERO,
         confirming: Duration::ZERO,
+        exploring: Duration::ZERO,
         causes: 0,
-        reached: Vec::new(),
+        left_out: Vec::new(),
         early: early::Early::default(),
         suppressed: suppressed::Suppressed::default(),
     };
@@ -191,6 +196,7 @@ fn plain_failures(stage: &Stage, baseline: &Baseline, runs: u32) -> Result<u32, 
 fn rules(options: &Options) -> Rules {
     let mut rules = Rules::new(options.seed);
     rules.switch = options.switch;
+    rules.tries = options.tries.unwrap_or(rules.tries);
     if let Some(runs) = options.runs {
         (rules.tries, rules.early) = (runs.max(1), false);
     }
@@ -203,7 +209,7 @@ impl Work<'_> {
     }
 
     fn go(mut self) -> Hunt {
-        let mut phase = PhaseOne::default();
+        let mut phase = PhaseOne::after(self.options.earlier.clone());
         phase.functions.clone_from(&self.options.functions);
         let started = Instant::now();
         let (mut candidates, mut cycles) = match &self.options.extent {
@@ -211,7 +217,8 @@ impl Work<'_> {
             _ => self.predict(&mut phase),
         };
         self.suppress(&mut candidates, &mut cycles, &phase);
-        self.detecting = started.elapsed();
+        // Early runs are none of detection.
+        self.detecting = started.elapsed().saturating_sub(self.confirming);
         let started = Instant::now();
         self.notices.extend(std::mem::take(&mut phase.limits).told());
         let foreign: std::collections::BTreeSet<&str> = phase.sites.foreign().collect();
@@ -229,12 +236,17 @@ impl Work<'_> {
             self.notices.push(told.into());
         }
         self.progress.candidates(candidates.len());
-        let mut order = cause::order(&candidates, &phase.sites);
+        let earlier = &self.options.earlier;
+        candidates.sort_by_cached_key(|c| earlier.has(c));
+        let own = candidates.partition_point(|c| !earlier.has(c));
+        let mut order = cause::order(&candidates[..own], &phase.sites);
         self.causes = order.different;
         if self.options.runs.is_some() {
             // Exactly so many tries for each: none is shared.
             order.alone.extend(order.together.drain(..).flatten());
         }
+        order.add_shared(&candidates[own..], &phase.sites);
+        let shared = own..candidates.len();
         let suspicious: Arc<[SiteId]> = exploration::watched(candidates.iter().map(|c| &c.targets)).first.into();
         let mut cases: Vec<Case> = candidates.iter().map(|c| self.case(c, &phase)).collect();
         let mut rings: Vec<CycleCase> = cycles.iter().map(|c| self.cycle_case(c)).collect();
@@ -255,10 +267,19 @@ impl Work<'_> {
             self.confirm_cycles(&cycles, &mut rings, &phase);
             self.confirm(&candidates, &mut cases, &order, &phase, !suspects.cases.is_empty());
             self.confirm_suspects(&mut suspects, &mut candidates, &mut cases, &mut bad, &phase);
+            let begun = Instant::now();
             explored.take_in(self.explore(&cases, &phase));
+            self.exploring = begun.elapsed();
             explored.bad.retain(|e| !e.is_among(&bad));
             bad.append(&mut explored.bad);
             self.minimise(&mut cases, &mut rings, &mut bad);
+        }
+        // What shows no more here stays the other input's.
+        for index in shared.rev() {
+            if describe::verdict(&cases[index]) <= self.options.earlier.verdict(&candidates[index]) {
+                self.left_out.push(candidates.remove(index).fingerprint());
+                bad.append(&mut cases.remove(index).bad);
+            }
         }
         let misuses = self.judge_misuses();
         self.judge_ordinary_uses(&mut ordinary_uses);
@@ -270,7 +291,7 @@ impl Work<'_> {
             Some(AlwaysBad::Crash(always)) => crash = Some(always),
             None => {}
         }
-        self.confirming = started.elapsed();
+        self.confirming += started.elapsed();
         self.progress.finish();
         let judged = results::Judged {
             candidates,
@@ -311,7 +332,9 @@ impl Work<'_> {
             if self.options.extent == Extent::Detect || self.baseline.has_one_schedule() {
                 break;
             }
+            let started = Instant::now();
             self.try_early(phase);
+            self.confirming += started.elapsed();
         }
         if phase.whole == 0 && self.trouble.is_none() && !self.interrupted() {
             self.trouble = Some(match phase.schedules {
@@ -326,23 +349,17 @@ impl Work<'_> {
             });
         }
         let cycles = std::mem::take(&mut phase.cycles);
-        let (cycles, left_out) = cycles.in_order(&mut Names::new(&phase.sites));
+        let (mut cycles, left_out) = cycles.in_order(&mut Names::new(&phase.sites));
         if left_out > 0 {
             phase.limits.say(format!(
                 "{left_out} predicted deadlocks were not tried: there are too many"
             ));
         }
-        let proven = |fingerprint: &String| self.options.proven.contains(fingerprint);
-        let mut reached = Vec::new();
+        let earlier = &self.options.earlier;
         let mut candidates = std::mem::take(&mut phase.candidates).in_order();
-        candidates.retain(|c| {
-            let known = Some(c.fingerprint()).filter(proven);
-            reached.extend(known.clone());
-            known.is_none()
-        });
-        let mut cycles = cycles;
-        cycles.retain(|c| !proven(&c.fingerprint));
-        self.reached = reached;
+        let others = candidates.extract_if(.., |c| earlier.verdict(c) == Verdict::Harmful);
+        self.left_out = others.map(|c| c.fingerprint()).collect();
+        cycles.retain(|c| !earlier.shown.contains_key(&c.fingerprint));
         (candidates, cycles)
     }
 
@@ -521,8 +538,7 @@ impl Work<'_> {
     /// Whether some pair harms, as this hunt showed or an earlier one.
     fn is_harmed(&self, cases: &[Case]) -> bool {
         let known = self.store.findings(self.input.program, self.input.hash());
-        let harms =
-            |f: &deadheat_report::Finding| f.verdict == deadheat_report::Verdict::Harmful && !f.accesses.is_empty();
+        let harms = |f: &deadheat_report::Finding| f.verdict == Verdict::Harmful && !f.accesses.is_empty();
         cases.iter().any(|c| c.harm.is_some()) || known.unwrap_or_default().iter().any(harms)
     }
 

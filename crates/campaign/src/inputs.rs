@@ -11,7 +11,7 @@ pub mod ctest;
 pub mod libtest;
 
 use crate::hash::Fnv;
-use crate::input::Input;
+use crate::input::{Input, hash_file};
 use crate::store::Store;
 use deadheat_confirm::Program;
 use std::ffi::{OsStr, OsString};
@@ -72,6 +72,8 @@ impl From<Vec<Program>> for List {
     }
 }
 
+/// The file that makes a directory a store.
+const STORE: &str = "store.sqlite";
 /// What says that inputs are the tests of a CTest build directory.
 const CTEST: &[u8] = b"ctest:";
 /// What says that inputs are the program's own tests.
@@ -80,13 +82,16 @@ const CARGO: &str = "cargo";
 /// The inputs that `from` names for this program.
 pub fn read(from: &Path, program: &Program) -> Result<List, InputsError> {
     let io = |e| InputsError::Read(from.into(), e);
-    let list = if let Some(directory) = from.as_os_str().as_bytes().strip_prefix(CTEST) {
+    let mut list = if let Some(directory) = from.as_os_str().as_bytes().strip_prefix(CTEST) {
         ctest::read(&std::path::absolute(OsStr::from_bytes(directory)).map_err(io)?, program)?
     } else if from == Path::new(CARGO) {
         libtest::read(program)?
     } else {
         named(&std::path::absolute(from).map_err(io)?, program)?.into()
     };
+    if !from.join(STORE).exists() {
+        list.programs.iter_mut().for_each(|own| note_settings(own, program));
+    }
     match list.programs.len() {
         0 => Err(InputsError::Empty(from.into())),
         n if n > MOST => Err(InputsError::TooMany(from.into())),
@@ -94,10 +99,26 @@ pub fn read(from: &Path, program: &Program) -> Result<List, InputsError> {
     }
 }
 
+/// Notes the variables that an input sets, which its name does not depend on otherwise. Another directory sets `PWD`, as in a shell.
+fn note_settings(own: &mut Program, base: &Program) {
+    if own.directory != base.directory {
+        own.environment.retain(|(name, _)| name != "PWD");
+        own.environment.push(("PWD".into(), own.directory.clone().into()));
+    }
+    let bytes = |text: &OsString| text.as_bytes().to_vec();
+    let set = own.environment.iter().filter(|v| !base.environment.contains(v));
+    let set = set.map(|(name, value)| (bytes(name), Some(bytes(value))));
+    let has = |name: &OsString| own.environment.iter().any(|(own, _)| own == name);
+    let removed = base.environment.iter().filter(|(name, _)| !has(name));
+    let changes: Vec<_> = set.chain(removed.map(|(name, _)| (bytes(name), None))).collect();
+    own.chosen.variables.extend(changes);
+    own.chosen.variables.sort();
+}
+
 /// The inputs of a store, directory or list.
 fn named(from: &Path, program: &Program) -> Result<Vec<Program>, InputsError> {
     let io = |e| InputsError::Read(from.into(), e);
-    Ok(if from.join("store.sqlite").exists() {
+    Ok(if from.join(STORE).exists() {
         stored(from, program)?
     } else if from.is_dir() {
         let files = files(from).map_err(io)?;
@@ -311,8 +332,8 @@ pub fn name(input: &Input, base: &Program) -> u64 {
     for argument in &program.args {
         let path = program.directory.join(argument);
         let small = path.metadata().is_ok_and(|m| m.is_file() && m.len() <= LARGEST);
-        if let Some(contents) = small.then(|| std::fs::read(&path).ok()).flatten() {
-            hash.bytes(&contents).bytes(&[0xff]);
+        if let Some(contents) = small.then(|| hash_file(&path).ok()).flatten() {
+            hash.bytes(&contents.to_le_bytes());
         }
     }
     hash.number()

@@ -4,13 +4,14 @@
 use crate::hunt::{HuntError, Options};
 use crate::input::Input;
 use crate::inputs;
+use crate::known_code;
 use crate::left_out::LeftOut;
 use crate::parts::Parts;
 use crate::progress::Progress;
 use crate::site_index::SiteIndex;
 use crate::store::{MeasuredInput, Store};
 use deadheat_confirm::candidate::Rules;
-use deadheat_confirm::{Isolation, Oracle, Outcome, Program, Run, Stage, StageOptions};
+use deadheat_confirm::{Isolation, Oracle, Outcome, Program, Records, Run, Stage, StageOptions};
 use deadheat_model::SiteId;
 use deadheat_pairs::PairSet;
 use deadheat_wire::plan::{Mode, Plan, Policy};
@@ -21,6 +22,9 @@ use std::time::{Duration, Instant};
 
 /// A run of measuring may take this long.
 const LIMIT: Duration = Duration::from_secs(60);
+
+/// A file, and whether its sites are calls.
+type Module = (String, bool);
 
 /// A function across inputs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -62,7 +66,9 @@ pub struct Inputs {
     /// All functions that ran.
     pub functions: Vec<Function>,
     /// Their places in files: module and entry.
-    places: Vec<(String, u32)>,
+    places: Vec<(Module, u32)>,
+    /// The sites of each list of modules that runs had.
+    indexes: HashMap<Vec<Module>, SiteIndex>,
     /// Runs made.
     pub runs: u64,
     /// Seconds of the whole.
@@ -90,26 +96,25 @@ impl Inputs {
         Ok(inputs)
     }
 
-    /// Entry sites of these functions as the runs of an input number them, ascending: a library that is loaded again
-    /// has another number each time.
-    pub fn entries(&self, one: &One, functions: &[u32]) -> Vec<SiteId> {
+    /// These functions as the plans of an input name them: a library that is loaded again has another number each time.
+    pub fn watched(&self, one: &One, functions: &[u32]) -> Vec<SiteId> {
         let modules = one.measured.as_ref().map_or(&[][..], |m| &m.modules);
-        let mut numbers: HashMap<&str, Vec<u16>> = HashMap::new();
+        let mut numbers: HashMap<&Module, Vec<u16>> = HashMap::new();
         for (module, number) in modules.iter().zip(0..) {
             numbers.entry(module).or_default().push(number);
         }
         let places = functions.iter().filter_map(|f| self.places.get(*f as usize));
-        let mut entries: Vec<_> = places
+        let entries: Vec<_> = places
             .flat_map(|(module, index)| {
-                let numbers = numbers.get(module.as_str()).into_iter().flatten();
+                let numbers = numbers.get(module).into_iter().flatten();
                 numbers.map(|module| SiteId {
                     module: *module,
                     index: *index,
                 })
             })
             .collect();
-        entries.sort_unstable();
-        entries
+        let index = self.indexes.get(modules);
+        index.map_or_else(Vec::new, |index| index.of_functions(entries))
     }
 }
 
@@ -133,7 +138,7 @@ pub fn measure(
         deadline: options.budget.filter(|_| options.runs.is_none()).map(|b| begun + b),
         interrupted: options.interrupted.clone(),
     };
-    let stage = Stage::new(base.clone(), stage_options)?;
+    let mut stage = Stage::new(base.clone(), stage_options)?;
     let mut inputs: Vec<(One, u64)> = Vec::new();
     for program in programs {
         let input = options.input(&program)?;
@@ -158,18 +163,22 @@ pub fn measure(
     let total = inputs.len();
     let next = AtomicUsize::new(0);
     let runs = AtomicUsize::new(0);
-    let measuring = Measuring {
-        stage: &stage,
-        options,
-        left_out: &left_out,
-        module: AtomicU32::new(0),
-    };
+    let module = AtomicU32::new(0);
+    // The first run tells whether the others can exchange their threads in user space.
+    if let Some((one, _)) = inputs.iter_mut().find(|(one, _)| one.measured.is_none()) {
+        let (made, records) = Measuring::new(&stage, options, &left_out, &module).one(one);
+        runs.fetch_add(made, Ordering::Relaxed);
+        if let Some(records) = records {
+            known_code::exchange_threads(&mut stage, &records);
+        }
+    }
+    let measuring = Measuring::new(&stage, options, &left_out, &module);
     let slots: Vec<Mutex<&mut One>> = inputs.iter_mut().map(|(one, _)| Mutex::new(one)).collect();
     let work = || {
         while let Some(slot) = slots.get(next.fetch_add(1, Ordering::Relaxed)) {
             let Ok(mut one) = slot.lock() else { continue };
-            if one.measured.is_none() && !stage.stopped() {
-                let made = measuring.one(&mut one);
+            if one.measured.is_none() && one.notices.is_empty() && !stage.stopped() {
+                let (made, _) = measuring.one(&mut one);
                 let done = runs.fetch_add(made, Ordering::Relaxed) + made;
                 progress.phase(&format!("measuring {total} inputs"), done as u64);
             }
@@ -216,17 +225,26 @@ struct Measuring<'a> {
     options: &'a Options,
     left_out: &'a LeftOut,
     /// The number of the program's file among the modules of a run, or [`NO_MODULE`]: known for sure only afterwards.
-    module: AtomicU32,
+    module: &'a AtomicU32,
 }
 
-impl Measuring<'_> {
-    /// Measures an input; the runs made.
-    fn one(&self, one: &mut One) -> usize {
+impl<'a> Measuring<'a> {
+    fn new(stage: &'a Stage, options: &'a Options, left_out: &'a LeftOut, module: &'a AtomicU32) -> Self {
+        Measuring {
+            stage,
+            options,
+            left_out,
+            module,
+        }
+    }
+
+    /// Measures an input; the runs made, and the records of the last.
+    fn one(&self, one: &mut One) -> (usize, Option<Records>) {
         let own = match self.stage.with(one.program.clone()) {
             Ok(own) => own,
             Err(error) => {
                 one.notices.push(error.to_string());
-                return 0;
+                return (0, None);
             }
         };
         let mut runs = 0;
@@ -236,14 +254,14 @@ impl Measuring<'_> {
                 Ok(run) => run,
                 Err(error) => {
                     one.notices.push(error.to_string());
-                    return runs;
+                    return (runs, None);
                 }
             };
             runs += 1;
             let really = self.module_of(&run);
             if module == NO_MODULE || module == really || self.left_out.functions.is_empty() {
                 take_in(one, &run, self.left_out, module);
-                return runs;
+                return (runs, Some(run.records));
             }
             // Functions were left out that should not have been.
             module = really;
@@ -280,7 +298,7 @@ fn take_in(one: &mut One, run: &Run, left_out: &LeftOut, module: u32) {
     }
     let mut numbers: HashMap<_, u32> = HashMap::new();
     let mut measured = MeasuredInput {
-        modules: records.modules.iter().map(|m| m.path.clone()).collect(),
+        modules: records.modules.iter().map(|m| (m.path.clone(), m.calls)).collect(),
         seconds: run.elapsed.as_secs_f64(),
         steps: records.steps,
         ..MeasuredInput::default()
@@ -334,14 +352,14 @@ fn take_in(one: &mut One, run: &Run, left_out: &LeftOut, module: u32) {
 
 /// Gives the functions of all inputs common numbers and names.
 fn number(all: &mut Inputs) {
-    let mut numbers: HashMap<(String, u32), u32> = HashMap::new();
+    let mut numbers: HashMap<(Module, u32), u32> = HashMap::new();
     let mut parts = Parts::default();
-    let mut indexes: HashMap<Vec<String>, SiteIndex> = HashMap::new();
     for one in &mut all.inputs {
         let Some(measured) = &one.measured else { continue };
-        let index = indexes
+        let index = all
+            .indexes
             .entry(measured.modules.clone())
-            .or_insert_with(|| SiteIndex::of_paths(&measured.modules));
+            .or_insert_with(|| SiteIndex::of_modules(measured.modules.clone()));
         let mut local = Vec::new();
         for entry in &measured.functions {
             let Some(module) = measured.modules.get(usize::from(entry.module)) else {
@@ -366,10 +384,11 @@ fn number(all: &mut Inputs) {
         one.functions = local.iter().copied().filter(|n| *n != u32::MAX).collect();
         one.functions.sort_unstable();
         one.functions.dedup();
+        let modules: Vec<u32> = measured.modules.iter().map(|module| parts.module(module)).collect();
         let ran = measured.statements.iter().filter_map(|(function, site, threads)| {
             let function = number(*function)?;
-            let module = measured.modules.get(usize::from(site.module))?;
-            Some(parts.ran(module, *site, function, *threads, index))
+            let module = modules.get(usize::from(site.module))?;
+            Some(parts.ran(*module, *site, function, *threads, index))
         });
         let ran: Vec<_> = ran.collect();
         let (found, cut) = parts.of_input(&ran, &one.pairs);

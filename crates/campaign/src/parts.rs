@@ -20,7 +20,7 @@ const MOST: usize = 1 << 18;
 #[derive(PartialEq, Eq, Hash)]
 enum Part {
     /// A statement, by its module and site.
-    Statement(String, u32),
+    Statement(u32, u32),
     /// A statement in two threads, by its number.
     Twice(u32),
     /// Two functions of the source.
@@ -34,7 +34,8 @@ pub struct Parts {
     /// Functions of the source, by file and name.
     sources: HashMap<(String, String), u32>,
     /// Statements, by module and site.
-    statements: HashMap<(String, u32), Statement>,
+    statements: FxHashMap<(u32, u32), Statement>,
+    modules: HashMap<(String, bool), u32>,
 }
 
 /// A statement.
@@ -61,9 +62,15 @@ impl Parts {
         *self.numbers.entry(part).or_insert(next)
     }
 
+    /// The number of a module, alike for all inputs.
+    pub fn module(&mut self, module: &(String, bool)) -> u32 {
+        let next = self.modules.len() as u32;
+        *self.modules.entry(module.clone()).or_insert(next)
+    }
+
     /// A statement of a module that ran in a function, in these threads.
-    pub fn ran(&mut self, module: &str, site: SiteId, function: u32, threads: u64, index: &SiteIndex) -> Ran {
-        let key = (module.to_owned(), site.index);
+    pub fn ran(&mut self, module: u32, site: SiteId, function: u32, threads: u64, index: &SiteIndex) -> Ran {
+        let key = (module, site.index);
         let statement = match self.statements.get(&key) {
             Some(known) => *known,
             None => {
@@ -73,7 +80,7 @@ impl Parts {
                     let number = *self.sources.entry((l.file, l.function)).or_insert(next);
                     (number, l.inlined_at.is_some())
                 });
-                let part = self.number(Part::Statement(module.into(), site.index));
+                let part = self.number(Part::Statement(module, site.index));
                 *self.statements.entry(key).or_insert(Statement { part, source })
             }
         };

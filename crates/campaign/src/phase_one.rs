@@ -3,8 +3,13 @@
 //!
 //! Each schedule takes one run to find the granules with a suspicious pair, and a second, the same
 //! execution again, only if there are any, to record the statements.
+//!
+//! The inputs of a suite share their synchronisation, and with it the paths that only some schedule opens. So where they
+//! are hunted one after the other, schedules that add nothing are counted across them, and an input that adds nothing
+//! after its first schedule gets the four named ones alone.
 
 use crate::candidate::Candidates;
+use crate::hunt::Earlier;
 use crate::limits::Limits;
 use crate::policies::Policies;
 use crate::site_index::SiteIndex;
@@ -25,6 +30,8 @@ const BARREN: u32 = 17;
 const SCHEDULES: u32 = 48;
 /// Schedules that are looked at whatever they cost.
 const LEAST: u32 = 3;
+/// Those that are not by chance.
+const NAMED: u32 = 4;
 /// Scheduling points of a short turn: enough for the two parts of a compare-exchange loop, so that threads get into
 /// critical sections together where they may.
 const SHORT_TURN: u64 = 2;
@@ -67,9 +74,11 @@ pub struct PhaseOne {
     pub endings: Vec<Ending>,
     /// What limits the result.
     pub limits: Limits,
-    /// Look into these functions only (entry sites, ascending); into all if none.
+    /// See [`crate::Options::functions`].
     pub functions: Option<Arc<[SiteId]>>,
-    barren: u32,
+    /// Schedules in a row that added nothing, first ones apart.
+    pub barren: u32,
+    earlier: Arc<Earlier>,
     /// Cycles as they were seen in detecting bodies.
     seen: Seen,
 }
@@ -83,9 +92,20 @@ impl PhaseOne {
         }
     }
 
+    /// One that goes on where those under other inputs ended.
+    pub fn after(earlier: Arc<Earlier>) -> PhaseOne {
+        PhaseOne {
+            sites: earlier.sites.clone(),
+            barren: earlier.barren,
+            earlier,
+            ..PhaseOne::default()
+        }
+    }
+
     /// Whether further schedules are worth while. `late`: phase 1 had its share of the budget.
     pub fn done(&self, late: bool) -> bool {
-        self.schedules >= SCHEDULES || self.barren >= BARREN || late && self.schedules >= LEAST
+        let barren = self.barren >= BARREN && self.schedules >= NAMED;
+        self.schedules >= SCHEDULES || barren || late && self.schedules >= LEAST
     }
 
     /// Looks at the next schedule: `fifo` first, `newest`, `fifo` with short turns, `abreast`, then others by turns. `hang_yields` is
@@ -125,9 +145,11 @@ impl PhaseOne {
             let run = stage.run(&plan)?;
             self.limits.add(&run);
             self.know(&run);
-            added += self.candidates.add(&run.records, &plan, &self.sites);
+            added += self.candidates.add(&run.records, &plan, &self.sites, &self.earlier);
         }
-        self.barren = if added > 0 || first { 0 } else { self.barren + 1 };
+        if !first {
+            self.barren = if added > 0 { 0 } else { self.barren + 1 };
+        }
         Ok(())
     }
 

@@ -9,7 +9,7 @@ use deadheat_wire::object::{DESCS, META, UNIT_OPAQUE_ASSEMBLY, UNITS};
 use deadheat_wire::record::Module;
 use deadheat_wire::sites::{Section, Site, Tables, Unit};
 use object::{Object, ObjectSection, ObjectSymbol, SymbolKind};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
 
 /// The sections of one linked file.
@@ -90,6 +90,11 @@ fn foreign(elf: &object::File<'_>, path: &Path) -> Vec<String> {
 }
 
 impl File {
+    fn read(path: &str, calls: bool) -> File {
+        let path = Path::new(path);
+        if calls { read_calls(path) } else { read(path) }
+    }
+
     fn tables(&self) -> Tables<'_> {
         fn borrow(s: &(u64, Vec<u8>)) -> Section<'_> {
             Section {
@@ -123,11 +128,29 @@ impl SiteIndex {
 
     /// Reads the tables of these files alone: their functions have names, their statements are not told apart.
     pub fn of_paths(paths: &[String]) -> SiteIndex {
+        SiteIndex::of_modules(paths.iter().map(|path| (path.clone(), false)).collect())
+    }
+
+    /// The same of files of which it is said whether their sites are calls.
+    pub fn of_modules(paths: Vec<(String, bool)>) -> SiteIndex {
         SiteIndex {
-            files: paths.iter().map(|path| read(Path::new(path))).collect(),
-            paths: paths.iter().map(|path| (path.clone(), false)).collect(),
+            files: paths.iter().map(|(path, calls)| File::read(path, *calls)).collect(),
+            paths,
             ..SiteIndex::default()
         }
+    }
+
+    /// What names these functions in a plan, ascending: their entries, and where sites are calls, all of theirs.
+    pub fn of_functions(&self, mut entries: Vec<SiteId>) -> Vec<SiteId> {
+        for (file, module) in self.files.iter().zip(0..).filter(|(file, _)| !file.calls.is_empty()) {
+            let own = entries.iter().filter(|entry| entry.module == module);
+            let names: HashSet<String> = own.filter_map(|entry| Some(self.site(*entry)?.function)).collect();
+            let within = file.calls.iter().filter(|(_, site)| names.contains(&site.function));
+            entries.extend(within.map(|(index, _)| SiteId { module, index: *index }));
+        }
+        entries.sort_unstable();
+        entries.dedup();
+        entries
     }
 
     /// The function that a site is in.
@@ -160,18 +183,15 @@ impl SiteIndex {
         self.paths.len() == modules.len() && self.agrees(modules)
     }
 
-    /// Whether the modules of another run have the same numbers.
+    /// Whether another run has its modules, by the same numbers.
     pub fn agrees(&self, modules: &[Module]) -> bool {
-        self.paths
-            .iter()
-            .zip(modules)
-            .all(|(have, module)| have.0 == module.path && have.1 == module.calls)
+        let same = |(have, module): (&(String, bool), &Module)| have.0 == module.path && have.1 == module.calls;
+        self.paths.len() <= modules.len() && self.paths.iter().zip(modules).all(same)
     }
 
     fn add(&mut self, module: &Module) {
         let number = self.files.len() as u16;
-        let path = Path::new(&module.path);
-        let file = if module.calls { read_calls(path) } else { read(path) };
+        let file = File::read(&module.path, module.calls);
         let tables = file.tables();
         let rows = (0..tables.len() as u32).filter_map(|index| Some((index, tables.site(index)?)));
         for (index, site) in rows.chain(file.calls.iter().cloned()) {

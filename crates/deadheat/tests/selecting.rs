@@ -255,7 +255,7 @@ fn what_need_not_be_measured_is_told_and_changes_no_pair() {
         told.sort();
         told
     };
-    let default = select(&[]);
+    let default = select(&["--leave-out"]);
     assert_eq!(
         unmeasured(&default),
         ["daxpy inherits", "last one-thread", "setup one-thread"]
@@ -263,13 +263,13 @@ fn what_need_not_be_measured_is_told_and_changes_no_pair() {
     let functions = default["unmeasured"]["functions"].as_array().unwrap();
     let daxpy = functions.iter().find(|f| f["function"]["name"] == "daxpy").unwrap();
     assert_eq!(daxpy["from"][0]["name"], "lu0");
-    let strict = select(&["--no-loop-assumption", "--store", "strict"]);
+    let strict = select(&["--leave-out", "--no-loop-assumption", "--store", "strict"]);
     assert_eq!(unmeasured(&strict), ["last one-thread", "setup one-thread"]);
-    let all = select(&["--measure-all", "--store", "all"]);
+    let all = select(&["--store", "all"]);
     assert_eq!(unmeasured(&all), [""; 0]);
     assert_eq!(pairs(&default), pairs(&all));
     assert_eq!(pairs(&strict), pairs(&all));
-    let (_, text) = place.run(&["select", "--inputs", "inputs.txt", "--", "./kernel"]);
+    let (_, text) = place.run(&["select", "--leave-out", "--inputs", "inputs.txt", "--", "./kernel"]);
     assert!(text.contains("3 of 7 functions need no measuring"), "{text}");
     assert!(text.contains("loops go round at least once"), "{text}");
 }
@@ -280,7 +280,16 @@ fn a_program_that_forks_is_measured_once() {
     let forks = KERNEL.replace("argv) { setup", "argv) { if (!fork()) _exit(0); wait(0); setup");
     place.build("forks", &format!("#include <sys/wait.h>\n#include <unistd.h>\n{forks}"));
     std::fs::write(place.join("inputs.txt"), "one\n").unwrap();
-    let (_, told) = place.run(&["select", "--inputs", "inputs.txt", "--format", "json", "--", "./forks"]);
+    let (_, told) = place.run(&[
+        "select",
+        "--leave-out",
+        "--inputs",
+        "inputs.txt",
+        "--format",
+        "json",
+        "--",
+        "./forks",
+    ]);
     let report = json(&told);
     assert_eq!(
         (&report["runs"], &report["inputs"][0]["left_out"]),
@@ -361,7 +370,16 @@ fn what_is_called_in_unknown_ways_is_measured() {
     for (name, flags) in [("plainly", &["-O2"][..]), ("rdynamic", &["-O1", "-rdynamic"])] {
         place.build_with("cc", &format!("{name}.c"), CALLS, flags);
         let file = format!("./{name}");
-        let words = ["select", "--inputs", "inputs.txt", "--format", "json", "--", &file];
+        let words = [
+            "select",
+            "--leave-out",
+            "--inputs",
+            "inputs.txt",
+            "--format",
+            "json",
+            "--",
+            &file,
+        ];
         let (status, told) = place.run(&words);
         assert_eq!(status, 0, "{told}");
         let report = json(&told);
@@ -387,7 +405,7 @@ fn a_program_of_which_too_little_is_known_is_measured_whole() {
     let program = place.build_with("cc", "kernel.c", KERNEL, &["-O1", "-Wl,--strip-all"]);
     assert!(program.is_file());
     std::fs::write(place.join("inputs.txt"), "one\n").unwrap();
-    let (status, told) = place.run(&["select", "--inputs", "inputs.txt", "--", "./kernel"]);
+    let (status, told) = place.run(&["select", "--leave-out", "--inputs", "inputs.txt", "--", "./kernel"]);
     assert_eq!(status, 0, "{told}");
     assert!(
         told.contains("every function is measured: the program's file: its symbols were stripped"),
@@ -470,4 +488,102 @@ fn functions_of_a_library_that_is_loaded_again_are_watched() {
         "./reloaded",
     ]);
     assert_eq!(json(&told)["findings"][0]["object"]["name"], "late", "{told}");
+}
+
+/// The report of a command over the inputs of a list.
+fn over(place: &Place, list: &str, words: &[&str], program: &str) -> serde_json::Value {
+    place.write("inputs.txt", list);
+    let rest = ["--inputs", "inputs.txt", "--format", "json", "--", program];
+    let (status, told) = place.run(&[words, &rest].concat());
+    assert!(status <= 1, "{told}");
+    json(&told)
+}
+
+fn chosen(selection: &serde_json::Value) -> Vec<bool> {
+    let inputs = selection["inputs"].as_array().unwrap().iter();
+    inputs.map(|input| !input["chosen"].is_null()).collect()
+}
+
+/// Two threads do what the letters of the argument say; `s` is for the main thread, after them.
+const AFTERWARDS: &str = "#include <pthread.h>\n#include <string.h>\n\
+    volatile int a, b, s; static const char *does;\n\
+    __attribute__((noinline)) static void with_a(void) { a++; }\n\
+    __attribute__((noinline)) static void with_b(void) { b++; }\n\
+    static void *work(void *p) { if (strchr(does, 'a')) with_a(); if (strchr(does, 'b')) with_b(); return p; }\n\
+    int main(int argc, char **argv) { pthread_t t; does = argv[argc - 1]; pthread_create(&t, 0, work, 0); work(0);\n\
+    pthread_join(t, 0); if (strchr(does, 's')) s++; return 0; }\n";
+
+#[test]
+fn what_runs_after_the_last_join_is_no_reason_for_an_input() {
+    let place = Place::new("select-joined");
+    place.build("letters", AFTERWARDS);
+    assert_eq!(
+        chosen(&over(&place, "ab\nas\n", &["select"], "./letters")),
+        [true, false]
+    );
+}
+
+#[test]
+fn code_for_thread_sanitizer_is_measured_and_guided() {
+    let place = Place::new("select-sanitizer");
+    for compiler in ["clang", "gcc"] {
+        let frontend = format!("--frontend={compiler}");
+        place.build_with("cc", &format!("{compiler}.c"), AFTERWARDS, &["-O2", &frontend]);
+        let (list, program) = ("a\naa\nb\nas\n", format!("./{compiler}"));
+        let selection = over(&place, list, &["select"], &program);
+        assert_eq!(chosen(&selection), [true, false, true, false], "{selection}");
+        let report = over(&place, list, &["hunt", "--runs", "4"], &program);
+        let findings = report["findings"].as_array().unwrap().iter();
+        let mut functions: Vec<_> = findings
+            .map(|f| f["accesses"][0]["function"].as_str().unwrap())
+            .collect();
+        functions.sort_unstable();
+        functions.dedup();
+        assert_eq!(functions, ["with_a", "with_b"], "{report}");
+    }
+}
+
+/// An update that is lost under every input, and noticed only with `CHECKS`, which costs more.
+const LATER: &str = "#include <assert.h>\n#include <pthread.h>\n#include <stdlib.h>\n\
+    volatile int count, own[2][8]; static int checks; static pthread_mutex_t m = PTHREAD_MUTEX_INITIALIZER;\n\
+    static void *work(void *p) { count++;\n\
+    for (int i = 0; i < checks; i++) { pthread_mutex_lock(&m); own[!p][0]++; pthread_mutex_unlock(&m); } return p; }\n\
+    int main(void) { pthread_t t; checks = getenv(\"CHECKS\") ? 9 : 0; own[0][1] = 1;\n\
+    pthread_create(&t, 0, work, 0); if (!checks) own[1][1]++; work(&t); pthread_join(t, 0); assert(!checks || count == 2); return 0; }\n";
+
+#[test]
+fn a_race_that_harms_only_under_a_later_input_is_harmful_and_replayed_with_it() {
+    let place = Place::new("select-later");
+    place.build("later", LATER);
+    let report = over(
+        &place,
+        "env=OTHER=1\nenv=CHECKS=1\n",
+        &["hunt", "--runs", "8"],
+        "./later",
+    );
+    let worst = &report["findings"][0];
+    assert_eq!(worst["verdict"], "harmful", "{report}");
+    assert!(worst["input"]["differences"].to_string().contains("CHECKS"), "{worst}");
+    assert_eq!(worst["inputs"].as_array().map(Vec::len), Some(1), "{worst}");
+    let (_, told) = place.run(&["replay", worst["id"].as_str().unwrap()]);
+    assert!(told.contains("count == 2"), "{told}");
+}
+
+#[test]
+fn a_library_whose_functions_rest_may_be_unloaded() {
+    let place = Place::new("select-unloaded");
+    place.build_with(
+        "cc",
+        "hot.c",
+        "int n; void hot(void) { n++; }\n",
+        &["-O1", "-shared", "-fPIC"],
+    );
+    let source = "#include <dlfcn.h>\n#include <pthread.h>\nstatic void (*hot)(void);\n\
+        static void *work(void *p) { for (int i = 0; p && i < 3000; i++) hot(); return p; }\n\
+        static void both(void *p) { pthread_t t; pthread_create(&t, 0, work, p); work(p); pthread_join(t, 0); work(p); }\n\
+        int main(void) { void *l = dlopen(\"./hot\", RTLD_NOW); hot = dlsym(l, \"hot\"); both(l); dlclose(l); both(0); return 0; }\n";
+    place.build("loads", source);
+    let selection = over(&place, "one\n", &["select"], "./loads");
+    assert!(selection["functions"].to_string().contains("\"hot\""), "{selection}");
+    assert_eq!(selection["inputs"][0]["notices"], serde_json::json!([]), "{selection}");
 }

@@ -1,5 +1,6 @@
 //! Thirty random programs, written out in C and measured: their concurrent pairs are those that brute force finds in the
-//! complete log of an execution, run after run, whatever was left out of measuring.
+//! complete log of an execution, run after run, whatever was left out of measuring, whether functions rest, and whether
+//! their sites are calls.
 
 #[path = "../../pairs/tests/log/mod.rs"]
 mod log;
@@ -18,9 +19,9 @@ use std::fmt::Write;
 fn body(f: u32, statements: &[Statement], out: &mut String) -> std::fmt::Result {
     for statement in statements {
         match statement {
-            Statement::Call(g) if *g > f => write!(out, "f{g}(); ")?,
+            Statement::Call(g) if *g > f => write!(out, "CALL(f{g}); ")?,
             Statement::Maybe(g) if *g > f => {
-                write!(out, "{{ static __thread int turn; if (turn++ % 2 == 0) f{g}(); }} ")?;
+                write!(out, "{{ static __thread int turn; if (turn++ % 2 == 0) CALL(f{g}); }} ")?;
             }
             Statement::Call(_) | Statement::Maybe(_) => {}
             Statement::Locked(lock, mode, inner) => {
@@ -37,9 +38,21 @@ fn body(f: u32, statements: &[Statement], out: &mut String) -> std::fmt::Result 
     Ok(())
 }
 
+/// With `OFTEN`, a call comes after so many that do nothing as make a function rest. They add no pair.
+const CALLS: &str = "#ifdef OFTEN
+static __thread volatile int idles;
+#define BEGIN if (idles) return;
+#define CALL(f) do { idles = 1; for (int i = 0; i < 2100; i++) f(); idles = 0; f(); } while (0)
+#else
+#define BEGIN
+#define CALL(f) f()
+#endif
+";
+
 /// The program in C. `main` waits for the threads that nobody waited for.
 fn c(program: &Program) -> Result<String, std::fmt::Error> {
     let mut out = String::from("#include <pthread.h>\nint shared[16], state[16]; pthread_t threads[16];\n");
+    out += CALLS;
     for lock in 0..LOCKS {
         writeln!(out, "pthread_rwlock_t l{lock} = PTHREAD_RWLOCK_INITIALIZER;")?;
     }
@@ -47,7 +60,7 @@ fn c(program: &Program) -> Result<String, std::fmt::Error> {
         writeln!(out, "__attribute__((noinline)) void f{f}(void);")?;
     }
     for t in 1..THREADS {
-        writeln!(out, "static void *run{t}(void *a) {{ f{t}(); return a; }}")?;
+        writeln!(out, "static void *run{t}(void *a) {{ CALL(f{t}); return a; }}")?;
     }
     let runs: Vec<String> = (1..THREADS).map(|t| format!("run{t}")).collect();
     writeln!(
@@ -66,7 +79,7 @@ fn c(program: &Program) -> Result<String, std::fmt::Error> {
     for f in (0..FUNCTIONS).rev() {
         let mut text = String::new();
         body(f, &program.0[f as usize], &mut text)?;
-        writeln!(out, "void f{f}(void) {{ shared[{f}]++; {text}}}")?;
+        writeln!(out, "void f{f}(void) {{ BEGIN shared[{f}]++; {text}}}")?;
     }
     writeln!(
         out,
@@ -108,15 +121,31 @@ fn programs(count: usize) -> Vec<(Program, BTreeSet<(u32, u32)>)> {
 
 #[test]
 fn measured_pairs_are_those_of_complete_logs() {
-    let place = Place::new("select-programs");
+    let left_out = compare("select-programs", "-O1", &["--leave-out"]);
+    assert!(left_out > 10, "{left_out}");
+}
+
+#[test]
+fn functions_that_rest_lose_no_pair_and_gain_none() {
+    compare("select-programs-often", "-DOFTEN", &[]);
+}
+
+#[test]
+fn functions_whose_sites_are_calls_have_the_same_pairs() {
+    compare("select-programs-calls", "--frontend=clang", &[]);
+}
+
+/// Builds the programs with a flag, and measures them with these options; how many functions were left out.
+fn compare(name: &str, flag: &str, options: &[&str]) -> usize {
+    let place = Place::new(name);
     place.write("inputs.txt", "a\nb\n");
     let mut left_out = 0;
     for (n, (program, right)) in programs(30).iter().enumerate() {
         let (name, source) = (format!("p{n}"), c(program).expect("a string has room"));
-        place.build(&name, &source);
+        place.build_with("cc", &format!("{name}.c"), &source, &["-O1", flag]);
         let file = format!("./{name}");
-        let words = ["select", "--inputs", "inputs.txt", "--format", "json", "--", &file];
-        let (status, told) = place.run(&words);
+        let words = ["select", "--inputs", "inputs.txt", "--format", "json"];
+        let (status, told) = place.run(&[&words[..], options, &["--", &file]].concat());
         assert_eq!(status, 0, "{told}\n{source}");
         let report: serde_json::Value = serde_json::from_str(&told).expect("JSON");
         let number = |n: &serde_json::Value| {
@@ -139,5 +168,5 @@ fn measured_pairs_are_those_of_complete_logs() {
         );
         left_out += report["unmeasured"]["functions"].as_array().map_or(0, Vec::len);
     }
-    assert!(left_out > 10, "{left_out}");
+    left_out
 }

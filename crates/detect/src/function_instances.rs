@@ -59,6 +59,16 @@ impl Entered {
         epoch: 0,
         clock: 0,
     };
+
+    /// The thread's own epoch, and the number of what it knew of the others.
+    pub fn era(&self) -> (u32, u32) {
+        (self.epoch, self.clock)
+    }
+
+    /// Whether the thread held a lock.
+    pub fn holds_locks(&self) -> bool {
+        self.locks != Lockset::EMPTY
+    }
 }
 
 /// A function instance that ends.
@@ -124,6 +134,11 @@ impl FunctionInstances {
             epoch,
             clock,
         }
+    }
+
+    /// What [`Entered::era`] would say of the thread's present state.
+    pub fn era(&mut self, hb: &mut HappensBefore, thread: ThreadId) -> (u32, u32) {
+        (hb.hybrid_epoch(thread), self.clock(hb, thread))
     }
 
     fn clock(&mut self, hb: &mut HappensBefore, thread: ThreadId) -> u32 {

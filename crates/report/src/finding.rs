@@ -372,6 +372,9 @@ pub struct Stats {
     /// Seconds of phase 2 and all that follows it: confirming, undirected runs, minimising.
     #[serde(default)]
     pub confirming_seconds: f64,
+    /// Of these, the seconds of the runs that look for atomicity and order violations.
+    #[serde(default)]
+    pub exploring_seconds: f64,
     /// Runs without deadheat, where more than one was asked for.
     #[serde(default)]
     pub plain_runs: u32,
@@ -453,6 +456,7 @@ impl Stats {
         self.plain_seconds += one.plain_seconds;
         self.detecting_seconds += one.detecting_seconds;
         self.confirming_seconds += one.confirming_seconds;
+        self.exploring_seconds += one.exploring_seconds;
         self.stopped = self.stopped.take().or_else(|| one.stopped.clone());
     }
 }

@@ -7,7 +7,8 @@
 //! themselves (`__tsan_init`, from a constructor) or call.
 //!
 //! What a call does depends on the run: nothing in a plain one; the check of a detecting body in phase 1; what a stub
-//! does, if the plan switches the site on, in the others. Whether it does is looked up by return address.
+//! does, if the plan switches the site on, in the others. Whether it does is looked up by return address. Where functions
+//! are measured, `__tsan_func_entry` and `__tsan_func_exit` are their entries and exits.
 //!
 //! Code of this kind has no sites at back edges. Its accesses count down in their place, [`PER_BACK_EDGE`] for one, so
 //! that a loop that waits for a plain variable loses its turn.
@@ -18,21 +19,25 @@
 use crate::check::{self, Use};
 use crate::held::Held;
 use crate::shadow::{self, cell};
-use crate::site::{self, Site};
+use crate::site::{self, Site, reached};
 use crate::thread::{FixedState, Frame};
-use crate::{granules, memory, range, statements, targets, token};
+use crate::{functions, granules, memory, range, statements, targets, token};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::ops::Range;
 use deadheat_model::{MemoryOrder, SiteId, SiteKind};
 use deadheat_wire::object::FLAG_DYNAMIC;
 use hashbrown::HashMap;
 
-/// What calls do: 0 nothing (a plain run), 1 run 1, 2 run 2, 3 what sites do that are switched on.
+/// What calls do: 0 nothing (a plain run), 1 run 1, 2 run 2, 3 what sites do that are switched on, 4 that and
+/// measuring.
 pub static PURPOSE: Held<u8> = Held::new(0);
 const GRANULES: u8 = 1;
 const STATEMENTS: u8 = 2;
 const SITES: u8 = 3;
+/// See [`PURPOSE`].
+pub const FUNCTIONS: u8 = 4;
 
 /// Accesses that count as one back edge.
 pub const PER_BACK_EDGE: i64 = 8;
@@ -70,6 +75,10 @@ impl Code {
 struct CallSite {
     site: Site,
     on: bool,
+    /// Where functions are measured: the number of the one that it enters, or lies in.
+    function: Cell<Option<u32>>,
+    /// And the threads in which it ran, see [`reached`].
+    threads: Cell<u64>,
 }
 
 struct Image {
@@ -104,6 +113,7 @@ pub fn start() {
     *PURPOSE.get() = match check::purpose() {
         Use::Granules => GRANULES,
         Use::Statements => STATEMENTS,
+        Use::Nothing if functions::on() => FUNCTIONS,
         Use::Nothing => SITES,
     };
 }
@@ -187,6 +197,8 @@ fn look_up(address: u64, code: Code, order: [MemoryOrder; 2]) -> &'static CallSi
                 passes: false,
             },
             on: on.is_some(),
+            function: Cell::new(None),
+            threads: Cell::new(0),
         }));
         CALLS.get().sites.insert(address, made);
         made
@@ -222,7 +234,7 @@ fn plain(address: u64, len: u64, site: u64, code: Code, frame: Frame) {
         spun(frame);
     }
     match *PURPOSE.get() {
-        GRANULES => run_one(address, len, site, code.writes()),
+        GRANULES => run_one(address, len, site, code),
         STATEMENTS => run_two(address, len, site, code, frame),
         SITES => {
             let found = call_site(site, code, [MemoryOrder::Relaxed; 2]);
@@ -230,8 +242,53 @@ fn plain(address: u64, len: u64, site: u64, code: Code, frame: Frame) {
                 targets::at_site(&found.site, address, len, at(site, frame));
             }
         }
+        FUNCTIONS => {
+            let found = call_site(site, code, [MemoryOrder::Relaxed; 2]);
+            if reached::running() & !found.threads.get() != 0 {
+                first_in_thread(found, frame.stack);
+            }
+        }
         _ => {}
     }
+}
+
+#[cold]
+fn first_in_thread(site: &CallSite, stack: u64) {
+    if token::running() {
+        site.threads.set(site.threads.get() | reached::running());
+        site.function
+            .set(site.function.get().or_else(|| functions::around(stack)));
+    }
+}
+
+/// The statements that ran beside other threads: each with the number of its function, and the threads.
+pub fn reached() -> impl Iterator<Item = (SiteId, u32, u64)> {
+    let ran = CALLS.get().sites.values().filter(|call| call.threads.get() != 0);
+    ran.filter_map(|call| Some((call.site.id, call.function.get()?, call.threads.get())))
+}
+
+/// A call at the start of a function that is measured: `pc` is its return address, `stack` the function's stack pointer.
+pub extern "C" fn entered(pc: u64, stack: u64) {
+    if token::running() {
+        let found = call_site(pc - 1, Code::new(SiteKind::Entry, 0, 0), [MemoryOrder::Relaxed; 2]);
+        let function = found.function.get().unwrap_or_else(|| functions::number(found.site.id));
+        found.function.set(Some(function));
+        functions::entered_by_call(token::current(), function, stack);
+    }
+}
+
+/// A call at its end.
+pub extern "C" fn left(stack: u64) {
+    if token::running() {
+        functions::left_by_call(token::current(), stack);
+    }
+}
+
+/// Whether phase 1 looks at a site.
+#[inline(always)]
+fn is_watched(site: u64, code: Code) -> bool {
+    crate::start::plan().is_none_or(|plan| plan.functions.is_none())
+        || call_site(site, code, [MemoryOrder::Relaxed; 2]).on
 }
 
 #[cold]
@@ -243,8 +300,8 @@ fn spun(frame: Frame) {
 }
 
 #[inline(always)]
-fn run_one(address: u64, len: u64, site: u64, write: bool) {
-    let context = check::context();
+fn run_one(address: u64, len: u64, site: u64, code: Code) {
+    let (context, write) = (check::context(), code.writes());
     if context == 0 {
         return;
     }
@@ -255,13 +312,14 @@ fn run_one(address: u64, len: u64, site: u64, write: bool) {
     if within {
         // SAFETY: the granule has a shadow.
         let found = unsafe { *cell(address) };
-        if (if write { found as u32 } else { (found >> 32) as u32 }) != context {
+        if (if write { found as u32 } else { (found >> 32) as u32 }) != context && is_watched(site, code) {
             granules::granule(address & !7, write, site);
         }
-    } else if write {
-        range::granules::<true>(address, len as i64, site);
-    } else {
-        range::granules::<false>(address, len as i64, site);
+    } else if is_watched(site, code) {
+        match write {
+            true => range::granules::<true>(address, len as i64, site),
+            false => range::granules::<false>(address, len as i64, site),
+        }
     }
 }
 
@@ -283,8 +341,7 @@ fn run_two(address: u64, len: u64, site: u64, code: Code, frame: Frame) {
     if !within {
         range::flagged(address, len, |_| flagged = true);
     }
-    if flagged {
-        call_site(site, code, [MemoryOrder::Relaxed; 2]);
+    if flagged && call_site(site, code, [MemoryOrder::Relaxed; 2]).on {
         statements::check(address, len, site, frame);
     }
 }
@@ -308,7 +365,7 @@ pub fn before_atomic(address: u64, operation: Atomic, frame: Frame) {
         ..found.site
     };
     let frame = at(site.nop, frame);
-    if *PURPOSE.get() != SITES {
+    if *PURPOSE.get() < SITES {
         targets::before_atomic(&site, address, frame);
     } else if found.on {
         targets::at_site(&site, address, u64::from(site.size), frame);
@@ -324,7 +381,7 @@ pub fn after_exchange(success: bool) {
 pub fn fence(order: i32, frame: Frame) {
     let order = MemoryOrder::from_u8(order as u8 & 7);
     let code = Code::new(SiteKind::Fence, 0, 0);
-    let on = *PURPOSE.get() != SITES || call_site(frame.pc - 1, code, [order; 2]).on;
+    let on = *PURPOSE.get() < SITES || call_site(frame.pc - 1, code, [order; 2]).on;
     if on && token::running() {
         crate::meeting::event(token::current());
         crate::observe::fence(token::current(), order);

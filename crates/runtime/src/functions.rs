@@ -10,18 +10,25 @@
 //! place (`musttail`) passes its exit before. Code on another stack than its thread's (a handler's alternate stack,
 //! coroutines) may end frames too early, or late.
 //!
-//! The journal of points passed without a decision stays closed, since each lock changes the state.
+//! While the journal of points passed without a decision is open the state is not known, so an entry or exit settles it.
+//! Functions that are called often [rest](resting) when they can tell nothing new.
+
+mod resting;
+
+pub use resting::INSTANCES;
 
 use crate::held::Held;
-use crate::site::{FunctionSite, Site, reached};
+use crate::site::{FunctionSite, Switch, reached};
 use crate::thread::Frame as CodeFrame;
 use crate::{observe, report, token};
 use alloc::vec::Vec;
 use core::arch::global_asm;
 use core::mem::{offset_of, size_of};
+use core::ops::Range;
 use deadheat_detect::{Ended, Entered, FunctionInstances, Limits};
 use deadheat_model::{SiteId, SiteKind, ThreadId};
 use deadheat_wire::record::{Functions, Record};
+use resting::{Era, Resting};
 
 /// A function that a thread is in.
 #[repr(C)]
@@ -70,9 +77,12 @@ struct Thread {
 
 struct Measuring {
     entries: Vec<SiteId>,
+    /// Of each function the state in which an instance ended last, of those that nothing happened in.
+    seen: Vec<u32>,
     threads: Vec<Thread>,
     running: Option<ThreadId>,
     instances: FunctionInstances,
+    resting: Resting,
 }
 
 static RUNNING: Held<Running> = Held::new(Running {
@@ -159,6 +169,8 @@ global_asm!(
     "mov esi, [rdi + {now_at} + {state_in_now}]",
     "cmp esi, [rdx + {seen}]",
     "jne dh_site_slow",
+    "dec dword ptr [rdx + {left}]",
+    "js dh_site_slow",
     "mov [rip + {running} + {top}], rdi",
     "ret",
     ".cfi_endproc",
@@ -179,6 +191,7 @@ global_asm!(
     function_at = const offset_of!(Frame, function),
     function = const offset_of!(FunctionSite, function),
     seen = const offset_of!(FunctionSite, seen),
+    left = const offset_of!(FunctionSite, left),
 );
 
 unsafe extern "C" {
@@ -198,9 +211,11 @@ pub fn handlers() -> [u64; 2] {
 pub fn start() {
     *MEASURING.get() = Some(Measuring {
         entries: Vec::new(),
+        seen: Vec::new(),
         threads: Vec::new(),
         running: None,
         instances: FunctionInstances::new(Limits::default()),
+        resting: Resting::default(),
     });
 }
 
@@ -214,12 +229,22 @@ pub fn on() -> bool {
 pub fn number(entry: SiteId) -> u32 {
     let Some(measuring) = MEASURING.get() else { return 0 };
     measuring.entries.push(entry);
+    measuring.seen.push(0);
     measuring.entries.len() as u32 - 1
 }
 
 /// Something changed that a state consists of.
 #[inline]
 pub fn changed() {
+    unknown();
+    if let Some(measuring) = MEASURING.get() {
+        measuring.review();
+    }
+}
+
+/// The running thread's locks may change from now on without a word.
+#[inline]
+pub fn unknown() {
     let running = RUNNING.get();
     running.events += 1;
     running.now.entered.state = 0;
@@ -229,7 +254,7 @@ pub fn changed() {
 pub fn switched(to: ThreadId) {
     let Some(measuring) = MEASURING.get() else { return };
     let running = RUNNING.get();
-    changed();
+    unknown();
     reached::switched(to);
     if measuring.running == Some(to) {
         // The thread's record may be known only now.
@@ -250,6 +275,11 @@ pub fn switched(to: ThreadId) {
     running.events = thread.events + 1;
     running.thread = token::thread(to).map_or(1, |t| &raw const *t as u64);
     measuring.running = Some(to);
+    if measuring.resting.any() {
+        let frames = &thread.frames[..thread.used];
+        frames.iter().for_each(|frame| measuring.resting.wake(frame.function));
+        measuring.review();
+    }
 }
 
 impl Thread {
@@ -273,6 +303,54 @@ impl Measuring {
         }
     }
 
+    /// The frames of the running thread, the bottom first.
+    fn frames(&self, running: &Running, thread: ThreadId) -> &[Frame] {
+        let frames = &self.threads[thread.index()].frames;
+        // SAFETY: both point into the thread's frames.
+        &frames[..unsafe { running.top.offset_from(frames.as_ptr()) } as usize]
+    }
+
+    fn era(&mut self, thread: ThreadId) -> Option<Era> {
+        Some(self.instances.era(observe::clocks()?, thread))
+    }
+
+    /// Wakes the functions that must not rest in the running thread's era.
+    #[inline]
+    fn review(&mut self) {
+        if self.resting.any()
+            && let Some(thread) = self.running
+            && let Some(era) = self.era(thread)
+        {
+            self.resting.review(thread, era);
+        }
+    }
+
+    /// The running thread enters a function.
+    #[inline]
+    fn push(&mut self, running: &mut Running, thread: ThreadId, function: u32, stack: u64) {
+        if running.top >= running.limit {
+            self.grow(running, thread);
+        }
+        if running.now.entered.state == 0
+            && let Some(clocks) = observe::clocks()
+        {
+            running.now = Now {
+                takings: clocks.takings(thread),
+                entered: self.instances.entered(clocks, thread),
+            };
+        }
+        // SAFETY: there is room for one.
+        unsafe {
+            *running.top = Frame {
+                stack,
+                events: running.events,
+                now: running.now,
+                function,
+            };
+            running.top = running.top.add(1);
+        }
+    }
+
     /// The running thread's last frame ends.
     fn pop(&mut self, running: &mut Running, thread: ThreadId) -> Frame {
         // SAFETY: callers have looked at the frame, which is not the bottom.
@@ -293,7 +371,12 @@ impl Measuring {
         };
         match observe::clocks() {
             Some(clocks) if !unchanged => self.instances.ended(clocks, ended),
-            _ => self.instances.ended_unchanged(ended),
+            _ => {
+                let seen = &mut self.seen[frame.function as usize];
+                if core::mem::replace(seen, frame.now.entered.state) != frame.now.entered.state {
+                    self.instances.ended_unchanged(ended);
+                }
+            }
         }
     }
 
@@ -321,63 +404,115 @@ fn last(running: &Running) -> Frame {
 }
 
 /// The running thread enters or leaves a function, and the short way is not enough.
-pub fn at_site(site: &Site, thread: ThreadId, frame: &CodeFrame) {
-    let Some(measuring) = MEASURING.get() else { return };
-    if measuring.running != Some(thread) {
-        switched(thread);
-    }
-    let running = RUNNING.get();
-    let row = (&raw const *site).cast_mut().cast::<FunctionSite>();
-    // SAFETY: sites of these kinds are switched on by `site::functions` alone, as the first field of a leaked
-    // `FunctionSite`; nobody else refers to its last word.
-    let function = unsafe { (*row).function };
-    if site.kind == SiteKind::Entry {
+pub fn at_site(site: &FunctionSite, frame: &CodeFrame) {
+    let Some(thread) = token::me().map(|t| t.id) else {
+        return;
+    };
+    let Some(measuring) = of_running(thread) else { return };
+    let (running, function) = (RUNNING.get(), site.function);
+    if site.site.kind == SiteKind::Entry {
         while last(running).stack <= frame.stack {
             measuring.pop(running, thread);
         }
-        if running.top >= running.limit {
-            measuring.grow(running, thread);
-        }
-        if let Some(clocks) = observe::clocks()
-            && running.now.entered.state == 0
-        {
-            running.now = Now {
-                takings: clocks.takings(thread),
-                entered: measuring.instances.entered(clocks, thread),
-            };
-        }
-        // SAFETY: there is room for one.
-        unsafe {
-            *running.top = Frame {
-                stack: frame.stack,
-                events: running.events,
-                now: running.now,
-                function,
-            };
-            running.top = running.top.add(1);
-        }
-        return;
+        return measuring.push(running, thread, function, frame.stack);
     }
     while last(running).stack < frame.stack {
         measuring.pop(running, thread);
     }
-    // What it left behind of its callees, if it is on the stack at all.
-    // SAFETY: the frames of the thread, the bottom first.
-    let known = unsafe {
-        let thread = &measuring.threads[thread.index()];
-        let used = running.top.offset_from(thread.frames.as_ptr()) as usize;
-        core::slice::from_raw_parts(thread.frames.as_ptr(), used)
-    };
-    let Some(at) = known.iter().rposition(|f| f.function == function) else {
+    let is_own = |frame: &Frame| frame.function == function;
+    if !measuring.frames(running, thread).iter().rev().any(is_own) {
+        if let Some(now) = measuring.resting.began(thread, function) {
+            measuring.end(
+                false,
+                thread,
+                &Frame {
+                    function,
+                    now,
+                    ..BOTTOM
+                },
+            );
+        }
         return;
-    };
-    for _ in at..known.len() {
+    }
+    // What it left behind of its callees ends with it.
+    let own = loop {
         let frame = measuring.pop(running, thread);
-        if frame.function == function && frame.events == running.events {
-            // SAFETY: as above.
-            unsafe { (*row).seen = frame.now.entered.state };
+        if is_own(&frame) {
+            break frame;
+        }
+    };
+    if own.events == running.events {
+        site.seen.set(own.now.entered.state);
+    }
+    site.left.set(site.left.get() - 1);
+    if site.left.get() < 0 {
+        site.left.set(INSTANCES);
+        let stands_for_all = !own.now.entered.holds_locks() && measuring.era(thread) == Some(own.now.entered.era());
+        if stands_for_all && !measuring.frames(running, thread).iter().any(is_own) {
+            measuring.resting.begin(thread, function, own.now);
         }
     }
+}
+
+/// These sites, each with its function, can be switched off and on.
+pub fn may_rest(sites: Vec<(u32, Switch)>) {
+    let Some(measuring) = MEASURING.get() else { return };
+    sites
+        .into_iter()
+        .for_each(|(function, site)| measuring.resting.add(function, site));
+}
+
+/// Code in these ranges was unloaded.
+pub fn forget(gone: &[Range<u64>]) {
+    let Some(measuring) = MEASURING.get() else { return };
+    measuring.resting.forget(gone);
+    reached::forget(gone);
+}
+
+/// The measuring, with this thread as the one that runs.
+#[inline(always)]
+fn of_running(thread: ThreadId) -> Option<&'static mut Measuring> {
+    if MEASURING.get().as_ref()?.running != Some(thread) {
+        switched(thread);
+    }
+    MEASURING.get().as_mut()
+}
+
+/// The running thread enters a function whose sites are calls; its frame is made. Another function with the same stack
+/// pointer may be one that this was inlined into.
+#[inline]
+pub fn entered_by_call(thread: ThreadId, function: u32, stack: u64) {
+    let Some(measuring) = of_running(thread) else { return };
+    let running = RUNNING.get();
+    let is_left = |frame: Frame| frame.stack < stack || frame.stack == stack && frame.function == function;
+    while is_left(last(running)) {
+        measuring.pop(running, thread);
+    }
+    measuring.push(running, thread, function, stack);
+}
+
+/// The running thread leaves such a function. Where the call is the function's last jump, its frame is gone already; where
+/// frames were left by `longjmp` it looks the same, and the function is taken to end later.
+#[inline]
+pub fn left_by_call(thread: ThreadId, stack: u64) {
+    let Some(measuring) = of_running(thread) else { return };
+    let running = RUNNING.get();
+    if last(running).stack != BOTTOM.stack {
+        measuring.pop(running, thread);
+    }
+    while last(running).stack < stack {
+        measuring.pop(running, thread);
+    }
+}
+
+/// The number of the function whose sites are calls, and in which the running thread is with this stack pointer.
+pub fn around(stack: u64) -> Option<u32> {
+    let thread = token::current();
+    let (measuring, running) = (of_running(thread)?, RUNNING.get());
+    while last(running).stack < stack {
+        measuring.pop(running, thread);
+    }
+    Some(last(running).function).filter(|function| *function != BOTTOM.function)
 }
 
 /// The thread ran its last code.
@@ -409,17 +544,17 @@ impl Measuring {
 /// A thread is going to be created.
 pub fn creates() {
     if on() {
-        reached::begin();
+        reached::begin(token::current());
     }
 }
 
 /// The run ends, with all threads where they are.
 pub fn finish() {
-    reached::finish();
     let running = RUNNING.get();
     let Some(mut measuring) = MEASURING.get().take() else {
         return;
     };
+    reached::finish(&measuring.entries);
     measuring.put_away(running);
     running.thread = 1;
     for thread in 0..measuring.threads.len() as u32 {

@@ -388,10 +388,11 @@ pub fn open(t: &mut Thread) {
     };
     let alarm = crate::timers::signal_deadline().min(crate::timers::work_deadline());
     let quiet = alarm == crate::thread::NEVER && meeting::none();
-    let quiet = quiet && !lock_order::directed() && !event_trace::on() && !crate::functions::on();
+    let quiet = quiet && !lock_order::directed() && !event_trace::on();
     if targets == 0 || !quiet {
         return;
     }
+    crate::functions::unknown();
     journal.checks = checks;
     journal.ordered = lock_order::notes();
     if observe::passes_targets() {

@@ -225,8 +225,10 @@ pub fn thread_joined(t: ThreadId, child: ThreadId) {
     observer.unjoined = observer.unjoined.saturating_sub(1);
     if let Some(clocks) = clocks() {
         clocks.joined(t, child);
-        if observer.unjoined == 0 && observer.purpose == Purpose::Granules {
-            granules::alone_again();
+        match observer.purpose {
+            Purpose::Granules if observer.unjoined == 0 => granules::alone_again(),
+            Purpose::Functions if observer.unjoined == 0 => site::reached::alone_again(),
+            _ => {}
         }
         refresh(t);
     }

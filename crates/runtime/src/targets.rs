@@ -107,7 +107,6 @@ pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
     let thread = token::current();
     meeting::event(thread);
     match site.kind {
-        SiteKind::Entry | SiteKind::Exit => crate::functions::at_site(site, thread, &frame),
         SiteKind::BackEdge => {
             note_frame(frame);
             back_edge();

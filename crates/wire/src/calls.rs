@@ -14,7 +14,7 @@ pub const SECOND: u64 = 2;
 pub const PREFIX: &str = "__tsan_";
 
 /// The sites of a call of the function of this name: the first, and the second if there are two. None if the function
-/// stands for no access and no fence. Memory orders are the run's business, arguments as they are.
+/// stands for no access, no fence and no entry. Memory orders are the run's business, arguments as they are.
 pub fn sites(name: &str) -> Option<(SiteDesc, Option<SiteDesc>)> {
     let one = |kind, flags, size| Some((describe(kind, flags, size), None));
     match name.strip_prefix("__sanitizer_unaligned_") {
@@ -24,6 +24,7 @@ pub fn sites(name: &str) -> Option<(SiteDesc, Option<SiteDesc>)> {
     }
     let name = name.strip_prefix(PREFIX)?;
     match name {
+        "func_entry" => return one(SiteKind::Entry, 0, 0),
         "vptr_read" => return one(SiteKind::Read, FLAG_VPTR, 8),
         "vptr_update" => return one(SiteKind::Write, FLAG_VPTR, 8),
         "read_range" | "external_read" => return one(SiteKind::Read, FLAG_DYNAMIC, 0),
@@ -111,7 +112,7 @@ mod tests {
     #[test]
     fn other_names_are_no_sites() {
         for name in [
-            "__tsan_func_entry",
+            "__tsan_func_exit",
             "__tsan_init",
             "__tsan_acquire",
             "__tsan_read3",

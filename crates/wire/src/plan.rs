@@ -53,7 +53,7 @@ pub struct Plan {
     /// Write a symbolic trace; for a program's symbolic flavour.
     pub symbolic: Option<Symbolic>,
     /// Phase 1 looks into these functions only, measuring leaves these out: entry sites, ascending. None: all are looked
-    /// into, and measured.
+    /// into, and measured. Where sites are calls, nothing tells a function's extent: all its sites are named.
     pub functions: Option<Vec<SiteId>>,
     /// Phase 2 overwrites freed blocks, so that what is done with their contents shows.
     pub poison: bool,

@@ -76,6 +76,8 @@ pub struct Bench<'a> {
     pub program: &'static Program,
     /// The tool.
     pub tool: &'a Path,
+    /// What `--frontend` names.
+    pub frontend: &'a str,
     /// The input file.
     pub input: &'a Path,
     /// Everything is below this.
@@ -248,6 +250,7 @@ impl Bench<'_> {
         command
             .args(["build", "--", "sh", "-ec", commands])
             .envs(self.program.environment.iter().copied())
+            .env("DEADHEAT_FRONTEND", self.frontend)
             .env("CASES", cases());
         logged(&mut command, tree, name)
     }

@@ -57,7 +57,7 @@ impl Work<'_> {
             return;
         }
         let mut candidates = phase.candidates.clone().in_order();
-        candidates.retain(|c| !self.options.proven.contains(&c.fingerprint()));
+        candidates.retain(|c| !self.options.earlier.has(c));
         self.suppress(&mut candidates, &mut Vec::new(), phase);
         if let Err(error) = self.early_runs(&candidates, phase) {
             self.trouble = self.trouble.take().or(Some(error.to_string()));

@@ -1,5 +1,6 @@
 //! What a hunt may do, what it comes to, and why it could not begin.
 
+use super::{Earlier, HandedOn};
 use crate::input::Input;
 use crate::store::StoreError;
 use deadheat_confirm::{Client, Oracle, Program, ProgramError, RunError, StageError};
@@ -31,6 +32,8 @@ pub struct Options {
     pub budget: Option<Duration>,
     /// Tries per candidate, exactly, and no clock.
     pub runs: Option<u32>,
+    /// Most tries per candidate, if not as many as usual.
+    pub tries: Option<u32>,
     /// Runs without deadheat, to see how often the program fails by itself; 0: only the one that every hunt makes.
     pub plain: u32,
     /// Most undirected runs.
@@ -61,12 +64,12 @@ pub struct Options {
     pub suppressions: Arc<Suppressions>,
     /// Set by the user's interrupt.
     pub interrupted: Arc<AtomicBool>,
-    /// Detect in these functions only (entry sites, ascending); in all if none.
+    /// Detect in these functions only, as [`deadheat_wire::plan::Plan::functions`] names them; in all if none.
     pub functions: Option<Arc<[SiteId]>>,
     /// What the static stage warned of.
     pub warnings: Arc<[Finding]>,
-    /// Fingerprints of candidates that need no confirmation: they were shown with another input.
-    pub proven: Arc<[String]>,
+    /// What hunts with other inputs came to.
+    pub earlier: Arc<Earlier>,
 }
 
 impl Options {
@@ -121,6 +124,6 @@ pub struct Hunt {
     pub trouble: Option<String>,
     /// Where results are kept; none in memory.
     pub store: Option<PathBuf>,
-    /// Candidates that were left out, see [`Options::proven`].
-    pub reached: Vec<String>,
+    /// For hunts with further inputs.
+    pub handed_on: HandedOn,
 }

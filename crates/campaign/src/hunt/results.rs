@@ -1,7 +1,7 @@
 //! From cases to a report: findings described, labelled, stored, and joined with what is known already.
 
 use super::suspects::Suspects;
-use super::{Extent, Hunt, Work, ordinary};
+use super::{Extent, HandedOn, Hunt, Work, ordinary};
 use crate::bad_end;
 use crate::candidate::{Candidate, Context};
 use crate::describe::Names;
@@ -148,7 +148,20 @@ impl Work<'_> {
             interrupted: self.interrupted(),
             trouble: self.trouble.take(),
             store,
-            reached: std::mem::take(&mut self.reached),
+            handed_on: self.handed_on(&judged, phase),
+        }
+    }
+
+    /// A candidate for which no time was left may have its turn with another input.
+    fn handed_on(&mut self, judged: &Judged, phase: &PhaseOne) -> HandedOn {
+        let detects = self.options.extent == Extent::Detect;
+        let all = judged.candidates.iter().zip(&judged.cases);
+        let tried = all.filter(|(_, case)| detects || case.settled.is_some() || case.tries >= self.judge.rules.tries);
+        HandedOn {
+            sites: phase.sites.clone(),
+            assigned: tried.map(|(c, _)| (c.fingerprint(), c.precise)).collect(),
+            barren: phase.barren,
+            left_out: std::mem::take(&mut self.left_out),
         }
     }
 
@@ -305,6 +318,7 @@ impl Work<'_> {
             plain_seconds: self.baseline.native_elapsed.as_secs_f64(),
             detecting_seconds: self.detecting.as_secs_f64(),
             confirming_seconds: self.confirming.as_secs_f64(),
+            exploring_seconds: self.exploring.as_secs_f64(),
             plain_runs: self.options.plain,
             plain_failures: self.failures,
             first_failure: self.first_failure(),

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 /// A measured input.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct MeasuredInput {
-    /// Files of the modules, in the order of their numbers.
-    pub modules: Vec<String>,
+    /// Files of the modules, in the order of their numbers, and whether their sites are calls.
+    pub modules: Vec<(String, bool)>,
     /// Functions that ran, by their entry sites.
     pub functions: Vec<SiteId>,
     /// Concurrent pairs, by places in `functions`.
@@ -31,7 +31,7 @@ pub struct MeasuredInput {
 }
 
 /// First in what is kept: what does not begin so was kept in another form, and is measured again.
-const FORM: u8 = 0x82;
+const FORM: u8 = 0x83;
 
 impl Store {
     /// What was measured of a program with an input.

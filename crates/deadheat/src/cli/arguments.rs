@@ -360,13 +360,14 @@ pub struct Many {
 /// Which functions are measured.
 #[derive(Debug, Args)]
 pub struct Measuring {
-    /// With --inputs: do not take it that a loop goes round at least once, when it is decided which functions have the pairs
-    /// of their callers
+    /// With --inputs: read the program's bitcode, and do not measure functions that need not be. It pays where small
+    /// functions are called very often under a lock, and runs take longer than the reading
     #[arg(long, requires = "inputs")]
+    pub leave_out: bool,
+    /// With --leave-out: do not take it that a loop goes round at least once, when it is decided which functions have the
+    /// pairs of their callers
+    #[arg(long, requires = "leave_out")]
     pub no_loop_assumption: bool,
-    /// With --inputs: measure every function, also those that need not be by the program's bitcode
-    #[arg(long, requires = "inputs")]
-    pub measure_all: bool,
     /// With --inputs: choose by pairs of functions alone, as in the paper; parts of functions that only inputs which are not
     /// chosen come to are not looked at
     #[arg(long, requires = "inputs")]
@@ -601,6 +602,9 @@ pub struct Runs {
     /// Tries per candidate, exactly; no time limit, so that the result is the same at any -j
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub runs: Option<u32>,
+    /// Most tries per candidate within the budget, 20 if not given; where candidates are many they share them
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100_000), conflicts_with = "runs")]
+    pub tries: Option<u32>,
     /// Most undirected runs, which look for failures that no predicted pair points at; as many as
     /// show new orders of events if not given
     #[arg(long, value_name = "N")]

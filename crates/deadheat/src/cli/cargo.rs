@@ -36,19 +36,20 @@ Examples:
   cargo deadheat replay F1
   cargo deadheat replay --gdb F1
 
-Hunt options: --budget DURATION (of each test 10s if not given), --runs N, --walks N, --seed N, --switch P, --setup CMD,
+Hunt options: --budget DURATION (of each test 10s if not given), --runs N, --tries N, --walks N, --seed N, --switch P, --setup CMD,
 --timeout DURATION, --stdin FILE, --store DIR, --no-isolation, --suspected, --fail-on VERDICT, --suppressions FILE;
 for hunt also --format FORMAT, --output FILE, --exit-code N. See deadheat hunt --help. Those of select: --setup CMD,
 --timeout DURATION, --store DIR, --no-isolation, --format FORMAT, --output FILE, --against FILE, --no-loop-assumption,
---measure-all, --pairs-only. Cargo's -j N also says how many runs are made at a time.
+--leave-out, --pairs-only. Cargo's -j N also says how many runs are made at a time.
 
 The build lies in target/deadheat and leaves the ordinary one alone. Exit status: 0 nothing real found,
 1 at least one real finding, 2 wrong usage, 3 deadheat could not do the job, 101 cargo failed.";
 
 /// Options of a hunt that take a value.
-const VALUED: [&str; 11] = [
+const VALUED: [&str; 12] = [
     "--budget",
     "--runs",
+    "--tries",
     "--walks",
     "--seed",
     "--switch",
@@ -68,7 +69,7 @@ const FLAGS: [&str; 5] = [
     "--suspected",
     "--no-isolation",
     "--no-loop-assumption",
-    "--measure-all",
+    "--leave-out",
     "--pairs-only",
 ];
 

@@ -213,6 +213,7 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         extent,
         budget,
         runs: runs.runs,
+        tries: runs.tries,
         walks: runs.walks,
         plain: 0,
         jobs: runs.jobs.map_or(cores, |j| j as usize),
@@ -230,7 +231,7 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         interrupted: interrupts(),
         functions: None,
         warnings: Arc::default(),
-        proven: Arc::default(),
+        earlier: Arc::default(),
     })
 }
 

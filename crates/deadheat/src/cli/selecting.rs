@@ -34,6 +34,7 @@ pub fn select(select: Select) -> ExitCode {
         extent: Extent::Detect,
         budget: None,
         runs: None,
+        tries: None,
         walks: None,
         plain: 0,
         jobs: select.jobs.map_or(cores, |j| j as usize),
@@ -50,7 +51,7 @@ pub fn select(select: Select) -> ExitCode {
         suppressions: Arc::default(),
         interrupted: interrupts(),
         functions: None,
-        proven: Arc::default(),
+        earlier: Arc::default(),
         warnings: Arc::default(),
     };
     let mut report = match guided::select(
@@ -94,7 +95,7 @@ fn measuring(chosen: &Measuring, jobs: usize) -> guided::Measuring {
         },
     };
     guided::Measuring {
-        leaving_out: (!chosen.measure_all).then_some(reading),
+        leaving_out: chosen.leave_out.then_some(reading),
         granularity: match chosen.pairs_only {
             true => Granularity::Functions,
             false => Granularity::Statements,

@@ -86,7 +86,7 @@ accesses! {
     "dh_vptr_write": Code::new(SiteKind::Write, FLAG_VPTR, 8);
 }
 
-// `__tsan_vptr_update(address, new)`, and the functions that there is nothing to tell of.
+// `__tsan_vptr_update(address, new)`; entries and exits, which tell something only where functions are measured.
 global_asm!(
     ".pushsection .text.dh_accesses,\"ax\",@progbits",
     ".globl __tsan_vptr_update",
@@ -100,13 +100,31 @@ global_asm!(
     ".globl __tsan_func_entry",
     ".type __tsan_func_entry,@function",
     "__tsan_func_entry:",
+    ".cfi_startproc",
+    "cmp byte ptr [rip + {purpose}], {functions}",
+    "je 2f",
+    "ret",
+    "2:",
+    "mov rdi, [rsp]",
+    "lea rsi, [rsp + 8]",
+    "jmp {entered}",
+    ".cfi_endproc",
     ".globl __tsan_func_exit",
     ".type __tsan_func_exit,@function",
     "__tsan_func_exit:",
     ".cfi_startproc",
+    "cmp byte ptr [rip + {purpose}], {functions}",
+    "je 2f",
     "ret",
+    "2:",
+    "lea rdi, [rsp + 8]",
+    "jmp {left}",
     ".cfi_endproc",
     ".popsection",
+    purpose = sym PURPOSE,
+    functions = const call_sites::FUNCTIONS,
+    entered = sym call_sites::entered,
+    left = sym call_sites::left,
 );
 
 /// A module that was compiled so announces itself; `libarcher`, too, looks for this name (`openmp.rs`).

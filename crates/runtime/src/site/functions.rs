@@ -4,12 +4,13 @@
 //! A function's descriptors follow that of its entry, so the function of an exit is the last entry before it.
 
 use super::decode::{self, MAX_LEN};
-use super::near::Pages;
-use super::patch::{self, Jump, Outcome};
+use super::near::{self, Pages};
+use super::patch::{self, Jump, Outcome, Switch};
 use super::{Module, Site, stub, synchronises};
 use crate::functions;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_model::{SiteId, SiteKind};
 use deadheat_wire::object::{PATCH_SIZE, SITE_SIZE};
 
@@ -21,7 +22,9 @@ pub struct FunctionSite {
     /// The function's number in the run.
     pub function: u32,
     /// The state in which an instance ended here last, of those that nothing happened in.
-    pub seen: u32,
+    pub seen: Cell<u32>,
+    /// Instances that may still end here before it is asked whether the function can rest.
+    pub left: Cell<i32>,
 }
 
 /// Switches on the entries and exits of all functions whose entry has a site, but those that the plan leaves out, and what
@@ -59,7 +62,8 @@ pub fn all(module: &Module) -> Outcome {
         chosen.push(Box::leak(Box::new(FunctionSite {
             site,
             function,
-            seen: 0,
+            seen: Cell::new(0),
+            left: Cell::new(functions::INSTANCES),
         })));
     }
     let low = chosen.iter().map(|s| s.site.nop).min().unwrap_or(0);
@@ -74,7 +78,7 @@ pub fn all(module: &Module) -> Outcome {
         outcome.skipped += chosen.len();
         return outcome;
     };
-    let mut jumps = Vec::new();
+    let (mut jumps, mut switches) = (Vec::new(), Vec::new());
     for site in chosen {
         let nop = site.site.nop;
         let call = stub::Call {
@@ -90,12 +94,20 @@ pub fn all(module: &Module) -> Outcome {
             .and_then(|bytes| pages.put(&bytes))
             .and_then(|at| stub::jump(nop, at));
         match code {
-            Some(code) => jumps.push(Jump { at: nop, code }),
+            Some(code) => {
+                let jump = Jump { at: nop, code };
+                switches.extend(Switch::of(&jump).map(|switch| (site.function, switch)));
+                jumps.push(jump);
+            }
             None => outcome.skipped += 1,
         }
     }
     if pages.seal() {
         patch::write(&jumps, &mut outcome);
+        let all = libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC;
+        if near::protect(low, high + MAX_LEN as u64 - low, all) {
+            functions::may_rest(switches);
+        }
     } else {
         outcome.skipped += jumps.len();
     }

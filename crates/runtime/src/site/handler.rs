@@ -16,6 +16,7 @@ use crate::journal;
 use crate::thread::Frame;
 use core::arch::global_asm;
 use core::mem::offset_of;
+use deadheat_model::SiteKind;
 
 global_asm!(
     ".pushsection .text.dh_site_entry,\"ax\",@progbits",
@@ -158,13 +159,18 @@ pub fn entry() -> u64 {
 /// # Safety
 /// `site` points to a [`Site`] that lives as long as the process; called by `dh_site_entry` only.
 unsafe extern "C" fn dispatch(address: u64, len: u64, site: *const Site, frame: u64, stack: u64, unsaved: u64) {
+    let row = site;
     // SAFETY: stubs are made with the address of a leaked `Site`.
-    let site = unsafe { &*site };
+    let site = unsafe { &*row };
     let at = Frame {
         pc: site.nop,
         frame,
         stack,
     };
+    if matches!(site.kind, SiteKind::Entry | SiteKind::Exit) {
+        // SAFETY: sites of these kinds are switched on by `site::functions` alone, as the first field of a `FunctionSite`.
+        return crate::functions::at_site(unsafe { &*row.cast() }, &at);
+    }
     /// What stub and entry saved lies below the red zone.
     const SAVED: u64 = 224;
     if site.kind.is_atomic() {

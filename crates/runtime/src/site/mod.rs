@@ -17,6 +17,7 @@ pub mod stub;
 
 pub use functions::FunctionSite;
 pub use group::parts as group;
+pub use patch::Switch;
 
 use crate::held::Held;
 use alloc::string::String;
@@ -207,7 +208,12 @@ pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
     match crate::start::mode()? {
         Mode::Confirm(targets) => wanted(targets, id, kind),
         Mode::Schedule | Mode::Functions => synchronises(kind).then_some(false),
-        Mode::Granules { .. } | Mode::Statements { .. } => None,
+        Mode::Granules { .. } | Mode::Statements { .. } => {
+            let chosen = crate::start::plan()?.functions.as_ref();
+            chosen
+                .is_none_or(|sites| sites.binary_search(&id).is_ok())
+                .then_some(false)
+        }
     }
 }
 
@@ -234,6 +240,7 @@ pub fn detach(gone: &[Range<u64>]) {
         stays
     });
     crate::call_sites::forget(gone);
+    crate::functions::forget(gone);
 }
 
 fn attach(module: &mut Module, mode: &Mode) {

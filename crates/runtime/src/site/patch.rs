@@ -35,6 +35,41 @@ pub struct Jump {
     pub code: Vec<u8>,
 }
 
+/// A site that is switched on and off while the program runs, in pages that stay writable. One thread runs at a time, so
+/// nobody meets an instruction that is half written.
+pub struct Switch {
+    /// Address of its NOP.
+    pub at: u64,
+    nop: [u8; 5],
+    jump: [u8; 5],
+}
+
+impl Switch {
+    /// That of a jump which is not written yet.
+    pub fn of(jump: &Jump) -> Option<Switch> {
+        Some(Switch {
+            at: jump.at,
+            nop: bytes(jump.at),
+            jump: jump.code.as_slice().try_into().ok()?,
+        })
+    }
+
+    /// Writes the jump.
+    pub fn on(&self) {
+        self.put(self.jump);
+    }
+
+    /// Puts the NOP back.
+    pub fn off(&self) {
+        self.put(self.nop);
+    }
+
+    fn put(&self, code: [u8; 5]) {
+        // SAFETY: a NOP of at least this length in pages that were made writable.
+        unsafe { (self.at as *mut [u8; 5]).write_unaligned(code) };
+    }
+}
+
 /// Writes jumps to the detecting bodies of the module's functions; `wanted` is asked with the plain body's address.
 pub fn variants(module: &Module, wanted: impl Fn(u64) -> bool) -> Outcome {
     let mut outcome = Outcome::default();

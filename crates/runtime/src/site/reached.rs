@@ -13,13 +13,15 @@ use super::near::{self, Pages};
 use super::patch;
 use super::{Module, REGISTRY, functions, stub, synchronises};
 use crate::held::Held;
-use crate::report;
+use crate::{call_sites, report};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::arch::global_asm;
 use core::mem::offset_of;
+use core::ops::Range;
 use core::sync::atomic::Ordering::Relaxed;
 use core::sync::atomic::{AtomicI32, AtomicU64};
-use deadheat_model::{SiteKind, ThreadId};
+use deadheat_model::{SiteId, SiteKind, ThreadId};
 use deadheat_wire::object::PATCH_SIZE;
 use deadheat_wire::record::{Notice, Reached, Record};
 
@@ -52,10 +54,12 @@ struct Statement {
 }
 
 struct Watched {
-    /// The running thread's bit.
+    /// The running thread's bit; 0 while it is the only one.
     running: u64,
     /// Those of the threads that began.
     began: u64,
+    /// Whether every thread that was created has been joined.
+    alone: bool,
     on: bool,
     /// Those of each module that was switched on, by the module's number.
     modules: Vec<(u16, &'static [Statement])>,
@@ -63,8 +67,9 @@ struct Watched {
 }
 
 static WATCHED: Held<Watched> = Held::new(Watched {
-    running: 1,
+    running: 0,
     began: 1,
+    alone: true,
     on: false,
     modules: Vec::new(),
     cut: 0,
@@ -107,8 +112,26 @@ unsafe extern "C" {
     fn dh_site_reached();
 }
 
-/// There are going to be several threads: from now on it counts.
-pub fn begin() {
+/// The running thread's bit; 0 while it is the only one.
+#[inline(always)]
+pub fn running() -> u64 {
+    WATCHED.get().running
+}
+
+/// Every thread that was created has been joined: what runs until the next one races with nothing.
+pub fn alone_again() {
+    let watched = WATCHED.get();
+    (watched.alone, watched.running) = (true, 0);
+}
+
+/// This thread is going to create another: from now on it counts.
+pub fn begin(creator: ThreadId) {
+    let watched = WATCHED.get();
+    if core::mem::take(&mut watched.alone) {
+        // Looks that were used up meanwhile are given again.
+        watched.began = 0;
+        switched(creator);
+    }
     let watched = WATCHED.get();
     if core::mem::replace(&mut watched.on, true) {
         return;
@@ -121,6 +144,9 @@ pub fn begin() {
 /// This thread runs now.
 pub fn switched(to: ThreadId) {
     let watched = WATCHED.get();
+    if watched.alone {
+        return;
+    }
     watched.running = 1 << (to.0 % 64);
     let first = watched.began & watched.running == 0;
     watched.began |= watched.running;
@@ -138,10 +164,32 @@ pub fn attached(module: &Module) {
     }
 }
 
-/// Writes down which ran.
-pub fn finish() {
+/// Code in these ranges was unloaded.
+pub fn forget(gone: &[Range<u64>]) {
+    let all = WATCHED.get().modules.iter().flat_map(|(_, statements)| *statements);
+    for statement in all.filter(|s| gone.iter().any(|range| range.contains(&s.nop))) {
+        statement.jump.store(0, Relaxed);
+    }
+}
+
+/// Writes down which ran; `entries` are those of the functions, by their numbers.
+pub fn finish(entries: &[SiteId]) {
     let watched = WATCHED.get();
     watched.on = false;
+    let mut calls: BTreeMap<u16, Vec<(u32, u32, u64)>> = BTreeMap::new();
+    for (site, function, threads) in call_sites::reached() {
+        let entry = entries
+            .get(function as usize)
+            .filter(|entry| entry.module == site.module);
+        calls
+            .entry(site.module)
+            .or_default()
+            .extend(entry.map(|entry| (entry.index, site.index, threads)));
+    }
+    for (module, mut sites) in calls {
+        sites.sort_unstable();
+        report::write(&Record::Reached(Reached { module, sites }));
+    }
     for (module, statements) in core::mem::take(&mut watched.modules) {
         let ran = |s: &Statement| (s.entry, s.site, s.threads.load(Relaxed));
         let mut sites: Vec<(u32, u32, u64)> = statements.iter().map(ran).filter(|s| s.2 != 0).collect();

@@ -1,5 +1,9 @@
-//! The programs and their inputs: three of our own in `benches/select`, and programs from Debian's sources, built as
+//! The programs and their inputs: four of our own in `benches/select`, and programs from Debian's sources, built as
 //! `cargo xtask real` builds them.
+//!
+//! What a selection saves depends on how much a suite repeats itself, so the suites follow a rule, the paper's (its section
+//! 2.1): a program's modes of work, then one input for each further option, in the order of its help, on the same data. The
+//! router's and Lua's inputs each use other elements or parts of the language.
 
 use crate::real::programs::PROGRAMS;
 use crate::real::recipe::Program;
@@ -8,10 +12,16 @@ use crate::real::recipe::Program;
 pub struct Subject {
     /// How it is built.
     pub program: &'static Program,
-    /// Makes the directory ready in which every input runs; `INPUT` is a file of text.
+    /// Tries of each candidate, and undirected runs under each input.
+    pub tries: u32,
+    /// How much work an input is, in the program's own unit: where all is compared, and where measuring alone is.
+    pub sizes: [u32; 2],
+    /// Makes the directory ready in which every input runs; `INPUT` is a file of text, `SIZE` one of the sizes.
     pub setup: &'static str,
-    /// Command lines.
-    pub inputs: &'static [&'static str],
+    /// What each command line begins with; `SIZE` stands for one of the sizes.
+    pub common: &'static str,
+    /// The rest of each, one a line.
+    pub inputs: &'static str,
 }
 
 /// A program in one file of `benches/select`.
@@ -56,168 +66,263 @@ $CC -g -O2 -I. \"$CASES/../../benches/select/lua_workers.c\" l*.o -o ../lua -lm 
     )
 };
 
-const LUA_SCRIPTS: &str = "cat > count.lua <<'END'
-for i = 1, 20000 do share.add('n') end
+const LUA_SCRIPTS: &str = r#"script() { { echo "local N = $SIZE"; cat; } > $1.lua; }
+script count <<'END'
+for i = 1, 20 * N do share.add('n') end
 END
-cat > strings.lua <<'END'
+script strings <<'END'
 local t = {}
-for i = 1, 5000 do t[#t + 1] = string.format('%05d', i * 7919 % 1000); share.put(t[#t]) end
+for i = 1, 5 * N do t[#t + 1] = string.format('%05d', i * 7919 % 1000); share.put(t[#t]) end
 table.sort(t)
 print(table.concat(t, ','):gsub('0+', '.'):sub(1, 40))
 END
-cat > takes.lua <<'END'
+script takes <<'END'
 local n = 0
-for i = 1, 5000 do local s = share.take(); if s then n = n + #s:match('%d+') end end
+for i = 1, 5 * N do local s = share.take(); if s then n = n + #s:match('%d+') end end
 share.add('taken', n)
 END
-cat > closures.lua <<'END'
+script closures <<'END'
 local function make(n) return function() n = n + 1; return n end end
 local sum = 0
-for i = 1, 10000 do local f = make(i); f(); sum = sum + f() end
+for i = 1, 10 * N do local f = make(i); f(); sum = sum + f() end
 share.add('sum', sum)
 END
-cat > coroutines.lua <<'END'
+script coroutines <<'END'
 local function each(n) return coroutine.wrap(function() for i = 1, n do coroutine.yield(i) end end) end
-for i in each(10000) do share.add('c', i) end
+for i in each(10 * N) do share.add('c', i) end
 END
-cat > errors.lua <<'END'
-for i = 1, 3000 do local ok, e = pcall(function() error({i}) end); share.add('errors', e[1]) end
+script errors <<'END'
+for i = 1, 3 * N do local ok, e = pcall(function() error({i}) end); share.add('errors', e[1]) end
 END
-cat > tables.lua <<'END'
+script tables <<'END'
 local t = setmetatable({}, {__index = function(_, k) return k * 2 end})
-for i = 1, 30000 do t[i % 17] = (t[i] or 0) + 1 end
+for i = 1, 30 * N do t[i % 17] = (t[i] or 0) + 1 end
 collectgarbage()
 share.add('t', #t)
-END";
+END
+script numbers <<'END'
+local x = 0
+for i = 1, 20 * N do x = x + math.floor(math.sqrt(i)) // 3 + (i ~ i >> 2) % 5 end
+share.add('x', x)
+END
+script recursion <<'END'
+local function fib(n) return n < 2 and n or fib(n - 1) + fib(n - 2) end
+for i = 1, N // 10 do share.add('fib', fib(12)) end
+END
+script varargs <<'END'
+local function count(...) return select('#', ...), ... end
+local n = 0
+for i = 1, 10 * N do n = n + table.pack(count(table.unpack({i, i, i}))).n end
+share.add('n', n)
+END
+script loads <<'END'
+for i = 1, N // 2 do share.add('loaded', load('local a = ... return a + ' .. i)(i)) end
+END"#;
+
+/// Makes files of text: `a` of the size, `b` of a sixth of it, `c` of a line, `d` of nothing.
+macro_rules! texts {
+    () => {
+        "head -c $SIZE \"$INPUT\" > a; head -c $((SIZE / 6)) a > b; head -c 100 a > c; : > d\n"
+    };
+}
 
 /// All of them.
 pub fn all() -> Vec<Subject> {
-    let packaged = |name: &str| PROGRAMS.iter().find(|p| p.name == name);
     let mut all = vec![
         Subject {
             program: &FFT,
+            tries: 5,
+            sizes: [14, 20],
             setup: "",
-            inputs: &[
-                "-p1 -m14",
-                "-p2 -m14",
-                "-p4 -m14",
-                "-p4 -m16",
-                "-p2 -m14 -t",
-                "-p4 -m14 -t",
-                "-p4 -m14 -s",
-                "-p4 -m14 -r",
-                "-p2 -m12 -z",
-                "-p4 -m14 -t -s -r",
-            ],
+            common: "-mSIZE",
+            inputs: "-p1
+-p2
+-p4
+-p4 -m16
+-p2 -t
+-p4 -t
+-p4 -s
+-p4 -r
+-p2 -m12 -z
+-p4 -t -s -r
+-p3
+-p8
+-p1 -t
+-p2 -s
+-p2 -r
+-p4 -z",
         },
         Subject {
             program: &LU,
+            tries: 5,
+            sizes: [240, 1000],
             setup: "",
-            inputs: &[
-                "-n240 -p1",
-                "-n240 -p2",
-                "-n240 -p4",
-                "-n160 -b16 -p4",
-                "-n240 -p4 -t",
-                "-n240 -p4 -s",
-                "-n200 -b7 -p3",
-                "-n240 -p4 -d -o",
-                "-n240 -p4 -t -s",
-                "-n8 -p2",
-            ],
+            common: "-nSIZE",
+            inputs: "-p1
+-p2
+-p4
+-n160 -b16 -p4
+-p4 -t
+-p4 -s
+-n200 -b7 -p3
+-p4 -d -o
+-p4 -t -s
+-n8 -p2
+-p3
+-p8
+-p2 -b16
+-p2 -t
+-p2 -s
+-p2 -d",
         },
         Subject {
             program: &ROUTER,
+            tries: 5,
+            sizes: [2000, 400_000],
             setup: "",
-            inputs: &[
-                "cx cx",
-                "ckx lkx",
-                "rx u",
-                "rx rx",
-                "rnx rnx u",
-                "lq gx",
-                "cq lq grx",
-                "htx fx",
-                "hfex efx",
-                "sx mx",
-                "ckq rtq u glx",
-                "cklq gnhx grx u",
-                "mq ghx",
-                "nlx nlx",
-                "efsmx ckl u",
-            ],
+            common: "-n SIZE",
+            inputs: "cx cx
+ckx lkx
+rx u
+rx rx
+rnx rnx u
+lq gx
+cq lq grx
+htx fx
+hfex efx
+sx mx
+ckq rtq u glx
+cklq gnhx grx u
+mq ghx
+nlx nlx
+efsmx ckl u
+tq gmx gfx",
         },
         Subject {
             program: &LUA,
+            tries: 5,
+            sizes: [1000, 40_000],
             setup: LUA_SCRIPTS,
-            inputs: &[
-                "count.lua count.lua",
-                "-u count.lua count.lua",
-                "strings.lua takes.lua",
-                "closures.lua closures.lua",
-                "coroutines.lua count.lua",
-                "errors.lua tables.lua",
-                "tables.lua tables.lua",
-                "strings.lua strings.lua",
-                "-u closures.lua takes.lua errors.lua",
-                "strings.lua",
-            ],
+            common: "",
+            inputs: "count.lua count.lua
+-u count.lua count.lua
+strings.lua takes.lua
+closures.lua closures.lua
+coroutines.lua count.lua
+errors.lua tables.lua
+tables.lua tables.lua
+strings.lua strings.lua
+-u closures.lua takes.lua errors.lua
+strings.lua
+numbers.lua numbers.lua
+recursion.lua recursion.lua
+varargs.lua varargs.lua
+loads.lua loads.lua
+coroutines.lua coroutines.lua
+errors.lua errors.lua",
         },
     ];
-    let texts = "head -c 600000 \"$INPUT\" > a; head -c 90000 \"$INPUT\" > b; head -c 100 \"$INPUT\" > c; : > d\n";
-    let of_packages: [(&str, &str, &[&str]); 3] = [
-        (
-            "pbzip2",
-            "for f in a b; do \"$PROGRAM\" -k -p2 -b1 $f; done; cat b > e; bzip2 -k e",
-            &[
-                "-k -f -p4 -b1 a",
-                "-k -f -p2 -1 b",
-                "-k -f -p1 a",
-                "-k -f -d -p4 a.bz2",
-                "-k -f -d -p2 e.bz2",
-                "-t -p4 a.bz2",
-                "-k -f -p4 c",
-                "-k -f -p4 -r -b1 a",
-                "-c -p4 -b1 a",
-                "-k -f -v -p3 -b1 a b",
-            ],
+    let packaged = |name: &str| PROGRAMS.iter().find(|p| p.name == name);
+    all.extend(packaged("pbzip2").map(|program| Subject {
+        program,
+        tries: 1,
+        sizes: [210_000, 3_000_000],
+        setup: concat!(
+            texts!(),
+            "for f in a b; do \"$PROGRAM\" -k -p2 -b1 $f; done; cat b > e; bzip2 -k e"
         ),
-        (
-            "xz",
-            "\"$PROGRAM\" -k -T2 -1 --block-size=64KiB a; \"$PROGRAM\" -k -1 b",
-            &[
-                "-k -f -T2 -1 --block-size=64KiB a",
-                "-k -f -T4 -0 --block-size=64KiB a",
-                "-k -f -T1 -1 b",
-                "-k -f -d -T2 a.xz",
-                "-k -f -d -T4 b.xz",
-                "-t -T2 a.xz",
-                "-l a.xz",
-                "-k -f -T2 -1 c",
-                "-c -T2 -1 --block-size=32KiB b",
-                "-k -f -T2 -1 --check=sha256 --block-size=64KiB b",
-            ],
+        common: "-k -f",
+        inputs: "-p4 -b1 a
+-p2 -1 b
+-p1 a
+-d -p4 a.bz2
+-d -p2 e.bz2
+-t -p4 a.bz2
+-p4 c
+-p4 -r -b1 a
+-c -p4 -b1 a
+-v -p3 -b1 a b
+-p4 -b2 a
+-p4 -b1 -m1 a
+-p4 -b1 -q a
+-p4 -b1 -S512 a
+-p4 -b1 -z a
+-p4 -d --ignore-trailing-garbage=1 a.bz2",
+    }));
+    all.extend(packaged("xz").map(|program| Subject {
+        program,
+        tries: 1,
+        sizes: [50_000, 2_000_000],
+        setup: concat!(
+            texts!(),
+            "\"$PROGRAM\" -k -T2 -0 --block-size=16KiB a; \"$PROGRAM\" -k -0 b"
         ),
-        (
-            "zstd",
-            "\"$PROGRAM\" -q -k a; \"$PROGRAM\" -q -k b",
-            &[
-                "-q -f -T2 -1 -B65536 a",
-                "-q -f -T1 -1 a",
-                "-q -f -T2 -3 -B65536 b",
-                "-q -f -T4 -1 --long=20 a",
-                "-q -f -d a.zst -o a.out",
-                "-q -t a.zst",
-                "-q -f -T2 -1 --rsyncable a",
-                "-q -f -T2 -1 c d",
-                "-q -c -T2 -1 -B65536 a",
-                "-q -f -T2 -1 --no-check -B65536 a b",
-            ],
+        common: "-k -f -T2 -0 --block-size=16KiB",
+        inputs: "-1 a
+-T4 a
+-T1 b
+-d a.xz
+-d -T4 b.xz
+-t a.xz
+-l a.xz
+c
+-c b
+--check=sha256 b
+-d --single-stream a.xz
+-d --no-sparse a.xz
+-S .x a
+-F xz a
+-d --ignore-check a.xz
+-e b",
+    }));
+    all.extend(packaged("zstd").map(|program| Subject {
+        program,
+        tries: 1,
+        sizes: [600_000, 40_000_000],
+        setup: concat!(texts!(), "\"$PROGRAM\" -q -k a b; head -c 20000 a > dictionary"),
+        common: "-q -f -T2 -1",
+        inputs: "-B65536 a
+-T1 a
+-3 -B65536 b
+-T4 --long=20 a
+-d a.zst -o a.out
+-t a.zst
+--rsyncable a
+c d
+-c -B65536 a
+--no-check -B65536 a b
+-B65536 a -o out.zst
+-B65536 -k a
+-B65536 -D dictionary a
+-B65536 -v a
+-B65536 --trace log a
+-B65536 --progress a",
+    }));
+    all.extend(packaged("squashfs").map(|program| Subject {
+        program,
+        tries: 1,
+        sizes: [40_000, 8_000_000],
+        setup: concat!(
+            texts!(),
+            "mkdir -p in/more; split -n 6 a in/part; cp b c d in; cp b in/more"
         ),
-    ];
-    for (name, setup, inputs) in of_packages {
-        let setup = Box::leak(format!("{texts}{setup}").into_boxed_str());
-        all.extend(packaged(name).map(|program| Subject { program, setup, inputs }));
-    }
+        common: "in out.sq -noappend -processors 2 -no-progress -quiet -mem 64M",
+        inputs: "-comp gzip
+-b 4096
+-b 8192 -processors 1
+-processors 4
+-no-fragments
+-always-use-fragments -b 4096
+-no-duplicates
+-no-strip
+-noI
+-noId
+-noD
+-noF
+-noX
+-no-exports
+-no-sparse
+-all-root",
+    }));
     all
 }
