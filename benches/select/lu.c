@@ -12,7 +12,7 @@ static int blocks, across, down;
 static double *a, *original, *right_hand_side;
 static pthread_barrier_t barrier;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static int next_thread, worst_row = -1;
+static int next_thread, finished, worst_row = -1;
 static double worst, sum;
 static long daxpys, steps_done;
 
@@ -141,16 +141,19 @@ static void compare_rows(int id)
 static void *slave(void *unused)
 {
     pthread_mutex_lock(&lock);
-    int id = next_thread;
-    pthread_mutex_unlock(&lock);
-    pthread_mutex_lock(&lock); // an atomicity violation: two threads may take one number, which -t notices
-    next_thread = id + 1;
+    int id = next_thread++;
     pthread_mutex_unlock(&lock);
     lu(id);
     if (sums)
         add_sum(id);
     if (test)
         compare_rows(id);
+    pthread_mutex_lock(&lock);
+    int before = finished;
+    pthread_mutex_unlock(&lock);
+    pthread_mutex_lock(&lock); // an atomicity violation, which -t notices
+    finished = before + 1;
+    pthread_mutex_unlock(&lock);
     return unused;
 }
 
@@ -190,7 +193,7 @@ int main(int argc, char **argv)
         pthread_join(thread[i], NULL);
     if (print)
         print_row(n - 1);
-    if (worst > 1e-6)
+    if (worst > 1e-6 || (test && finished != threads))
         return 1;
     printf("%d by %d: %.3f\n", n, n, *at(n - 1, n - 1));
     return 0;

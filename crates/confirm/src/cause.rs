@@ -121,6 +121,15 @@ pub(crate) fn swapped(
     Ok(Some(other))
 }
 
+/// The run with its switches named as in [`swapped`], and none changed. It may be another run: where a thread gives way and
+/// its policy let it go on, no switch is recorded, and here it loses the turn.
+pub(crate) fn unswapped(stage: &Stage, plan: &Plan, run: &Run) -> Result<Option<Run>, RunError> {
+    match stage.run(&with(plan, &deviations(&run.records.switches))) {
+        Err(RunError::NoRuntime(_)) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
 /// A process's switches with the meeting's accesses the other way round: up to these, the one between them, and after them.
 fn turns(
     process: ProcessName,

@@ -305,7 +305,12 @@ impl Judge<'_> {
             suspicious: &case.suspicious,
         };
         let other = cause::swapped(self.stage, plan, &case.targets, run, meeting, Some(&asked))?;
-        Ok(!other.is_some_and(|other| ends_badly(&other)))
+        match other {
+            None => Ok(true),
+            Some(other) if ends_badly(&other) => Ok(false),
+            // Its good end says nothing if the run ends well with the order as it was, too.
+            Some(_) => Ok(cause::unswapped(self.stage, plan, run)?.is_none_or(|same| ends_badly(&same))),
+        }
     }
 
     /// Decides whether a bad run is laid to the pair: the last meeting, or else the first, decided it.

@@ -86,8 +86,13 @@ fn measure(
     let (program, tool) = (subject.program, layout::dist().join(part::TOOL));
     eprintln!("{} ({frontend}): building", program.name);
     fs::create_dir_all(directory)?;
+    let [short, long] = if frontend == "pass" {
+        subject.sizes
+    } else {
+        subject.smaller
+    };
     let input = directory.join("input.bin");
-    fs::write(&input, steps::input(subject.sizes[1] as usize))?;
+    fs::write(&input, steps::input(long as usize))?;
     let bench = Bench {
         program,
         tool: &tool,
@@ -106,8 +111,8 @@ fn measure(
     };
     steps::run(&source, &bench.environment(), program.prepare, "prepare")?;
     bench.build(&source)?;
-    let short = Suite::make(subject, &bench, subject.sizes[0], "short")?;
-    let long = Suite::make(subject, &bench, subject.sizes[1], "long")?;
+    let short = Suite::make(subject, &bench, short, "short")?;
+    let long = Suite::make(subject, &bench, long, "long")?;
     let round = |n| {
         eprintln!("{} ({frontend}): round {n} of {runs}", program.name);
         Round::make(&short, &long)

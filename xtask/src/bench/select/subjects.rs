@@ -16,6 +16,8 @@ pub struct Subject {
     pub tries: u32,
     /// How much work an input is, in the program's own unit: where all is compared, and where measuring alone is.
     pub sizes: [u32; 2],
+    /// The same through ThreadSanitizer's interface, where every run takes several times as long.
+    pub smaller: [u32; 2],
     /// Makes the directory ready in which every input runs; `INPUT` is a file of text, `SIZE` one of the sizes.
     pub setup: &'static str,
     /// What each command line begins with; `SIZE` stands for one of the sizes.
@@ -133,6 +135,7 @@ pub fn all() -> Vec<Subject> {
             program: &FFT,
             tries: 5,
             sizes: [14, 20],
+            smaller: [12, 18],
             setup: "",
             common: "-mSIZE",
             inputs: "-p1
@@ -156,6 +159,7 @@ pub fn all() -> Vec<Subject> {
             program: &LU,
             tries: 5,
             sizes: [240, 1000],
+            smaller: [120, 400],
             setup: "",
             common: "-nSIZE",
             inputs: "-p1
@@ -179,6 +183,7 @@ pub fn all() -> Vec<Subject> {
             program: &ROUTER,
             tries: 5,
             sizes: [2000, 400_000],
+            smaller: [1000, 100_000],
             setup: "",
             common: "-n SIZE",
             inputs: "cx cx
@@ -202,6 +207,7 @@ tq gmx gfx",
             program: &LUA,
             tries: 5,
             sizes: [1000, 40_000],
+            smaller: [200, 8000],
             setup: LUA_SCRIPTS,
             common: "",
             inputs: "count.lua count.lua
@@ -227,6 +233,7 @@ errors.lua errors.lua",
         program,
         tries: 1,
         sizes: [210_000, 3_000_000],
+        smaller: [210_000, 1_500_000],
         setup: concat!(
             texts!(),
             "for f in a b; do \"$PROGRAM\" -k -p2 -b1 $f; done; cat b > e; bzip2 -k e"
@@ -253,6 +260,7 @@ errors.lua errors.lua",
         program,
         tries: 1,
         sizes: [50_000, 2_000_000],
+        smaller: [35_000, 500_000],
         setup: concat!(
             texts!(),
             "\"$PROGRAM\" -k -T2 -0 --block-size=16KiB a; \"$PROGRAM\" -k -0 b"
@@ -279,6 +287,7 @@ c
         program,
         tries: 1,
         sizes: [600_000, 40_000_000],
+        smaller: [600_000, 8_000_000],
         setup: concat!(texts!(), "\"$PROGRAM\" -q -k a b; head -c 20000 a > dictionary"),
         common: "-q -f -T2 -1",
         inputs: "-B65536 a
@@ -302,6 +311,7 @@ c d
         program,
         tries: 1,
         sizes: [40_000, 8_000_000],
+        smaller: [40_000, 4_000_000],
         setup: concat!(
             texts!(),
             "mkdir -p in/more; split -n 6 a in/part; cp b c d in; cp b in/more"
