@@ -187,6 +187,12 @@ pub fn told(id: String, given: &Program, own: &Program) -> ChosenInput {
     ChosenInput { id, differences }
 }
 
+/// What an input has beside its arguments, in words.
+pub fn beside_arguments(own: &Program) -> Vec<String> {
+    let stdin = (!own.stdin.is_empty()).then(|| format!("standard input {}", shown(&own.stdin)));
+    stdin.into_iter().chain(chosen(&own.chosen)).collect()
+}
+
 fn chosen(chosen: &Chosen) -> Vec<String> {
     let variables = chosen.variables.iter().map(|(name, value)| {
         let name = String::from_utf8_lossy(name);

@@ -12,7 +12,7 @@ use crate::selecting::{self, Granularity};
 use crate::store::{self, Store};
 use deadheat_confirm::Program;
 use deadheat_model::Verdict;
-use deadheat_pairs::{Chosen, PairSet};
+use deadheat_pairs::Chosen;
 use deadheat_report::finding::{self, ChosenInput, Finding, Report, Stats};
 use deadheat_report::selection::SelectionReport;
 use std::collections::{BTreeMap, HashSet};
@@ -72,15 +72,14 @@ pub fn select(
     Ok((inputs, selection.chosen, report))
 }
 
-/// What the whole list would be without a selection: every input, all functions.
-fn everything(inputs: &Inputs) -> Vec<Chosen> {
-    let one = |input: usize| Chosen {
-        input,
-        pairs: PairSet::default(),
-        parts: 0,
-        functions: Vec::new(),
-    };
-    (0..inputs.inputs.len()).map(one).collect()
+/// The inputs to hunt with, the cheapest first, each with the functions to look into; all of them where an input is in doubt.
+fn in_order(inputs: &Inputs, chosen: Vec<Chosen>) -> Vec<(usize, Option<Vec<u32>>)> {
+    let mut all: BTreeMap<_, _> = chosen.into_iter().map(|c| (c.input, Some(c.functions))).collect();
+    let in_doubt = (0..inputs.inputs.len()).filter(|input| inputs.inputs[*input].is_in_doubt());
+    all.extend(in_doubt.map(|input| (input, None)));
+    let mut all: Vec<_> = all.into_iter().collect();
+    all.sort_by_key(|(input, _)| inputs.inputs[*input].measured.as_ref().map_or(u64::MAX, |m| m.steps));
+    all
 }
 
 /// Hunts (or detects, as the options say) with the inputs that `from` names. Without `measuring`: under all of them, in
@@ -95,7 +94,7 @@ pub fn over_inputs(
     let clocked = options.budget.filter(|_| options.runs.is_none());
     let full = measuring.is_none();
     let mut notices = Vec::new();
-    let (inputs, mut chosen, selected) = if let Some(measuring) = measuring {
+    let (inputs, chosen, selected) = if let Some(measuring) = measuring {
         let share = Options {
             budget: clocked.map(|b| b * MEASURING / 10),
             ..options.clone()
@@ -107,9 +106,8 @@ pub fn over_inputs(
         let unmeasured = Inputs::unmeasured(list.programs, options)?;
         (unmeasured, Vec::new(), SelectionReport::default())
     };
-    if full {
-        chosen = everything(&inputs);
-    } else {
+    let chosen = in_order(&inputs, chosen);
+    if !full {
         let (ran, watched) = selected.functions_in_all();
         notices.push(format!(
             "{} concurrent function pairs: detection under {} of {} inputs, in {watched} of {ran} functions of all inputs together",
@@ -117,17 +115,22 @@ pub fn over_inputs(
             chosen.len(),
             inputs.inputs.len(),
         ));
+        if chosen.len() < inputs.inputs.len() {
+            notices.push(
+                "the other inputs run no code that these do not, but on other data: --no-select looks at those too"
+                    .into(),
+            );
+        }
         notices.extend(selected.notices);
-        let steps = |c: &Chosen| inputs.inputs[c.input].measured.as_ref().map_or(0, |m| m.steps);
-        chosen.sort_by_key(|c| (steps(c), c.input));
     }
     let mut found = Found {
         notices,
         ..Found::default()
     };
+    let mut failed = 0;
     let mut earlier = Arc::<Earlier>::default();
-    for (n, one) in chosen.iter().enumerate() {
-        let input = &inputs.inputs[one.input];
+    for (n, (input, functions)) in chosen.iter().enumerate() {
+        let input = &inputs.inputs[*input];
         let rest = (chosen.len() - n) as u32;
         let left = clocked.map(|b| b.saturating_sub(begun.elapsed()) / rest);
         if left.is_some_and(|left| left.is_zero()) {
@@ -139,7 +142,7 @@ pub fn over_inputs(
         }
         let options = Options {
             budget: left.or(options.budget),
-            functions: (!full).then(|| inputs.watched(input, &one.functions).into()),
+            functions: functions.as_ref().map(|chosen| inputs.watched(input, chosen).into()),
             earlier: earlier.clone(),
             ..options.clone()
         };
@@ -151,11 +154,17 @@ pub fn over_inputs(
                 found.take_in(hunt, &told(input.input.id(), program, &input.program));
             }
             Err(HuntError::Interrupted) => found.interrupted = true,
-            Err(error) => found.notices.push(format!("input {}: {error}", input.input.id())),
+            Err(error) => {
+                found.notices.push(format!("input {}: {error}", input.input.id()));
+                failed += 1;
+            }
         }
         if found.interrupted {
             break;
         }
+    }
+    if failed > 0 && failed == chosen.len() {
+        found.trouble = Some("no input could be looked at".into());
     }
     let mut stats = found.stats;
     stats.runs += inputs.runs;
@@ -222,10 +231,7 @@ impl Found {
             .extend(notices.filter(|notice| self.told.insert(notice.clone())));
         for mut finding in hunt.report.findings {
             finding.input.get_or_insert_with(|| input.clone());
-            if let Some(known) = self.findings.remove(&finding.fingerprint) {
-                finding = merged(known, finding);
-            }
-            self.findings.insert(finding.fingerprint.clone(), finding);
+            add(&mut self.findings, finding);
         }
         for fingerprint in &hunt.handed_on.left_out {
             if let Some(known) = self.findings.get_mut(fingerprint) {
@@ -233,6 +239,20 @@ impl Found {
             }
         }
     }
+}
+
+/// The findings under several inputs, each once.
+pub fn united(findings: impl IntoIterator<Item = Finding>) -> Vec<Finding> {
+    let mut all = BTreeMap::new();
+    findings.into_iter().for_each(|finding| add(&mut all, finding));
+    all.into_values().map(tidied).collect()
+}
+
+fn add(all: &mut BTreeMap<String, Finding>, mut finding: Finding) {
+    if let Some(known) = all.remove(&finding.fingerprint) {
+        finding = merged(known, finding);
+    }
+    all.insert(finding.fingerprint.clone(), finding);
 }
 
 /// The stronger verdict stands, of equal ones the first; the other input is noted.

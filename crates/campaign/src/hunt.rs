@@ -23,6 +23,7 @@ use crate::confirmation;
 use crate::describe::{self, Names};
 use crate::exploration::{self, Explored};
 use crate::input::Input;
+use crate::inputs;
 use crate::known_code;
 use crate::minimisation;
 use crate::phase_one::{Ending, PhaseOne};
@@ -102,6 +103,8 @@ pub fn hunt(program: Program, options: &Options) -> Result<Hunt, HuntError> {
         stored::known(&Store::read(&directory)?, &input, labels)?;
     }
     let store = Store::open(&directory)?;
+    // A store that cannot be written is told of when there is something to keep.
+    let forgotten = store.note_contents(input.program, input.hash(), inputs::contents(&program));
     let budget = options.budget.filter(|_| options.runs.is_none());
     let deadline = budget.map(|b| begun + b);
     // A single run that does not end leaves time for the others.
@@ -142,6 +145,11 @@ pub fn hunt(program: Program, options: &Options) -> Result<Hunt, HuntError> {
         stage.set_limit(patient.min(most.max(baseline.elapsed * 2)));
     }
     let mut notices = store.warnings.clone();
+    if let Ok(count @ 1..) = forgotten {
+        notices.push(format!(
+            "a file that the arguments name has changed since the last hunt: its findings ({count}) are forgotten"
+        ));
+    }
     notices.extend(stage.isolation.limits());
     stage.leave_network(&baseline.run.records);
     known_code::exchange_threads(&mut stage, &baseline.run.records);

@@ -92,6 +92,12 @@ pub fn read(from: &Path, program: &Program) -> Result<List, InputsError> {
     if !from.join(STORE).exists() {
         list.programs.iter_mut().for_each(|own| note_settings(own, program));
     }
+    let has_place = |own: &Program| own.args.iter().any(|a| replaced(a, from).is_some());
+    if list.programs.iter().any(has_place) {
+        let told =
+            "`@@` is given to the program as it is: it stands for a file only with a directory of inputs, or `files=`";
+        list.notices.push(told.into());
+    }
     match list.programs.len() {
         0 => Err(InputsError::Empty(from.into())),
         n if n > MOST => Err(InputsError::TooMany(from.into())),
@@ -329,6 +335,12 @@ pub fn name(input: &Input, base: &Program) -> u64 {
             .bytes(value.as_bytes())
             .bytes(&[0xff]);
     }
+    hash.bytes(&contents(&program).to_le_bytes()).number()
+}
+
+/// Hash of the contents of the files that arguments name, large ones apart.
+pub fn contents(program: &Program) -> u64 {
+    let mut hash = Fnv::default();
     for argument in &program.args {
         let path = program.directory.join(argument);
         let small = path.metadata().is_ok_and(|m| m.is_file() && m.len() <= LARGEST);

@@ -11,17 +11,21 @@ use crate::progress::Progress;
 use crate::site_index::SiteIndex;
 use crate::store::{MeasuredInput, Store};
 use deadheat_confirm::candidate::Rules;
+use deadheat_confirm::records::Process;
 use deadheat_confirm::{Isolation, Oracle, Outcome, Program, Records, Run, Stage, StageOptions};
 use deadheat_model::SiteId;
 use deadheat_pairs::PairSet;
 use deadheat_wire::plan::{Mode, Plan, Policy};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 /// A run of measuring may take this long.
 const LIMIT: Duration = Duration::from_secs(60);
+
+/// So many runs that do not end use a budget up.
+const ENDLESS: usize = 4;
 
 /// A file, and whether its sites are calls.
 type Module = (String, bool);
@@ -56,6 +60,13 @@ pub struct One {
     pub functions: Vec<u32>,
     /// What of the program ran beside other threads, see `parts.rs`, in numbers of all inputs, each with its function.
     pub parts: Vec<(u32, u32)>,
+}
+
+impl One {
+    /// Whether it is not known what can run under it.
+    pub fn is_in_doubt(&self) -> bool {
+        self.measured.as_ref().is_none_or(|measured| measured.partial)
+    }
 }
 
 /// All inputs, measured.
@@ -128,14 +139,16 @@ pub fn measure(
 ) -> Result<Inputs, HuntError> {
     let begun = Instant::now();
     base.check()?;
+    let budget = options.budget.filter(|_| options.runs.is_none());
+    let share = budget.map_or(LIMIT, |b| (b / programs.len().clamp(1, ENDLESS) as u32).min(LIMIT));
     let stage_options = StageOptions {
         isolate: options.isolate,
         setup: options.setup.clone(),
         client: options.client.clone(),
         oracle: Oracle::default(),
         follow: options.follow,
-        limit: options.limit.unwrap_or(LIMIT),
-        deadline: options.budget.filter(|_| options.runs.is_none()).map(|b| begun + b),
+        limit: options.limit.unwrap_or(share),
+        deadline: budget.map(|b| begun + b),
         interrupted: options.interrupted.clone(),
     };
     let mut stage = Stage::new(base.clone(), stage_options)?;
@@ -297,10 +310,14 @@ fn take_in(one: &mut One, run: &Run, left_out: &LeftOut, module: u32) {
         return one.notices.push(why);
     }
     let mut numbers: HashMap<_, u32> = HashMap::new();
+    let end = Outcome::of(run);
+    let waits = threads_without_turn(records);
     let mut measured = MeasuredInput {
         modules: records.modules.iter().map(|m| (m.path.clone(), m.calls)).collect(),
         seconds: run.elapsed.as_secs_f64(),
         steps: records.steps,
+        bad_end: end.as_harm().map(|harm| harm.detail),
+        partial: waits || !matches!(end, Outcome::Exit(_)),
         ..MeasuredInput::default()
     };
     for process in &records.functions {
@@ -350,6 +367,17 @@ fn take_in(one: &mut One, run: &Run, left_out: &LeftOut, module: u32) {
     one.measured = Some(measured);
 }
 
+/// Whether a process ended before one of its threads began.
+fn threads_without_turn(records: &Records) -> bool {
+    let ran: HashSet<_> = records
+        .switches
+        .iter()
+        .map(|switch| (switch.process, switch.to))
+        .collect();
+    let waited = |process: &Process| process.threads.iter().any(|t| !ran.contains(&(process.name, t.thread)));
+    records.processes.iter().any(waited)
+}
+
 /// Gives the functions of all inputs common numbers and names.
 fn number(all: &mut Inputs) {
     let mut numbers: HashMap<(Module, u32), u32> = HashMap::new();
@@ -397,6 +425,11 @@ fn number(all: &mut Inputs) {
             one.notices.push(format!(
                 "{cut} pairs of inlined functions are not looked at: there are too many"
             ));
+        }
+        one.notices
+            .extend(measured.bad_end.iter().map(|end| format!("its run ends with {end}")));
+        if measured.partial && measured.bad_end.is_none() {
+            one.notices.push("its run ends before some thread had a turn".into());
         }
         if measured.widened > 0 {
             one.notices.push(format!("{} function instances were joined with others for want of room: pairs may be claimed that are not concurrent", measured.widened));

@@ -1,5 +1,6 @@
 //! From measured inputs to a selection, and that in the words of the report.
 
+use crate::explored_input::beside_arguments;
 use crate::left_out::LeftOut;
 use crate::measuring::{Function, Inputs};
 use crate::site_index::SiteIndex;
@@ -43,6 +44,7 @@ pub fn report(base: &Program, inputs: &Inputs, selection: &Selection) -> Selecti
         .map(|(one, growth)| SelectedInput {
             id: one.input.id(),
             args: one.program.args.iter().map(|a| lossy(a)).collect(),
+            beside: beside_arguments(&one.program),
             seconds: one.measured.as_ref().map_or(0.0, |m| m.seconds),
             functions: one.functions.len() as u32,
             pairs: growth.pairs as u64,
@@ -54,6 +56,7 @@ pub fn report(base: &Program, inputs: &Inputs, selection: &Selection) -> Selecti
             covers_statements: 0,
             watched: Vec::new(),
             measured: one.measured.is_some(),
+            in_doubt: one.is_in_doubt(),
             known: one.known,
             left_out: one.measured.as_ref().map_or(0, |m| m.left_out),
             notices: one.notices.clone(),
@@ -75,11 +78,25 @@ pub fn report(base: &Program, inputs: &Inputs, selection: &Selection) -> Selecti
     if !inputs.left_out.functions.is_empty() && measured().next().is_some() && measured().all(|m| m.left_out == 0) {
         notices.push("functions that need no measuring were measured all the same: their pairs are their own".into());
     }
-    let failed = inputs.inputs.iter().filter(|one| one.measured.is_none()).count();
-    if failed > 0 {
+    let in_doubt = inputs.inputs.iter().filter(|one| one.is_in_doubt()).count();
+    if in_doubt > 0 {
         notices.push(format!(
-            "{failed} inputs could not be measured: detection leaves them out"
+            "{in_doubt} of the inputs could not be measured to their end: detection looks into all functions under them"
         ));
+    }
+    let bad: Vec<_> = inputs
+        .inputs
+        .iter()
+        .filter_map(|one| Some((one, one.measured.as_ref()?.bad_end.as_ref()?)))
+        .collect();
+    if let Some((one, end)) = bad.first() {
+        let (count, first) = (bad.len(), one.input.command());
+        notices.push(format!(
+            "runs end badly under {count} of the inputs, first `{first}` with {end}"
+        ));
+    }
+    if selection.all.is_empty() && in_doubt == 0 {
+        notices.push("no two functions ran at the same time under any input, so nothing is looked at: do the inputs make the program start threads?".into());
     }
     SelectionReport {
         version: VERSION,

@@ -294,7 +294,7 @@ impl Judge<'_> {
     }
 
     /// Whether a bad run ends well if nothing but the order of this meeting's accesses is changed. What cannot be tried
-    /// speaks for it.
+    /// speaks for it, if the run itself can be made again in that way.
     fn decides(&self, case: &Case, plan: &Plan, run: &Run, number: u32) -> Result<bool, RunError> {
         let Some(meeting) = meetings(&case.targets, run).find(|m| m.number == number) else {
             return Ok(true);
@@ -305,12 +305,15 @@ impl Judge<'_> {
             suspicious: &case.suspicious,
         };
         let other = cause::swapped(self.stage, plan, &case.targets, run, meeting, Some(&asked))?;
-        match other {
-            None => Ok(true),
-            Some(other) if ends_badly(&other) => Ok(false),
-            // Its good end says nothing if the run ends well with the order as it was, too.
-            Some(_) => Ok(cause::unswapped(self.stage, plan, run)?.is_none_or(|same| ends_badly(&same))),
+        if other.as_ref().is_some_and(ends_badly) {
+            return Ok(false);
         }
+        // A good end says nothing if it comes with the order as it was, too; nor does a swap that fails since the run drifts.
+        let same = cause::unswapped(self.stage, plan, run)?;
+        Ok(same.is_none_or(|same| match other {
+            Some(_) => ends_badly(&same),
+            None => same.records.switches == run.records.switches,
+        }))
     }
 
     /// Decides whether a bad run is laid to the pair: the last meeting, or else the first, decided it.

@@ -587,3 +587,102 @@ fn a_library_whose_functions_rest_may_be_unloaded() {
     assert!(selection["functions"].to_string().contains("\"hot\""), "{selection}");
     assert_eq!(selection["inputs"][0]["notices"], serde_json::json!([]), "{selection}");
 }
+
+fn verdicts(report: &serde_json::Value) -> Vec<&str> {
+    let findings = report["findings"].as_array().unwrap().iter();
+    findings.map(|f| f["verdict"].as_str().unwrap()).collect()
+}
+
+/// A race that nothing waits for; with `a` an assertion that fails before the other thread has a turn, with `h` no end.
+const CUT_SHORT: &str = "#include <assert.h>\n#include <pthread.h>\n#include <unistd.h>\n\
+    volatile int ready; static void *sets(void *p) { ready = 1; return p; }\n\
+    int main(int argc, char **argv) { pthread_t t; char does = *argv[argc - 1];\n\
+    if (does == 'h') for (;;) getppid();\n\
+    pthread_create(&t, 0, sets, 0); assert(ready || does != 'a'); return 0; }\n";
+
+#[test]
+fn inputs_that_are_not_measured_to_their_end_are_hunted_whole() {
+    let place = Place::new("select-doubt");
+    place.build("cut", CUT_SHORT);
+    for (list, store) in [("a\n", "crash"), ("d\n", "no-turn"), ("h\nd\n", "endless")] {
+        let words = ["hunt", "--runs", "6", "--timeout", "2s", "--store", store];
+        let report = over(&place, list, &words, "./cut");
+        assert!(verdicts(&report).iter().any(|v| *v != "suspected"), "{report}");
+        assert!(
+            report["notices"]
+                .to_string()
+                .contains("could not be measured to their end"),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn inputs_that_fail_without_a_thread_are_told_of() {
+    let place = Place::new("select-fails");
+    place.build("fails", "int n; int main(void) { n++; return 2; }\n");
+    let notices = over(&place, "one\n", &["hunt"], "./fails")["notices"].to_string();
+    assert!(
+        notices.contains("exit status 2") && notices.contains("start threads?"),
+        "{notices}"
+    );
+}
+
+/// `hot` is called so often, the last time after a wait and without a return; only then `other` runs.
+const NEVER_RETURNS: &str = "#include <pthread.h>\n#include <semaphore.h>\n#include <stdlib.h>\n#include <sys/mman.h>\n\
+    volatile int x; static sem_t go, back; static int calls;\n\
+    __attribute__((noinline)) static void hot(int last) { x++; if (last) { sem_post(&go); sem_wait(&back); x++; pthread_exit(0); } }\n\
+    __attribute__((noinline)) static void other(void) { x++; }\n\
+    static void *work(void *p) { for (int i = 1; i <= calls; i++) hot(i == calls); return p; }\n\
+    int main(int argc, char **argv) { pthread_t t; calls = atoi(argv[1]); sem_init(&go, 0, 0); sem_init(&back, 0, 0);\n\
+    pthread_create(&t, 0, work, 0); if (argc > 2) mprotect((void *)((long)hot & -4096), 4096, PROT_READ | PROT_EXEC);\n\
+    sem_wait(&go); sem_post(&back); other(); pthread_join(t, 0); return 0; }\n";
+
+#[test]
+fn an_instance_that_began_in_a_rest_and_never_returns_has_its_pairs() {
+    let place = Place::new("select-never-returns");
+    place.build("never", NEVER_RETURNS);
+    let selection = over(&place, "5\n5000\n5000 protected\n", &["select"], "./never");
+    let inputs = selection["inputs"].as_array().unwrap();
+    let all = selection["pairs"].as_array().unwrap().len();
+    assert!(
+        inputs.iter().all(|i| i["pairs"] == all && i["in_doubt"] == false),
+        "{selection}"
+    );
+}
+
+#[test]
+fn findings_of_a_file_that_has_changed_are_forgotten() {
+    let place = Place::new("select-changed");
+    let reads = "static char text[9]; fgets(text, 9, fopen(argv[1], \"r\")); does = text;";
+    let source = AFTERWARDS.replace("does = argv[argc - 1];", reads);
+    place.build("reads", &format!("#include <stdio.h>\n{source}"));
+    let hunt = || {
+        json(
+            &place
+                .run(&["hunt", "--runs", "4", "--format", "json", "--", "./reads", "file"])
+                .1,
+        )
+    };
+    place.write("file", "a");
+    assert!(verdicts(&hunt()).contains(&"real"));
+    place.write("file", "s");
+    let again = hunt();
+    assert!(
+        verdicts(&again).is_empty() && again["notices"].to_string().contains("are forgotten"),
+        "{again}"
+    );
+}
+
+#[test]
+fn a_report_of_the_store_has_the_findings_of_all_inputs() {
+    let place = Place::new("select-report");
+    place.build("letters", AFTERWARDS);
+    let hunted = over(&place, "a\nb\n", &["hunt", "--runs", "4"], "./letters");
+    let stored = json(&place.run(&["report", "--format", "json"]).1);
+    assert_eq!(verdicts(&stored), verdicts(&hunted), "{stored}");
+    assert_ne!(
+        stored["findings"][0]["input"],
+        stored["findings"][verdicts(&stored).len() - 1]["input"]
+    );
+}

@@ -80,6 +80,9 @@ pub struct SelectedInput {
     pub id: String,
     /// Its arguments.
     pub args: Vec<String>,
+    /// What else it has, in words: standard input, variables.
+    #[serde(default)]
+    pub beside: Vec<String>,
     /// Seconds of the measuring run.
     pub seconds: f64,
     /// Functions that ran.
@@ -104,6 +107,9 @@ pub struct SelectedInput {
     pub watched: Vec<u32>,
     /// Whether it could be measured.
     pub measured: bool,
+    /// Whether it could not, or not to its end: detection looks into all functions under it, chosen or not.
+    #[serde(default)]
+    pub in_doubt: bool,
     /// Whether the measurement was in the store.
     pub known: bool,
     /// Functions that its run did not measure.
@@ -125,7 +131,7 @@ pub struct Difference {
 impl SelectionReport {
     /// Reads one.
     pub fn from_json(text: &str) -> Result<SelectionReport, String> {
-        serde_json::from_str(text).map_err(|e| e.to_string())
+        serde_json::from_str(text).map_err(|e| format!("not what `select --format json` writes: {e}"))
     }
 
     /// As JSON text.
@@ -174,7 +180,7 @@ impl SelectionReport {
 
     /// How much there is, and how much of it detection looks into.
     pub fn summary(&self) -> String {
-        let chosen = self.inputs.iter().filter(|i| i.chosen.is_some());
+        let chosen = self.inputs.iter().filter(|i| i.chosen.is_some() || i.in_doubt);
         let (ran, watched) = self.functions_in_all();
         format!(
             "{} concurrent function pairs of {} functions over {} inputs {}\n\
@@ -215,7 +221,7 @@ impl SelectionReport {
                 input.new,
                 input.alone,
                 input.seconds,
-                input.args.join(" ")
+                input.told()
             );
             if let Some(place) = input.chosen.filter(|_| all) {
                 let names = input.watched.iter().filter_map(|f| self.functions.get(*f as usize));
@@ -242,14 +248,23 @@ impl SelectionReport {
             );
             for (sign, pairs) in [("+", &difference.new), ("-", &difference.gone)] {
                 for (a, b) in pairs.iter().take(if all { usize::MAX } else { 20 }) {
-                    let _ = writeln!(text, "  {sign} {} | {}", a.name, b.name);
+                    let _ = writeln!(text, "  {sign} {} | {}", a.told(), b.told());
                 }
             }
         }
         for notice in &self.notices {
             let _ = writeln!(text, "note: {notice}");
         }
-        let _ = writeln!(text, "\n{} runs, {:.1} s", self.runs, self.seconds);
+        let known = match self.inputs.iter().filter(|input| input.known).count() {
+            0 => String::new(),
+            known => format!("; the store knew {}", words::count(known as u64, "input")),
+        };
+        let _ = writeln!(
+            text,
+            "\n{}, {:.1} s{known}",
+            words::count(self.runs, "run"),
+            self.seconds
+        );
         text
     }
 
@@ -261,10 +276,29 @@ impl SelectionReport {
     }
 }
 
+impl FunctionName {
+    fn told(&self) -> String {
+        match self.file.as_str() {
+            "" => self.name.clone(),
+            file => format!("{} ({file})", self.name),
+        }
+    }
+}
+
 impl SelectedInput {
+    /// Its arguments, and what else it has.
+    pub fn told(&self) -> String {
+        let args = Some(self.args.join(" ")).filter(|args| !args.is_empty());
+        args.into_iter()
+            .chain(self.beside.clone())
+            .collect::<Vec<_>>()
+            .join(", ")
+    }
+
     /// Where detection looks under it.
     pub fn detection(&self) -> String {
         match self.chosen {
+            _ if self.in_doubt => "all functions: not measured to its end".into(),
             Some(place) if self.covers == 0 => format!(
                 "{} of {} functions ({place}., for {})",
                 self.watched.len(),
@@ -272,7 +306,7 @@ impl SelectedInput {
                 words::count(self.covers_statements, "part")
             ),
             Some(place) => format!("{} of {} functions ({place}.)", self.watched.len(), self.functions),
-            None if !self.measured => "not measured".into(),
+            None if self.pairs == 0 => "nothing: no functions run at the same time".into(),
             None => "nothing: others cover it".into(),
         }
     }

@@ -40,7 +40,7 @@ fn write(out: &mut String, report: &SelectionReport) -> std::fmt::Result {
             input.alone,
             input.seconds,
             escape(&input.detection()),
-            escape(&input.args.join(" "))
+            escape(&input.told())
         )?;
         for notice in &input.notices {
             writeln!(out, "<tr><td></td><td colspan=\"6\">note: {}</td></tr>", escape(notice))?;

@@ -197,7 +197,7 @@ fn frames(loader: &Loader, probe: u64) -> Vec<Frame> {
             let function = frame
                 .function
                 .as_ref()
-                .and_then(|f| f.demangle().ok().map(|n| demangle(&n)));
+                .and_then(|f| f.raw_name().ok().map(|n| demangle(&n)));
             found.push(Frame {
                 function: function.unwrap_or_default(),
                 file: normal(place.as_ref().and_then(|p| p.file).unwrap_or_default()),

@@ -20,7 +20,7 @@ pub use resting::INSTANCES;
 use crate::held::Held;
 use crate::site::{FunctionSite, Switch, reached};
 use crate::thread::Frame as CodeFrame;
-use crate::{observe, report, token};
+use crate::{observe, report, stack, token, unwind};
 use alloc::vec::Vec;
 use core::arch::global_asm;
 use core::mem::{offset_of, size_of};
@@ -239,6 +239,12 @@ pub fn changed() {
     unknown();
     if let Some(measuring) = MEASURING.get() {
         measuring.review();
+        if let Some(thread) = measuring.running
+            && let Some(rested) = measuring.resting.rested(thread)
+            && measuring.era(thread) != Some(rested)
+        {
+            measuring.outlive(thread);
+        }
     }
 }
 
@@ -323,6 +329,22 @@ impl Measuring {
         {
             self.resting.review(thread, era);
         }
+    }
+
+    /// Finds the instances without a frame that the running thread is in, if this is its stack.
+    #[cold]
+    fn outlive(&mut self, thread: ThreadId) {
+        let Some(at) = token::me_unsettled().filter(|t| t.id == thread).map(|t| t.frame) else {
+            return;
+        };
+        let calls = stack::walk(at, false, stack::bounds(at.frame));
+        let framed: Vec<u32> = self.frames(RUNNING.get(), thread).iter().map(|f| f.function).collect();
+        let starts = calls
+            .iter()
+            .rev()
+            .filter_map(|back| unwind::function_of(back.wrapping_sub(1)));
+        self.resting
+            .outlive(thread, starts, |function| framed.contains(&function));
     }
 
     /// The running thread enters a function.
@@ -421,7 +443,7 @@ pub fn at_site(site: &FunctionSite, frame: &CodeFrame) {
     }
     let is_own = |frame: &Frame| frame.function == function;
     if !measuring.frames(running, thread).iter().rev().any(is_own) {
-        if let Some(now) = measuring.resting.began(thread, function) {
+        if let Some(now) = measuring.resting.ends(thread, function) {
             measuring.end(
                 false,
                 thread,
@@ -460,6 +482,13 @@ pub fn may_rest(sites: Vec<(u32, Switch)>) {
     sites
         .into_iter()
         .for_each(|(function, site)| measuring.resting.add(function, site));
+}
+
+/// The program is going to choose the protection of these pages: no code in them is written from now on.
+pub fn protects(pages: Range<u64>) {
+    let Some(measuring) = MEASURING.get() else { return };
+    measuring.resting.end_within(core::slice::from_ref(&pages));
+    reached::end_within(&pages);
 }
 
 /// Code in these ranges was unloaded.
@@ -536,6 +565,17 @@ impl Measuring {
         let frames = core::mem::take(&mut of.frames);
         for frame in frames[1..used].iter().rev() {
             self.end(false, thread, frame);
+        }
+        for (function, now) in self.resting.left(thread) {
+            self.end(
+                false,
+                thread,
+                &Frame {
+                    function,
+                    now,
+                    ..BOTTOM
+                },
+            );
         }
         self.threads[thread.index()].frames = alloc::vec![BOTTOM; 1];
     }

@@ -17,8 +17,8 @@ use alloc::vec::Vec;
 use core::ffi::c_void;
 use core::ops::Range;
 use gimli::{
-    BaseAddresses, CfaRule, EhFrame, EhFrameHdr, EndianSlice, LittleEndian, Register, RegisterRule, UnwindContext,
-    UnwindContextStorage, UnwindSection, UnwindTableRow,
+    BaseAddresses, CfaRule, EhFrame, EhFrameHdr, EndianSlice, FrameDescriptionEntry, LittleEndian, Register,
+    RegisterRule, UnwindContext, UnwindContextStorage, UnwindSection, UnwindTableRow,
 };
 use hashbrown::HashMap;
 use libc::{c_int, dl_phdr_info};
@@ -197,6 +197,15 @@ impl Unwinder {
     }
 
     fn look_up(&mut self, code: u64) -> Rule {
+        let Some(module) = self.module(code) else {
+            return Rule::Unknown;
+        };
+        let context = self.context.get_or_insert_with(|| Box::new(UnwindContext::new_in()));
+        search(&self.modules[module], context, code).unwrap_or(Rule::Unknown)
+    }
+
+    /// The place of the tables for a code address.
+    fn module(&mut self, code: u64) -> Option<usize> {
         let holds = |m: &Tables| m.code.contains(&code);
         if !self.modules.iter().any(holds) && self.misses < MISSES {
             self.misses += 1;
@@ -204,16 +213,21 @@ impl Unwinder {
             // SAFETY: the call-back gets our list back.
             unsafe { crate::images::each(note, (&raw mut self.modules).cast()) };
         }
-        let Some(module) = self.modules.iter().find(|m| holds(m)) else {
-            return Rule::Unknown;
-        };
-        let context = self.context.get_or_insert_with(|| Box::new(UnwindContext::new_in()));
-        search(module, context, code).unwrap_or(Rule::Unknown)
+        self.modules.iter().position(holds)
     }
 }
 
-/// What a module's table says of a code address.
-fn search(module: &Tables, context: &mut UnwindContext<usize, Storage>, code: u64) -> Option<Rule> {
+/// Where the function begins that holds a code address.
+pub fn function_of(code: u64) -> Option<u64> {
+    let unwinder = UNWINDER.get();
+    let module = unwinder.module(code)?;
+    Some(entry(&unwinder.modules[module], code)?.0.initial_address())
+}
+
+type Bytes = EndianSlice<'static, LittleEndian>;
+
+/// The entry of a module's table for a code address, and what reading it needs.
+fn entry(module: &Tables, code: u64) -> Option<(FrameDescriptionEntry<Bytes>, EhFrame<Bytes>, BaseAddresses)> {
     let slice = |range: &Range<u64>| {
         // SAFETY: loaded read-only data of a module that is still loaded.
         let bytes =
@@ -231,10 +245,16 @@ fn search(module: &Tables, context: &mut UnwindContext<usize, Storage>, code: u6
     }
     let bases = bases.set_eh_frame(start);
     let frames = EhFrame::from(slice(&(start..module.loaded.end)));
-    let row = header
+    let entry = header
         .table()?
-        .unwind_info_for_address(&frames, &bases, context, code, EhFrame::cie_from_offset)
-        .ok()?;
+        .fde_for_address(&frames, &bases, code, EhFrame::cie_from_offset);
+    Some((entry.ok()?, frames, bases))
+}
+
+/// What a module's table says of a code address.
+fn search(module: &Tables, context: &mut UnwindContext<usize, Storage>, code: u64) -> Option<Rule> {
+    let (entry, frames, bases) = entry(module, code)?;
+    let row = entry.unwind_info_for_address(&frames, &bases, context, code).ok()?;
     let (by_frame, canonical) = match row.cfa() {
         CfaRule::RegisterAndOffset { register, offset } => (*register == RBP, (*register, *offset)),
         CfaRule::Expression(_) => return None,

@@ -18,6 +18,10 @@ pub struct MeasuredInput {
     /// Statements that ran beside other threads: place of the function in `functions`, the site, and the threads in which
     /// it was seen to run, see `Reached`.
     pub statements: Vec<(u32, SiteId, u64)>,
+    /// How the run ended, in words, unless with status 0.
+    pub bad_end: Option<String>,
+    /// Whether the run was cut short by that, or before some thread had a turn: other schedules may come to more.
+    pub partial: bool,
     /// How long the run took.
     pub seconds: f64,
     /// Its scheduling points: what it costs, as far as that is the same each time.
@@ -31,7 +35,7 @@ pub struct MeasuredInput {
 }
 
 /// First in what is kept: what does not begin so was kept in another form, and is measured again.
-const FORM: u8 = 0x83;
+const FORM: u8 = 0x84;
 
 impl Store {
     /// What was measured of a program with an input.
@@ -40,6 +44,29 @@ impl Store {
         let values = params![key(program), key(input)];
         let body: Option<Vec<u8>> = self.connection.query_row(sql, values, |r| r.get(0)).optional()?;
         Ok(body.and_then(|b| postcard::from_bytes(b.strip_prefix(&[FORM])?).ok()))
+    }
+
+    /// Notes the contents of the files that an input's arguments name. If they were others, what was found with those is
+    /// forgotten, since it cannot be shown any more; how many findings that are.
+    pub fn note_contents(&self, program: u64, input: u64, contents: u64) -> Result<usize, StoreError> {
+        let of = params![key(program), key(input)];
+        let sql = "SELECT hash FROM contents WHERE program = ?1 AND input = ?2";
+        let known: Option<i64> = self.connection.query_row(sql, of, |r| r.get(0)).optional()?;
+        let mut forgotten = 0;
+        if known == Some(key(contents)) {
+            return Ok(0);
+        }
+        for table in ["candidates", "suspicions", "findings"]
+            .into_iter()
+            .filter(|_| known.is_some())
+        {
+            let sql = format!("DELETE FROM {table} WHERE program = ?1 AND input = ?2");
+            forgotten = self.connection.execute(&sql, of)?;
+        }
+        let sql = "INSERT OR REPLACE INTO contents (program, input, hash) VALUES (?1, ?2, ?3)";
+        self.connection
+            .execute(sql, params![key(program), key(input), key(contents)])?;
+        Ok(forgotten)
     }
 
     /// Keeps what was measured.

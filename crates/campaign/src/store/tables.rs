@@ -1,4 +1,4 @@
-//! The tables, version 4.
+//! The tables.
 
 use rusqlite::{Connection, Result};
 
@@ -29,6 +29,8 @@ CREATE TABLE IF NOT EXISTS hunts (
 const LATER: &str = "
 CREATE TABLE IF NOT EXISTS explorations (
     program INTEGER NOT NULL, input INTEGER NOT NULL, body BLOB NOT NULL, PRIMARY KEY (program, input));
+CREATE TABLE IF NOT EXISTS contents (
+    program INTEGER NOT NULL, input INTEGER NOT NULL, hash INTEGER NOT NULL, PRIMARY KEY (program, input));
 CREATE TABLE IF NOT EXISTS measurements (
     program INTEGER NOT NULL, input INTEGER NOT NULL, body BLOB NOT NULL, PRIMARY KEY (program, input));
 ";

@@ -200,7 +200,7 @@ pub enum Command {
     #[command(after_help = SELECT_EXAMPLES)]
     #[command(override_usage = "deadheat select [OPTIONS] -- PROGRAM [ARGS]...")]
     Select(Select),
-    /// Predict racing statements from one run, prove nothing
+    /// Predict racing statements under one schedule, prove nothing
     #[command(after_help = DETECT_EXAMPLES)]
     #[command(override_usage = "deadheat detect [OPTIONS] -- PROGRAM [ARGS]...")]
     Detect(Detect),

@@ -1,14 +1,15 @@
 //! `report`: what the store knows. For a person all its programs, each under a heading; the other
-//! formats tell of one program, the latest or the one that is named, and of which others there are. An input whose
+//! formats tell of one program with all its inputs, the latest or the one that is named, and of which others there are. An input whose
 //! program was built anew and hunted again is left out.
 
 use super::arguments::Report as Arguments;
 use super::{failed, output};
-use deadheat_campaign::Store;
+use deadheat_campaign::explored_input::{beside_arguments, told};
 use deadheat_campaign::input::Input;
 use deadheat_campaign::report::finding::{Program, Report, Stats, VERSION};
 use deadheat_campaign::report::{Format, Verdict};
 use deadheat_campaign::store::StoreError;
+use deadheat_campaign::{Store, confirm, guided};
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
@@ -37,18 +38,56 @@ fn stored(arguments: &Arguments) -> Result<Vec<(String, Report)>, StoreError> {
             None => StoreError::Empty(arguments.store.clone()),
         });
     }
-    let others = match arguments.output.format {
-        Format::Human => Vec::new(),
-        _ => latest.split_off(1),
-    };
-    let also = also(&store, &others)?;
-    let mut reports = Vec::new();
-    for input in &latest {
-        let mut report = of(&store, input)?;
-        report.notices.extend(also.clone());
-        reports.push((input.told(), report));
+    if arguments.output.format == Format::Human {
+        return latest
+            .iter()
+            .map(|input| Ok((heading(input), of(&store, input)?)))
+            .collect();
     }
-    Ok(reports)
+    let build = (latest[0].file.clone(), latest[0].program);
+    let (own, others): (Vec<Input>, Vec<Input>) = latest
+        .into_iter()
+        .partition(|i| (&i.file, i.program) == (&build.0, build.1));
+    let mut report = match &own[..] {
+        [one] => of(&store, one)?,
+        _ => of_all(&store, &own)?,
+    };
+    report.notices.extend(also(&store, &others)?);
+    Ok(vec![(own[0].told(), report)])
+}
+
+/// The command line, and what else tells the input from others.
+fn heading(input: &Input) -> String {
+    let words: Vec<String> = [input.told()]
+        .into_iter()
+        .chain(beside_arguments(&input.program()))
+        .collect();
+    words.join(", ")
+}
+
+/// One report of several inputs of a program, whose findings name theirs.
+fn of_all(store: &Store, inputs: &[Input]) -> Result<Report, StoreError> {
+    let mut all = of(store, &inputs[0])?;
+    (all.program.args, all.stats) = Default::default();
+    let mut findings = Vec::new();
+    for input in inputs {
+        let (report, own) = (of(store, input)?, input.program());
+        all.stats.runs += report.stats.runs;
+        all.stats.seconds += report.stats.seconds;
+        let bare = confirm::Program {
+            args: Vec::new(),
+            stdin: Vec::new(),
+            ..own.clone()
+        };
+        let named = told(input.id(), &bare, &own);
+        findings.extend(report.findings.into_iter().map(|mut finding| {
+            finding.input.get_or_insert_with(|| named.clone());
+            finding
+        }));
+    }
+    all.findings = guided::united(findings);
+    all.sort();
+    Ok(all)
 }
 
 /// Whether the input is of this program, by path or by name.

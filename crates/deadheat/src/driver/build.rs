@@ -28,6 +28,13 @@ pub fn build(command: &[OsString]) -> ExitCode {
         );
         return ExitCode::from(2);
     };
+    if let Some(name) = program.to_str().and_then(|word| word.strip_prefix("--frontend=")) {
+        let variable = super::frontend::VARIABLE;
+        eprintln!(
+            "deadheat: error: a whole build's front end is chosen so: {variable}={name} deadheat build -- COMMAND"
+        );
+        return ExitCode::from(2);
+    }
     if let Err(error) = installation::clang().and_then(|_| Parts::find()) {
         eprintln!("deadheat: error: {error}");
         return ExitCode::from(3);

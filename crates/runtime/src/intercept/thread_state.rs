@@ -65,7 +65,7 @@ interpose! {
         real!(prctl: fn(c_int, c_ulong, c_ulong, c_ulong, c_ulong) -> c_int)(option, a, b, c, d)
     }
     fn mprotect(_t; address: *mut c_void, size: size_t, protection: c_int) -> c_int {
-        makes_code(protection);
+        protects(address, size, protection);
         real!(mprotect: fn(*mut c_void, size_t, c_int) -> c_int)(address, size, protection)
     }
     fn pkey_alloc(_t; flags: c_uint, rights: c_uint) -> c_int {
@@ -73,7 +73,7 @@ interpose! {
         real!(pkey_alloc: fn(c_uint, c_uint) -> c_int)(flags, rights)
     }
     fn pkey_mprotect(_t; address: *mut c_void, size: size_t, protection: c_int, key: c_int) -> c_int {
-        makes_code(protection);
+        protects(address, size, protection);
         real!(pkey_mprotect: fn(*mut c_void, size_t, c_int, c_int) -> c_int)(address, size, protection, key)
     }
     fn sigaltstack(t; new: *const c_void, old: *mut c_void) -> c_int {
@@ -82,6 +82,15 @@ interpose! {
             bind(t);
         }
         real!(sigaltstack: fn(*const c_void, *mut c_void) -> c_int)(new, old)
+    }
+}
+
+fn protects(address: *mut c_void, size: size_t, protection: c_int) {
+    makes_code(protection);
+    // Code that cannot be run any more is not measured either.
+    if protection & (libc::PROT_EXEC | libc::PROT_WRITE) == libc::PROT_EXEC {
+        let end = (address as u64).saturating_add(size as u64);
+        crate::functions::protects(address as u64..end.saturating_add(4095) & !4095);
     }
 }
 

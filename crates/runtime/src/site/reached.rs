@@ -164,6 +164,17 @@ pub fn attached(module: &Module) {
     }
 }
 
+/// The statements in these pages are looked at no more, and count as run in all threads.
+pub fn end_within(pages: &Range<u64>) {
+    let all = WATCHED.get().modules.iter().flat_map(|(_, statements)| *statements);
+    for statement in all.filter(|s| (pages.start.saturating_sub(8)..pages.end).contains(&s.nop)) {
+        if statement.jump.swap(0, Relaxed) != 0 {
+            statement.put_jump(statement.bytes);
+            statement.threads.store(u64::MAX, Relaxed);
+        }
+    }
+}
+
 /// Code in these ranges was unloaded.
 pub fn forget(gone: &[Range<u64>]) {
     let all = WATCHED.get().modules.iter().flat_map(|(_, statements)| *statements);

@@ -158,7 +158,7 @@ pub fn all() -> Vec<Subject> {
         Subject {
             program: &LU,
             tries: 5,
-            sizes: [240, 1000],
+            sizes: [120, 1000],
             smaller: [120, 400],
             setup: "",
             common: "-nSIZE",
