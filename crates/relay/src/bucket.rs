@@ -4,8 +4,14 @@
 //! [`ALL_COMPARISONS`] comparisons, none more than [`COMPARISONS`]: small ones get what they need, large ones what is left, in
 //! equal shares. In a bucket that needs more than its share the groups are compared that are the likeliest to be in a race,
 //! and those first that bring a statement which no better one stands for.
+//!
+//! A class of points-to can hold most of a program's heap, and its likeliest groups are a few in a hundred. So the groups
+//! of a class's bucket that is *crowded* are sorted out by their [`FieldRoute`]s into further buckets, and the crowded one
+//! is left with the pairs whose routes differ or are not known. These two kinds share what all other buckets leave, so that
+//! those lose nothing by it.
 
 use crate::execution::AccessKind;
+use crate::field_route::FieldRoute;
 use crate::likeness::Groups;
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
@@ -20,6 +26,8 @@ const ALL_COMPARISONS: usize = 16_000_000;
 pub(crate) struct Bucket {
     writes: Vec<usize>,
     reads: Vec<usize>,
+    /// Groups with the same route are compared in another bucket.
+    is_sorted_out: bool,
 }
 
 impl Bucket {
@@ -31,7 +39,7 @@ impl Bucket {
         }
     }
 
-    /// Pairs that are to be compared.
+    /// Pairs that are gone through.
     pub(crate) fn size(&self) -> usize {
         pairs(self.writes.len(), self.reads.len())
     }
@@ -41,20 +49,49 @@ impl Bucket {
         self.writes.len()
     }
 
-    /// The pairs of a row.
-    pub(crate) fn pairs(&self, row: usize) -> impl Iterator<Item = (usize, usize)> + '_ {
+    /// The pairs of a row. `routes`: of each group.
+    pub(crate) fn pairs(&self, row: usize, routes: &[Option<FieldRoute>]) -> impl Iterator<Item = (usize, usize)> {
+        let write = self.writes[row];
+        let elsewhere = routes[write].filter(|_| self.is_sorted_out);
         let others = self.writes[row..].iter().chain(&self.reads);
-        others.map(move |other| (self.writes[row], *other))
+        let others = others.filter(move |other| elsewhere.is_none() || routes[**other] != elsewhere);
+        others.map(move |other| (write, *other))
+    }
+
+    /// Gives up the pairs of groups with the same route; tells its groups.
+    pub(crate) fn sort_out(&mut self) -> impl Iterator<Item = usize> {
+        self.is_sorted_out = true;
+        self.writes.iter().chain(&self.reads).copied()
+    }
+
+    /// Pairs that are to be compared here.
+    fn own_pairs(&self, routes: &[Option<FieldRoute>]) -> usize {
+        if !self.is_sorted_out {
+            return self.size();
+        }
+        let mut alike: FxHashMap<FieldRoute, [usize; 2]> = FxHashMap::default();
+        for (side, groups) in [&self.writes, &self.reads].into_iter().enumerate() {
+            for route in groups.iter().filter_map(|group| routes[*group]) {
+                alike.entry(route).or_default()[side] += 1;
+            }
+        }
+        self.size() - alike.values().map(|[w, r]| pairs(*w, *r)).sum::<usize>()
     }
 
     /// Leaves the likeliest, so many that there are at most so many pairs; says how many pairs are left out. `promises`: of
     /// each group ([`crate::rank::promise`]).
-    pub(crate) fn cut(&mut self, share: usize, promises: &[i32], groups: &Groups<'_>) -> usize {
-        let before = self.size();
-        if before <= share {
+    pub(crate) fn cut(
+        &mut self,
+        share: usize,
+        promises: &[i32],
+        routes: &[Option<FieldRoute>],
+        groups: &Groups<'_>,
+    ) -> usize {
+        if self.size() <= share {
             return 0;
         }
-        let part = (share as f64 / before as f64).sqrt();
+        let before = self.own_pairs(routes);
+        let part = (share as f64 / self.size() as f64).sqrt();
         let of = |all: &[usize]| (all.len() as f64 * part) as usize;
         let (mut writes, mut reads) = (of(&self.writes).max(1), of(&self.reads));
         while pairs(writes, reads) > share && (writes, reads) != (1, 0) {
@@ -62,7 +99,7 @@ impl Bucket {
         }
         likeliest(&mut self.writes, writes, promises, groups);
         likeliest(&mut self.reads, reads, promises, groups);
-        before - self.size()
+        before - self.own_pairs(routes)
     }
 }
 
@@ -70,18 +107,22 @@ fn pairs(writes: usize, reads: usize) -> usize {
     writes * (writes + 1) / 2 + writes * reads
 }
 
-/// Comparisons that a bucket may have.
-pub(crate) fn share(mut sizes: Vec<usize>) -> usize {
+/// Comparisons that a bucket may have, of those that are left when others have spent so many.
+pub(crate) fn share(sizes: Vec<usize>, spent: usize) -> usize {
+    equal_share(sizes, ALL_COMPARISONS.saturating_sub(spent), COMPARISONS)
+}
+
+/// What each may have of so much, at most `most`, where those that need less leave the rest to the others.
+pub(crate) fn equal_share(mut sizes: Vec<usize>, mut rest: usize, most: usize) -> usize {
     sizes.sort_unstable();
-    let mut rest = ALL_COMPARISONS;
     for (n, size) in sizes.iter().enumerate() {
         let equal = rest / (sizes.len() - n);
         if *size > equal {
-            return equal.min(COMPARISONS);
+            return equal.min(most);
         }
         rest -= size;
     }
-    COMPARISONS
+    most
 }
 
 /// Leaves so many: of each statement the likeliest group before any second one.
@@ -111,6 +152,8 @@ mod tests {
 
     #[test]
     fn large_buckets_share_what_small_ones_leave() {
+        assert_eq!(share(vec![5, 100], ALL_COMPARISONS - 25), 20);
+        let share = |sizes| share(sizes, 0);
         assert_eq!(share(vec![5, COMPARISONS + 1, 7]), COMPARISONS);
         let large = vec![COMPARISONS; 2 * ALL_COMPARISONS / COMPARISONS];
         let each = share(large.clone());
@@ -131,8 +174,25 @@ mod tests {
         {
             bucket.add(group, kind);
         }
-        let all: Vec<_> = (0..bucket.rows()).flat_map(|row| bucket.pairs(row)).collect();
+        let all = all_pairs(&bucket, &[None; 4]);
         assert_eq!(all, [(1, 1), (1, 3), (1, 0), (1, 2), (3, 3), (3, 0), (3, 2)]);
         assert_eq!(bucket.size(), all.len());
+    }
+
+    #[test]
+    fn a_crowded_bucket_keeps_the_pairs_that_no_route_has() {
+        let route = |field| Some(FieldRoute::to(deadheat_ir::TagId::new(field)));
+        let routes = [route(0), None, route(0), route(1)];
+        let mut bucket = Bucket::default();
+        (0..2).for_each(|group| bucket.add(group, AccessKind::Write));
+        (2..4).for_each(|group| bucket.add(group, AccessKind::Read));
+        assert_eq!(all_pairs(&bucket, &routes).len(), 7);
+        assert_eq!(bucket.sort_out().count(), 4);
+        assert_eq!(all_pairs(&bucket, &routes), [(0, 1), (0, 3), (1, 1), (1, 2), (1, 3)]);
+        assert_eq!(bucket.own_pairs(&routes), 5);
+    }
+
+    fn all_pairs(bucket: &Bucket, routes: &[Option<FieldRoute>]) -> Vec<(usize, usize)> {
+        (0..bucket.rows()).flat_map(|row| bucket.pairs(row, routes)).collect()
     }
 }

@@ -3,6 +3,7 @@
 
 use crate::access_path::{Path, Root, Site, Step, Symbol};
 use crate::execution::{AccessEvent, AccessKind};
+use crate::field_route::FieldRoute;
 use crate::guard::{self, Guards};
 use crate::idle_owner::Idle;
 use crate::state::Threads;
@@ -28,6 +29,8 @@ pub struct ClassKey {
     pub cell: Option<Cell>,
     /// The field.
     pub tag: Option<TagId>,
+    /// The last field on the way there.
+    pub route: Option<FieldRoute>,
     /// Bytes.
     pub size: u64,
     /// What it does.
@@ -46,6 +49,13 @@ pub struct ClassKey {
     pub waited: [Waited; 2],
     /// Why the thread that owns the memory does not run.
     pub idle: Option<Idle>,
+}
+
+impl ClassKey {
+    /// What comes between its cell and its guards in the order of classes.
+    pub(crate) fn how(&self) -> impl Ord + use<> {
+        (self.tag, self.route, self.size, self.kind, self.atomic, self.of_lock)
+    }
 }
 
 /// One of a class.
@@ -114,7 +124,7 @@ impl Classes {
             let path = class.path.as_ref().map(|path| paths[&address(path)]);
             (class.root, path, class.cell)
         };
-        let rest = |c: &ClassKey| (c.tag, c.size, c.kind, c.atomic, c.of_lock, guards[&address(&c.guards)]);
+        let rest = |c: &ClassKey| (c.how(), guards[&address(&c.guards)]);
         let mut all: Vec<_> = all.into_par_iter().map(|each| (beginning(&each.0), each)).collect();
         all.par_sort_unstable_by(|(x, (a, _)), (y, (b, _))| {
             x.cmp(y).then_with(|| rest(a).cmp(&rest(b))).then_with(|| a.cmp(b))
@@ -172,12 +182,15 @@ pub fn classes(
         _ => None,
     };
     let of_lock = is_of_lock(subject, event);
+    let route = event.tag.map(FieldRoute::to);
+    let route = route.or_else(|| FieldRoute::of(&subject.module[function], event.operand));
     let class = |path: Option<&Path>| ClassKey {
         root,
         guards: subject.guards(&guard::guards(&event.way.locks, path, merged, is_single)),
         path: path.map(|path| subject.path(path)),
         cell,
         tag: event.tag,
+        route,
         size: event.size,
         kind: event.kind,
         atomic: event.atomic || event.volatile && subject.volatile_is_marked,

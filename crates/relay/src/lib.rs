@@ -31,6 +31,7 @@ pub mod execution;
 #[cfg(test)]
 mod exhaustive_tests;
 pub mod fact;
+pub mod field_route;
 pub mod guard;
 pub mod guarded_access;
 mod hand_over;

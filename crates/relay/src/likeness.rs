@@ -83,7 +83,7 @@ pub struct Decided {
 
 /// Whether two classes are the same in all that comes before their moments in the order of classes.
 fn begin_alike(a: &ClassKey, b: &ClassKey) -> bool {
-    let how = |c: &ClassKey| (c.root, c.cell, c.tag, c.size, c.kind, c.atomic, c.of_lock);
+    let how = |c: &ClassKey| (c.root, c.cell, c.how());
     how(a) == how(b) && a.path == b.path && a.guards == b.guards
 }
 

@@ -88,6 +88,10 @@ pub fn object(subject: &Subject<'_>, key: ObjectKey, first: Option<&Path>) -> (&
         ObjectKey::Object(Root::Local(_)) => ("stack", None),
         ObjectKey::Object(_) => ("heap", None),
         ObjectKey::Field(tag) => ("field", Some(module.describe_tag(tag))),
+        ObjectKey::Route(route) => {
+            let stars = "*".repeat(route.loads.into());
+            ("field", Some(stars + &module.describe_tag(route.field)))
+        }
         ObjectKey::Class(..) | ObjectKey::Outside => ("unknown", None),
     }
 }

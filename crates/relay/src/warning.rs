@@ -2,13 +2,14 @@
 //! one of them a write, not both atomic, and that may happen at the same time.
 //!
 //! Classes that are alike ([`likeness`]) are compared once, within [`bucket`]s (one object; one class of points-to; one
-//! field); what was left out is counted. A warning is a pair of statements: classes have several, and pairs that stand on
-//! the same lines are one warning, the likeliest. [`PER_OBJECT`] are listed about each object, and beyond
-//! them the likeliest of any two functions that no other warning names.
+//! field; one route within crowded classes); what was left out is counted. A warning is a pair of statements: classes have
+//! several, and pairs that stand on the same lines are one warning, the likeliest. [`PER_OBJECT`] are listed about each
+//! object, and beyond them the likeliest of any two functions that no other warning names.
 
 use crate::access_path::{Path, Root, Site};
 use crate::bucket::{self, Bucket};
 use crate::execution::AccessKind;
+use crate::field_route::FieldRoute;
 use crate::guard::{Guard, GuardName};
 use crate::guarded_access::{ClassKey, Occurrence, Occurrences, may_be_equal};
 use crate::idle_owner::keeps_apart;
@@ -29,6 +30,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// Warnings about one object that are listed unless more are asked for; the rest is counted.
 const PER_OBJECT: usize = 24;
 
+/// Warnings that all routes share, where they are too many for each to have those of an object; each has one at least.
+const OF_ROUTES: usize = 10_000;
 /// Warnings beyond those that are listed because no likelier one names the same two functions.
 const OF_FUNCTIONS: usize = 10_000;
 /// What a warning's score loses for each likelier one about the same object and functions, and how often at most.
@@ -39,6 +42,8 @@ const REPEATED: (i32, i32) = (3, 5);
 pub enum ObjectKey {
     /// A global, or what a call or frame makes.
     Object(Root),
+    /// What is come to by one field, among very many objects that points-to cannot tell apart.
+    Route(FieldRoute),
     /// Objects that points-to cannot tell apart, at this distance from their start.
     Class(u32, i64),
     /// A field of a struct, of any object.
@@ -123,7 +128,10 @@ pub fn warnings(subject: &Subject<'_>, found: &TopDown, parallelism: &Parallelis
         || Sizes::of(subject, &classes),
         || Groups::of(subject.module, classes.clone(), parallelism),
     );
-    let (keys, mut buckets): (Vec<ObjectKey>, Vec<Bucket>) = buckets(subject, &groups).into_iter().unzip();
+    let routes: Vec<_> = (0..groups.groups.len()).map(|n| groups.class(n).route).collect();
+    let mut buckets = buckets(subject, &groups);
+    let shares = sort_out_crowded(&mut buckets, &groups);
+    let (keys, mut buckets): (Vec<ObjectKey>, Vec<Bucket>) = buckets.into_iter().unzip();
     let compared = Compared {
         subject,
         found,
@@ -133,13 +141,13 @@ pub fn warnings(subject: &Subject<'_>, found: &TopDown, parallelism: &Parallelis
         keys,
         filter: options.relay_filters,
     };
-    let share = bucket::share(buckets.iter().map(Bucket::size).collect());
     let promise = |group| rank::promise(found, compared.groups.class(group));
     let promises: Vec<i32> = (0..compared.groups.groups.len()).into_par_iter().map(promise).collect();
     let cut = buckets
         .par_iter_mut()
+        .zip(shares)
         .with_max_len(16)
-        .map(|bucket| bucket.cut(share, &promises, &compared.groups))
+        .map(|(bucket, share)| bucket.cut(share, &promises, &routes, &compared.groups))
         .sum();
     // A few buckets have most of the work, and lie side by side: whoever is free takes the next row.
     let rows = buckets.iter().enumerate();
@@ -149,7 +157,7 @@ pub fn warnings(subject: &Subject<'_>, found: &TopDown, parallelism: &Parallelis
     let work = |_| {
         let mut comparison = Comparison::new(&compared);
         while let Some((number, row)) = take() {
-            comparison.compare(*number, buckets[*number].pairs(*row));
+            comparison.compare(*number, buckets[*number].pairs(*row, &routes));
         }
         (comparison.filtered, comparison.found())
     };
@@ -288,10 +296,11 @@ impl<'a, 'b> Comparison<'a, 'b> {
         let mut named: FxHashSet<Functions> = FxHashSet::default();
         let mut room = if per_object.is_some() { 0 } else { OF_FUNCTIONS };
         let module = self.of.subject.module;
+        let most = self.most(&all, per_object);
         for (_, best) in all {
             let count = &mut of_object[best.bucket as usize];
             *count += 1;
-            let fits = *count <= per_object.unwrap_or(PER_OBJECT);
+            let fits = *count <= most[best.bucket as usize];
             let is_new = room > 0 && named.insert(functions(module, best.sides.map(|s| self.side(s).1)));
             room -= usize::from(is_new && !fits);
             match fits || is_new {
@@ -302,6 +311,17 @@ impl<'a, 'b> Comparison<'a, 'b> {
         warnings.warnings = listed.par_iter().map(|best| self.warning(best)).collect();
         spread(module, &mut warnings.warnings);
         warnings
+    }
+
+    /// How many warnings of each bucket are listed.
+    fn most(&self, all: &[OnLines], per_object: Option<usize>) -> Vec<usize> {
+        let is_route = |key: &ObjectKey| matches!(key, ObjectKey::Route(_));
+        let mut counts = vec![0; self.of.keys.len()];
+        all.iter().for_each(|(_, best)| counts[best.bucket as usize] += 1);
+        let of_routes = self.of.keys.iter().zip(counts).filter(|(key, _)| is_route(key));
+        let of_route = bucket::equal_share(of_routes.map(|(_, count)| count).collect(), OF_ROUTES, PER_OBJECT).max(1);
+        let most = |key| per_object.unwrap_or(if is_route(key) { of_route } else { PER_OBJECT });
+        self.of.keys.iter().map(most).collect()
     }
 
     fn warning(&self, best: &Best) -> Warning {
@@ -450,4 +470,30 @@ fn buckets(subject: &Subject<'_>, groups: &Groups<'_>) -> BTreeMap<ObjectKey, Bu
         }
     }
     buckets
+}
+
+/// Adds a bucket for each route in the buckets of classes that need more than their share; says how many comparisons each
+/// bucket may have then.
+fn sort_out_crowded(buckets: &mut BTreeMap<ObjectKey, Bucket>, groups: &Groups<'_>) -> Vec<usize> {
+    let share = bucket::share(buckets.values().map(Bucket::size).collect(), 0);
+    let is_crowded = |key: &ObjectKey, bucket: &Bucket| matches!(key, ObjectKey::Class(..)) && bucket.size() > share;
+    let mut in_crowd = vec![false; groups.groups.len()];
+    for (_, bucket) in buckets.iter_mut().filter(|(key, bucket)| is_crowded(key, bucket)) {
+        bucket.sort_out().for_each(|group| in_crowd[group] = true);
+    }
+    for group in (0..in_crowd.len()).filter(|group| in_crowd[*group]) {
+        let class = groups.class(group);
+        if let Some(key) = class.route.map(ObjectKey::Route) {
+            buckets.entry(key).or_default().add(group, class.kind);
+        }
+    }
+    let gets_rest =
+        |(key, bucket): &(&ObjectKey, &Bucket)| matches!(key, ObjectKey::Route(_)) || is_crowded(key, bucket);
+    let (late, others): (Vec<_>, Vec<_>) = buckets.iter().partition(gets_rest);
+    let spent = others.iter().map(|(_, bucket)| bucket.size().min(share)).sum();
+    let of_rest = bucket::share(late.iter().map(|(_, bucket)| bucket.size()).collect(), spent);
+    let shares = buckets
+        .iter()
+        .map(|each| if gets_rest(&each) { of_rest } else { share });
+    shares.collect()
 }
