@@ -153,17 +153,15 @@ struct Words<'a> {
 impl Words<'_> {
     fn race(&self, warning: &Warning) -> Finding {
         let [first, second] = &warning.sides;
-        let (kind, name) = naming::object(self.subject, warning.object, first.class.path.as_deref());
+        // Where one side clears or copies a whole struct, the other says which field they meet in.
+        let narrower = std::cmp::min_by_key(&first.class, &second.class, |class| class.size);
+        let path = narrower.path.as_deref();
+        let (kind, name) = naming::object(self.subject, warning.object, path);
         let object = Object {
             kind: kind.into(),
             name: name.as_deref().map(readable),
             size: 0,
-            offset: first
-                .class
-                .path
-                .as_ref()
-                .and_then(|p| u64::try_from(p.last().offset).ok())
-                .unwrap_or(0),
+            offset: path.and_then(|p| u64::try_from(p.last().offset).ok()).unwrap_or(0),
             thread: None,
             allocated: vec![],
             freed: false,

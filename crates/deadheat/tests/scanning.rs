@@ -410,6 +410,17 @@ fn what_a_variable_hands_over_is_listed_behind_races() {
 }
 
 #[test]
+fn where_one_side_clears_a_struct_the_other_names_the_field() {
+    let place = Place::new("scan-cleared");
+    let source = "#include <pthread.h>\n#include <string.h>\nstruct counts { long first, middle[8], last; } counts;\n\
+        static void *clear(void *arg) { return memset(&counts, 0, sizeof counts); }\n\
+        int main(void) { pthread_t t; pthread_create(&t, 0, clear, 0); return counts.last; }\n";
+    place.build_with("cc", "cleared.c", source, &["-O1", "-g"]);
+    let (_, told) = place.run(&["scan", "--no-cache", "cleared"]);
+    assert!(told.contains("global `counts.last`"), "{told}");
+}
+
+#[test]
 fn any_two_functions_that_may_race_are_named() {
     let place = Place::new("scan-functions");
     let source = format!(
