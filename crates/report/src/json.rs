@@ -4,6 +4,7 @@
 use crate::finding::{Finding, Report};
 use rayon::prelude::*;
 use serde::Serialize;
+use std::borrow::Cow;
 use std::io::{self, Write};
 
 /// Findings that are put in words at a time.
@@ -13,8 +14,8 @@ const PIECE: usize = 256;
 
 /// What findings stand in.
 #[derive(Serialize)]
-struct Findings {
-    findings: Vec<Finding>,
+struct Findings<'a> {
+    findings: Vec<Cow<'a, Finding>>,
 }
 
 /// Writes a report.
@@ -47,9 +48,17 @@ pub(crate) fn write(report: &Report, to: &mut dyn Write) -> io::Result<()> {
 
 /// Some findings as they stand in a report, without what stands around them.
 fn piece(findings: &[Finding]) -> serde_json::Result<String> {
-    let findings = findings.iter().cloned().map(Finding::counted).collect();
+    let findings = findings.iter().map(counted).collect();
     let mut text = serde_json::to_string_pretty(&Findings { findings })?;
     text.truncate(text.len() - "\n  ]\n}".len());
     text.drain(.."{\n  \"findings\": [".len());
     Ok(text)
+}
+
+/// With its probability. One that nobody has tried has none, and is not copied for that.
+fn counted(finding: &Finding) -> Cow<'_, Finding> {
+    match (finding.share(), &finding.probability) {
+        ((_, 0), None) => Cow::Borrowed(finding),
+        _ => Cow::Owned(finding.clone().counted()),
+    }
 }
