@@ -92,6 +92,7 @@ impl ScanMemory {
             ..Remembered::default()
         };
         let report = static_findings::analyse_with(scanned, models, &points_to, options, &mut remembered)?;
+        notes.extend(remembered.was_damaged.then(|| damaged(EXECUTIONS)));
         let executions = remembered.kept.filter(|_| remembered.executions[1] > 0);
         let text = parts(&report);
         let cache = self.cache.clone();
@@ -114,12 +115,15 @@ impl ScanMemory {
     fn entry(&self, key: &Key, kind: &str, notes: &mut Vec<String>) -> Option<Vec<u8>> {
         let entry = self.cache.entry(key, kind);
         if entry.is_none() && self.cache.path(key, kind).is_some_and(|path| Path::exists(&path)) {
-            notes.push(format!(
-                "what an earlier scan kept ({kind}) is damaged: it is made anew"
-            ));
+            notes.push(damaged(kind));
         }
         entry
     }
+}
+
+/// The note on an entry that cannot be read.
+fn damaged(kind: &str) -> String {
+    format!("what an earlier scan kept ({kind}) is damaged: it is made anew")
 }
 
 /// A report as it is kept: a line without its findings, then lines of so many.
@@ -132,8 +136,9 @@ fn parts(report: &Report) -> Option<Vec<Vec<u8>>> {
         version: report.version,
     };
     let line = |findings: &[Finding]| {
-        let mut line = serde_json::to_vec(findings)?;
-        line.insert(0, b'\n');
+        let mut line = vec![b'\n'];
+        serde_json::to_writer(&mut line, findings)?;
+        line.shrink_to_fit();
         Ok(line)
     };
     let lines = report.findings.par_chunks(FINDINGS).map(line);

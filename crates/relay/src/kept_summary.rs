@@ -63,11 +63,11 @@ impl KeptSummary {
     }
 
     /// With its cases. They name nothing that is gone: what they name comes from the function and from the summaries that
-    /// it asked for, and those are as they were.
+    /// it asked for, and those are as they were. If they cannot be read all the same there are none, and the analysis
+    /// begins again without what was kept ([`crate::scan_again`]).
     pub(crate) fn whole(&self) -> &Summary {
         self.whole.get_or_init(|| {
-            let parts: Option<Parts> = self.unread.as_ref().and_then(Unread::read);
-            debug_assert!(parts.is_some());
+            let parts: Option<Parts> = self.unread.as_ref().and_then(Unread::read_rest);
             with_cases(&self.outline, parts.map(|parts| parts.cases).unwrap_or_default())
         })
     }

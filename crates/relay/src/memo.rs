@@ -30,7 +30,7 @@ use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Raised whenever the same functions give something else.
@@ -87,6 +87,8 @@ pub(crate) struct Memo {
     pub(crate) found: AtomicUsize,
     /// Others.
     pub(crate) made: AtomicUsize,
+    /// A result was taken over of which the rest could not be read.
+    is_spoilt: Arc<AtomicBool>,
 }
 
 /// A result of an earlier run, as it was written.
@@ -95,12 +97,20 @@ pub(crate) struct Unread {
     identities: Arc<Identities>,
     kept: Arc<Vec<u8>>,
     at: Range<usize>,
+    is_spoilt: Arc<AtomicBool>,
 }
 
 impl Unread {
     /// The result, or its beginning; none if that names what is not here.
     pub(crate) fn read<T: DeserializeOwned>(&self) -> Option<T> {
         self.identities.read(self.kept.get(self.at.clone())?)
+    }
+
+    /// All of a result that has been taken over. If that cannot be read, the memo [is spoilt](Memo::is_spoilt).
+    pub(crate) fn read_rest<T: DeserializeOwned>(&self) -> Option<T> {
+        let whole = self.read();
+        self.is_spoilt.fetch_or(whole.is_none(), Ordering::Relaxed);
+        whole
     }
 }
 
@@ -169,7 +179,13 @@ impl Memo {
             after: Mutex::default(),
             found: AtomicUsize::new(0),
             made: AtomicUsize::new(0),
+            is_spoilt: Arc::default(),
         }
+    }
+
+    /// Whether something was executed without a summary that it needed: nothing that was found with this memo holds then.
+    pub(crate) fn is_spoilt(&self) -> bool {
+        self.is_spoilt.load(Ordering::Relaxed)
     }
 
     /// What the next run should be given.
@@ -274,6 +290,7 @@ impl Memo {
             identities: Arc::clone(&self.identities),
             kept: Arc::clone(&self.kept),
             at: self.results + at.start..self.results + at.end,
+            is_spoilt: Arc::clone(&self.is_spoilt),
         };
         let result = read(unread, known.told)?;
         self.found.fetch_add(1, Ordering::Relaxed);

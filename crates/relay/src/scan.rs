@@ -93,6 +93,8 @@ pub struct Remembered {
     pub kept: Option<Vec<u8>>,
     /// Executions whose results were remembered, and others.
     pub executions: [usize; 2],
+    /// Some of what was remembered could not be read when it was needed, so all was executed again.
+    pub was_damaged: bool,
 }
 
 /// Analyses a program; what an earlier analysis of much the same program gave is taken over where it is the same.
@@ -151,6 +153,11 @@ pub fn scan_again(
         );
     }
     let mut found = top_down::run(&subject, &summaries, memo.as_ref(), &starts, &running);
+    if memo.as_ref().is_some_and(Memo::is_spoilt) {
+        drop((found, summaries, memo));
+        (remembered.kept, remembered.was_damaged) = (Some(Vec::new()), true);
+        return scan_again(module, models, aliasing, options, remembered);
+    }
     if let Some(memo) = &memo {
         remembered.executions = [&memo.found, &memo.made].map(|n| n.load(Ordering::Relaxed));
     }

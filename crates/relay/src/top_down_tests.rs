@@ -352,6 +352,11 @@ fn bodies(kinds: usize) -> impl Strategy<Value = Vec<Vec<(usize, usize)>>> {
 
 /// What is found with what an earlier analysis remembered, what this one does, and how many executions were.
 fn scanned_again(program: &Program, kept: Vec<u8>) -> (String, Vec<u8>, [usize; 2]) {
+    let (found, remembered) = remembering(program, kept);
+    (found, remembered.kept.unwrap(), remembered.executions)
+}
+
+fn remembering(program: &Program, kept: Vec<u8>) -> (String, Remembered) {
     let models = Models::built_in().unwrap();
     let points_to = PointsTo::analyse(program, &models, &Limits::default());
     let options = Options {
@@ -370,7 +375,29 @@ fn scanned_again(program: &Program, kept: Vec<u8>) -> (String, Vec<u8>, [usize; 
         &options,
         &mut remembered,
     );
-    (shown(&scan.unwrap()), remembered.kept.unwrap(), remembered.executions)
+    (shown(&scan.unwrap()), remembered)
+}
+
+#[test]
+fn a_summary_whose_cases_cannot_be_read_is_made_anew() {
+    let (locks, writes, calls) = ((0, 0), (2, 0), (3, 2));
+    let program = |caller: &[(usize, usize)]| {
+        let others = [vec![writes], vec![locks], vec![writes], vec![writes], vec![writes]];
+        random(&[&[caller.to_vec()], &others[..]].concat(), "")
+    };
+    let (_, kept, _) = scanned_again(&program(&[calls]), vec![]);
+    // The caller is executed, so it needs the callee's cases.
+    let later = program(&[calls, writes]);
+    let plain = shown(&scanned_with(&later, "entry_*", true));
+    assert!(!remembering(&later, kept.clone()).1.was_damaged);
+    let with_damage_at = |at: usize| {
+        let mut kept = kept.clone();
+        kept[at] = u8::MAX;
+        remembering(&later, kept)
+    };
+    let mut all = (0..kept.len()).rev().map(with_damage_at);
+    let (found, remembered) = all.find(|(_, remembered)| remembered.was_damaged).unwrap();
+    assert_eq!((found, remembered.executions[0]), (plain, 0));
 }
 
 #[test]
