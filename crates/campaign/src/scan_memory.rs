@@ -73,19 +73,21 @@ impl ScanMemory {
             return Ok((report, vec![]));
         }
         let mut notes = Vec::new();
-        let module = postcard::to_stdvec(&scanned.program.module).unwrap_or_default();
         let asked = format!("{options:?} {:?}", scanned.path);
-        let same = self.key(&[&self.cache.key(&module), asked.as_bytes()]);
-        drop(module);
-        let report = self.entry(&same, REPORT, &mut notes);
-        if let Some(report) = report.and_then(|bytes| read(&bytes)) {
+        let alike = self.key(&[format!("{:?}", self.named).as_bytes(), asked.as_bytes()]);
+        let look_up = || {
+            let module = postcard::to_stdvec(&scanned.program.module).unwrap_or_default();
+            let same = self.key(&[&self.cache.key(&module), asked.as_bytes()]);
+            drop(module);
+            let report = self.entry(&same, REPORT, &mut notes).and_then(|bytes| read(&bytes));
+            let kept = report.is_none().then(|| self.entry(&alike, EXECUTIONS, &mut notes));
+            (same, report, kept.flatten())
+        };
+        // Both take about as long, and neither has work for a second core.
+        let ((same, report, kept), points_to) = rayon::join(look_up, || static_findings::points_to(scanned, models));
+        if let Some(report) = report {
             return Ok((report, notes));
         }
-        let alike = self.key(&[format!("{:?}", self.named).as_bytes(), asked.as_bytes()]);
-        let (points_to, kept) = rayon::join(
-            || static_findings::points_to(scanned, models),
-            || self.entry(&alike, EXECUTIONS, &mut notes),
-        );
         let mut remembered = Remembered {
             tool: self.tool.iter().fold(0, |all, byte| all << 8 | u128::from(*byte)),
             kept: Some(kept.unwrap_or_default()),

@@ -69,6 +69,9 @@ pub(crate) fn analyse_with(
         finding.id = format!("F{number}");
     }
     let candidates = u32::try_from(findings.len()).unwrap_or(u32::MAX);
+    let notices = notices(&scan, points_to);
+    // Millions of small values, which nobody need wait for.
+    rayon::spawn(move || drop(scan));
     Ok(Report {
         version: VERSION,
         program: Program {
@@ -84,7 +87,7 @@ pub(crate) fn analyse_with(
             candidates,
             ..Stats::default()
         },
-        notices: notices(&scan, points_to),
+        notices,
     })
 }
 
