@@ -73,25 +73,28 @@ impl ScanMemory {
             return Ok((report, vec![]));
         }
         let mut notes = Vec::new();
-        let module = postcard::to_stdvec(&scanned.program.module).unwrap_or_default();
         let asked = format!("{options:?} {:?}", scanned.path);
-        let same = self.key(&[&self.cache.key(&module), asked.as_bytes()]);
-        drop(module);
-        let report = self.entry(&same, REPORT, &mut notes);
-        if let Some(report) = report.and_then(|bytes| read(&bytes)) {
+        let alike = self.key(&[format!("{:?}", self.named).as_bytes(), asked.as_bytes()]);
+        let look_up = || {
+            let module = postcard::to_stdvec(&scanned.program.module).unwrap_or_default();
+            let same = self.key(&[&self.cache.key(&module), asked.as_bytes()]);
+            drop(module);
+            let report = self.entry(&same, REPORT, &mut notes).and_then(|bytes| read(&bytes));
+            let kept = report.is_none().then(|| self.entry(&alike, EXECUTIONS, &mut notes));
+            (same, report, kept.flatten())
+        };
+        // Both take about as long, and neither has work for a second core.
+        let ((same, report, kept), points_to) = rayon::join(look_up, || static_findings::points_to(scanned, models));
+        if let Some(report) = report {
             return Ok((report, notes));
         }
-        let alike = self.key(&[format!("{:?}", self.named).as_bytes(), asked.as_bytes()]);
-        let (points_to, kept) = rayon::join(
-            || static_findings::points_to(scanned, models),
-            || self.entry(&alike, EXECUTIONS, &mut notes),
-        );
         let mut remembered = Remembered {
             tool: self.tool.iter().fold(0, |all, byte| all << 8 | u128::from(*byte)),
             kept: Some(kept.unwrap_or_default()),
             ..Remembered::default()
         };
         let report = static_findings::analyse_with(scanned, models, &points_to, options, &mut remembered)?;
+        notes.extend(remembered.was_damaged.then(|| damaged(EXECUTIONS)));
         let executions = remembered.kept.filter(|_| remembered.executions[1] > 0);
         let text = parts(&report);
         let cache = self.cache.clone();
@@ -114,12 +117,15 @@ impl ScanMemory {
     fn entry(&self, key: &Key, kind: &str, notes: &mut Vec<String>) -> Option<Vec<u8>> {
         let entry = self.cache.entry(key, kind);
         if entry.is_none() && self.cache.path(key, kind).is_some_and(|path| Path::exists(&path)) {
-            notes.push(format!(
-                "what an earlier scan kept ({kind}) is damaged: it is made anew"
-            ));
+            notes.push(damaged(kind));
         }
         entry
     }
+}
+
+/// The note on an entry that cannot be read.
+fn damaged(kind: &str) -> String {
+    format!("what an earlier scan kept ({kind}) is damaged: it is made anew")
 }
 
 /// A report as it is kept: a line without its findings, then lines of so many.
@@ -132,8 +138,9 @@ fn parts(report: &Report) -> Option<Vec<Vec<u8>>> {
         version: report.version,
     };
     let line = |findings: &[Finding]| {
-        let mut line = serde_json::to_vec(findings)?;
-        line.insert(0, b'\n');
+        let mut line = vec![b'\n'];
+        serde_json::to_writer(&mut line, findings)?;
+        line.shrink_to_fit();
         Ok(line)
     };
     let lines = report.findings.par_chunks(FINDINGS).map(line);

@@ -69,6 +69,9 @@ pub(crate) fn analyse_with(
         finding.id = format!("F{number}");
     }
     let candidates = u32::try_from(findings.len()).unwrap_or(u32::MAX);
+    let notices = notices(&scan, points_to);
+    // Millions of small values, which nobody need wait for.
+    rayon::spawn(move || drop(scan));
     Ok(Report {
         version: VERSION,
         program: Program {
@@ -84,7 +87,7 @@ pub(crate) fn analyse_with(
             candidates,
             ..Stats::default()
         },
-        notices: notices(&scan, points_to),
+        notices,
     })
 }
 
@@ -153,17 +156,15 @@ struct Words<'a> {
 impl Words<'_> {
     fn race(&self, warning: &Warning) -> Finding {
         let [first, second] = &warning.sides;
-        let (kind, name) = naming::object(self.subject, warning.object, first.class.path.as_deref());
+        // Where one side clears or copies a whole struct, the other says which field they meet in.
+        let narrower = std::cmp::min_by_key(&first.class, &second.class, |class| class.size);
+        let path = narrower.path.as_deref();
+        let (kind, name) = naming::object(self.subject, warning.object, path);
         let object = Object {
             kind: kind.into(),
             name: name.as_deref().map(readable),
             size: 0,
-            offset: first
-                .class
-                .path
-                .as_ref()
-                .and_then(|p| u64::try_from(p.last().offset).ok())
-                .unwrap_or(0),
+            offset: path.and_then(|p| u64::try_from(p.last().offset).ok()).unwrap_or(0),
             thread: None,
             allocated: vec![],
             freed: false,
