@@ -103,11 +103,11 @@ impl Cache {
 }
 
 impl Cache {
-    /// Leaves entries of at most so many bytes together: those that were written last.
+    /// Leaves entries of at most so many bytes together: those that were written last. Other files are not touched.
     pub fn trim(&self, most: u64) {
         let listed = self.directory.as_ref().and_then(|d| std::fs::read_dir(d).ok());
         let entry = |entry: std::io::Result<std::fs::DirEntry>| {
-            let entry = entry.ok()?;
+            let entry = entry.ok().filter(|entry| is_entry(&entry.path()))?;
             let data = entry.metadata().ok().filter(std::fs::Metadata::is_file)?;
             Some((data.modified().ok()?, data.len(), entry.path()))
         };
@@ -121,6 +121,14 @@ impl Cache {
             }
         }
     }
+}
+
+/// Whether a file is named as [`Cache::path`] names it: the directory may be the user's own.
+fn is_entry(path: &Path) -> bool {
+    let is_key = |name: &str| name.len() == 2 * size_of::<Key>() && name.bytes().all(|b| b.is_ascii_hexdigit());
+    let kind = path.extension().and_then(|kind| kind.to_str());
+    matches!(kind, Some("ir" | "report" | "executions"))
+        && path.file_stem().and_then(|n| n.to_str()).is_some_and(is_key)
 }
 
 /// A module from postcard's form.
@@ -137,6 +145,20 @@ fn short(hash: &blake3::Hash) -> Key {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn trimming_leaves_the_files_of_others() {
+        let directory = tempfile::tempdir().unwrap();
+        let cache = Cache::open(Some(directory.path()), &Settings::default());
+        let own = cache.path(&cache.key(b"bitcode"), "ir").unwrap();
+        let others = ["notes.txt", "main.ir", "d41d8cd98f00b204e9800998ecf8427e.png"].map(|n| directory.path().join(n));
+        others
+            .iter()
+            .chain([&own])
+            .for_each(|path| std::fs::write(path, "bytes").unwrap());
+        cache.trim(0);
+        assert!(!own.exists() && others.iter().all(|path| path.exists()));
+    }
 
     #[test]
     fn what_is_kept_is_found_and_damage_is_absence() {
@@ -160,14 +182,14 @@ mod tests {
         let cache = Cache::open(Some(directory.path()), &Settings::default());
         for n in 0..4_u8 {
             let key = cache.key(&[n]);
-            cache.keep(&key, "kind", &[n; 84]);
+            cache.keep(&key, "ir", &[n; 84]);
             let time = std::time::SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(u64::from(n) + 1);
-            let file = std::fs::File::open(cache.path(&key, "kind").unwrap()).unwrap();
+            let file = std::fs::File::open(cache.path(&key, "ir").unwrap()).unwrap();
             file.set_modified(time).unwrap();
         }
         cache.trim(250);
         let left: Vec<bool> = (0..4_u8)
-            .map(|n| cache.entry(&cache.key(&[n]), "kind").is_some())
+            .map(|n| cache.entry(&cache.key(&[n]), "ir").is_some())
             .collect();
         assert_eq!(left, [false, false, true, true]);
     }

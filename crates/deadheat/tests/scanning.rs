@@ -435,3 +435,15 @@ fn any_two_functions_that_may_race_are_named() {
     let (_, told) = place.run(&["scan", "--no-cache", "--per-object", "24", "many"]);
     assert!(!told.contains("in look"), "{told}");
 }
+
+#[test]
+fn a_report_names_what_was_not_scanned_and_does_not_replace_its_baseline() {
+    let place = Place::new("scan-partial");
+    place.build("list", LIST);
+    place.write("cut.bc", "BC");
+    let (_, told) = place.run(&["scan", "--format", "json", "-o", "known.json", "list", "cut.bc"]);
+    let known = std::fs::read_to_string(place.join("known.json")).expect(&told);
+    assert!(known.contains("not scanned: cut.bc"), "{known}");
+    let (status, told) = place.run(&["scan", "--baseline", "known.json", "-o", "./known.json", "list"]);
+    assert_eq!(status, 2, "{told}");
+}

@@ -587,7 +587,7 @@ pub struct Scan {
     #[arg(long)]
     pub relay_filters: bool,
     /// Warnings about one object that are listed; if not given 24, and one for any two functions
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..))]
     pub per_object: Option<usize>,
     /// List only what an earlier report (--format json) does not have
     #[arg(long, value_name = "FILE")]

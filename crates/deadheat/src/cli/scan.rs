@@ -27,6 +27,12 @@ pub fn scan(mut scan: Scan) -> ExitCode {
         Ok(models) => models,
         Err(error) => return super::misused(&error),
     };
+    let whole = |path: &Option<PathBuf>| path.as_ref().and_then(|path| path.canonicalize().ok());
+    if whole(&scan.baseline).is_some_and(|known| Some(known) == whole(&scan.output.output)) {
+        return super::misused(
+            &"this would leave only what is new in the baseline; to renew it, scan without --baseline",
+        );
+    }
     let baseline = match scan.baseline.as_deref().map(baseline) {
         Some(Err(error)) => return super::misused(&error),
         Some(Ok(known)) => Some(known),
@@ -145,6 +151,10 @@ fn analyse(
                 report
                     .notices
                     .extend(scan::link_notes(&program.program.report, &program.program.module));
+                let skipped = linked.skipped.iter();
+                report
+                    .notices
+                    .extend(skipped.map(|s| format!("not scanned: {}: {}", s.origin, s.reason)));
                 if let Some(known) = baseline {
                     known.leave_out(&mut report);
                 }
