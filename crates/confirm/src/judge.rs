@@ -311,7 +311,7 @@ impl Judge<'_> {
         // A good end says nothing if it comes with the order as it was, too; nor does a swap that fails since the run drifts.
         let same = cause::unswapped(self.stage, plan, run)?;
         Ok(same.is_none_or(|same| match other {
-            Some(_) => ends_badly(&same),
+            Some(_) => ends_badly(&same) || Outcome::of(&same).alike(&Outcome::of(run)),
             None => same.records.switches == run.records.switches,
         }))
     }
