@@ -144,12 +144,15 @@ pub(crate) fn is_laid(end: &Finding, findings: &[Finding]) -> bool {
     cause(end).is_some_and(|cause| laid(findings.iter()).contains(&cause))
 }
 
+/// Whether a finding is a bad end and no more. A predicted cycle of waiting was tried for itself.
+pub(crate) fn is_mere_end(finding: &Finding) -> bool {
+    finding.accesses.is_empty() && finding.misuse.is_none() && finding.tries == 0
+}
+
 /// Leaves out the bad ends that a racing pair among the findings has as its harm, whichever hunt found either.
 pub fn leave_out_laid<T>(found: &mut Vec<T>, of: impl Fn(&T) -> &Finding) {
     let laid = laid(found.iter().map(&of));
-    // A predicted cycle of waiting was tried for itself.
-    let is_end = |f: &Finding| f.accesses.is_empty() && f.misuse.is_none() && f.tries == 0;
-    found.retain(|f| !(is_end(of(f)) && cause(of(f)).is_some_and(|cause| laid.contains(&cause))));
+    found.retain(|f| !(is_mere_end(of(f)) && cause(of(f)).is_some_and(|cause| laid.contains(&cause))));
 }
 
 /// The finding of a bad end that a program comes to whatever the order of its threads.

@@ -13,7 +13,8 @@
 //! is held back until others were there ([`Policy::Overtaken`] with places), so that what a thread does to an object in
 //! two steps is interrupted between them, however rarely the other comes there. Two objects are of a group if threads
 //! come to both from one place; the first undirected run tells which there are. [`TRIES`] runs for each group, in turns,
-//! and at most [`DIRECTED_POINTS`] scheduling points; what groups were left out is told.
+//! and at most [`DIRECTED_POINTS`] scheduling points; what groups were left out is told. Groups that have had their runs
+//! under another input of a suite share them here, as pairs share their tries: each run holds back at some of them.
 //!
 //! Then, in a small program that frees memory, [`FOR_FREED`] runs stop at all statements: only a statement that is
 //! watched is seen to use a freed block, and one that holds the same lock as the `free` is no candidate.
@@ -111,6 +112,8 @@ pub struct Explored {
     pub left_out: usize,
     /// Those whose runs all ended well: the stack of a thread that came to one of the objects again, and how many runs.
     pub harmless: Vec<(Vec<u64>, u32)>,
+    /// The places of the groups that have had all their runs.
+    pub tried: Vec<u64>,
 }
 
 impl Explored {
@@ -120,6 +123,7 @@ impl Explored {
         self.inconclusive += later.inconclusive;
         self.left_out += later.left_out;
         self.harmless.extend(later.harmless);
+        self.tried.extend(later.tried);
         self.good = self.good.take().or(later.good);
         let new = later.bad.into_iter().filter(|bad| !bad.is_among(&self.bad));
         let new: Vec<BadRun> = new.collect();
@@ -198,11 +202,13 @@ impl Orders {
     }
 }
 
-/// Makes at most so many undirected runs, and those that are directed at groups of objects.
+/// Makes at most so many undirected runs, and those that are directed at groups of objects. `earlier`: see
+/// [`Explored::tried`], of other inputs.
 pub fn explore(
     judge: Judge<'_>,
     watched: &Targets,
     sites: &SiteIndex,
+    earlier: &BTreeSet<u64>,
     runs: u32,
     jobs: usize,
     stop: &(dyn Fn() -> bool + Sync),
@@ -212,7 +218,10 @@ pub fn explore(
     explorer.all = sites.plain_accesses(ALL_STATEMENTS).map(stops_at);
     let first = runs.min(BATCH as u32);
     let for_freed = if sites.frees() { first.min(FOR_FREED) } else { 0 };
-    if !explorer.undirected(0..first)? && !explorer.directed(first)? && !explorer.at_all_statements(for_freed)? {
+    if !explorer.undirected(0..first)?
+        && !explorer.directed(first, earlier)?
+        && !explorer.at_all_statements(for_freed)?
+    {
         explorer.undirected(first..runs)?;
     }
     Ok(explorer.done())
@@ -311,15 +320,19 @@ impl<'a> Explorer<'a> {
     }
 
     /// The same of runs that are directed at groups of objects.
-    fn directed(&mut self, undirected: u32) -> Result<bool, RunError> {
+    fn directed(&mut self, undirected: u32, earlier: &BTreeSet<u64>) -> Result<bool, RunError> {
         let again = self.places.iter().filter(|visited| visited.again.is_some());
         let mut groups = groups(again.map(|visited| visited.places.as_slice()));
+        let known = groups.extract_if(.., |places| places.iter().all(|place| earlier.contains(place)));
+        let mut shared: Vec<u64> = known.flatten().collect();
+        shared.sort_unstable();
         let room = (DIRECTED_POINTS / self.policies.steps.max(1)).clamp(LEAST_DIRECTED, MOST_DIRECTED);
         let tried = groups.len().min(room as usize / 2);
         let tries = TRIES.min(room as u32 / tried.max(1) as u32).min(undirected);
         self.explored.left_out = groups.len() - tried;
         groups.truncate(tried);
-        let each = |number| groups.iter().map(move |places| (number, places));
+        let aims = || groups.iter().chain([&shared]).filter(|places| !places.is_empty());
+        let each = |number| aims().map(move |places| (number, places));
         let walks: Vec<_> = (0..tries).flat_map(each).collect();
         for batch in walks.chunks(BATCH) {
             let walk = |(number, places): &(u32, &'_ Vec<u64>)| {
@@ -329,6 +342,7 @@ impl<'a> Explorer<'a> {
                 return Ok(true);
             }
         }
+        self.explored.tried = groups.concat();
         if self.explored.bad.is_empty() && !self.fails {
             let again = self
                 .places

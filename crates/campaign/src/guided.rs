@@ -3,6 +3,7 @@
 //! The cheapest input comes first, and a candidate belongs to the first input that predicts it: so what several reach has
 //! its own tries under the cheapest, and shared ones under the others. What is found names its input, and the others that reach it.
 
+use crate::bad_end;
 use crate::explored_input::told;
 use crate::hunt::{Earlier, HandedOn, Hunt, HuntError, Options, hunt};
 use crate::inputs;
@@ -177,7 +178,7 @@ pub fn over_inputs(
             args: program.args.iter().map(|a| a.to_string_lossy().into_owned()).collect(),
             hash: format!("{:016x}", own.program),
         },
-        findings: found.findings.into_values().map(tidied).collect(),
+        findings: each_once(found.findings),
         stats,
         notices: found.notices,
     };
@@ -205,6 +206,7 @@ fn hand_on(earlier: &mut Earlier, hunt: &Hunt, full: bool) {
     if !full {
         earlier.assigned.extend(hunt.handed_on.assigned.iter().cloned());
         earlier.barren = hunt.handed_on.barren;
+        earlier.places.extend(&hunt.handed_on.places);
     }
 }
 
@@ -245,7 +247,23 @@ impl Found {
 pub fn united(findings: impl IntoIterator<Item = Finding>) -> Vec<Finding> {
     let mut all = BTreeMap::new();
     findings.into_iter().for_each(|finding| add(&mut all, finding));
-    all.into_values().map(tidied).collect()
+    each_once(all)
+}
+
+/// Without the bad ends that are the harm of a race which their input has too, though another input showed it.
+fn each_once(all: BTreeMap<String, Finding>) -> Vec<Finding> {
+    let mut all: Vec<Finding> = all.into_values().map(tidied).collect();
+    let harms = |f: &&Finding| f.verdict == Verdict::Harmful && !f.accesses.is_empty();
+    let races: Vec<Finding> = all.iter().filter(harms).cloned().collect();
+    let inputs = |f: &Finding| -> HashSet<String> {
+        let own = f.input.iter().map(|own| &own.id);
+        own.chain(&f.inputs).cloned().collect()
+    };
+    let is_of = |end: &Finding, race: &Finding| {
+        bad_end::is_laid(end, std::slice::from_ref(race)) && inputs(end).is_subset(&inputs(race))
+    };
+    all.retain(|end| !(bad_end::is_mere_end(end) && races.iter().any(|race| is_of(end, race))));
+    all
 }
 
 fn add(all: &mut BTreeMap<String, Finding>, mut finding: Finding) {

@@ -23,7 +23,6 @@ use crate::confirmation;
 use crate::describe::{self, Names};
 use crate::exploration::{self, Explored};
 use crate::input::Input;
-use crate::inputs;
 use crate::known_code;
 use crate::minimisation;
 use crate::phase_one::{Ending, PhaseOne};
@@ -103,8 +102,6 @@ pub fn hunt(program: Program, options: &Options) -> Result<Hunt, HuntError> {
         stored::known(&Store::read(&directory)?, &input, labels)?;
     }
     let store = Store::open(&directory)?;
-    // A store that cannot be written is told of when there is something to keep.
-    let forgotten = store.note_contents(input.program, input.hash(), inputs::contents(&program));
     let budget = options.budget.filter(|_| options.runs.is_none());
     let deadline = budget.map(|b| begun + b);
     // A single run that does not end leaves time for the others.
@@ -145,11 +142,6 @@ pub fn hunt(program: Program, options: &Options) -> Result<Hunt, HuntError> {
         stage.set_limit(patient.min(most.max(baseline.elapsed * 2)));
     }
     let mut notices = store.warnings.clone();
-    if let Ok(count @ 1..) = forgotten {
-        notices.push(format!(
-            "a file that the arguments name has changed since the last hunt: its findings ({count}) are forgotten"
-        ));
-    }
     notices.extend(stage.isolation.limits());
     stage.leave_network(&baseline.run.records);
     known_code::exchange_threads(&mut stage, &baseline.run.records);
@@ -292,6 +284,7 @@ impl Work<'_> {
         let misuses = self.judge_misuses();
         self.judge_ordinary_uses(&mut ordinary_uses);
         let harmless = std::mem::take(&mut explored.harmless);
+        let tried = std::mem::take(&mut explored.tried);
         let inconclusive = explored.inconclusive;
         let mut crash = None;
         match self.fails_always(explored, &cases, &phase) {
@@ -312,6 +305,7 @@ impl Work<'_> {
             ordinary_uses,
             suspects,
             harmless,
+            tried,
             inconclusive,
         };
         self.report(judged, &phase)
@@ -522,6 +516,7 @@ impl Work<'_> {
             judge,
             &exploration::watched(cases.iter().map(|c| &c.targets)),
             &phase.sites,
+            &self.options.earlier.places,
             runs,
             self.jobs(),
             &stop,

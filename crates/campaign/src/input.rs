@@ -36,12 +36,19 @@ pub struct Input {
     pub follow: bool,
     /// What an exploration chose.
     pub chosen: Chosen,
+    /// Hashes of the contents of the files that arguments name, large ones apart.
+    pub contents: Vec<u64>,
 }
 
 impl Input {
     /// Whether the executable is another one by now, or is gone.
     pub fn is_outdated(&self) -> bool {
         hash_file(&PathBuf::from(text(&self.file))).ok() != Some(self.program)
+    }
+
+    /// Whether a file that the arguments name has changed, come or gone since.
+    pub fn has_other_files(&self) -> bool {
+        contents(&self.program()) != self.contents
     }
 
     /// The program and its arguments, as a shell takes them.
@@ -57,6 +64,16 @@ impl Input {
         let words: Vec<String> = [&self.name].into_iter().chain(&self.args).map(word).collect();
         words.join(" ")
     }
+}
+
+/// A file whose contents are part of an input's name is at most so large.
+const LARGEST: u64 = 64 << 20;
+
+/// See [`Input::contents`].
+fn contents(program: &Program) -> Vec<u64> {
+    let paths = program.args.iter().map(|argument| program.directory.join(argument));
+    let small = paths.filter(|path| path.metadata().is_ok_and(|m| m.is_file() && m.len() <= LARGEST));
+    small.filter_map(|path| hash_file(&path).ok()).collect()
 }
 
 fn bytes(text: &OsStr) -> Vec<u8> {
@@ -82,6 +99,7 @@ impl Input {
             client: None,
             follow: true,
             chosen: program.chosen.clone(),
+            contents: contents(program),
         })
     }
 
@@ -114,12 +132,15 @@ impl Input {
         words.map(|w| String::from_utf8_lossy(w)).collect::<Vec<_>>().join(" ")
     }
 
-    /// Hash of what the user gives: arguments, standard input, setup. Not of the environment, which
+    /// Hash of what the user gives: arguments and the files they name, standard input, setup. Not of the environment, which
     /// differs a little from shell to shell.
     pub fn hash(&self) -> u64 {
         let mut hash = Fnv::default();
         for part in self.args.iter().chain([&self.stdin]) {
             hash.bytes(part).bytes(&[0xff]);
+        }
+        for file in &self.contents {
+            hash.bytes(&file.to_le_bytes());
         }
         hash.text(self.setup.as_deref().unwrap_or_default());
         if self.client.is_some() || !self.follow {

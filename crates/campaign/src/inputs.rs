@@ -11,7 +11,7 @@ pub mod ctest;
 pub mod libtest;
 
 use crate::hash::Fnv;
-use crate::input::{Input, hash_file};
+use crate::input::Input;
 use crate::store::Store;
 use deadheat_confirm::Program;
 use std::ffi::{OsStr, OsString};
@@ -20,8 +20,6 @@ use std::path::{Path, PathBuf};
 
 /// Most inputs of one list.
 const MOST: usize = 10_000;
-/// A file whose contents are part of an input's name is at most so large.
-const LARGEST: u64 = 64 << 20;
 /// What a file's name takes the place of.
 const PLACE: &[u8] = b"@@";
 
@@ -323,8 +321,8 @@ fn words(line: &str) -> Result<Vec<String>, String> {
     Ok(words)
 }
 
-/// A name for all that an input consists of: beside what [`Input::hash`] covers, its working directory, its
-/// environment as far as a list sets it, and the contents of files that arguments name.
+/// A name for all that an input consists of: beside what [`Input::hash`] covers, its working directory, and its
+/// environment as far as a list sets it.
 pub fn name(input: &Input, base: &Program) -> u64 {
     let program = input.program();
     let mut hash = Fnv::default();
@@ -334,19 +332,6 @@ pub fn name(input: &Input, base: &Program) -> u64 {
             .bytes(&[0xff])
             .bytes(value.as_bytes())
             .bytes(&[0xff]);
-    }
-    hash.bytes(&contents(&program).to_le_bytes()).number()
-}
-
-/// Hash of the contents of the files that arguments name, large ones apart.
-pub fn contents(program: &Program) -> u64 {
-    let mut hash = Fnv::default();
-    for argument in &program.args {
-        let path = program.directory.join(argument);
-        let small = path.metadata().is_ok_and(|m| m.is_file() && m.len() <= LARGEST);
-        if let Some(contents) = small.then(|| hash_file(&path).ok()).flatten() {
-            hash.bytes(&contents.to_le_bytes());
-        }
     }
     hash.number()
 }

@@ -570,6 +570,42 @@ fn a_race_that_harms_only_under_a_later_input_is_harmful_and_replayed_with_it() 
 }
 
 #[test]
+fn a_race_s_harm_under_a_further_input_is_no_finding_of_its_own() {
+    let place = Place::new("select-harm-once");
+    let two_steps = "int was = count; pthread_mutex_lock(&m); pthread_mutex_unlock(&m); count = was + 1;";
+    place.build("later", &LATER.replace("count++;", two_steps));
+    let words = ["hunt", "--no-select", "--runs", "40"];
+    let report = over(&place, "env=CHECKS=1\nenv=CHECKS=2\n", &words, "./later");
+    let harmful = verdicts(&report).into_iter().filter(|v| *v == "harmful");
+    assert_eq!(harmful.count(), 1, "{report}");
+}
+
+/// Three locks that threads come to again. An update in two steps under the last is noticed with `c` alone, which costs more.
+const TWO_STEPS: &str = "#include <assert.h>\n#include <pthread.h>\n\
+    static pthread_mutex_t a = PTHREAD_MUTEX_INITIALIZER, b = PTHREAD_MUTEX_INITIALIZER, c = PTHREAD_MUTEX_INITIALIZER;\n\
+    volatile int x, y, count, more; static int checks;\n\
+    #define UNDER(m, what) pthread_mutex_lock(&m); what; pthread_mutex_unlock(&m);\n\
+    static void *work(void *p) { for (int i = 0; i < 9 + checks; i++) { UNDER(a, x++; if (checks) more++) UNDER(b, y++) }\n\
+    int was; UNDER(c, was = count) UNDER(c, count = was + 1) return p; }\n\
+    int main(int argc, char **argv) { pthread_t t; checks = argv[1][0] == 'c' ? 9 : 0; if (!checks) x = 1;\n\
+    pthread_create(&t, 0, work, 0); if (!checks) { UNDER(b, y = 5) } work(0); pthread_join(t, 0);\n\
+    assert(argv[1][1] || !checks || count == 2); return 0; }\n";
+
+#[test]
+fn atomicity_candidates_belong_to_the_first_input_and_are_still_tried_under_later_ones() {
+    let place = Place::new("select-two-steps");
+    place.build("steps", TWO_STEPS);
+    let candidates = |list, words: &[&str]| {
+        let report = over(&place, list, &[&["hunt", "--suspected"], words].concat(), "./steps");
+        report["stats"]["harmless"].as_array().map_or(0, Vec::len)
+    };
+    assert_eq!(candidates("n\ncc\n", &["--no-select", "--store", "full"]), 6);
+    assert_eq!(candidates("n\ncc\n", &["--store", "guided"]), 3);
+    let report = over(&place, "n\nc\n", &["hunt"], "./steps");
+    assert_eq!(verdicts(&report), ["harmful"], "{report}");
+}
+
+#[test]
 fn a_library_whose_functions_rest_may_be_unloaded() {
     let place = Place::new("select-unloaded");
     place.build_with(
@@ -652,7 +688,7 @@ fn an_instance_that_began_in_a_rest_and_never_returns_has_its_pairs() {
 }
 
 #[test]
-fn findings_of_a_file_that_has_changed_are_forgotten() {
+fn a_file_that_has_changed_is_another_input_and_what_was_found_is_kept() {
     let place = Place::new("select-changed");
     let reads = "static char text[9]; fgets(text, 9, fopen(argv[1], \"r\")); does = text;";
     let source = AFTERWARDS.replace("does = argv[argc - 1];", reads);
@@ -668,10 +704,15 @@ fn findings_of_a_file_that_has_changed_are_forgotten() {
     assert!(verdicts(&hunt()).contains(&"real"));
     place.write("file", "s");
     let again = hunt();
+    assert!(verdicts(&again).is_empty(), "{again}");
+    let (_, stored) = place.run(&["report"]);
     assert!(
-        verdicts(&again).is_empty() && again["notices"].to_string().contains("are forgotten"),
-        "{again}"
+        stored.contains("F1") && stored.contains("has changed since"),
+        "{stored}"
     );
+    place.write("file", "a");
+    let (_, replayed) = place.run(&["replay", "F1"]);
+    assert!(replayed.contains("with_a"), "{replayed}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use crate::candidate::Candidate;
 use crate::site_index::SiteIndex;
 use deadheat_model::Verdict;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 /// Nothing, for a hunt by itself.
@@ -17,6 +17,8 @@ pub struct Earlier {
     pub assigned: HashMap<String, bool>,
     /// Schedules in a row that added nothing, see [`crate::phase_one`].
     pub barren: u32,
+    /// Places of the atomicity candidates that have had their turn, see [`crate::exploration`].
+    pub places: BTreeSet<u64>,
 }
 
 impl Earlier {
@@ -46,6 +48,8 @@ pub struct HandedOn {
     pub assigned: Vec<(String, bool)>,
     /// See [`Earlier::barren`].
     pub barren: u32,
+    /// More of [`Earlier::places`].
+    pub places: Vec<u64>,
     /// Fingerprints of the candidates that were predicted and left out, being another input's.
     pub left_out: Vec<String>,
 }

@@ -37,6 +37,8 @@ pub(super) struct Judged {
     pub suspects: Suspects,
     /// See [`crate::exploration::Explored::harmless`].
     pub harmless: Vec<(Vec<u64>, u32)>,
+    /// See [`crate::exploration::Explored::tried`].
+    pub tried: Vec<u64>,
     /// Undirected runs that a limit stopped.
     pub inconclusive: u32,
 }
@@ -161,6 +163,7 @@ impl Work<'_> {
             sites: phase.sites.clone(),
             assigned: tried.map(|(c, _)| (c.fingerprint(), c.precise)).collect(),
             barren: phase.barren,
+            places: judged.tried.clone(),
             left_out: std::mem::take(&mut self.left_out),
         }
     }

@@ -46,29 +46,6 @@ impl Store {
         Ok(body.and_then(|b| postcard::from_bytes(b.strip_prefix(&[FORM])?).ok()))
     }
 
-    /// Notes the contents of the files that an input's arguments name. If they were others, what was found with those is
-    /// forgotten, since it cannot be shown any more; how many findings that are.
-    pub fn note_contents(&self, program: u64, input: u64, contents: u64) -> Result<usize, StoreError> {
-        let of = params![key(program), key(input)];
-        let sql = "SELECT hash FROM contents WHERE program = ?1 AND input = ?2";
-        let known: Option<i64> = self.connection.query_row(sql, of, |r| r.get(0)).optional()?;
-        let mut forgotten = 0;
-        if known == Some(key(contents)) {
-            return Ok(0);
-        }
-        for table in ["candidates", "suspicions", "findings"]
-            .into_iter()
-            .filter(|_| known.is_some())
-        {
-            let sql = format!("DELETE FROM {table} WHERE program = ?1 AND input = ?2");
-            forgotten = self.connection.execute(&sql, of)?;
-        }
-        let sql = "INSERT OR REPLACE INTO contents (program, input, hash) VALUES (?1, ?2, ?3)";
-        self.connection
-            .execute(sql, params![key(program), key(input), key(contents)])?;
-        Ok(forgotten)
-    }
-
     /// Keeps what was measured.
     pub fn save_measured(&self, program: u64, input: u64, measured: &MeasuredInput) -> Result<(), StoreError> {
         let mut body = vec![FORM];

@@ -2,7 +2,7 @@
 
 use rusqlite::{Connection, Result};
 
-pub(super) const VERSION: i64 = 6;
+pub(super) const VERSION: i64 = 7;
 
 const TABLES: &str = "
 CREATE TABLE IF NOT EXISTS labels (number INTEGER PRIMARY KEY AUTOINCREMENT, fingerprint TEXT NOT NULL UNIQUE);
@@ -23,31 +23,21 @@ CREATE TABLE IF NOT EXISTS findings (
 CREATE TABLE IF NOT EXISTS hunts (
     program INTEGER NOT NULL, input INTEGER NOT NULL, runs INTEGER NOT NULL, seconds REAL NOT NULL,
     ended INTEGER NOT NULL);
-";
-
-/// Came later; a store without them has measured and explored nothing.
-const LATER: &str = "
 CREATE TABLE IF NOT EXISTS explorations (
     program INTEGER NOT NULL, input INTEGER NOT NULL, body BLOB NOT NULL, PRIMARY KEY (program, input));
-CREATE TABLE IF NOT EXISTS contents (
-    program INTEGER NOT NULL, input INTEGER NOT NULL, hash INTEGER NOT NULL, PRIMARY KEY (program, input));
 CREATE TABLE IF NOT EXISTS measurements (
     program INTEGER NOT NULL, input INTEGER NOT NULL, body BLOB NOT NULL, PRIMARY KEY (program, input));
 ";
 
-/// Makes the tables of a new store, those that came later in one of this version; others are left alone.
+/// Makes the tables of a new store; others are left alone.
 pub(super) fn create(connection: &Connection) -> Result<()> {
-    let found = version(connection)?;
-    if found != 0 && found != VERSION {
+    if version(connection)? != 0 {
         return Ok(());
     }
     // Each transaction waits for the disk.
     let all = connection.unchecked_transaction()?;
-    if found == 0 {
-        all.execute_batch(TABLES)?;
-        all.pragma_update(None, "user_version", VERSION)?;
-    }
-    all.execute_batch(LATER)?;
+    all.execute_batch(TABLES)?;
+    all.pragma_update(None, "user_version", VERSION)?;
     all.commit()
 }
 

@@ -52,6 +52,7 @@ fn finding(fingerprint: &str, verdict: Verdict) -> Finding {
 
 fn input() -> Input {
     Input {
+        contents: Vec::new(),
         chosen: Default::default(),
         file: b"/bin/x".to_vec(),
         program: u64::MAX,

@@ -138,6 +138,10 @@ fn of(store: &Store, input: &Input) -> Result<Report, StoreError> {
             report.program.file
         ));
     }
+    if input.has_other_files() && !report.findings.is_empty() {
+        let told = "a file that the arguments name has changed since: what was found with it may not replay";
+        report.notices.push(format!("`{}`: {told}", input.command()));
+    }
     deadheat_campaign::bad_end::leave_out_laid(&mut report.findings, |f| f);
     report.sort();
     Ok(report)

@@ -74,13 +74,13 @@ fn table(title: &str, heads: &str, rows: &[(&str, Vec<Cell>)]) -> String {
         "\n### {title}\n\n| program | {heads} |\n|---|{}\n",
         "---:|".repeat(columns)
     );
-    let mut sums: Vec<Option<f64>> = vec![None; columns];
+    let mut sums: Vec<(f64, f64)> = vec![(0.0, 0.0); columns];
     for (name, cells) in rows {
         text += &format!("| {name} |");
         for (cell, sum) in cells.iter().zip(&mut sums) {
             text += &match cell {
                 Averaged(figure) => {
-                    *sum.get_or_insert(0.0) += figure;
+                    *sum = (sum.0 + figure, sum.1 + 1.0);
                     format!(" {figure:.2} |")
                 }
                 Text(words) => format!(" {words} |"),
@@ -88,8 +88,11 @@ fn table(title: &str, heads: &str, rows: &[(&str, Vec<Cell>)]) -> String {
         }
         text += "\n";
     }
-    if sums.iter().any(Option::is_some) {
-        let average = |sum: &Option<f64>| sum.map_or(" |".into(), |sum| format!(" {:.2} |", sum / rows.len() as f64));
+    if sums.iter().any(|(_, count)| *count > 0.0) {
+        let average = |(sum, count): &(f64, f64)| match *count > 0.0 {
+            true => format!(" {:.2} |", sum / count),
+            false => " |".into(),
+        };
         text += &format!("| average |{}\n", sums.iter().map(average).collect::<String>());
     }
     text
@@ -176,7 +179,11 @@ fn overall(all: &[Round], last: &Round) -> Vec<Cell> {
     vec![
         phase(|r| &r.detect, |said| said.stats.detecting_seconds),
         phase(|r| &r.hunt, |said| said.stats.detecting_seconds),
-        phase(|r| &r.hunt, |said| said.stats.exploring_seconds),
+        match hunt.guided.said.stats.harmless.is_empty() {
+            // Where a race harms under every chosen input, no such runs are made.
+            true => Text("–".into()),
+            false => phase(|r| &r.hunt, |said| said.stats.exploring_seconds),
+        },
         Averaged(ratio(&|r| r.hunt.full.cpu, &|r| r.select.cpu + r.hunt.guided.cpu)),
         Text(format!("{:.0}", ratio(&|r| r.hunt.full.cpu, &|r| r.select.cpu))),
         share(&last.detect),
