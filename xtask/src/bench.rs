@@ -2,8 +2,10 @@
 //!
 //! All modes of a kernel run in turn, round after round, so that a machine that grows slower meanwhile slows
 //! all of them; ratios are of runs of the same round, and medians of those. The first round warms up and is
-//! not counted. `cargo xtask bench select` compares detection over many inputs with and without a selection.
+//! not counted. `cargo xtask bench select` compares detection over many inputs with and without a selection,
+//! `cargo xtask bench explore` the exploration of inputs with AFL++.
 
+mod explore;
 mod kernel;
 mod measure;
 mod select;
@@ -113,6 +115,11 @@ pub fn run(arguments: &[String]) -> Outcome {
         && name == select::NAME
     {
         return select::run(arguments);
+    }
+    if let [name, arguments @ ..] = arguments
+        && name == explore::NAME
+    {
+        return explore::run(arguments);
     }
     if let [flag, program] = arguments
         && flag == starts::FLAG
