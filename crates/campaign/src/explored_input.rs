@@ -212,6 +212,11 @@ fn chosen(chosen: &Chosen) -> Vec<String> {
                 format!("rand() giving {}", words.join(", "))
             }
             source::TIME => format!("time {} (seconds since 1970)", words.first().copied().unwrap_or(0)),
+            source::CONNECTION => {
+                let text: Vec<u8> = bytes.iter().map(|byte| byte.unwrap_or(b'?')).collect();
+                let n = source::split(*number).1 + 1;
+                format!("connection {n} bringing {} (? as the client sends it)", shown(&text))
+            }
             source::RANDOM => format!("random bytes {}", hex(bytes)),
             _ => format!("marked bytes {}", hex(bytes)),
         }

@@ -169,9 +169,10 @@ mod random {
     }
 }
 
+/// Ten programs, or as many as `DEADHEAT_PROGRAMS` says.
 #[test]
 fn findings_of_random_programs_are_the_same_with_pruning() {
-    const PROGRAMS: u64 = 10;
+    let programs = std::env::var("DEADHEAT_PROGRAMS").map_or(10, |n| n.parse::<u64>().expect("a number"));
     let mut text = String::from(
         "#include <deadheat.h>\n#include <pthread.h>\n#include <stdio.h>\n#include <stdlib.h>\n#include <string.h>\n\
          static unsigned char in[6], v[4];\nint s[3];\nvolatile int w;\n\
@@ -179,7 +180,7 @@ fn findings_of_random_programs_are_the_same_with_pruning() {
          static void lock(void) { pthread_mutex_lock(&m); }\nstatic void unlock(void) { pthread_mutex_unlock(&m); }\n",
     );
     let mut choice = String::new();
-    for n in 0..PROGRAMS {
+    for n in 0..programs {
         let mut random = random::Random(0x9e37_79b9 * (n + 1));
         let (before, first, second) = (random.block(1), random.block(2), random.block(2));
         text += &format!("static void before{n}(void)\n{{\n{before}}}\nstatic void first{n}(void)\n{{\n{first}}}\n");
@@ -190,12 +191,12 @@ fn findings_of_random_programs_are_the_same_with_pruning() {
     }
     text += &format!(
         "int main(int argc, char **argv)\n{{\n(void)argc; pthread_t t;\ndeadheat_symbolic(in, sizeof in, \"in\");\n\
-         switch (strrchr(argv[0], '_')[1] - '0') {{\n{choice}}}\nreturn 0;\n}}\n"
+         switch (atoi(strrchr(argv[0], '_') + 1)) {{\n{choice}}}\nreturn 0;\n}}\n"
     );
     let place = Place::new("random");
     place.build("program_0", &text);
     let (mut inputs, mut turns) = ([0, 0], 0);
-    for n in 0..PROGRAMS {
+    for n in 0..programs {
         let name = format!("program_{n}");
         if n > 0 {
             std::fs::hard_link(place.join("program_0"), place.join(&name)).unwrap();
@@ -378,4 +379,76 @@ fn side_by_side_is_one_by_one() {
         (report["notices"].to_string(), report["findings"].to_string())
     };
     assert_eq!(explore("1"), explore("3"));
+}
+
+/// Input goes through a queue, a thread's argument and result, thread-local variables and atomics.
+#[test]
+fn path_constraints_across_threads_are_the_same_twenty_times() {
+    let place = Place::new("twenty");
+    let mut digests = BTreeSet::new();
+    let sources = [
+        include_str!("../../../cases/c/inputs/through_queue.c"),
+        include_str!("../../../cases/c/inputs/thread_argument.c"),
+        include_str!("../../../cases/c/inputs/thread_local.c"),
+        include_str!("../../../cases/c/inputs/through_atomics.c"),
+    ];
+    place.write("in", "ab");
+    for source in sources {
+        place.build("threads", source);
+        let explore = |_| {
+            let command = "explore --anew -q --most-inputs 4 --format json --stdin in -- ./threads 5";
+            let report = json(&place.run(&command.split(' ').collect::<Vec<_>>()).1);
+            assert!(!report["notices"].to_string().contains("left the path"), "{report}");
+            report["stats"]["exploration"]["digest"].to_string()
+        };
+        let own: BTreeSet<String> = (0..20).map(explore).collect();
+        assert_eq!(own.len(), 1, "{source}");
+        digests.extend(own);
+    }
+    assert_eq!(digests.len(), sources.len());
+}
+
+/// The program's name says what becomes of its argument's first byte. Afterwards the second one decides.
+const UNSUPPORTED: &str = "#include <setjmp.h>\n#include <stdlib.h>\n#include <string.h>\n#include <sys/mman.h>\n\
+    extern int plain(int); static jmp_buf back; volatile int sink;\n\
+    int main(int argc, char **argv) { if (argc != 2) return 0; int n = argv[1][0]; const char *name = argv[0] + 2;\n\
+    if (!strcmp(name, \"assembly\")) __asm__(\"incl %0\" : \"+r\"(n));\n\
+    if (!strcmp(name, \"float\")) n = n * 0.7;\n\
+    if (!strcmp(name, \"jump\") && (sink = setjmp(back)) == 0) longjmp(back, n | 1);\n\
+    if (!strcmp(name, \"library\")) n = plain(n);\n\
+    if (!strcmp(name, \"text\")) n = strverscmp(argv[1], \"1.2\");\n\
+    if (!strcmp(name, \"written\")) { char *code = mmap(0, 4096, 7, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);\n\
+      memcpy(code, \"\\x89\\xf8\\xc3\", 3); n = ((int (*)(int))code)(n); }\n\
+    if (argv[1][0] && argv[1][1] == 'Q') abort();\n\
+    if (!strcmp(name, \"loop\")) for (int i = 0; i < 600000; i++) sink = sink * 31 + n;\n\
+    sink = n; return 0; }\n";
+
+#[test]
+fn what_has_no_expressions_is_counted_and_the_rest_is_explored() {
+    let place = Place::new("unsupported");
+    place.write("plain.c", "int plain(int n) { return n + 1; }\n");
+    let mut compiler = std::process::Command::new("cc");
+    compiler.args(["-shared", "-fPIC", "plain.c", "-o", "libplain.so"]);
+    assert!(compiler.current_dir(place.join("")).status().unwrap().success());
+    let library = place.join("libplain.so");
+    let flags = ["-O1", "-D_GNU_SOURCE", library.to_str().unwrap()];
+    let program = place.build_with("cc", "nothing.c", UNSUPPORTED, &flags);
+    let notes = ["not modelled", "without bitcode", "did not fit"];
+    for (name, note) in [
+        ("nothing", None),
+        ("assembly", Some(0)),
+        ("float", Some(0)),
+        ("jump", Some(0)),
+        ("library", Some(1)),
+        ("text", Some(1)),
+        ("written", Some(1)),
+        ("loop", Some(2)),
+    ] {
+        let _ = std::fs::hard_link(&program, place.join(name));
+        let command = format!("explore --anew -q --most-inputs 8 --format json -- ./{name} ab");
+        let report = json(&place.run(&command.split(' ').collect::<Vec<_>>()).1);
+        let told = notes.map(|note| report["notices"].to_string().contains(note));
+        assert_eq!(told, [0, 1, 2].map(|n| note == Some(n)), "{name}: {report}");
+        assert_eq!(report["findings"][0]["kind"], "crash", "{name}: {report}");
+    }
 }

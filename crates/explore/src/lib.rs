@@ -4,9 +4,9 @@
 //! - [`expression`], [`simplify`](Store), [`evaluate`]: bit-vector expressions, hash-consed;
 //! - [`solver`], [`bit_blast`], [`sat_solver`], `z3_solver`: satisfiability under assumptions, with cores;
 //! - [`path`]: the constraints of one run, imported from its trace and held against its concrete values; `accesses`:
-//!   what it read and wrote between them;
+//!   what it read and wrote between them; `aliases`: whether two threads' addresses are equal;
 //! - [`query`]: slicing by shared symbols, the model cache, and the re-check of every model;
-//! - [`mutation`]: inputs by chance;
+//! - [`mutation`]: inputs by chance; [`corpus`]: which input they are made of;
 //! - [`search`]: which branch to turn next; `novelty`: what is new about a path, and when others only repeat it;
 //!   `search/pruning`: which turns of a path another one stands for.
 //!
@@ -16,7 +16,9 @@
 #![forbid(unsafe_code)]
 
 mod accesses;
+mod aliases;
 pub mod bit_blast;
+pub mod corpus;
 pub mod evaluate;
 pub mod expression;
 pub mod mutation;
@@ -30,6 +32,7 @@ pub mod solver;
 #[cfg(feature = "z3")]
 pub mod z3_solver;
 
+pub use corpus::Corpus;
 pub use evaluate::Assignment;
 pub use expression::{Expr, Store, Symbol};
 pub use mutation::Mutator;

@@ -1,12 +1,15 @@
 //! Inputs by chance: an input that was run, changed here and there. What is far from every known path (a longer text, a
 //! part twice, a word of the program) takes a solver many turns and a mutation one.
 //!
-//! The operations are those of AFL's *havoc* stage (M. Zalewski), with the program's own words as dictionary.
+//! The operations are those of AFL's *havoc* stage (M. Zalewski), with the program's own words as dictionary, and some that keep
+//! words whole.
 
 /// Changes that one input gets at most, as a power of two.
 const MOST_STACKED: u32 = 5;
 /// Longest piece that is copied, removed or overwritten at a time.
 const LONGEST_PIECE: usize = 64;
+/// Copies of a piece that are put in at a time at most, as a power of two.
+const MOST_REPEATED: usize = 8;
 /// Numbers at which programs change their ways.
 const NUMBERS: [i32; 20] = [
     -1, 0, 1, 2, 4, 7, 8, 16, 31, 32, 64, 100, 127, 128, 255, 256, 1_024, 4_096, 32_767, 65_535,
@@ -28,7 +31,9 @@ impl Mutator {
             made.truncate(dice.below(made.len() + 1));
             made.extend_from_slice(&other[dice.below(other.len())..]);
         }
-        for _ in 0..1 << dice.below(MOST_STACKED as usize + 1) {
+        // Mostly few: many leave nothing of a short text that a parser takes.
+        let stacked = dice.below(MOST_STACKED as usize + 1);
+        for _ in 0..1 << dice.below(stacked + 1) {
             self.change(&mut made, other, &mut dice);
         }
         made.truncate(longest);
@@ -37,7 +42,7 @@ impl Mutator {
 
     fn change(&self, made: &mut Vec<u8>, other: &[u8], dice: &mut Dice<'_>) {
         let length = made.len();
-        match dice.below(16) {
+        match dice.below(22) {
             0 if length > 0 => made[dice.below(length)] ^= 1 << dice.below(8),
             1 if length > 0 => made[dice.below(length)] = dice.byte(),
             2 if length > 0 => made[dice.below(length)] = NUMBERS[dice.below(NUMBERS.len())] as u8,
@@ -85,6 +90,28 @@ impl Mutator {
                 let (from, to) = word_at(made, dice.below(length));
                 let word = &self.words[dice.below(self.words.len())];
                 made.splice(from..to, word.iter().copied());
+            }
+            16 if !self.words.is_empty() => {
+                let word = self.words[dice.below(self.words.len())].as_slice();
+                let spaced = [&[dice.separator()], word, &[dice.separator()]].concat();
+                let (from, to) = (dice.below(2), spaced.len() - dice.below(2));
+                let at = dice.boundary(made);
+                insert(made, at, &spaced[from..to]);
+            }
+            17 | 18 if !other.is_empty() => {
+                let (from, to) = dice.words(other);
+                let (at, end) = if length > 0 { dice.words(made) } else { (0, 0) };
+                made.splice(at..[at, end][dice.below(2)], other[from..to].iter().copied());
+            }
+            19 if length > 0 => {
+                let (from, to) = dice.piece(length);
+                let most = 1 << dice.below(MOST_REPEATED + 1);
+                let pieces = made[from..to].repeat(1 + dice.below(most));
+                insert(made, from, &pieces);
+            }
+            20 => {
+                let at = dice.boundary(made);
+                insert(made, at, &[dice.separator()]);
             }
             _ => {
                 let byte = dice.byte();
@@ -141,6 +168,28 @@ impl Dice<'_> {
 
     fn byte(&mut self) -> u8 {
         (self.0)() as u8
+    }
+
+    /// A space, or a sign of ASCII.
+    fn separator(&mut self) -> u8 {
+        const SIGNS: &[u8] = b"\n!\"#$%&'()*+,-./:;<=>?@[\\]^`{|}~";
+        if self.below(2) == 0 {
+            b' '
+        } else {
+            SIGNS[self.below(SIGNS.len())]
+        }
+    }
+
+    /// Where a word begins or ends.
+    fn boundary(&mut self, bytes: &[u8]) -> usize {
+        let at = self.below(bytes.len() + 1);
+        if at < bytes.len() { word_at(bytes, at).0 } else { at }
+    }
+
+    /// A piece of whole words of something that is not empty: from, to.
+    fn words(&mut self, bytes: &[u8]) -> (usize, usize) {
+        let (from, to) = self.piece(bytes.len());
+        (word_at(bytes, from).0, word_at(bytes, to - 1).1)
     }
 
     /// A piece of something so long, not empty: from, to. Most are short.

@@ -5,6 +5,7 @@
 //! was, so that nothing false gets into a query.
 
 use crate::accesses::Accesses;
+use crate::aliases::Aliases;
 use crate::evaluate::{Assignment, binary, compare};
 use crate::expression::{Expr, Op, Store, Symbol, Test, mask, signed};
 use deadheat_wire::trace::{self, Node, Trace, constraint, op};
@@ -19,6 +20,8 @@ pub enum Kind {
     Branch,
     /// A symbolic address, fixed to its value.
     Pin,
+    /// Whether a symbolic address is one of another thread.
+    Alias,
     /// Holds for every input.
     Assumed,
     /// Whether an input went on.
@@ -32,7 +35,12 @@ pub enum Kind {
 impl Kind {
     /// Whether it makes sense to ask for the other side.
     pub fn has_other_side(self) -> bool {
-        matches!(self, Kind::Branch | Kind::Length | Kind::Divisor)
+        matches!(self, Kind::Branch | Kind::Length | Kind::Divisor | Kind::Alias)
+    }
+
+    /// Whether it holds of the run, and the program itself does not ask for it.
+    pub fn is_about_addresses(self) -> bool {
+        matches!(self, Kind::Pin | Kind::Alias)
     }
 }
 
@@ -74,13 +82,15 @@ pub struct Losses {
     pub wrong: u64,
     /// Files that were read and are no input.
     pub files: u64,
+    /// Calls that handed input to code without instrumentation, and whose result was used.
+    pub foreign: u64,
 }
 
 impl Losses {
     /// Whether something that depended on input was taken as it was in the run, so that what the path's conditions
     /// exclude is excluded for those values alone.
     pub fn bear_on_answers(&self) -> bool {
-        self.stale + self.concretised + self.cut_nodes + self.wrong > 0
+        self.stale + self.concretised + self.cut_nodes + self.wrong + self.foreign > 0
     }
 }
 
@@ -93,6 +103,7 @@ impl std::ops::AddAssign for Losses {
         self.cut_constraints += other.cut_constraints;
         self.wrong += other.wrong;
         self.files += other.files;
+        self.foreign += other.foreign;
     }
 }
 
@@ -137,6 +148,7 @@ impl Path {
                 cut_constraints: trace.word(trace::CUT_CONSTRAINTS_AT).into(),
                 wrong: 0,
                 files: trace.word(trace::FILES_LEFT_OUT_AT).into(),
+                foreign: trace.word(trace::FOREIGN_AT).into(),
             },
             names: trace.names().map(|(source, name)| (source, name.to_vec())).collect(),
             ..Path::default()
@@ -164,6 +176,7 @@ impl Path {
         }
         path.nodes = taken.len() as u64;
         path.accesses = Accesses::import(store, &trace, &taken).ok_or(TraceError::Damaged(taken.len()))?;
+        let mut aliases = Aliases::default();
         for (segment, met) in (0..).zip(trace.constraints()) {
             let Some(&(condition, value)) = taken.get(met.node as usize) else {
                 return Err(TraceError::Damaged(met.node as usize));
@@ -188,7 +201,7 @@ impl Path {
                 },
                 _ => continue,
             };
-            path.constraints.push(Constraint {
+            let constraint = Constraint {
                 site: met.site,
                 condition,
                 about,
@@ -197,7 +210,13 @@ impl Path {
                 thread: met.thread,
                 segment,
                 place: met.place,
-            });
+            };
+            let fixed = trace.node(met.node).filter(|_| kind == Kind::Pin);
+            if let Some(&(address, value)) = fixed.and_then(|equal| taken.get(equal.a as usize)) {
+                path.constraints
+                    .extend(aliases.before(store, &constraint, address, value));
+            }
+            path.constraints.push(constraint);
         }
         Ok(path)
     }

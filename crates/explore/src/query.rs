@@ -9,7 +9,7 @@
 
 use crate::evaluate::{Assignment, Evaluation};
 use crate::expression::{Expr, Store, Symbol};
-use crate::path::{Constraint, Kind, Path};
+use crate::path::{Constraint, Path};
 use crate::solver::{Answer, Literal, Solver, minimal_core};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::VecDeque;
@@ -210,7 +210,7 @@ impl Prover {
         position: u32,
         patience: Patience,
     ) -> Turned {
-        let is_pin = |p: &&u32| path.constraints[**p as usize].kind == Kind::Pin;
+        let is_pin = |p: &&u32| path.constraints[**p as usize].kind.is_about_addresses();
         let pins = slice.iter().filter(is_pin).count();
         if pins == 0 {
             return self.turn(store, path, slice, position, patience);

@@ -120,6 +120,8 @@ pub struct Tally {
     pub runs: u64,
     /// Different paths.
     pub paths: u64,
+    /// Hash of all paths, in order: their conditions, the values of these, and the threads that met them.
+    pub digest: u64,
     /// Runs that left the path that they were made for.
     pub diverged: u64,
     /// Wishes left out because their side or path had its share.
@@ -184,6 +186,9 @@ pub struct Search {
 
 /// What the run of an input counts as work, in conflicts of the solver.
 const RUN: u64 = 1_000;
+/// The same of a question, beside its conflicts; and how many expressions of a trace count as one.
+const QUESTION: u64 = 10;
+const NODES: u64 = 32;
 /// Hard questions get one part in so many of the work.
 const HARD_SHARE: u64 = 4;
 
@@ -266,7 +271,7 @@ impl Search {
 
     /// Work so far: that of the solver, in conflicts, and what runs count.
     pub fn work(&self) -> u64 {
-        self.prover.effort() + RUN * self.tally.runs
+        self.prover.effort() + RUN * self.tally.runs + self.tally.nodes / NODES + QUESTION * self.prover.asked.queries
     }
 
     /// Wishes that wait.
@@ -294,6 +299,7 @@ impl Search {
         self.asked.clear();
         self.refuted.clear();
         self.leads.clear();
+        self.pruning.forget();
         (self.barren, self.grown) = (0, true);
     }
 
@@ -345,6 +351,8 @@ impl Search {
             (false, Some(next)) if next.is_repetition => self.barren += 1,
             _ => {}
         }
+        let threads = path.constraints.iter().map(|c| u64::from(c.thread));
+        self.tally.digest = threads.fold(mixed(self.tally.digest ^ hash), |all, thread| mixed(all ^ thread));
         let new = self.paths.insert(hash);
         self.tally.paths += u64::from(new);
         let prefixes: Rc<[u64]> = prefixes.into();

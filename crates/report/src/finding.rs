@@ -409,6 +409,9 @@ pub struct Exploration {
     pub inputs: u64,
     /// Different paths that they took.
     pub paths: u64,
+    /// Hash of the path constraints of all these inputs, in order: the same in each repetition.
+    #[serde(default)]
+    pub digest: String,
     /// Turns that no input takes on their paths.
     pub infeasible: u64,
     /// Questions that the solver gave up.

@@ -41,6 +41,8 @@ pub const CUT_CONSTRAINTS_AT: usize = 40;
 pub const TABLES_AT: usize = 44;
 /// Files that were read and are no input.
 pub const FILES_LEFT_OUT_AT: usize = 64;
+/// Calls that handed input to code without instrumentation, and whose result was used.
+pub const FOREIGN_AT: usize = 68;
 
 /// Used touches.
 pub const TOUCH_COUNT_AT: usize = 48;
@@ -146,6 +148,8 @@ pub mod source {
     pub const TIME: u8 = 11;
     /// A buffer that the program marked (low bits: hash of the name), by offset over all calls.
     pub const MARKED: u8 = 12;
+    /// What came from the client over the n-th connection that was accepted (low bits), by offset.
+    pub const CONNECTION: u8 = 13;
 
     /// A source's number.
     pub const fn number(kind: u8, low: u32) -> u32 {
@@ -378,6 +382,11 @@ impl<'a> Trace<'a> {
     pub fn nodes(&self) -> impl Iterator<Item = Node> + use<'a> {
         let count = self.word(NODE_COUNT_AT).min(MOST_NODES);
         self.rows(NODES_AT, NODE_SIZE, count).filter_map(Node::decode)
+    }
+
+    /// The node of a number.
+    pub fn node(&self, number: u32) -> Option<Node> {
+        Node::decode(self.bytes.get(NODES_AT + number as usize * NODE_SIZE..)?)
     }
 
     /// The constraints in order.

@@ -186,6 +186,10 @@ fn hunt(
         if stage == Stage::Hunt {
             command.args(&job.case.oracle);
         }
+        // Pruning must change no finding.
+        if stage == Stage::Explore && seed % 2 == 1 {
+            command.args(["--prune", "race-safe"]);
+        }
         command.arg("--").arg(program).args(&job.case.args);
     }
     let status = command

@@ -5,7 +5,7 @@
 //! traced once more, and what they have left to turn is asked for. What was taken before stays known.
 
 use super::running::{needed, side_by_side};
-use super::{Explorer, Order, Prune};
+use super::{Explorer, Order};
 use crate::explored_input::FILLER;
 use deadheat_confirm::{Program, RunError};
 use std::ffi::OsStr;
@@ -20,11 +20,9 @@ const MOST_AGAIN: usize = 400;
 
 impl Explorer<'_> {
     /// Lets inputs grow further if lengthening has paid and within the bounds brings nothing more, or nothing is `left`; says
-    /// whether it did. Pruned paths, and a search that takes every path, are about inputs of one length.
+    /// whether it did. A search that takes every path is about inputs of one length.
     pub(super) fn let_grow(&mut self, left: bool) -> Result<bool, RunError> {
-        let may = self.how.prune == Prune::Off
-            && self.how.order == Order::Generational
-            && self.room < self.how.room << MOST_DOUBLED;
+        let may = self.how.order == Order::Generational && self.room < self.how.room << MOST_DOUBLED;
         if !may || left && self.stale < STALE || self.stop() {
             return Ok(false);
         }
@@ -50,8 +48,8 @@ impl Explorer<'_> {
         for (number, traced) in numbers.iter().zip(traces) {
             self.runs += 1;
             // It is to stop; what the others have left is kept.
-            let Some(bytes) = traced? else { continue };
-            let path = self.import(&bytes)?;
+            let Some(traced) = traced? else { continue };
+            let path = self.import(&traced.bytes)?;
             self.inputs[*number].path = needed(&path);
             self.search.again(*number as u32, path);
         }

@@ -3,13 +3,14 @@
 //! and tells how often each branch went which way. One that takes a new side, or comes to a new bad end, is traced and
 //! looked at as the solver's are; one that takes a branch more often than any before is changed further.
 //!
-//! A round has so many inputs whatever comes of them, and whose turn it is goes by counts of work, so an exploration comes
-//! to the same whatever else the machine does.
+//! The turn is with the one of the two who has worked less since it last took a new side; each new side halves that work for
+//! the other, who has something new to go on from. A round has so many inputs whatever comes of them, and work is counted, not
+//! timed, so an exploration comes to the same whatever else the machine does.
 
 use super::running::{Runner, side_by_side};
-use super::{Explorer, Order, Prune};
+use super::{Explorer, Order};
 use deadheat_confirm::{BadEnd, End, Outcome, Program, RunError};
-use deadheat_explore::{Mutator, Path as RunPath};
+use deadheat_explore::{Corpus, Mutator, Path as RunPath};
 use deadheat_schedule::Rng;
 use deadheat_wire::trace::{Trace, source};
 use object::{Object, ObjectSection};
@@ -25,14 +26,14 @@ const FIRST: u64 = 64;
 const ROUND: (usize, usize) = (128, 32);
 /// What a round counts as work, beside that of the search.
 const WORK: u64 = 32_000;
-/// After a round that showed nothing the search gets twice as much work before the next one, up to so many times a round's.
-const MOST_WAIT: u64 = 16;
 /// Rounds in a row that show nothing before an exploration ends whose search has nothing left.
 const LAST: u32 = 4;
 /// Inputs that are made of one at a time.
 const OF_ONE: usize = 16;
 /// How often the room for growth is doubled for them at once.
 const DOUBLED: u32 = 4;
+/// And for those of one input in so many, twice as often.
+const LONG: u64 = 8;
 /// A run may take this long.
 const LIMIT: Duration = Duration::from_secs(1);
 /// Words of the program.
@@ -45,13 +46,12 @@ const MOST_ENDS: usize = 64;
 pub(super) struct Mutating {
     mutator: Mutator,
     random: Rng,
-    entries: Vec<Entry>,
-    /// Classes of counts that each branch side has had, a bit each.
-    classes: Vec<u8>,
+    corpus: Corpus<Entry>,
     ends: Vec<BadEnd>,
-    /// The work of the search at which the next round is due, and how many rounds' work it waits from one to the next.
-    due: u64,
-    wait: u64,
+    /// Work of the search, and of rounds, since each took a new side.
+    barren: [u64; 2],
+    /// The work of the search that is counted there.
+    counted: u64,
     /// Inputs that were made.
     pub made: u64,
     /// Those that were traced since they showed something new.
@@ -60,12 +60,11 @@ pub(super) struct Mutating {
     pub stopped: u64,
 }
 
-/// An input that took some branch as often as none before.
+/// An input, and what can be changed in it.
 #[derive(Debug)]
 struct Entry {
     program: Program,
     texts: Vec<Text>,
-    picked: u32,
 }
 
 /// What of an input is changed.
@@ -87,72 +86,57 @@ impl Mutating {
         Mutating {
             mutator: Mutator { words: words(flavour) },
             random: Rng::new(seed),
-            entries: Vec::new(),
-            classes: Vec::new(),
+            corpus: Corpus::default(),
             ends: Vec::new(),
-            due: 0,
-            wait: 1,
+            barren: [0; 2],
+            counted: 0,
             made: 0,
             kept: 0,
             stopped: 0,
         }
     }
 
-    /// An input of the solver was run.
-    pub(super) fn solved(&mut self, program: &Program, path: &RunPath, hits: &[u8]) {
-        if self.sees(hits) {
-            self.take(program, texts(path));
-        }
+    /// An input was traced.
+    pub(super) fn traced(&mut self, program: &Program, path: &RunPath, hits: &[u8]) {
+        self.see(program, &texts(path), hits);
     }
 
-    /// Whether some branch was taken as often as never before.
-    fn sees(&mut self, hits: &[u8]) -> bool {
-        self.classes.resize(hits.len(), 0);
-        let mut new = false;
-        for (known, hits) in self.classes.iter_mut().zip(hits) {
-            let class = class(*hits);
-            new |= class & !*known != 0;
-            *known |= class;
-        }
-        new
+    /// An input of the solver took a new side.
+    pub(super) fn solver_found(&mut self) {
+        self.barren = [0, self.barren[1] / 2];
     }
 
-    fn take(&mut self, program: &Program, texts: Vec<Text>) {
+    fn see(&mut self, program: &Program, texts: &[Text], hits: &[u8]) {
         if !texts.is_empty() {
-            let (program, picked) = (program.clone(), 0);
-            self.entries.push(Entry { program, texts, picked });
+            let files = program.chosen.files.iter().map(|(_, bytes)| bytes.len());
+            let length = program.stdin.len() + files.sum::<usize>();
+            self.corpus.see(hits, length, || Entry {
+                program: program.clone(),
+                texts: texts.to_vec(),
+            });
         }
     }
 
     /// The inputs of a round, each with the texts that can be changed in it; `room` is how much longer than the `given` ones
-    /// they may be.
+    /// the solver's may be at first.
     fn round(&mut self, given: &Program, room: usize, count: usize) -> Vec<(Program, Vec<Text>)> {
         let mut made = Vec::with_capacity(count);
-        while made.len() < count {
-            let chosen = self.pick();
-            self.entries[chosen].picked += 1;
-            let entry = &self.entries[chosen];
+        while made.len() < count
+            && let Some(entry) = self.corpus.pick(self.random.bits())
+        {
             let text = &entry.texts[self.random.below(entry.texts.len() as u64) as usize];
-            let (bytes, longest) = (contents(&entry.program, text), contents(given, text).len() + room);
+            let bytes = contents(&entry.program, text);
+            let doubled = DOUBLED << u32::from(self.random.chance(1, LONG));
+            let longest = bytes.len().max(contents(given, text).len() + (room << doubled));
             for _ in 0..OF_ONE {
-                let other = &self.entries[self.random.below(self.entries.len() as u64) as usize];
-                let other = contents(&other.program, text);
+                let other = self.corpus.any(self.random.bits());
+                let other = other.map_or(Vec::new(), |other| contents(&other.program, text));
                 let mut random = || self.random.bits();
                 let changed = self.mutator.mutate(&bytes, &other, longest, &mut random);
                 made.push((replaced(&entry.program, text, changed), entry.texts.clone()));
             }
         }
         made
-    }
-
-    /// The one of which the fewest were made, the last of them, or any.
-    fn pick(&mut self) -> usize {
-        if self.random.coin() {
-            return self.random.below(self.entries.len() as u64) as usize;
-        }
-        let numbered = self.entries.iter().enumerate();
-        let least = numbered.min_by_key(|(n, entry)| (entry.picked, std::cmp::Reverse(*n)));
-        least.map_or(0, |(n, _)| n)
     }
 
     /// Whether a run ended badly as none before did.
@@ -169,16 +153,18 @@ impl Mutating {
 
 impl Explorer<'_> {
     /// Inputs by chance, if it is their turn, or the search has nothing `left` and sides are open; whether one showed something
-    /// new. Pruned paths, and a search that takes every path, are about the solver's alone.
+    /// new. A search that takes every path is about the solver's alone.
     pub(super) fn mutate(&mut self, given: &Program, left: bool) -> bool {
-        let may = self.how.mutate && self.how.prune == Prune::Off && self.how.order == Order::Generational;
+        let may = self.how.mutate && self.how.order == Order::Generational;
+        self.mutating.barren[0] += self.search.work().saturating_sub(self.mutating.counted);
+        self.mutating.counted = self.search.work();
         let due = if left {
-            self.search.tally.runs >= FIRST && self.search.work() >= self.mutating.due
+            self.search.tally.runs >= FIRST && self.mutating.barren[1] <= self.mutating.barren[0]
         } else {
             let (seen, sides) = self.coverage.sides();
             seen < sides
         };
-        if !may || !due || self.mutating.entries.is_empty() {
+        if !may || !due || self.mutating.corpus.is_empty() {
             return false;
         }
         let most = if left { 1 } else { LAST };
@@ -187,21 +173,17 @@ impl Explorer<'_> {
             let found = self.round(given);
             barren = if found { 0 } else { barren + 1 };
             any |= found;
+            let [solver, own] = self.mutating.barren;
+            self.mutating.barren = if found { [solver / 2, 0] } else { [solver, own + WORK] };
         }
-        self.mutating.wait = if any {
-            1
-        } else {
-            (2 * self.mutating.wait).min(MOST_WAIT)
-        };
-        self.mutating.due = self.search.work() + self.mutating.wait * WORK;
+        self.mutating.counted = self.search.work();
         any
     }
 
     /// A round; whether it showed something new.
     fn round(&mut self, given: &Program) -> bool {
-        let room = (self.how.room << DOUBLED) as usize;
         let count = if self.symbolic.serves() { ROUND.0 } else { ROUND.1 };
-        let made = self.mutating.round(given, room, count);
+        let made = self.mutating.round(given, self.how.room as usize, count);
         let runner = self.runner();
         let stop = self.late();
         let ran = side_by_side(&made, runner.jobs(), |(program, _)| {
@@ -222,9 +204,7 @@ impl Explorer<'_> {
             };
             self.runs += 1;
             self.mutating.made += 1;
-            if self.mutating.sees(&ran.hits) {
-                self.mutating.take(&program, texts);
-            }
+            self.mutating.see(&program, &texts, &ran.hits);
             let ends_anew = self.mutating.ends_anew(ran.end);
             if !self.plain.stopped() && (ends_anew || self.coverage.would_see(&ran.hits)) {
                 new.extend(self.trace_made(program, &ran.hits));
@@ -273,21 +253,6 @@ impl Runner<'_> {
             hits: trace.map_or(Vec::new(), |trace| trace.hits().to_vec()),
             end: is_bad.then(|| BadEnd::of(&run)),
         }))
-    }
-}
-
-/// The class of a count, a bit; no bit for none.
-fn class(hits: u8) -> u8 {
-    match hits {
-        0 => 0,
-        1 => 1,
-        2 => 2,
-        3 => 4,
-        4..=7 => 8,
-        8..=15 => 16,
-        16..=31 => 32,
-        32..=127 => 64,
-        128.. => 128,
     }
 }
 

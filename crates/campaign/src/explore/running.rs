@@ -27,7 +27,14 @@ const BATCH: u64 = 4;
 const KEPT_EVERY: Duration = Duration::from_secs(20);
 
 /// The trace of a run; none if the run was cut since no further one is wanted.
-pub(super) type Traced = Result<Option<Vec<u8>>, RunError>;
+pub(super) type Traced = Result<Option<TracedRun>, RunError>;
+
+/// What a run of the symbolic flavour has left.
+pub(super) struct TracedRun {
+    pub bytes: Vec<u8>,
+    /// Whether it had one thread and ended with a status: then detection has nothing to look at.
+    is_sequential: bool,
+}
 
 /// What runs need, without what they are taken into.
 pub(super) struct Runner<'a> {
@@ -54,7 +61,13 @@ impl Runner<'_> {
     /// Runs the symbolic flavour for its trace.
     pub(super) fn trace(&self, program: &Program) -> Traced {
         let run = self.flavoured(program, false, None)?;
-        Ok(run.map(|run| run.trace.unwrap_or_default()))
+        Ok(run.map(|run| {
+            let is_alone = run.records.ended.as_ref().is_some_and(|e| e.threads == 1 && !e.others);
+            TracedRun {
+                is_sequential: is_alone && matches!(Outcome::of(&run), Outcome::Exit(_)),
+                bytes: run.trace.unwrap_or_default(),
+            }
+        }))
     }
 
     /// Runs the symbolic flavour, for a trace or the hits of branches alone; none if the run was cut since no further one
@@ -234,32 +247,36 @@ impl Explorer<'_> {
         (new, errors)
     }
 
-    /// Takes a traced input in; its number if it is to be looked at, since its path or a branch side is new.
+    /// Takes a traced input in; its number if it is to be looked at, since a branch side is new, or its path
+    /// and it had threads.
     pub(super) fn add(
         &mut self,
         program: Program,
         traced: Traced,
         made_for: Option<Next>,
     ) -> Result<Option<usize>, RunError> {
-        let Some(bytes) = traced? else {
+        let Some(TracedRun { bytes, is_sequential }) = traced? else {
             self.given_up.extend(made_for);
             return Ok(None);
         };
         let path = self.import(&bytes)?;
         let hits = Trace::new(&bytes).map_or(&[][..], |trace| trace.hits());
         let covers = self.coverage.see(hits);
-        self.mutating.solved(&program, &path, hits);
+        self.mutating.traced(&program, &path, hits);
         let number = self.inputs.len();
         self.take(program, &path);
         let new = self.search.add(number as u32, path, made_for.as_ref());
         self.stale = if covers { 0 } else { self.stale + 1 };
         if covers {
             self.search.discovered();
+            if made_for.is_some() {
+                self.mutating.solver_found();
+            }
             if number > 0 {
                 self.kept.push(number);
             }
         }
-        Ok((new || covers).then_some(number))
+        Ok((new && !is_sequential || covers || number == 0).then_some(number))
     }
 
     /// An input that was run, with its path.
@@ -280,13 +297,13 @@ impl Explorer<'_> {
                 continue;
             }
             self.runs += 1;
-            let bytes = traced?.ok_or_else(|| {
+            let TracedRun { bytes, .. } = traced?.ok_or_else(|| {
                 let told = "it was stopped before all earlier inputs were traced again; what is stored is as it was";
                 RunError::Refused(told.into())
             })?;
             let path = self.import(&bytes)?;
             let hits = Trace::new(&bytes).map_or(&[][..], |trace| trace.hits());
-            self.mutating.solved(&program, &path, hits);
+            self.mutating.traced(&program, &path, hits);
             self.take(program, &path);
             self.search.again(number, path);
         }

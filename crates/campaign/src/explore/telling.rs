@@ -55,7 +55,11 @@ impl Explorer<'_> {
         count(losses.pinned, "symbolic addresses or lengths were fixed to their value");
         count(
             losses.concretised,
-            "values became concrete in operations that are not modelled",
+            "values became concrete in operations that are not modelled (floating point, assembly, …)",
+        );
+        count(
+            losses.foreign,
+            "calls handed input to code without bitcode: their results are concrete",
         );
         count(
             losses.stale,
@@ -109,6 +113,7 @@ impl Explorer<'_> {
         finding::Exploration {
             inputs: tally.runs,
             paths: tally.paths,
+            digest: format!("{:016x}", tally.digest),
             infeasible: tally.infeasible,
             undecided: asked.unknown,
             queries: asked.queries,

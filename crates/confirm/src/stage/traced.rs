@@ -14,8 +14,8 @@ use std::os::unix::fs::FileExt;
 /// the others are not asked for.
 pub(super) fn read(directory: &RunDirectory) -> io::Result<Vec<u8>> {
     let file = File::open(directory.join("trace"))?;
-    let mut bytes = vec![0; NODES_AT];
-    file.read_exact_at(&mut bytes[..NAMES_AT], 0)?;
+    let mut bytes = vec![0; NAMES_AT];
+    file.read_exact_at(&mut bytes, 0)?;
     let words = [
         NAME_BYTES_AT,
         HIT_BYTES_AT,
@@ -33,7 +33,13 @@ pub(super) fn read(directory: &RunDirectory) -> io::Result<Vec<u8>> {
             constraints.min(MOST_CONSTRAINTS as usize) * CONSTRAINT_SIZE,
         ),
     ] {
-        file.read_exact_at(&mut bytes[from..from + length], from as u64)?;
+        if length > 0 {
+            bytes.resize(from + length, 0);
+            file.read_exact_at(&mut bytes[from..], from as u64)?;
+        }
+    }
+    if nodes > 0 {
+        bytes.resize(NODES_AT, 0);
     }
     for (from, length) in [
         (NODES_AT, nodes.min(MOST_NODES as usize) * NODE_SIZE),

@@ -286,5 +286,6 @@ fn run(command: &mut Command) -> Result<(), FlavourError> {
     }
     const MOST: usize = 4_000;
     let text = String::from_utf8_lossy(&output.stderr);
-    Err(FlavourError::Compiler(text.chars().take(MOST).collect()))
+    let text: String = text.chars().take(MOST).collect();
+    Err(FlavourError::Compiler(format!("{text}({})", output.status)))
 }

@@ -40,7 +40,9 @@ impl Search {
         if self.sides.contains(&side) {
             return;
         }
-        let relative = core.iter().any(|p| path.constraints[*p as usize].kind == Kind::Pin);
+        let relative = core
+            .iter()
+            .any(|p| path.constraints[*p as usize].kind.is_about_addresses());
         let refuted = self.refuted.entry(side).or_default();
         refuted.proofs += 1;
         refuted.doubted |= relative || path.losses.bear_on_answers();

@@ -23,7 +23,7 @@
 //! into others; then the same must hold with what lies behind those. That is well-founded: what stands for the turns of
 //! a path from a node on takes at least one more branch to come to the next such node.
 
-use super::{Kind, Next, Order, Search, Side, longer, rank};
+use super::{Next, Order, Search, Side, longer, rank};
 use crate::accesses::{Accesses, Differing, Line};
 use crate::evaluate::Evaluation;
 use crate::path::{Constraint, Path};
@@ -147,6 +147,14 @@ pub(super) struct Pruning {
 }
 
 impl Pruning {
+    /// No path stands for another any more.
+    pub(super) fn forget(&mut self) {
+        *self = Pruning {
+            mode: self.mode,
+            ..Pruning::default()
+        };
+    }
+
     fn run(&self, run: u32) -> Option<&Run> {
         self.runs.get(&run)
     }
@@ -154,7 +162,7 @@ impl Pruning {
     /// The place of a constraint, if it is one at which paths may be merged.
     fn place(&self, c: &Constraint) -> Option<(u64, u64)> {
         match self.mode {
-            _ if !c.kind.has_other_side() => None,
+            _ if !c.kind.has_other_side() || c.kind.is_about_addresses() => None,
             Prune::Branch => Some((c.site, 0)),
             _ => (c.place != 0).then_some((c.site, c.place)),
         }
@@ -483,7 +491,7 @@ impl Search {
         if core.len() > LONG || !self.is_worth(self.prover.asked.shrinking) {
             return core;
         }
-        core.sort_by_key(|p| (path.constraints[*p as usize].kind != Kind::Pin, *p));
+        core.sort_by_key(|p| (!path.constraints[*p as usize].kind.is_about_addresses(), *p));
         let literal = |p: &u32| {
             let c = &path.constraints[*p as usize];
             (c.condition, c.taken != (*p == position))
@@ -520,7 +528,7 @@ impl Search {
             }
             if positions
                 .iter()
-                .any(|p| *p >= at && path.constraints[*p as usize].kind == Kind::Pin)
+                .any(|p| *p >= at && path.constraints[*p as usize].kind.is_about_addresses())
             {
                 self.close(*id);
                 continue;

@@ -3,7 +3,8 @@
 //! A call of a library function that has a model calls the model instead: `dh_model_NAME`, written as plain
 //! C and instrumented like the program, so that loops over strings leave their constraints
 //! (`crates/runtime/models`). What has none gets concrete arguments and gives a concrete result; memory that it
-//! writes is noticed by the values of the expressions there.
+//! writes is noticed by the values of the expressions there. Such a call is counted if it got input and its result is used:
+//! instrumented code takes its name out of the slots, so a name that is still there afterwards is that of other code.
 
 use super::Concolic;
 use super::slots::{self, ARGUMENTS};
@@ -51,9 +52,15 @@ impl Concolic<'_> {
             && llvm!(
                 LLVMIsDeclaration(callee) != 0 || LLVMGetLinkage(callee) == LLVMLinkage::LLVMAvailableExternallyLinkage
             );
-        if outside && !function.starts_with(PREFIX) && has_model(&name) {
+        let is_modelled = outside && !is_model(function) && has_model(&name);
+        if is_modelled {
             callee = self.redirect(i, callee, &name);
         }
+        if let ("longjmp" | "_longjmp" | "siglongjmp" | "__longjmp_chk", [_, value]) = (name.as_str(), &arguments[..]) {
+            self.lost(*value, i);
+        }
+        let is_used = !llvm!(LLVMGetFirstUse(i)).is_null();
+        let may_be_foreign = (outside || !known) && is_used && !is_modelled && !is_model(function);
         if !known {
             self.pin(callee, i);
         }
@@ -61,8 +68,38 @@ impl Concolic<'_> {
             // The copy lies where only the code generator knows: what was symbolic in it becomes concrete.
             self.call("dh_sym_lost", self.ir.void, &[]);
         }
-        self.pass_arguments(i, callee, &arguments);
+        let given = self.given(&arguments, may_be_foreign);
+        if let Some(given) = given {
+            self.pass_arguments(i, callee, &arguments, given);
+        }
         self.take_result(i, callee);
+        if let Some(given) = given.filter(|_| may_be_foreign) {
+            self.count_foreign(i, callee, given);
+        }
+    }
+
+    /// Whether an argument has an expression, or, if asked, the byte that it points to; none if that cannot be.
+    fn given(&self, arguments: &[Value], pointed_to: bool) -> Option<Value> {
+        let arguments = || arguments.iter().copied().take(ARGUMENTS as usize);
+        let ids: Vec<Value> = arguments().filter_map(|a| self.id(a)).collect();
+        let is_variable = |a: &Value| llvm!(LLVMIsAConstantPointerNull(*a).is_null() && LLVMIsAFunction(*a).is_null());
+        let pointers = arguments().filter(|a| pointed_to && ir::is_plain_pointer(*a) && is_variable(a));
+        let tags = pointers.map(|pointer| self.tagged(pointer, 1));
+        let all = tags.chain((!ids.is_empty()).then(|| self.any(&ids)));
+        all.reduce(|a, b| self.ir.or(a, b))
+    }
+
+    /// After a call that was `given` input.
+    fn count_foreign(&self, i: Value, callee: Value, given: Value) {
+        let point = llvm!(shim::dh_result_point(i));
+        if point.is_null() {
+            return;
+        }
+        self.position(point);
+        self.guarded(given, point, || {
+            let slot = self.slots.at(self.ir, slots::CALLEE);
+            self.call("dh_sym_called", self.ir.void, &[slot, callee]);
+        });
     }
 
     /// Makes the call one of the model.
@@ -81,15 +118,10 @@ impl Concolic<'_> {
         })
     }
 
-    fn pass_arguments(&self, i: Value, callee: Value, arguments: &[Value]) {
+    fn pass_arguments(&self, i: Value, callee: Value, arguments: &[Value], given: Value) {
         let most = ARGUMENTS as usize;
-        let known: Vec<Value> = arguments.iter().take(most).filter_map(|a| self.id(*a)).collect();
-        if known.is_empty() {
-            return;
-        }
         let variadic = llvm!(LLVMIsFunctionVarArg(LLVMGetCalledFunctionType(i))) != 0;
-        let some = self.any(&known);
-        self.guarded(some, i, || {
+        self.guarded(given, i, || {
             for (n, argument) in arguments.iter().take(most).enumerate() {
                 let id = self.id_or_zero(*argument);
                 self.ir.store(id, self.slots.number(self.ir, slots::ARGUMENT, n as u32));

@@ -27,7 +27,7 @@ impl Concolic<'_> {
     }
 
     /// Whether a tag of these bytes is set, as one bit.
-    fn tagged(&self, pointer: Value, size: u64) -> Value {
+    pub fn tagged(&self, pointer: Value, size: u64) -> Value {
         let address = self.ir.and(self.ir.address(pointer), self.ir.int(MASK));
         let at = self.ir.pointer(self.ir.or(address, self.ir.int(BASE)), 0);
         let ty = llvm!(LLVMIntTypeInContext(self.ir.context, size as u32 * 8));

@@ -7,6 +7,7 @@
 //! - [`addresses`]: loads at symbolic addresses as tables of what lies there;
 //! - [`sources`]: which bytes are input;
 //! - [`files`]: which files are;
+//! - [`connections`]: what a client sends;
 //! - [`touches`]: what a run accesses between two constraints, where paths are to be pruned.
 //!
 //! Every expression knows its value in this run, and is dropped when the machine has another where it is
@@ -14,6 +15,7 @@
 //! operations cannot put anything false into a constraint. Nothing here runs in other builds of a program.
 
 mod addresses;
+pub mod connections;
 pub mod files;
 mod memory;
 mod nodes;

@@ -358,6 +358,14 @@ extern "C" fn dh_sym_lost() {
     memory::lost();
 }
 
+/// After a call that got input: the callee has no instrumentation if the thread's slot still names it.
+#[unsafe(no_mangle)]
+extern "C" fn dh_sym_called(slot: &mut usize, callee: usize) {
+    if core::mem::take(slot) == callee {
+        super::nodes::count(deadheat_wire::trace::FOREIGN_AT);
+    }
+}
+
 /// After `va_start`: the arguments in the list's areas get the numbers that the caller gave.
 ///
 /// The list is the System V one: offsets of the next general and floating-point register argument, the

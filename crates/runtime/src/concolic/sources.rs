@@ -69,7 +69,15 @@ fn given(source: u32, offset: u32) -> Option<u8> {
 /// # Safety
 /// `len` writable bytes.
 unsafe fn supply(at: *mut u8, len: usize, source: u32) {
-    let offset = advance(source, len as u32);
+    // SAFETY: as the caller promises.
+    unsafe { supply_from(at, len, source, advance(source, len as u32)) };
+}
+
+/// The same of bytes from an offset on.
+///
+/// # Safety
+/// `len` writable bytes.
+pub unsafe fn supply_from(at: *mut u8, len: usize, source: u32, offset: u32) {
     for n in 0..len as u32 {
         // SAFETY: the caller's bytes.
         unsafe {

@@ -5,6 +5,7 @@
 //! kernel: otherwise the speed of whoever reads the output would become an input of the schedule.
 
 use super::interpose;
+use crate::concolic::connections::{received, received_at};
 use crate::concolic::files as input;
 use crate::descriptors::{Gate, contents, file_type, nonblocking, tells, told, until_ready};
 use crate::observe;
@@ -136,13 +137,15 @@ interpose! {
             crate::timers::was_read(fd);
         }
         input::was_read(fd, buffer.cast(), got, len);
-        got
+        received_at(fd, buffer, len, got, 0)
     }
     fn __read_chk(_t; fd: c_int, buffer: *mut c_void, len: usize, _room: usize) -> isize { read(fd, buffer, len) }
     fn readv(t; fd: c_int, vector: *const iovec, count: c_int) -> isize {
         let got = reads(t, fd, || sys!(libc::SYS_readv, fd, vector, count));
         if got > 0 {
-            input::was_read_into(fd, core::slice::from_raw_parts(vector, count as usize), got);
+            let parts = core::slice::from_raw_parts(vector, count as usize);
+            input::was_read_into(fd, parts, got);
+            received(fd, parts, got, 0);
         }
         got
     }

@@ -2,6 +2,7 @@
 
 use super::interpose;
 use super::read_write::{reads, stream, writes};
+use crate::concolic::connections::{self, accepted, received, received_at};
 use crate::descriptors::{Gate, nonblocking, tells, told, until_ready};
 use crate::inside;
 use crate::observe;
@@ -76,6 +77,7 @@ unsafe fn send_to(
 
 /// Connects without blocking, then waits for the answer.
 unsafe fn connect_to(t: &mut Thread, fd: c_int, address: *const c_void, len: u32) -> c_int {
+    connections::connects();
     point(Operation::External);
     // Not yet connected, so its edge is the one that `accept` on a listening socket takes.
     tells(t, fd);
@@ -117,21 +119,29 @@ unsafe fn connect_to(t: &mut Thread, fd: c_int, address: *const c_void, len: u32
 interpose! {
     fn recv(t; fd: c_int, buffer: *mut c_void, len: usize, flags: c_int) -> isize {
         if flags & libc::MSG_WAITALL != 0 && flags & libc::MSG_DONTWAIT == 0 && stream(fd) && !nonblocking(fd) {
-            return receive_all(t, fd, buffer, len, flags);
+            return received_at(fd, buffer, len, receive_all(t, fd, buffer, len, flags), flags);
         }
-        receive(t, fd, flags, || sys!(libc::SYS_recvfrom, fd, buffer, len, flags, 0usize, 0usize))
+        let got = receive(t, fd, flags, || sys!(libc::SYS_recvfrom, fd, buffer, len, flags, 0usize, 0usize));
+        received_at(fd, buffer, len, got, flags)
     }
     fn __recv_chk(_t; fd: c_int, buffer: *mut c_void, len: usize, _room: usize, flags: c_int) -> isize {
         recv(fd, buffer, len, flags)
     }
     fn recvfrom(t; fd: c_int, buffer: *mut c_void, len: usize, flags: c_int, from: *mut c_void, from_len: *mut u32) -> isize {
-        receive(t, fd, flags, || sys!(libc::SYS_recvfrom, fd, buffer, len, flags, from, from_len))
+        let got = receive(t, fd, flags, || sys!(libc::SYS_recvfrom, fd, buffer, len, flags, from, from_len));
+        received_at(fd, buffer, len, got, flags)
     }
     fn __recvfrom_chk(t; fd: c_int, buffer: *mut c_void, len: usize, _room: usize, flags: c_int, from: *mut c_void, from_len: *mut u32) -> isize {
-        receive(t, fd, flags, || sys!(libc::SYS_recvfrom, fd, buffer, len, flags, from, from_len))
+        let got = receive(t, fd, flags, || sys!(libc::SYS_recvfrom, fd, buffer, len, flags, from, from_len));
+        received_at(fd, buffer, len, got, flags)
     }
     fn recvmsg(t; fd: c_int, message: *mut c_void, flags: c_int) -> isize {
-        receive(t, fd, flags, || sys!(libc::SYS_recvmsg, fd, message, flags))
+        let got = receive(t, fd, flags, || sys!(libc::SYS_recvmsg, fd, message, flags));
+        let message = message.cast::<libc::msghdr>();
+        if got > 0 && (*message).msg_iovlen > 0 {
+            received(fd, core::slice::from_raw_parts((*message).msg_iov, (*message).msg_iovlen), got, flags);
+        }
+        got
     }
     fn send(t; fd: c_int, data: *const c_void, len: usize, flags: c_int) -> isize {
         send_to(t, fd, data, len, flags, core::ptr::null(), 0)
@@ -163,10 +173,10 @@ interpose! {
         writes(t, fd, 1, false, |_, _| sys!(libc::SYS_sendmmsg, fd, messages, count, flags)) as c_int
     }
     fn accept(t; fd: c_int, address: *mut c_void, len: *mut u32) -> c_int {
-        reads(t, fd, || sys!(libc::SYS_accept, fd, address, len)) as c_int
+        accepted(reads(t, fd, || sys!(libc::SYS_accept, fd, address, len)) as c_int)
     }
     fn accept4(t; fd: c_int, address: *mut c_void, len: *mut u32, flags: c_int) -> c_int {
-        reads(t, fd, || sys!(libc::SYS_accept4, fd, address, len, flags)) as c_int
+        accepted(reads(t, fd, || sys!(libc::SYS_accept4, fd, address, len, flags)) as c_int)
     }
     fn shutdown(t; fd: c_int, how: c_int) -> c_int {
         point(Operation::External);
