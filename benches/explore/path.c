@@ -1,16 +1,14 @@
-// A path as long as its input: a branch on each byte, and a sum over all of them. The last branch can be turned in one way.
-#include <stdio.h>
-
-static unsigned char text[1 << 16];
+// A path of BRANCHES different branches on the bytes of its input, round and round; all bytes go into a sum.
+#include "text.h"
 
 int main(void)
 {
-    size_t length = fread(text, 1, sizeof text, stdin);
-    unsigned upper = 0, sum = 0;
-    for (size_t i = 0; i < length; i++) {
-        if (text[i] < 'a') upper++;
+    size_t length = read_text();
+    unsigned equal = 0, sum = 0;
+    for (size_t i = 0; i < length; i++)
         sum += text[i];
-    }
-    printf("%u\n", upper);
-    return sum == 12345;
+    for (size_t i = 0; length && i < BRANCHES; i++)
+        if ((unsigned char)text[i % length] == (unsigned char)('c' + i / length)) equal++;
+    printf("%u %u\n", equal, sum);
+    return 0;
 }

@@ -3,6 +3,7 @@
 //! A trial takes one core. All of them take six hours, so each adds a line to a record in the repository, and a later command
 //! makes only those that the record lacks: it can be interrupted, and two commands can work on different programs or tools.
 
+mod growth;
 mod subjects;
 mod trial;
 
@@ -19,11 +20,16 @@ use trial::{Place, Tool, Trial};
 
 /// First argument.
 pub const NAME: &str = "explore";
-const USAGE: &str = "usage: cargo xtask bench explore [--trials N] [--seconds N] [--programs A,B] [--tools afl,explore] \
-                     [--record FILE]";
+const USAGE: &str =
+    "usage: cargo xtask bench explore [--trials N] [--seconds N] [--programs A,B] [--tools afl,explore] \
+                     [--record FILE]
+       cargo xtask bench explore --growth";
 
 /// Parses the arguments, makes the trials that the record lacks, and prints its table.
 pub fn run(arguments: &[String]) -> Outcome {
+    if arguments == ["--growth"] {
+        return growth::run();
+    }
     let (mut trials, mut seconds, mut programs, mut tools) = (3, 600, None, None);
     let mut record = layout::root().join("benches/records/explore.jsonl");
     for option in arguments.chunks(2) {

@@ -7,7 +7,6 @@ pub struct Subject {
     pub package: &'static str,
     /// Run in its tree: makes `$OUT` by `$CC` or `$CXX`, which hold all flags; the drivers are in `$DRIVERS`.
     pub build: &'static str,
-    pub arguments: &'static [&'static str],
     /// Prints the first input.
     pub seed: &'static str,
 }
@@ -18,7 +17,6 @@ pub const SUBJECTS: [Subject; 6] = [
         name: "cjson",
         package: "cjson",
         build: "$CC -I. \"$DRIVERS/cjson.c\" cJSON.c -lm -o \"$OUT\"",
-        arguments: &[],
         seed: "printf '{\"a\":1}'",
     },
     Subject {
@@ -26,28 +24,24 @@ pub const SUBJECTS: [Subject; 6] = [
         package: "libyaml",
         build: "$CC -Iinclude -DYAML_VERSION_MAJOR=0 -DYAML_VERSION_MINOR=2 -DYAML_VERSION_PATCH=5 \
                 -DYAML_VERSION_STRING='\"0.2.5\"' \"$DRIVERS/libyaml.c\" src/*.c -o \"$OUT\"",
-        arguments: &[],
         seed: "echo 'a: 1'",
     },
     Subject {
         name: "tinyxml2",
         package: "tinyxml2",
         build: "$CXX -I. \"$DRIVERS/tinyxml2.cpp\" tinyxml2.cpp -o \"$OUT\"",
-        arguments: &[],
         seed: "printf '<a b=\"1\">c</a>'",
     },
     Subject {
         name: "http-parser",
         package: "http-parser",
         build: "$CC -I. \"$DRIVERS/http-parser.c\" http_parser.c -o \"$OUT\"",
-        arguments: &[],
         seed: "printf 'GET /a HTTP/1.1\\r\\nHost: b\\r\\n\\r\\n'",
     },
     Subject {
         name: "minigzip",
         package: "zlib",
-        build: "$CC -I. -DHAVE_UNISTD_H -w test/minigzip.c *.c -o \"$OUT\"",
-        arguments: &["-d"],
+        build: "$CC -I. -DHAVE_UNISTD_H -w \"$DRIVERS/minigzip.c\" *.c -o \"$OUT\"",
         seed: "echo 'hello, hello' | gzip -n",
     },
     Subject {
@@ -57,7 +51,6 @@ pub const SUBJECTS: [Subject; 6] = [
 echo '#define DEB_HOST_MULTIARCH \"x86_64-linux-gnu\"' > lua5.4-deb-multiarch.h
 $CC -I. -DLUA_USE_POSIX '-Dluai_makeseed(L)=1' \"$DRIVERS/lua.c\" \
 $(ls l*.c | grep -vx 'luac\\?.c\\|linit.c\\|liolib.c\\|loslib.c\\|loadlib.c\\|ldblib.c') -lm -o \"$OUT\"",
-        arguments: &[],
         seed: "echo 'local a = 1 print(a + 2, \"b\")'",
     },
 ];

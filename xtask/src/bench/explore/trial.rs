@@ -46,7 +46,7 @@ pub struct Trial {
     pub date: String,
     /// Sides of branches in the package's files, as `llvm-cov` counts them at `-O0`.
     pub branches: u64,
-    /// Those that the inputs take as standard input, under the given arguments.
+    /// Those that the inputs take.
     pub covered: u64,
 }
 
@@ -116,7 +116,7 @@ impl Place<'_> {
                 "out",
             ),
         };
-        let command = format!("{command} -- ../{} {}", tool.name(), self.subject.arguments.join(" "));
+        let command = format!("{command} -- ../{}", tool.name());
         let environment = vec![("TOOL", layout::dist().join(part::TOOL))];
         steps::run(&work, &environment, &command, "trial")?;
         let entries = fs::read_dir(work.join(inputs))?.flatten().map(|entry| match tool {
@@ -140,7 +140,7 @@ impl Place<'_> {
         let program = self.directory.join("counting");
         for input in inputs {
             let mut run = Command::new("timeout");
-            run.arg("1").arg(&program).args(self.subject.arguments);
+            run.arg("1").arg(&program);
             run.env("LLVM_PROFILE_FILE", work.join("%m.profraw")).current_dir(work);
             run.stdin(File::open(input)?).stdout(Stdio::null());
             run.stderr(Stdio::null()).status()?;
