@@ -381,31 +381,30 @@ fn side_by_side_is_one_by_one() {
     assert_eq!(explore("1"), explore("3"));
 }
 
-/// Input goes through a queue, a thread's argument and result, thread-local variables and atomics.
+/// Input goes through a thread's argument, a thread-local variable, a queue, an atomic and a thread's result.
+const HANDED_ON: &str = "#include <pthread.h>\n#include <semaphore.h>\n#include <stdatomic.h>\n#include <stdlib.h>\n\
+    static _Thread_local volatile long own; static long queue[2]; static sem_t filled; static atomic_long sum, next;\n\
+    static void *put(void *p) { own = (long)p; if (own == 'x') own++; queue[next++] = own; sem_post(&filled); return p; }\n\
+    static void *take(void *p) { sem_wait(&filled); sem_wait(&filled); sum += queue[0]; sum += queue[1];\n\
+    return sum == 77 ? p : (void *)(sum * 3); }\n\
+    int main(int argc, char **argv) { pthread_t t[3]; void *got; sem_init(&filled, 0, 0); pthread_create(t, 0, take, 0);\n\
+    for (int i = 0; i < 2; i++) pthread_create(t + 1 + i, 0, put, (void *)(long)argv[1][i]);\n\
+    pthread_join(t[1], 0); pthread_join(t[2], 0); pthread_join(t[0], &got); if ((long)got == 600) abort(); return 0; }\n";
+
 #[test]
 fn path_constraints_across_threads_are_the_same_twenty_times() {
     let place = Place::new("twenty");
-    let mut digests = BTreeSet::new();
-    let sources = [
-        include_str!("../../../cases/c/inputs/through_queue.c"),
-        include_str!("../../../cases/c/inputs/thread_argument.c"),
-        include_str!("../../../cases/c/inputs/thread_local.c"),
-        include_str!("../../../cases/c/inputs/through_atomics.c"),
-    ];
-    place.write("in", "ab");
-    for source in sources {
-        place.build("threads", source);
-        let explore = |_| {
-            let command = "explore --anew -q --most-inputs 4 --format json --stdin in -- ./threads 5";
-            let report = json(&place.run(&command.split(' ').collect::<Vec<_>>()).1);
-            assert!(!report["notices"].to_string().contains("left the path"), "{report}");
-            report["stats"]["exploration"]["digest"].to_string()
-        };
-        let own: BTreeSet<String> = (0..20).map(explore).collect();
-        assert_eq!(own.len(), 1, "{source}");
-        digests.extend(own);
-    }
-    assert_eq!(digests.len(), sources.len());
+    place.build("threads", HANDED_ON);
+    let explore = |text: &str| {
+        let command = format!("explore --anew -q --most-inputs 5 --format json -- ./threads {text}");
+        let report = json(&place.run(&command.split(' ').collect::<Vec<_>>()).1);
+        assert_eq!(report["findings"][0]["kind"], "crash", "{report}");
+        assert!(!report["notices"].to_string().contains("left the path"), "{report}");
+        report["stats"]["exploration"]["digest"].to_string()
+    };
+    let digests: BTreeSet<String> = (0..20).map(|_| explore("ab")).collect();
+    assert_eq!(digests.len(), 1);
+    assert!(!digests.contains(&explore("xb")));
 }
 
 /// The program's name says what becomes of its argument's first byte. Afterwards the second one decides.

@@ -8,6 +8,7 @@
 //! order and nothing here recurses; constants are masked to their width. Cost: making an expression is a
 //! hash look-up and the union of two sets of symbols, which are interned and remembered by pair.
 
+use crate::symbols::{self, Span};
 use rustc_hash::{FxHashMap, FxHasher};
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
@@ -97,8 +98,8 @@ struct Entry {
 pub struct Store {
     entries: Vec<Entry>,
     known: FxHashMap<(Node, u32), Expr>,
-    sets: Vec<Rc<[Symbol]>>,
-    known_sets: FxHashMap<Rc<[Symbol]>, u32>,
+    sets: Vec<Rc<[Span]>>,
+    known_sets: FxHashMap<Rc<[Span]>, u32>,
     unions: FxHashMap<(u32, u32), u32>,
     /// Extracts that were taken apart: operands are shared, so that without this the work could double at each level.
     pub(crate) extracts: FxHashMap<(Expr, u32, u32), Expr>,
@@ -106,7 +107,7 @@ pub struct Store {
 
 impl Default for Store {
     fn default() -> Store {
-        let empty: Rc<[Symbol]> = Rc::from([]);
+        let empty: Rc<[Span]> = Rc::from([]);
         Store {
             entries: Vec::new(),
             known: FxHashMap::default(),
@@ -165,9 +166,9 @@ impl Store {
         }
     }
 
-    /// The symbols that it depends on, ascending.
-    pub fn symbols(&self, expr: Expr) -> Rc<[Symbol]> {
-        self.sets[self.entries[expr.0 as usize].symbols as usize].clone()
+    /// The symbols that it depends on, ascending; where they are many and lie apart, those between them too.
+    pub fn symbols(&self, expr: Expr) -> &[Span] {
+        &self.sets[self.entries[expr.0 as usize].symbols as usize]
     }
 
     /// The number of its set of symbols: equal numbers, equal sets.
@@ -221,7 +222,7 @@ impl Store {
             return *known;
         }
         let symbols = match node {
-            Node::Symbol(symbol) => self.set(vec![symbol]),
+            Node::Symbol(symbol) => self.set(vec![Span::of(symbol)]),
             _ => {
                 // The new entry's operands exist already; its own number is not used before it does.
                 let expr = Expr(self.entries.len() as u32);
@@ -248,8 +249,8 @@ impl Store {
         expr
     }
 
-    fn set(&mut self, symbols: Vec<Symbol>) -> u32 {
-        let symbols: Rc<[Symbol]> = symbols.into();
+    fn set(&mut self, symbols: Vec<Span>) -> u32 {
+        let symbols: Rc<[Span]> = symbols.into();
         let next = self.sets.len() as u32;
         let number = *self.known_sets.entry(symbols.clone()).or_insert(next);
         if number == next {
@@ -269,14 +270,7 @@ impl Store {
         if let Some(known) = self.unions.get(&key) {
             return *known;
         }
-        let mut all: Vec<Symbol> = self.sets[a as usize]
-            .iter()
-            .chain(self.sets[b as usize].iter())
-            .copied()
-            .collect();
-        all.sort_unstable();
-        all.dedup();
-        let union = self.set(all);
+        let union = self.set(symbols::union(&self.sets[a as usize], &self.sets[b as usize]));
         self.unions.insert(key, union);
         union
     }

@@ -1,7 +1,7 @@
 //! Exploration of a program's inputs: expressions, path constraints, solvers, and the search for the next
 //! input. A pure engine: traces in, inputs out; no I/O, no clock.
 //!
-//! - [`expression`], [`simplify`](Store), [`evaluate`]: bit-vector expressions, hash-consed;
+//! - [`expression`], [`simplify`](Store), [`evaluate`]: bit-vector expressions, hash-consed; [`symbols`]: what they depend on;
 //! - [`solver`], [`bit_blast`], [`sat_solver`], `z3_solver`: satisfiability under assumptions, with cores;
 //! - [`path`]: the constraints of one run, imported from its trace and held against its concrete values; `accesses`:
 //!   what it read and wrote between them; `aliases`: whether two threads' addresses are equal;
@@ -29,6 +29,7 @@ pub mod sat_solver;
 pub mod search;
 mod simplify;
 pub mod solver;
+pub mod symbols;
 #[cfg(feature = "z3")]
 pub mod z3_solver;
 

@@ -11,8 +11,9 @@ use crate::evaluate::{Assignment, Evaluation};
 use crate::expression::{Expr, Store, Symbol};
 use crate::path::{Constraint, Path};
 use crate::solver::{Answer, Literal, Solver, minimal_core};
+use crate::symbols::{self, Span};
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// Models that are tried before the solver is asked.
 const MODELS: usize = 32;
@@ -43,7 +44,8 @@ const SHORT: u64 = 400;
 /// Groups of constraints that share symbols.
 #[derive(Clone, Debug, Default)]
 pub struct Prefix {
-    group_of: FxHashMap<Symbol, u32>,
+    /// Spans that do not overlap, by source and first offset: the last offset and the group.
+    spans: BTreeMap<(u32, u32), (u32, u32)>,
     parents: Vec<u32>,
     members: Vec<Vec<u32>>,
     seen: FxHashSet<(u32, bool)>,
@@ -61,17 +63,14 @@ impl Prefix {
 
     /// Positions of the constraints so far that bear on these conditions, ascending.
     pub fn slice(&mut self, store: &Store, conditions: impl IntoIterator<Item = Expr>) -> Vec<u32> {
-        let mut roots: Vec<u32> = Vec::new();
-        for condition in conditions {
-            for symbol in store.symbols(condition).iter() {
-                if let Some(group) = self.group_of.get(symbol).copied() {
-                    let root = self.root(group);
-                    if !roots.contains(&root) {
-                        roots.push(root);
-                    }
-                }
-            }
-        }
+        let spans = conditions.into_iter().flat_map(|condition| store.symbols(condition));
+        let groups: Vec<u32> = spans
+            .flat_map(|span| self.overlapping(*span))
+            .map(|(_, group)| group)
+            .collect();
+        let mut roots: Vec<u32> = groups.into_iter().map(|group| self.root(group)).collect();
+        roots.sort_unstable();
+        roots.dedup();
         let mut slice: Vec<u32> = roots
             .iter()
             .flat_map(|r| self.members[*r as usize].iter().copied())
@@ -85,27 +84,26 @@ impl Prefix {
         if !self.seen.insert((constraint.condition.0, constraint.taken)) {
             return;
         }
-        let mut home: Option<u32> = None;
-        for symbol in store.symbols(constraint.condition).iter() {
-            let group = match self.group_of.get(symbol).copied() {
-                Some(group) => self.root(group),
-                None => {
-                    let group = self.parents.len() as u32;
-                    self.parents.push(group);
-                    self.members.push(Vec::new());
-                    self.group_of.insert(*symbol, group);
-                    group
-                }
-            };
-            home = Some(match home {
-                None => group,
-                Some(home) if home == group => home,
-                Some(home) => self.join(home, group),
-            });
+        let mut home = self.parents.len() as u32;
+        self.parents.push(home);
+        self.members.push(vec![position]);
+        for &span in store.symbols(constraint.condition) {
+            let mut whole = span;
+            while let Some((known, group)) = { self.overlapping(span).next() } {
+                self.spans.remove(&(known.source, known.first));
+                (whole.first, whole.last) = (whole.first.min(known.first), whole.last.max(known.last));
+                let group = self.root(group);
+                home = if group == home { home } else { self.join(home, group) };
+            }
+            self.spans.insert((whole.source, whole.first), (whole.last, home));
         }
-        if let Some(home) = home {
-            self.members[home as usize].push(position);
-        }
+    }
+
+    /// The known spans that share a symbol with this one, each with its group.
+    fn overlapping(&self, span: Span) -> impl Iterator<Item = (Span, u32)> {
+        let before = self.spans.range((span.source, 0)..=(span.source, span.last)).rev();
+        let known = before.map(|(&(source, first), &(last, group))| (Span { source, first, last }, group));
+        known.take_while(move |(known, _)| known.last >= span.first)
     }
 
     fn join(&mut self, a: u32, b: u32) -> u32 {
@@ -319,14 +317,13 @@ impl Prover {
 
     /// Another query's model, cut to this one's symbols, if it satisfies it.
     fn by_model(&self, store: &Store, literals: &[Literal], values: &Assignment) -> Option<Assignment> {
-        let mut symbols: Vec<Symbol> = literals.iter().flat_map(|(e, _)| store.symbols(*e).to_vec()).collect();
-        symbols.sort_unstable();
-        symbols.dedup();
         self.models
             .iter()
             .find(|model| holds(store, literals, model, values))
             .map(|model| {
-                let known = symbols.iter().filter_map(|s| model.get(s).map(|v| (*s, *v)));
+                let spans = symbols::joined(literals.iter().flat_map(|(e, _)| store.symbols(*e)).copied());
+                let symbols = spans.into_iter().flat_map(Span::symbols);
+                let known = symbols.filter_map(|s| model.get(&s).map(|v| (s, *v)));
                 known.collect()
             })
     }

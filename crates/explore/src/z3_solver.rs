@@ -4,8 +4,8 @@
 use crate::evaluate::Assignment;
 use crate::expression::{Expr, Node, Op, Store, Symbol, Test};
 use crate::solver::{Answer, Literal, Solver};
+use crate::symbols::{self, Span};
 use rustc_hash::FxHashMap;
-use std::collections::BTreeSet;
 use z3::ast::{BV, Bool};
 use z3::{Params, SatResult};
 
@@ -110,12 +110,9 @@ impl Solver for Z3Solver {
                 let Some(model) = solver.get_model() else {
                     return Answer::Unknown;
                 };
-                let symbols: BTreeSet<Symbol> = literals
-                    .iter()
-                    .flat_map(|(e, _)| store.symbols(*e).iter().copied().collect::<Vec<_>>())
-                    .collect();
+                let spans = symbols::joined(literals.iter().flat_map(|(e, _)| store.symbols(*e)).copied());
                 let mut assignment = Assignment::new();
-                for symbol in symbols {
+                for symbol in spans.into_iter().flat_map(Span::symbols) {
                     let value = model
                         .eval(&BV::new_const(name(symbol), 8), true)
                         .and_then(|v| v.as_u64());

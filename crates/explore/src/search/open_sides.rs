@@ -1,9 +1,9 @@
 //! Sides of the program that no run has taken: proofs that a path excludes them, and what may lead to them.
 
 use super::{Order, Queued, Search, Wish, longer, rank};
-use crate::expression::Symbol;
 use crate::novelty::Side;
 use crate::path::{Kind, Path};
+use crate::symbols::Span;
 use deadheat_wire::trace::source;
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
@@ -66,9 +66,9 @@ impl Search {
     fn put_forward(&mut self, path: &Path, position: u32, side: Side, core: &[u32]) {
         const MOST: usize = 16;
         let mut behind: BTreeMap<u32, u32> = BTreeMap::new();
-        for symbol in self.store.symbols(path.constraints[position as usize].about).iter() {
-            let next = behind.entry(symbol.source).or_default();
-            *next = symbol.offset.saturating_add(1).max(*next);
+        for span in self.store.symbols(path.constraints[position as usize].about) {
+            let next = behind.entry(span.source).or_default();
+            *next = span.last.saturating_add(1).max(*next);
         }
         let in_the_way: FxHashSet<u32> = core.iter().copied().filter(|p| *p != position).take(MOST).collect();
         let mut before = 0;
@@ -79,10 +79,10 @@ impl Search {
                 continue;
             };
             let symbols = self.store.symbols(c.condition);
-            let is_end = |s: &Symbol| match c.kind {
+            let is_end = |s: &Span| match c.kind {
                 // Where an input ended it may go on.
                 Kind::Length => !c.taken && source::of_length(s.source).is_some_and(|of| behind.contains_key(&of)),
-                _ => behind.get(&s.source) == Some(&s.offset),
+                _ => behind.get(&s.source).is_some_and(|at| (s.first..=s.last).contains(at)),
             };
             let ends = symbols.iter().any(is_end);
             if ends || in_the_way.contains(&(n as u32)) {
