@@ -98,7 +98,7 @@ impl<T> Corpus<T> {
         Some(entry.0.clone())
     }
 
-    /// Any input, by 64 random bits.
+    /// Any input, by 64 random bits; by 0 the first.
     pub fn any(&self, random: u64) -> Option<Arc<T>> {
         let n = random.checked_rem(self.entries.len() as u64)?;
         Some(self.entries[n as usize].0.clone())

@@ -40,6 +40,14 @@ impl Mutator {
         made
     }
 
+    /// `bytes` with the n-th word of the program in the place of their first one, where a command stands; none if there are
+    /// fewer words.
+    pub fn with_word(&self, bytes: &[u8], n: usize) -> Option<Vec<u8>> {
+        let first = bytes.iter().position(u8::is_ascii_alphanumeric);
+        let (from, to) = first.map_or((0, 0), |at| word_at(bytes, at));
+        Some([&bytes[..from], self.words.get(n)?, &bytes[to..]].concat())
+    }
+
     fn change(&self, made: &mut Vec<u8>, other: &[u8], dice: &mut Dice<'_>) {
         let length = made.len();
         match dice.below(22) {
@@ -232,6 +240,11 @@ mod tests {
         assert_eq!(word_at(b"if a_1 == 2", 4), (3, 6));
         assert_eq!(word_at(b"if a_1 == 2", 7), (6, 10));
         assert_eq!(word_at(b"end", 1), (0, 3));
+        let mutator = Mutator {
+            words: vec![b"del".to_vec()],
+        };
+        assert_eq!(mutator.with_word(b"[get 1]", 0).as_deref(), Some(&b"[del 1]"[..]));
+        assert_eq!(mutator.with_word(b"get", 1), None);
     }
 
     #[test]

@@ -47,6 +47,8 @@ pub(super) struct Mutating {
     mutator: Mutator,
     random: Rng,
     corpus: Corpus<Entry>,
+    /// Words of the program that were tried at the start of the first input.
+    words: usize,
     ends: Vec<BadEnd>,
     /// Work of the search, and of rounds, since each took a new side.
     barren: [u64; 2],
@@ -87,6 +89,7 @@ impl Mutating {
             mutator: Mutator { words: words(flavour) },
             random: Rng::new(seed),
             corpus: Corpus::default(),
+            words: 0,
             ends: Vec::new(),
             barren: [0; 2],
             counted: 0,
@@ -120,7 +123,7 @@ impl Mutating {
     /// The inputs of a round, each with the texts that can be changed in it; `room` is how much longer than the `given` ones
     /// the solver's may be at first.
     fn round(&mut self, given: &Program, room: usize, count: usize) -> Vec<(Program, Vec<Text>)> {
-        let mut made = Vec::with_capacity(count);
+        let mut made = self.next_words();
         while made.len() < count
             && let Some(entry) = self.corpus.pick(self.random.bits())
         {
@@ -136,6 +139,21 @@ impl Mutating {
                 made.push((replaced(&entry.program, text, changed), entry.texts.clone()));
             }
         }
+        made
+    }
+
+    /// The first input, begun with each of the next words of the program.
+    fn next_words(&mut self) -> Vec<(Program, Vec<Text>)> {
+        let Some(first) = self.corpus.any(0) else {
+            return Vec::new();
+        };
+        let text = &first.texts[0];
+        let bytes = contents(&first.program, text);
+        let changed = (self.words..self.words + OF_ONE).map_while(|n| self.mutator.with_word(&bytes, n));
+        let made: Vec<_> = changed
+            .map(|bytes| (replaced(&first.program, text, bytes), first.texts.clone()))
+            .collect();
+        self.words += made.len();
         made
     }
 
