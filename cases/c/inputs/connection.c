@@ -1,7 +1,7 @@
 //@ expect: real
 //@ stages: explore
 //@ client: bash -c 'exec 3<>/dev/tcp/127.0.0.1/7791; echo get >&3; read -r x <&3'
-// A command that the client never sends. Its first byte is looked at before it is read.
+// A command that the client never sends. It is read in two parts.
 #include <arpa/inet.h>
 #include <pthread.h>
 #include <sys/socket.h>
@@ -30,9 +30,9 @@ int main(void)
     if (bind(fd, (struct sockaddr *)&at, sizeof at) || listen(fd, 8))
         return 1;
     for (int one; (one = accept(fd, 0, 0)) >= 0; close(one)) {
-        char first, line[4];
-        if (recv(one, &first, 1, MSG_PEEK) == 1 && read(one, line, 1) == 1 && recv(one, line + 1, 3, MSG_WAITALL) == 3)
-            if (first == 'd' && line[0] == 'd' && line[1] == 'e' && line[2] == 'l')
+        char line[4];
+        if (read(one, line, 1) == 1 && recv(one, line + 1, 3, MSG_WAITALL) == 3)
+            if (line[0] == 'd' && line[1] == 'e' && line[2] == 'l')
                 race();
         write(one, "ok\n", 3);
     }

@@ -51,6 +51,15 @@ impl Input {
         contents(&self.program()) != self.contents
     }
 
+    /// Whether another input is this one, but for what the files hold that the arguments name.
+    pub fn is_like(&self, other: &Input) -> bool {
+        let with_these_files = Input {
+            contents: self.contents.clone(),
+            ..other.clone()
+        };
+        self.program == other.program && self.hash() == with_these_files.hash()
+    }
+
     /// The program and its arguments, as a shell takes them.
     pub fn command(&self) -> String {
         let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=+:,@%".contains(c);

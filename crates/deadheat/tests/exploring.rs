@@ -98,6 +98,16 @@ fn only_branch_pruning_loses_the_race_behind_a_mode_that_is_read_later() {
     }
 }
 
+#[test]
+fn inputs_by_chance_are_made_with_pruning_too() {
+    let place = Place::new("chance");
+    let source = include_str!("../../../cases/c/inputs/word_by_hash.c");
+    let opaque = source.replace("hash(word) != hash(words[2])", "strcoll(word, words[2])");
+    place.build("word", &opaque);
+    place.write("in", "help");
+    assert_eq!(pruned(&place, "./word", "race-safe", &["--stdin", "in"]).1.len(), 1);
+}
+
 /// Input that only decides what nobody reads any more, in a loop, with output, beside a lock.
 const IDLE_CHOICES: &str = "#include <pthread.h>\n#include <stdio.h>\n#include <stdlib.h>\n\
     static int seen[8], count; static pthread_mutex_t m = PTHREAD_MUTEX_INITIALIZER;\n\
@@ -196,13 +206,14 @@ fn findings_of_random_programs_are_the_same_with_pruning() {
     let place = Place::new("random");
     place.build("program_0", &text);
     let (mut inputs, mut turns) = ([0, 0], 0);
+    let whole = ["--search", "depth-first", "--budget", "60m"];
     for n in 0..programs {
         let name = format!("program_{n}");
         if n > 0 {
             std::fs::hard_link(place.join("program_0"), place.join(&name)).unwrap();
         }
         let name = format!("./{name}");
-        let [off, safe] = ["off", "race-safe"].map(|mode| pruned(&place, &name, mode, &["--search", "depth-first"]));
+        let [off, safe] = ["off", "race-safe"].map(|mode| pruned(&place, &name, mode, &whole));
         assert_eq!(off.1, safe.1, "{name}:\n{text}");
         inputs[0] += off.0;
         inputs[1] += safe.0;

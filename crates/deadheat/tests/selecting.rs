@@ -713,6 +713,11 @@ fn a_file_that_has_changed_is_another_input_and_what_was_found_is_kept() {
     place.write("file", "a");
     let (_, replayed) = place.run(&["replay", "F1"]);
     assert!(replayed.contains("with_a"), "{replayed}");
+    // As if the program wrote the file.
+    place.run(&["detect", "--store", "two", "--", "./reads", "file"]);
+    place.write("file", "aa");
+    let (status, confirmed) = place.run(&["confirm", "--store", "two", "--", "./reads", "file"]);
+    assert_eq!(status, 1, "{confirmed}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! No branch tells those inputs apart, so the path gets one: before a thread's address is fixed, it asks whether that is the
 //! address which another thread has fixed. The search turns it like any other. Each statement counts once for each thread.
 
-use crate::expression::{Expr, Store, Test, mixed};
+use crate::expression::{Expr, Op, Store, Test, mixed};
 use crate::path::{Constraint, Kind};
 
 /// Addresses further apart are taken to be of different objects, and smaller numbers to be lengths.
@@ -11,6 +11,8 @@ const NEAR: u64 = 1 << 16;
 /// Statements of a path that take part, and earlier ones that each is compared with.
 const MOST: usize = 256;
 const COMPARED: usize = 8;
+/// Bits in which addresses may differ: first it is asked for one word, since sizes may differ, then for one address.
+const IGNORED: [u64; 2] = [7, 0];
 
 /// The addresses that were fixed so far.
 #[derive(Debug, Default)]
@@ -33,26 +35,23 @@ impl Aliases {
             return Vec::new();
         }
         let is_near = |f: &&Fixed| f.thread != thread && f.value.abs_diff(value) < NEAR;
-        let asked = |other: &Fixed| {
-            let condition = store.compare(Test::Eq, other.address, address);
-            store.constant(condition).is_none().then_some(Constraint {
-                site: mixed(site ^ mixed(other.site)),
-                condition,
-                about: condition,
-                taken: other.value == value,
-                kind: Kind::Alias,
-                place: 0,
-                ..*pin
-            })
-        };
-        let made = self
-            .0
-            .iter()
-            .rev()
-            .filter(is_near)
-            .take(COMPARED)
-            .filter_map(asked)
-            .collect();
+        let mut made = Vec::new();
+        for other in self.0.iter().rev().filter(is_near).take(COMPARED) {
+            for ignored in IGNORED {
+                let bits = store.constant_of(ignored, 64);
+                let [a, b] = [other.address, address].map(|address| store.binary(Op::Or, address, bits));
+                let condition = store.compare(Test::Eq, a, b);
+                made.extend(store.constant(condition).is_none().then_some(Constraint {
+                    site: mixed(site ^ mixed(other.site ^ ignored)),
+                    condition,
+                    about: condition,
+                    taken: other.value | ignored == value | ignored,
+                    kind: Kind::Alias,
+                    place: 0,
+                    ..*pin
+                }));
+            }
+        }
         self.0.push(Fixed {
             thread,
             site,

@@ -84,7 +84,7 @@ impl Runner<'_> {
                 room: self.room,
                 longest: self.longest,
                 most_arguments: self.most_arguments,
-                touches: self.how.prune == Prune::RaceSafe,
+                touches: self.how.prune == Prune::RaceSafe && !hits_alone,
                 hits_alone,
                 largest_file: self.files.largest(),
                 files: self.files.longest(program, self.room),

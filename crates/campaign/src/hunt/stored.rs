@@ -19,10 +19,7 @@ use std::sync::Arc;
 pub(super) fn known(store: &Store, input: &Input, labels: &[String]) -> Result<(), HuntError> {
     for label in labels {
         let owners = store.owners(label)?;
-        if owners
-            .iter()
-            .any(|o| o.program == input.program && o.hash() == input.hash())
-        {
+        if owners.iter().any(|owner| input.is_like(owner)) {
             continue;
         }
         return Err(HuntError::Label(match owners.first() {
@@ -40,10 +37,16 @@ impl Work<'_> {
         labels: &[String],
         phase: &mut PhaseOne,
     ) -> (Vec<Candidate>, Vec<WaitingCycle>) {
-        let stored = self
-            .store
-            .suspicions(self.input.program, self.input.hash())
-            .unwrap_or_default();
+        // A suspicion is judged anew, so it may be of files that have changed since: the program may have written them.
+        let earlier = self.store.inputs().unwrap_or_default();
+        let alike = earlier.iter().filter(|earlier| self.input.is_like(earlier));
+        let of = |input: &Input| self.store.suspicions(input.program, input.hash()).unwrap_or_default();
+        let stored = [self.input]
+            .into_iter()
+            .chain(alike)
+            .map(of)
+            .find(|all| !all.is_empty());
+        let stored = stored.unwrap_or_default();
         if stored.is_empty() {
             self.notices
                 .push("no suspicions are stored for this program and input; run `deadheat detect` first".into());

@@ -78,6 +78,9 @@ fn from_store(arguments: &Arguments) -> Result<(Input, Execution, Option<Finding
         .input(execution.program, execution.input)?
         .ok_or_else(|| Error::NoInput(arguments.id.clone()))?;
     replay::unchanged(&input)?;
+    if input.has_other_files() {
+        anstream::eprintln!("deadheat: a file that the arguments name has changed since: the run may go otherwise");
+    }
     if let Some(name) = arguments.program.first() {
         same_program(&arguments.id, name, &input)?;
     }

@@ -30,6 +30,15 @@ pub fn is_model(name: &str) -> bool {
     name.starts_with(PREFIX)
 }
 
+/// Whether this is a call after which nothing may stand but its function's return.
+pub fn is_must_tail(i: Value) -> bool {
+    llvm!(
+        !i.is_null()
+            && !LLVMIsACallInst(i).is_null()
+            && LLVMGetTailCallKind(i) == llvm_sys::LLVMTailCallKind::LLVMTailCallKindMustTail
+    )
+}
+
 impl Concolic<'_> {
     /// Instruments a call or invoke.
     pub fn call_site(&mut self, i: Value, function: &str) {
@@ -71,6 +80,15 @@ impl Concolic<'_> {
         let given = self.given(&arguments, may_be_foreign);
         if let Some(given) = given {
             self.pass_arguments(i, callee, &arguments, given);
+        }
+        if is_must_tail(i) {
+            // What the callee returns has its name, not the caller's: it is concrete there.
+            if let Some(given) = given.filter(|_| is_used) {
+                self.guarded(given, i, || {
+                    self.call("dh_sym_lost", self.ir.void, &[]);
+                });
+            }
+            return;
         }
         self.take_result(i, callee);
         if let Some(given) = given.filter(|_| may_be_foreign) {

@@ -2,6 +2,7 @@
 
 use super::Concolic;
 use super::branches::{self, Branches};
+use super::calls::is_must_tail;
 use super::slots::{self, ARGUMENTS, Slots};
 use super::touches;
 use crate::ir::{self, Ir, Value, llvm};
@@ -64,13 +65,17 @@ pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, function: Val
             }
             LLVMCall | LLVMInvoke | LLVMCallBr => {
                 work.call_site(i, &name);
-                if touches {
+                if touches && is_must_tail(i) {
+                    work.position(i);
+                    work.call("dh_sym_opaque", ir.void, &[]);
+                } else if touches {
                     work.calls(i, &name, branches, calls);
                     calls += 1;
                     // Intrinsics that access memory are told apart by it, as loads and stores are.
                     decisions += 1;
                 }
             }
+            LLVMRet if is_must_tail(llvm!(LLVMGetPreviousInstruction(i))) => {}
             LLVMRet => work.returns(i, function),
             LLVMBr if branches::is_conditional(i) => {
                 work.branch(branches, i, &name, site, covers);

@@ -2,7 +2,8 @@
 //!
 //! As with random bytes, the plan's values are put over what was received, in every build. So it must be sure that any
 //! bytes could have come, and the other end is not the program's own: the run has a client, and the program accepted the
-//! connection before it connected to anything or started another process.
+//! connection before it connected to anything. And no byte may be seen twice, since stdio, `splice` and other processes see it
+//! as it came: a connection is no input any more once the program peeks at it or starts another process.
 
 use super::nodes::on;
 use super::sources::supply_from;
@@ -33,12 +34,31 @@ pub fn connects() {
     CONNECTIONS.get().connects = true;
 }
 
+/// Before a call that sends or receives with these flags.
+pub fn used(fd: c_int, flags: c_int) {
+    if flags & libc::MSG_FASTOPEN != 0 {
+        connects();
+    }
+    if flags & libc::MSG_PEEK != 0 {
+        let accepted = CONNECTIONS.get().accepted.iter_mut();
+        accepted
+            .filter(|(known, _)| *known == file(fd))
+            .for_each(|(_, taken)| *taken = MOST_BYTES);
+    }
+}
+
+/// In a child process.
+pub fn forked() {
+    connects();
+    CONNECTIONS.get().accepted.clear();
+}
+
 /// After `accept`, with its result.
 pub fn accepted(fd: c_int) -> c_int {
     let all = CONNECTIONS.get();
     let of_connection = |(number, _): &(u32, _)| source::split(*number).0 == source::CONNECTION;
     let is_wanted = on() || crate::start::plan().is_some_and(|plan| plan.values.iter().any(of_connection));
-    let is_client = crate::peer::present() && !all.connects && !crate::token::scheduler().others;
+    let is_client = crate::peer::present() && !all.connects;
     if fd >= 0 && is_wanted && is_client && all.accepted.len() < MOST {
         all.accepted.push((file(fd), 0));
     }
@@ -51,7 +71,8 @@ pub fn accepted(fd: c_int) -> c_int {
 /// The parts are writable.
 pub unsafe fn received(fd: c_int, parts: &[iovec], got: isize, flags: c_int) {
     let accepted = &mut CONNECTIONS.get().accepted;
-    if accepted.is_empty() || got <= 0 || flags & (libc::MSG_OOB | libc::MSG_ERRQUEUE) != 0 {
+    let is_stream = flags & (libc::MSG_OOB | libc::MSG_ERRQUEUE) == 0;
+    if accepted.is_empty() || got <= 0 || !is_stream || crate::token::scheduler().others {
         return;
     }
     let socket = file(fd);
@@ -74,9 +95,7 @@ pub unsafe fn received(fd: c_int, parts: &[iovec], got: isize, flags: c_int) {
         };
         offset += here as u32;
     }
-    if flags & libc::MSG_PEEK == 0 {
-        *taken = end;
-    }
+    *taken = end;
 }
 
 /// The same of one buffer; gives `got`.

@@ -90,6 +90,7 @@ extern "C" fn in_child() {
     observe::forked(t.id);
     crate::event_trace::forked();
     crate::concolic::forked();
+    crate::concolic::connections::forked();
 }
 
 /// Makes a child process.

@@ -16,6 +16,7 @@ use libc::c_int;
 
 /// Calls that never block go straight to the kernel.
 fn receive(t: &mut Thread, fd: c_int, flags: c_int, call: impl FnOnce() -> isize) -> isize {
+    connections::used(fd, flags);
     if flags & libc::MSG_DONTWAIT != 0 {
         point(Operation::External);
         crate::descriptors::settle();
@@ -29,6 +30,7 @@ fn receive(t: &mut Thread, fd: c_int, flags: c_int, call: impl FnOnce() -> isize
 
 /// Receives until the buffer is full, as `MSG_WAITALL` asks.
 unsafe fn receive_all(t: &mut Thread, fd: c_int, buffer: *mut c_void, len: usize, flags: c_int) -> isize {
+    connections::used(fd, flags);
     let mut done = 0;
     while done < len {
         // SAFETY: the rest of the caller's buffer.
@@ -62,6 +64,7 @@ unsafe fn send_to(
     to: *const c_void,
     to_len: u32,
 ) -> isize {
+    connections::used(fd, flags);
     // SAFETY: the caller's data, from an offset within it.
     let call = |at: usize, n: usize| unsafe { sys!(libc::SYS_sendto, fd, data.byte_add(at), n, flags, to, to_len) };
     if flags & libc::MSG_DONTWAIT != 0 {
@@ -150,6 +153,7 @@ interpose! {
         send_to(t, fd, data, len, flags, to, to_len)
     }
     fn sendmsg(t; fd: c_int, message: *const c_void, flags: c_int) -> isize {
+        connections::used(fd, flags);
         if !(*message.cast::<libc::msghdr>()).msg_control.is_null() {
             // Descriptors may go with it.
             inside::shared();
@@ -169,6 +173,7 @@ interpose! {
         receive(t, fd, flags, || sys!(libc::SYS_recvmmsg, fd, messages, count, flags | libc::MSG_WAITFORONE, time)) as c_int
     }
     fn sendmmsg(t; fd: c_int, messages: *mut c_void, count: u32, flags: c_int) -> c_int {
+        connections::used(fd, flags);
         inside::shared();
         writes(t, fd, 1, false, |_, _| sys!(libc::SYS_sendmmsg, fd, messages, count, flags)) as c_int
     }
