@@ -55,6 +55,10 @@ fn the_papers_example_has_four_paths() {
 
 /// Explores a program in a way of pruning: how many inputs, suspicions and cancelled turns there were.
 fn pruned(place: &Place, program: &str, mode: &str, more: &[&str]) -> (u64, BTreeSet<String>, u64) {
+    // What earlier explorations found would be told again. The flavours, in a directory, stay.
+    for entry in std::fs::read_dir(place.join(".deadheat")).into_iter().flatten() {
+        let _ = std::fs::remove_file(entry.unwrap().path());
+    }
     let arguments = ["explore", "--anew", "--prune", mode, "--quiet", "--format", "json"];
     let (_, told) = place.run(&[&arguments, more, &["--", program]].concat());
     let report = json(&told);
@@ -206,14 +210,13 @@ fn findings_of_random_programs_are_the_same_with_pruning() {
     let place = Place::new("random");
     place.build("program_0", &text);
     let (mut inputs, mut turns) = ([0, 0], 0);
-    let whole = ["--search", "depth-first", "--budget", "60m"];
     for n in 0..programs {
         let name = format!("program_{n}");
         if n > 0 {
             std::fs::hard_link(place.join("program_0"), place.join(&name)).unwrap();
         }
         let name = format!("./{name}");
-        let [off, safe] = ["off", "race-safe"].map(|mode| pruned(&place, &name, mode, &whole));
+        let [off, safe] = ["off", "race-safe"].map(|mode| pruned(&place, &name, mode, &["--search", "depth-first"]));
         assert_eq!(off.1, safe.1, "{name}:\n{text}");
         inputs[0] += off.0;
         inputs[1] += safe.0;
