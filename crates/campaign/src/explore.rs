@@ -9,8 +9,10 @@
 //! interrupt. With `runs` set
 //! there is no clock in it.
 
+mod aiming;
 mod bad_ends;
 mod growth;
+mod hunting;
 mod input_files;
 mod kept;
 mod mutating;
@@ -20,16 +22,17 @@ mod telling;
 pub use kept::KeptExploration;
 
 use crate::coverage::{self, Coverage};
-use crate::explored_input::told;
-use crate::hunt::{Extent, Hunt, HuntError, Options, hunt};
+use crate::hunt::{Hunt, HuntError, Options};
 use crate::phase_one::{Ending, PhaseOne};
 use crate::progress::Progress;
 use crate::site_index::SiteIndex;
 use crate::store::{self, Store, StoreError};
+use aiming::Aims;
 use deadheat_confirm::{Isolation, Oracle, Program, Stage, StageOptions};
 pub use deadheat_explore::{Bounds, Order, Prune};
 use deadheat_explore::{Next, Own, Path, Prover, Search, Side, sat_solver::SatSolver};
-use deadheat_report::finding::{self, Finding, Report, Stats};
+use deadheat_report::finding::{self, Report};
+use hunting::{Judged, merge};
 use input_files::InputFiles;
 use mutating::Mutating;
 use std::collections::BTreeSet;
@@ -90,11 +93,6 @@ const LIMIT: Duration = Duration::from_secs(10);
 const SUSPECTED_HANG: u64 = 40;
 /// Arguments that may be added.
 const MORE_ARGUMENTS: u32 = 4;
-/// Inputs that are hunted with; what is beyond is counted.
-const MOST_HUNTED: usize = 64;
-/// Undirected runs with an input, unless a number is asked for or its run woke a waiting thread: what loses a signal may
-/// be rare.
-const WALKS: u32 = 40;
 
 /// One input and what its runs brought.
 struct Explored {
@@ -120,8 +118,10 @@ struct Explorer<'a> {
     suspected: BTreeSet<String>,
     /// Inputs that took a branch side that none before had taken: they are stored.
     kept: Vec<usize>,
-    /// Inputs with new suspicions.
+    /// Inputs with new suspicions, and those that reach warnings.
     hunted: Vec<usize>,
+    aims: Aims,
+    judged: Judged,
     /// Those of them in whose run no waiting thread was woken.
     wakeless: BTreeSet<usize>,
     /// Bad ends, each kind once, with its input.
@@ -190,6 +190,8 @@ pub fn explore(program: Program, options: &Options, how: &Exploration) -> Result
         suspected: BTreeSet::new(),
         kept: Vec::new(),
         hunted: Vec::new(),
+        aims: Aims::new(&options.warnings, &how.flavour, &coverage),
+        judged: Judged::default(),
         wakeless: BTreeSet::new(),
         bad: Vec::new(),
         coverage,
@@ -209,7 +211,8 @@ pub fn explore(program: Program, options: &Options, how: &Exploration) -> Result
     explorer.files = InputFiles::of(&program, options.setup.is_some(), &explorer.plain.isolation);
     let kept = explorer.at_store(&program, |explorer, store| {
         explorer.notices.extend(store.warnings.iter().cloned());
-        if how.anew {
+        // What the runs of an earlier one have reached is not kept.
+        if how.anew || !options.warnings.is_empty() {
             Ok(None)
         } else {
             explorer.kept(store, &program)
@@ -282,64 +285,18 @@ impl Explorer<'_> {
     fn report(mut self, given: &Program) -> Result<Hunt, HuntError> {
         let directory = self.directory(given);
         let store = Store::open(&directory)?;
-        let mut findings = self.bad_findings(&store, given);
+        self.judge_bad_ends(&store, given);
         self.keep(&store, given)?;
-        let mut trouble = None;
-        let mut stats = Stats::default();
-        let hunted = std::mem::take(&mut self.hunted);
-        if hunted.len() > MOST_HUNTED {
-            self.notices.push(format!(
-                "{} inputs brought suspicions; {MOST_HUNTED} of them were hunted with",
-                hunted.len()
-            ));
-        }
-        let all = hunted.len().min(MOST_HUNTED);
         drop(store);
-        for (n, number) in hunted.iter().take(all).enumerate() {
-            let program = self.inputs[*number].program.clone();
-            let left = self
-                .options
-                .budget
-                .map(|b| b.saturating_sub(self.begun.elapsed()) / (all - n) as u32);
-            if left.is_some_and(|l| l.is_zero()) && self.options.runs.is_none() || self.plain.interrupted() {
-                stats.stopped = Some("the budget is used up".into());
-                self.notices.push(format!(
-                    "{} inputs that brought suspicions were not looked at further; the next exploration goes on with them",
-                    all - n
-                ));
-                break;
-            }
-            let options = Options {
-                extent: if self.how.confirm { Extent::Hunt } else { Extent::Detect },
-                budget: left,
-                walks: self.options.walks.or(self.wakeless.contains(number).then_some(WALKS)),
-                ..self.options.clone()
-            };
-            let input = options.input(&program)?;
-            let input_told = (*number > 0).then(|| told(input.id(), given, &program));
-            match hunt(program, &options) {
-                Ok(hunt) => {
-                    trouble = trouble.or(hunt.trouble);
-                    add(&mut stats, &hunt.report.stats);
-                    for notice in hunt.report.notices {
-                        if !self.notices.contains(&notice) {
-                            self.notices.push(notice);
-                        }
-                    }
-                    for finding in hunt.report.findings {
-                        merge(
-                            &mut findings,
-                            Finding {
-                                input: finding.input.or(input_told.clone()),
-                                ..finding
-                            },
-                        );
-                    }
-                }
-                Err(HuntError::Interrupted) => break,
-                Err(error) => self.notices.push(format!("input {}: {error}", input.id())),
-            }
-        }
+        self.hunt_with_the_rest(given)?;
+        let Judged {
+            mut findings,
+            mut stats,
+            trouble,
+            ..
+        } = std::mem::take(&mut self.judged);
+        self.aims.unreached().for_each(|warning| merge(&mut findings, warning));
+        self.notices.extend(self.aims.told());
         self.progress.finish();
         stats.runs += self.runs;
         stats.exploration = Some(self.figures());
@@ -367,23 +324,5 @@ impl Explorer<'_> {
             store: Some(directory),
             handed_on: Default::default(),
         })
-    }
-}
-
-fn add(total: &mut Stats, one: &Stats) {
-    total.runs += one.runs;
-    total.schedules += one.schedules;
-    total.candidates += one.candidates;
-    total.settled += one.settled;
-    total.inconclusive += one.inconclusive;
-    total.stopped = total.stopped.take().or_else(|| one.stopped.clone());
-}
-
-/// The stronger verdict stands.
-fn merge(all: &mut Vec<Finding>, finding: Finding) {
-    match all.iter_mut().find(|f| f.fingerprint == finding.fingerprint) {
-        Some(known) if known.verdict >= finding.verdict => {}
-        Some(known) => *known = finding,
-        None => all.push(finding),
     }
 }

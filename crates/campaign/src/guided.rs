@@ -5,7 +5,7 @@
 
 use crate::bad_end;
 use crate::explored_input::told;
-use crate::hunt::{Earlier, HandedOn, Hunt, HuntError, Options, hunt};
+use crate::hunt::{Earlier, FAILED_FAST, HandedOn, Hunt, HuntError, Options, hunt};
 use crate::inputs;
 use crate::left_out::{self, Reading};
 use crate::measuring::{Inputs, measure};
@@ -141,14 +141,14 @@ pub fn over_inputs(
             ));
             break;
         }
-        let options = Options {
+        let own = Options {
             budget: left.or(options.budget),
             functions: functions.as_ref().map(|chosen| inputs.watched(input, chosen).into()),
             earlier: earlier.clone(),
             ..options.clone()
         };
-        let hunted = hunt(input.program.clone(), &options);
-        drop(options);
+        let hunted = hunt(input.program.clone(), &own);
+        drop(own);
         match hunted {
             Ok(hunt) => {
                 hand_on(Arc::make_mut(&mut earlier), &hunt, full);
@@ -159,6 +159,10 @@ pub fn over_inputs(
                 found.notices.push(format!("input {}: {error}", input.input.id()));
                 failed += 1;
             }
+        }
+        if found.findings.values().any(|f| options.is_enough(f.verdict)) {
+            found.stats.stopped = Some(FAILED_FAST.into());
+            break;
         }
         if found.interrupted {
             break;

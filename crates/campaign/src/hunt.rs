@@ -7,6 +7,7 @@
 mod always;
 mod earlier;
 mod early;
+mod first_proof;
 mod options;
 mod ordinary;
 mod results;
@@ -15,7 +16,7 @@ mod suppressed;
 mod suspects;
 
 pub use earlier::{Earlier, HandedOn};
-pub use options::{Extent, Hunt, HuntError, Options};
+pub use options::{Extent, FAILED_FAST, Hunt, HuntError, Options};
 
 use crate::candidate::Candidate;
 use crate::cause;
@@ -81,6 +82,7 @@ struct Work<'a> {
     left_out: Vec<String>,
     /// What was tried before phase 1 was done.
     early: early::Early,
+    first_proof: first_proof::FirstProof,
     /// What the user does not want to hear of.
     suppressed: suppressed::Suppressed,
 }
@@ -175,6 +177,7 @@ pub fn hunt(program: Program, options: &Options) -> Result<Hunt, HuntError> {
         causes: 0,
         left_out: Vec::new(),
         early: early::Early::default(),
+        first_proof: first_proof::FirstProof::default(),
         suppressed: suppressed::Suppressed::default(),
     };
     Ok(work.go())
@@ -203,9 +206,15 @@ fn rules(options: &Options) -> Rules {
     rules
 }
 
-impl Work<'_> {
+impl<'a> Work<'a> {
     fn stop(&self) -> bool {
-        self.stage.stopped()
+        self.stage.stopped() || self.has_enough()
+    }
+
+    /// Asks the same, and whether this moment has come.
+    fn until(&self, until: Option<Instant>) -> impl Fn() -> bool + Sync + use<'a> {
+        let (stage, enough) = (self.stage, self.first_proof.is_enough.clone());
+        move || stage.stopped() || enough.load(Ordering::Relaxed) || until.is_some_and(|until| Instant::now() >= until)
     }
 
     fn go(mut self) -> Hunt {
@@ -264,7 +273,13 @@ impl Work<'_> {
             .for_each(|c| c.suspicious = suspicious.clone());
         if self.options.extent != Extent::Detect {
             bad = self.bad_endings(&phase);
+            if !bad.is_empty() {
+                self.found(Verdict::Harmful);
+            }
             self.confirm_cycles(&cycles, &mut rings, &phase);
+            if rings.iter().any(|ring| ring.shown.is_some()) {
+                self.found(Verdict::Harmful);
+            }
             self.confirm(&candidates, &mut cases, &order, &phase, !suspects.cases.is_empty());
             self.confirm_suspects(&mut suspects, &mut candidates, &mut cases, &mut bad, &phase);
             let begun = Instant::now();
@@ -272,7 +287,9 @@ impl Work<'_> {
             self.exploring = begun.elapsed();
             explored.bad.retain(|e| !e.is_among(&bad));
             bad.append(&mut explored.bad);
-            self.minimise(&mut cases, &mut rings, &mut bad);
+            if !self.first_proof.is_early() {
+                self.minimise(&mut cases, &mut rings, &mut bad);
+            }
         }
         // What shows no more here stays the other input's.
         for index in shared.rev() {
@@ -335,7 +352,13 @@ impl Work<'_> {
                 break;
             }
             let started = Instant::now();
-            self.try_early(phase);
+            self.prove_early(phase);
+            if !self.has_enough() {
+                self.try_early(phase);
+            }
+            if !self.early.explored.bad.is_empty() {
+                self.found(Verdict::Harmful);
+            }
             self.confirming += started.elapsed();
         }
         if phase.whole == 0 && self.trouble.is_none() && !self.interrupted() {
@@ -436,8 +459,7 @@ impl Work<'_> {
         let judge = self.judge;
         let budget = self.options.budget.filter(|_| self.options.runs.is_none());
         let until = budget.map(|b| self.begun + (self.begun.elapsed() + b.saturating_sub(self.begun.elapsed()) / 3));
-        let stage = self.stage;
-        let stop = || stage.stopped() || until.is_some_and(|until| Instant::now() >= until);
+        let stop = self.until(until);
         let result = waiting_cycle::settle(judge, cases, self.jobs(), &stop);
         let tried = |case: &CycleCase| Tried {
             tries: case.tries,
@@ -472,13 +494,13 @@ impl Work<'_> {
     ) {
         let judge = self.judge;
         let jobs = self.jobs();
-        let stage = self.stage;
         let budget = self.options.budget.filter(|_| others && self.options.runs.is_none());
         let until = budget.map(|b| self.begun + (self.begun.elapsed() + b) / 2);
-        let stop = || stage.stopped() || until.is_some_and(|until| Instant::now() >= until);
+        let stop = self.until(until);
         let mut unsaved = None;
         let mut saved = HashSet::new();
         let mut keep = |cases: &[Case]| {
+            self.found_in(cases);
             let shown = self.newly_shown(candidates, cases, phase, &mut saved);
             unsaved = self.save_round(candidates, cases, shown).err().map(|e| e.to_string());
         };
@@ -496,7 +518,7 @@ impl Work<'_> {
     /// Undirected schedules, where no race harms: what is left then is what only an order of events shows. With a
     /// budget, for at most a third of what is left of it; of a long one only so much is kept as of a usual one.
     fn explore(&mut self, cases: &[Case], phase: &PhaseOne) -> Explored {
-        if self.options.extent != Extent::Hunt {
+        if self.options.extent != Extent::Hunt || self.has_enough() {
             return Explored::default();
         }
         if self.baseline.has_one_schedule() || self.is_harmed(cases) {

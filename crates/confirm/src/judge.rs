@@ -54,6 +54,28 @@ impl Judge<'_> {
         Ok(())
     }
 
+    /// One directed run beside the case's tries, for a proof alone: the pair is not watched after it has met. Only a run that
+    /// shows it counts as a try.
+    pub fn prove(&self, case: &mut Case) -> Result<(), RunError> {
+        let once = Targets {
+            rest_after: Some(0),
+            ..case.targets.clone()
+        };
+        let plan = self.rules.directed(&once, 0);
+        let run = match self.stage.run(&plan) {
+            Err(RunError::NoRuntime(_)) => return Ok(()),
+            other => other?,
+        };
+        let met = meetings(&case.targets, &run).next().is_some();
+        if !Outcome::of(&run).inconclusive() && (met || case.unordered(&run).is_some()) {
+            (case.tries, case.hits, case.reached) = (case.tries + 1, case.hits + 1, true);
+            case.met += u32::from(met);
+            case.note_directed(&plan, &run, true, true);
+            self.show(case, &plan, run)?;
+        }
+        Ok(())
+    }
+
     fn attempt(&self, case: &mut Case) -> Result<(), RunError> {
         let plan = self.rules.try_plan(case);
         let run = match self.stage.run(&plan) {

@@ -7,6 +7,7 @@
 //!   what it read and wrote between them; `aliases`: whether two threads' addresses are equal;
 //! - [`query`]: slicing by shared symbols, the model cache, and the re-check of every model;
 //! - [`mutation`]: inputs by chance; [`corpus`]: which input they are made of;
+//! - [`Flow`]: how far the sides of branches are from lines that are to be reached;
 //! - [`search`]: which branch to turn next; `novelty`: what is new about a path, and when others only repeat it;
 //!   `search/pruning`: which turns of a path another one stands for.
 //!
@@ -19,6 +20,7 @@ mod accesses;
 mod aliases;
 pub mod bit_blast;
 pub mod corpus;
+mod distance;
 pub mod evaluate;
 pub mod expression;
 pub mod mutation;
@@ -34,6 +36,7 @@ pub mod symbols;
 pub mod z3_solver;
 
 pub use corpus::Corpus;
+pub use distance::Flow;
 pub use evaluate::Assignment;
 pub use expression::{Expr, Store, Symbol};
 pub use mutation::Mutator;

@@ -6,7 +6,7 @@
 //! program that none went, each with those first whose turn was asked for least; repetitions come last and
 //! end the search when they show nothing (see `novelty`). Where a side of the program that no run has taken
 //! is infeasible on its path, the branches in the unsatisfiable core are turned next: so a number grows digit
-//! by digit towards the one that is compared with. What bounds it: wishes per turn, and per path.
+//! by digit towards the one that is compared with. Where it is aimed at lines, the nearer of two that promise the same comes first. What bounds it: wishes per turn, and per path.
 //!
 //! *Depth-first*: the deepest branch whose other side was not tried, as in the paper: every feasible path,
 //! each once. For programs with few paths, and where the tree itself is asked for.
@@ -33,6 +33,7 @@ use crate::path::{Constraint, Kind, Losses, Path};
 use crate::query::{Patience, Prover, Turned, before};
 use rustc_hash::{FxHashMap, FxHashSet, FxHasher};
 use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
@@ -182,6 +183,8 @@ pub struct Search {
     /// What the solver gave up soon and is asked again with patience, and the work on other questions since the last one.
     hard: BinaryHeap<Queued>,
     credit: u64,
+    /// See [`Search::aim`].
+    distances: FxHashMap<Side, u32>,
 }
 
 /// What the run of an input counts as work, in conflicts of the solver.
@@ -194,7 +197,8 @@ const HARD_SHARE: u64 = 4;
 
 #[derive(Debug)]
 struct Queued {
-    rank: (u32, i64, std::cmp::Reverse<u64>),
+    /// What it promises, how near it comes to what is aimed at, how seldom it was asked for, and its age.
+    rank: (u32, Reverse<u32>, i64, Reverse<u64>),
     /// The side in whose way this stands, if it is put forward for that.
     in_the_way: Option<Side>,
     wish: Rc<Wish>,
@@ -255,6 +259,7 @@ impl Search {
             held_back: Vec::new(),
             hard: BinaryHeap::new(),
             credit: 0,
+            distances: FxHashMap::default(),
         }
     }
 
@@ -301,6 +306,26 @@ impl Search {
         self.leads.clear();
         self.pruning.forget();
         (self.barren, self.grown) = (0, true);
+    }
+
+    /// From now on, of wishes that promise the same, those come first whose sides are nearest to something by these distances;
+    /// a side that has none is furthest.
+    pub fn aim(&mut self, distances: impl IntoIterator<Item = (Side, u32)>) {
+        if self.order == Order::DepthFirst {
+            return;
+        }
+        self.distances = distances.into_iter().collect();
+        self.begin_batch();
+        let heaps = [std::mem::take(&mut self.queue), std::mem::take(&mut self.hard)];
+        let ranked = |mut queued: Queued| {
+            queued.rank.1 = self.nearness(queued.in_the_way.unwrap_or(queued.wish.turn.0));
+            queued
+        };
+        [self.queue, self.hard] = heaps.map(|heap| heap.into_iter().map(ranked).collect());
+    }
+
+    fn nearness(&self, side: Side) -> Reverse<u32> {
+        Reverse(self.distances.get(&side).copied().unwrap_or(u32::MAX))
     }
 
     /// The run that was added last brought something that its path does not show.
@@ -432,6 +457,7 @@ impl Search {
                     continue;
                 }
                 self.known.insert(other);
+                let near = self.nearness(turn.0);
                 let asked = self.asked.entry((turn, wish.is_repetition)).or_default();
                 if self.order == Order::Generational && (made >= self.bounds.per_path || *asked >= self.bounds.per_side)
                 {
@@ -443,10 +469,10 @@ impl Search {
                     made += 1;
                     self.number += 1;
                     let rank = match self.order {
-                        Order::Generational => (class, -i64::from(*asked), std::cmp::Reverse(self.number)),
+                        Order::Generational => (class, near, -i64::from(*asked), Reverse(self.number)),
                         Order::DepthFirst => {
-                            let age = std::cmp::Reverse(u64::MAX - self.number);
-                            (rank::NEW_WAY, i64::from(position), age)
+                            let age = Reverse(u64::MAX - self.number);
+                            (rank::NEW_WAY, Reverse(0), i64::from(position), age)
                         }
                     };
                     let wish = Rc::new(wish);

@@ -8,6 +8,7 @@ use crate::units::Unit;
 use crate::watched_functions::{self, Treatment};
 use crate::watched_statements::{self, Extent, Statement, Watched};
 use crate::{debug_location, inline_assembly, kept_bitcode, seen_functions, shim};
+use deadheat_model::SiteKind;
 use deadheat_wire::object::UNIT_OPAQUE_ASSEMBLY;
 use llvm_sys::core::*;
 use llvm_sys::prelude::*;
@@ -65,16 +66,15 @@ pub unsafe extern "C" fn dh_instrument(module: LLVMModuleRef) {
                 if watched.opaque_assembly {
                     unit.flags |= UNIT_OPAQUE_ASSEMBLY;
                 }
-                if !watched.is_empty() {
-                    unit.functions += 1;
-                    two_bodies(
-                        &ir,
-                        &mut tables,
-                        function,
-                        n,
-                        &mut watched,
-                        treatment == Treatment::Both && !symbolic,
-                    );
+                if watched.is_empty() {
+                    continue;
+                }
+                unit.functions += 1;
+                if symbolic {
+                    scheduled_body(&ir, &mut tables, function, n, &mut watched);
+                } else {
+                    let clone = treatment == Treatment::Both;
+                    two_bodies(&ir, &mut tables, function, n, &mut watched, clone);
                 }
             }
         }
@@ -106,7 +106,8 @@ fn synchronises(function: Value) -> bool {
     })
 }
 
-fn two_bodies(ir: &Ir, tables: &mut Tables, plain: Value, n: usize, watched: &mut Watched, clone: bool) {
+/// Gives a function and its statements their rows; its symbol, and the row of its entry.
+fn describe(ir: &Ir, tables: &mut Tables, plain: Value, n: usize, watched: &mut Watched) -> (String, u32) {
     let name = symbol(plain, n);
     tables.begin_function(&name);
     let entry = tables.add_entry(plain);
@@ -115,6 +116,24 @@ fn two_bodies(ir: &Ir, tables: &mut Tables, plain: Value, n: usize, watched: &mu
         statement.desc = tables.add(statement);
     }
     llvm!(shim::dh_forget_memory_attributes(plain));
+    (name, entry)
+}
+
+/// The one body of the symbolic flavour, which is only scheduled: sites where it synchronises. Its loops count by themselves, so
+/// that a short run need not copy pages of code to switch them on.
+fn scheduled_body(ir: &Ir, tables: &mut Tables, function: Value, n: usize, watched: &mut Watched) {
+    let is_needed = |s: &Statement| s.kind.is_atomic() || !s.kind.is_access();
+    watched.statements.retain(is_needed);
+    let (name, _) = describe(ir, tables, function, n, watched);
+    let is_loop = |s: &Statement| s.kind == SiteKind::BackEdge;
+    let (loops, others): (Vec<Statement>, Vec<_>) = watched.statements.iter().copied().partition(is_loop);
+    let body = PlainBody::new(ir, tables, &name);
+    others.iter().for_each(|statement| body.site(statement));
+    Detector::new(ir, tables).instrument(function, &loops, false);
+}
+
+fn two_bodies(ir: &Ir, tables: &mut Tables, plain: Value, n: usize, watched: &mut Watched, clone: bool) {
+    let (name, entry) = describe(ir, tables, plain, n, watched);
     // The clone is made before the plain body gets its sites.
     let detecting = if clone {
         detecting_body(ir, tables, plain, &watched.statements)

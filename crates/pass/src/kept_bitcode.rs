@@ -52,9 +52,14 @@ pub fn write(module: LLVMModuleRef) {
     let mut head = BITCODE_MAGIC.to_vec();
     head.extend((piece.len() as u64).to_le_bytes());
     head.extend(piece);
+    append_unloaded(module, BITCODE, &head);
+}
+
+/// Puts bytes into a section that is not loaded.
+pub fn append_unloaded(module: LLVMModuleRef, section: &str, bytes: &[u8]) {
     let text = format!(
-        ".pushsection {BITCODE},\"\",@progbits\n.ascii \"{}\"\n.popsection\n",
-        escaped(&head)
+        ".pushsection {section},\"\",@progbits\n.ascii \"{}\"\n.popsection\n",
+        escaped(bytes)
     );
     llvm!(LLVMAppendModuleInlineAsm(module, text.as_ptr().cast(), text.len()));
 }

@@ -195,6 +195,7 @@ fn look_up(address: u64, code: Code, order: [MemoryOrder; 2]) -> &'static CallSi
                 size: code.size(),
                 target: on == Some(true),
                 passes: false,
+                covered: None,
             },
             on: on.is_some(),
             function: Cell::new(None),

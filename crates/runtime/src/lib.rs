@@ -42,6 +42,7 @@ mod granules;
 mod hazards;
 mod heap;
 mod held;
+mod hot_targets;
 mod images;
 mod inside;
 mod intercept;

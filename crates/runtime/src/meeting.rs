@@ -8,32 +8,39 @@
 use crate::held::Held;
 use crate::targets::Place;
 use crate::{annotations, memory, observe, stack, targets};
+use alloc::collections::btree_map::{BTreeMap, Entry};
 use alloc::vec::Vec;
 use deadheat_model::{Access, AccessKind, SiteKind, ThreadId};
 use deadheat_schedule::Met;
 use deadheat_wire::plan::StopAt;
 use deadheat_wire::record::{Meeting, Record, Witness};
 
-/// How far a thread is with its access.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Stage {
-    Standing,
-    LetGo,
-    Made,
-}
-
 struct Open {
     meeting: Meeting,
-    stages: [(ThreadId, Stage); 2],
+    /// How many of its two accesses are still to be made.
+    to_come: u8,
+}
+
+/// The open meetings of a thread's access, by their keys. One that stands for long is met again and again.
+#[derive(Clone, Default)]
+struct Part {
+    standing: Vec<u32>,
+    let_go: Vec<u32>,
 }
 
 struct Meetings {
-    open: Vec<Open>,
+    open: BTreeMap<u32, Open>,
+    /// The last key. Meetings' own numbers may begin anew in a child process.
+    key: u32,
+    /// By thread.
+    parts: Vec<Part>,
     stop_at: Option<StopAt>,
 }
 
 static MEETINGS: Held<Meetings> = Held::new(Meetings {
-    open: Vec::new(),
+    open: BTreeMap::new(),
+    key: 0,
+    parts: Vec::new(),
     stop_at: None,
 });
 
@@ -70,9 +77,14 @@ pub fn met(met: &Met, step: u64) {
     };
     let held = meeting.arriving.held.iter().chain(&meeting.postponed.held);
     memory::tell(held.map(|h| h.object));
-    let stages = [(arriving, Stage::Standing), (postponed, Stage::Standing)];
     let meetings = MEETINGS.get();
-    meetings.open.push(Open { meeting, stages });
+    meetings.key += 1;
+    meetings.open.insert(meetings.key, Open { meeting, to_come: 2 });
+    for thread in [arriving, postponed].map(ThreadId::index) {
+        let threads = meetings.parts.len().max(thread + 1);
+        meetings.parts.resize(threads, Part::default());
+        meetings.parts[thread].standing.push(meetings.key);
+    }
     if matches!(meetings.stop_at, Some(StopAt::FirstRace)) || meetings.stop_at == Some(StopAt::Meeting(number)) {
         stop();
     }
@@ -122,49 +134,44 @@ pub fn witness(place: &Place) -> Witness {
     }
 }
 
-/// The thread's statement comes apart: it works on the value from before the meeting.
+/// The statement of the thread that was let go comes apart: it works on the value from before the meeting.
 pub fn torn(thread: ThreadId) {
-    let open = MEETINGS.get().open.iter_mut();
-    for open in open.filter(|o| o.stages.iter().any(|s| s.0 == thread)) {
-        open.meeting.torn = true;
+    for Open { meeting, .. } in MEETINGS.get().open.values_mut() {
+        meeting.torn |= [&meeting.arriving, &meeting.postponed]
+            .iter()
+            .any(|w| w.access.thread == thread);
     }
 }
 
 /// The thread may make its access.
 pub fn left(thread: ThreadId) {
-    advance(thread, Stage::Standing, Stage::LetGo);
+    if let Some(part) = MEETINGS.get().parts.get_mut(thread.index()) {
+        part.let_go.append(&mut part.standing);
+    }
 }
 
 /// The thread came to another event, so its last access is made.
 #[inline]
 pub fn event(thread: ThreadId) {
-    let meetings = MEETINGS.get();
-    if meetings.open.is_empty() {
-        return;
-    }
-    advance(thread, Stage::LetGo, Stage::Made);
-    let mut at = 0;
-    while at < meetings.open.len() {
-        if meetings.open[at].stages.iter().all(|s| s.1 == Stage::Made) {
-            let mut open = meetings.open.remove(at);
-            let (a, p) = (open.meeting.arriving.access.bytes, open.meeting.postponed.access.bytes);
-            let start = a.start.max(p.start);
-            let end = (a.start + a.len).min(p.start + p.len);
-            open.meeting.after = memory::peek(start, end.saturating_sub(start));
-            crate::report::write(&Record::Meeting(open.meeting));
-        } else {
-            at += 1;
-        }
+    let part = MEETINGS.get().parts.get_mut(thread.index());
+    if let Some(part) = part.filter(|part| !part.let_go.is_empty()) {
+        core::mem::take(&mut part.let_go).into_iter().for_each(made);
     }
 }
 
-fn advance(thread: ThreadId, from: Stage, to: Stage) {
-    for open in &mut MEETINGS.get().open {
-        for stage in &mut open.stages {
-            if *stage == (thread, from) {
-                stage.1 = to;
-            }
-        }
+/// One access of this meeting is made.
+fn made(key: u32) {
+    let Entry::Occupied(mut open) = MEETINGS.get().open.entry(key) else {
+        return;
+    };
+    open.get_mut().to_come -= 1;
+    if open.get().to_come == 0 {
+        let mut meeting = open.remove().meeting;
+        let (a, p) = (meeting.arriving.access.bytes, meeting.postponed.access.bytes);
+        let start = a.start.max(p.start);
+        let end = (a.start + a.len).min(p.start + p.len);
+        meeting.after = memory::peek(start, end.saturating_sub(start));
+        crate::report::write(&Record::Meeting(meeting));
     }
 }
 
@@ -173,7 +180,7 @@ pub fn exchanged(thread: ThreadId, success: bool) {
     if success {
         return;
     }
-    MEETINGS.get().open.retain(|open| {
+    MEETINGS.get().open.retain(|_, open| {
         let m = &open.meeting;
         let (mine, other) = match thread {
             t if m.arriving.access.thread == t => (&m.arriving.access, &m.postponed.access),
@@ -186,7 +193,7 @@ pub fn exchanged(thread: ThreadId, success: bool) {
 
 /// The run ends: writes what is open.
 pub fn finish() {
-    for open in MEETINGS.get().open.drain(..) {
+    for open in core::mem::take(&mut MEETINGS.get().open).into_values() {
         crate::report::write(&Record::Meeting(open.meeting));
     }
 }

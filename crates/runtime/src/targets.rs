@@ -12,7 +12,7 @@ use crate::held::Held;
 use crate::site::{self, Site};
 use crate::spin::{Locals, Lost, Spin};
 use crate::thread::Frame;
-use crate::{journal, meeting, observe, quarantine, tls, token, unordered};
+use crate::{hot_targets, journal, meeting, observe, quarantine, tls, token, unordered};
 use alloc::vec::Vec;
 use deadheat_model::{Access, ByteRange, Operation, SiteKind, ThreadId};
 use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC, FLAG_INEXACT, FLAG_SENT};
@@ -92,6 +92,7 @@ pub fn frame_of(thread: ThreadId) -> Frame {
 /// Two threads at target sites met: called by the scheduler before either goes on.
 pub fn met(met: &deadheat_schedule::Met, step: u64) {
     meeting::met(met, step);
+    hot_targets::met(met);
 }
 
 /// The running thread passed this many plain targets without a decision.
@@ -125,6 +126,9 @@ pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
                 return;
             }
             note_frame(frame);
+            if site.target && hot_targets::rests(site, address, len) {
+                return;
+            }
             if site.target && sure > 0 {
                 target(thread, site, address, len, frame);
             } else if kind.is_atomic() {

@@ -6,6 +6,7 @@
 //! - [`sites`]: the reader of those tables in a linked file;
 //! - [`server`]: what the tool and a server of runs say to each other;
 //! - [`lowering`]: what the tool and the worker that lowers bitcode say to each other;
+//! - [`flow`]: how control gets from branches to lines, as a symbolic flavour tells it;
 //! - [`channel`]: the file through which records pass, safe against a process that dies at any point.
 //!
 //! Architecture invariant: no unsafe and no I/O here; `no_std` with `alloc`.
@@ -16,6 +17,7 @@ extern crate alloc;
 
 pub mod calls;
 pub mod channel;
+pub mod flow;
 pub mod lowering;
 pub mod object;
 pub mod plan;
@@ -26,4 +28,4 @@ pub mod trace;
 
 /// Version of the layouts by which tool and runtime talk; parts that disagree refuse to work together by name. What the
 /// compiled code of a program holds has [`object::VERSION`].
-pub const VERSION: u32 = 22;
+pub const VERSION: u32 = 23;

@@ -140,7 +140,12 @@ pub struct Targets {
     pub lock_order: bool,
     /// A thread that stops at other statements too.
     pub stop: Option<Stop>,
+    /// Targets that meet after so many meetings, [`HOT`] if it is not said, are switched off for the rest of the run.
+    pub rest_after: Option<u32>,
 }
+
+/// See [`Targets::rest_after`].
+pub const HOT: u32 = 1 << 14;
 
 /// A thread that makes one access and no more: its next scheduling point comes as early as at one of these statements.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -477,8 +482,8 @@ mod tests {
         assert_eq!(
             (crate::VERSION, text.as_str()),
             (
-                22,
-                "160300000000000000000001a0c21ea09c01a09c018080a8b1e39fe7cb1701000000000100010000000000000000000100"
+                23,
+                "17030000000000000000000001a0c21ea09c01a09c018080a8b1e39fe7cb1701000000000100010000000000000000000100"
             )
         );
     }

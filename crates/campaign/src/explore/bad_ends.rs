@@ -9,18 +9,18 @@ use crate::store::{Execution, Store};
 use crate::token::Token;
 use deadheat_confirm::candidate::{BadRun, Rules};
 use deadheat_confirm::{Outcome, Program, Stage};
-use deadheat_report::Finding;
 use deadheat_wire::plan::Plan;
 
 /// The usual bound of a hang is many seconds of looping; so many times less to call it one.
 const HANG: u64 = 4;
 
 impl Explorer<'_> {
-    /// The findings of bad ends that repeat. The end of the budget, or an interrupt, does not lose them: each takes a run, or two.
-    pub(super) fn bad_findings(&mut self, store: &Store, given: &Program) -> Vec<Finding> {
-        let mut found = Vec::new();
+    /// Makes findings of the new bad ends that repeat. The end of the budget, or an interrupt, does not lose them: each takes a run, or two.
+    pub(super) fn judge_bad_ends(&mut self, store: &Store, given: &Program) {
         let mut unrepeated = 0;
-        for (number, ending, phase) in std::mem::take(&mut self.bad) {
+        while let Some((number, ending, phase)) = self.bad.get(self.judged.bad) {
+            let (number, ending, sites) = (*number, ending.clone(), phase.sites.clone());
+            self.judged.bad += 1;
             let program = &self.inputs[number].program.clone();
             let (Ok(mut stage), Ok(input)) = (self.plain.with(program.clone()), self.options.input(program)) else {
                 unrepeated += 1;
@@ -59,7 +59,7 @@ impl Explorer<'_> {
                 shown,
                 met: false,
             };
-            let mut finding = bad_end::crash(&mut Names::new(&phase.sites), &bad);
+            let mut finding = bad_end::crash(&mut Names::new(&sites), &bad);
             finding.input = (number > 0).then(|| told(input.id(), given, program));
             let execution = Execution {
                 program: input.program,
@@ -78,13 +78,12 @@ impl Explorer<'_> {
             if let Err(error) = kept {
                 self.notices.push(format!("a finding could not be stored: {error}"));
             }
-            found.push(finding);
+            self.judged.findings.push(finding);
         }
         if unrepeated > 0 {
             self.notices
                 .push(format!("{unrepeated} bad ends did not repeat, and are no findings"));
         }
-        found
     }
 
     /// A hang once more, with a bound that a long computation does not reach; other ends as they are.

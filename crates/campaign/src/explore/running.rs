@@ -136,7 +136,7 @@ impl Explorer<'_> {
     /// Explores until nothing is left, or it is to stop.
     pub(super) fn go(&mut self, given: &Program) {
         let mut saved = Instant::now();
-        while !self.stop() {
+        while !self.has_enough(given) && !self.stop() {
             let (programs, made_for) = self.batch();
             let left = !programs.is_empty();
             self.run_all(programs, made_for);
@@ -266,6 +266,7 @@ impl Explorer<'_> {
         let number = self.inputs.len();
         self.take(program, &path);
         let new = self.search.add(number as u32, path, made_for.as_ref());
+        self.aim(number, hits, !is_sequential);
         self.stale = if covers { 0 } else { self.stale + 1 };
         if covers {
             self.search.discovered();
@@ -347,7 +348,9 @@ impl Explorer<'_> {
             self.search.spare(number as u32);
         }
         if new {
-            self.hunted.push(number);
+            if !self.hunted.contains(&number) {
+                self.hunted.push(number);
+            }
             let ended = phase.ordinary.as_ref().and_then(|o| o.run.records.ended.as_ref());
             if ended.is_some_and(|ended| ended.wakes == 0) {
                 self.wakeless.insert(number);

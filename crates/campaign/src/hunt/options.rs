@@ -4,7 +4,7 @@ use super::{Earlier, HandedOn};
 use crate::input::Input;
 use crate::store::StoreError;
 use deadheat_confirm::{Client, Oracle, Program, ProgramError, RunError, StageError};
-use deadheat_model::SiteId;
+use deadheat_model::{SiteId, Verdict};
 use deadheat_report::{Finding, Report, Suppressions};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -34,6 +34,8 @@ pub struct Options {
     pub runs: Option<u32>,
     /// Most tries per candidate, if not as many as usual.
     pub tries: Option<u32>,
+    /// End as soon as something has this verdict, or a stronger one; a suspicion is never enough.
+    pub enough: Option<Verdict>,
     /// Runs without deadheat, to see how often the program fails by itself; 0: only the one that every hunt makes.
     pub plain: u32,
     /// Most undirected runs.
@@ -72,7 +74,15 @@ pub struct Options {
     pub earlier: Arc<Earlier>,
 }
 
+/// Why work ended that had [`Options::enough`].
+pub const FAILED_FAST: &str = "ended with the first finding (--fail-fast)";
+
 impl Options {
+    /// Whether a finding with this verdict ends the work.
+    pub fn is_enough(&self, verdict: Verdict) -> bool {
+        self.enough.is_some_and(|enough| verdict >= enough.max(Verdict::Real))
+    }
+
     /// A program as it is stored with these options.
     pub fn input(&self, program: &Program) -> std::io::Result<Input> {
         Ok(Input::of(program, self.setup.clone())?.served(self.client.clone(), self.follow))

@@ -1,7 +1,7 @@
 //! From cases to a report: findings described, labelled, stored, and joined with what is known already.
 
 use super::suspects::Suspects;
-use super::{Extent, HandedOn, Hunt, Work, ordinary};
+use super::{Extent, FAILED_FAST, HandedOn, Hunt, Work, ordinary};
 use crate::bad_end;
 use crate::candidate::{Candidate, Context};
 use crate::describe::Names;
@@ -15,6 +15,8 @@ use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use deadheat_report::finding::{self, AtomicityCandidate, Finding, Report, Stats};
+use deadheat_report::words::count;
+use deadheat_wire::plan::HOT;
 use deadheat_wire::record::FreedUseKind;
 
 /// What a hunt has judged.
@@ -113,6 +115,12 @@ impl Work<'_> {
         if cut > 0 {
             let told = format!("misuses of synchronisation: {cut} left out for want of room");
             self.notices.push(told);
+        }
+        if self.stage.rested() > 0 && !self.has_enough() {
+            self.notices.push(format!(
+                "in {} statements that went on meeting after {HOT} meetings or more were not watched to the end; later tries watch longer (--tries)",
+                count(self.stage.rested(), "run")
+            ));
         }
         let mut seen = std::collections::HashSet::new();
         found.retain(|(f, _)| seen.insert(f.fingerprint.clone()));
@@ -301,6 +309,7 @@ impl Work<'_> {
             () if self.interrupted() => Some("interrupted".to_string()),
             () if self.trouble.is_some() => self.trouble.clone(),
             () if self.options.extent == Extent::Detect || done => None,
+            () if self.has_enough() => Some(FAILED_FAST.to_string()),
             () if self.options.runs.is_some() => Some("the tries asked for are used up".to_string()),
             () => Some("the budget is used up".to_string()),
         };

@@ -108,6 +108,9 @@ impl Work<'_> {
 
     /// The case of a candidate, going on from what the store knows of it.
     pub(super) fn case(&self, candidate: &Candidate, phase: &PhaseOne) -> Case {
+        if let Some(case) = self.first_proof.case_of(candidate) {
+            return case;
+        }
         let mut targets = candidate.targets.clone();
         targets.unordered = unordered_proves(&self.baseline.opaque_libraries, &phase.sites);
         let mut case = Case::new(targets);

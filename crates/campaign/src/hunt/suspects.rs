@@ -21,7 +21,6 @@ use deadheat_report::finding::Access;
 use deadheat_report::words::count;
 use deadheat_wire::plan::Targets;
 use std::collections::{HashMap, HashSet};
-use std::time::Instant;
 
 /// So many warnings are tried one by one; more are tried together, as many at once as keeps the tries to that.
 const ALONE: usize = 20;
@@ -224,11 +223,11 @@ impl Work<'_> {
         let judge = self.judge;
         let budget = self.options.budget.filter(|_| self.options.runs.is_none());
         let until = budget.map(|b| self.begun + (self.begun.elapsed() + b) / 2);
-        let stage = self.stage;
-        let stop = || stage.stopped() || until.is_some_and(|until| Instant::now() >= until);
+        let stop = self.until(until);
         let (mut unsaved, mut names) = (None, Names::new(&phase.sites));
         let mut saved = HashSet::new();
         let mut keep = |cases: &[Case]| {
+            self.found_in(cases);
             let shown = cases.iter().filter_map(|c| shown_as(c, &phase.sites));
             let found = shown.filter(|(candidate, _)| saved.insert(candidate.fingerprint()));
             let found = found.map(|(candidate, case)| {

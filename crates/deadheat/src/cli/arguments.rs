@@ -27,6 +27,7 @@ Examples:
 
   deadheat hunt -- ./bank 100                 the usual hunt, at most a minute
   deadheat hunt --budget 5m -- ./server-test  more time
+  deadheat hunt --fail-fast -- ./bank 100     end with the first proof
   deadheat hunt --runs 50 -j 8 -- ./bank      the same result every time, at any -j
   deadheat hunt --setup 'rm -f out.db' -- ./app
   deadheat hunt --with 'redis-benchmark -p 7000 -n 1000' --ready 7000 -- ./redis-server --port 7000
@@ -57,6 +58,7 @@ Examples:
   deadheat explore -- ./server-test 8         inputs like this one, and others
   deadheat explore --budget 5m -- ./parser < sample.txt
   deadheat hunt --explore -- ./bank 100       and prove what they show
+  deadheat hunt --explore --scan -- ./bank    first those that reach static warnings
   deadheat hunt --input i1a2b3c4d -- ./bank   hunt with an input that was found
 
 The program's arguments, standard input, environment, random numbers and time
@@ -270,8 +272,8 @@ pub struct Hunt {
     #[arg(long)]
     pub explore: bool,
     /// Scan the program's bitcode first (its time comes before the budget), and try what that warns of beyond what runs
-    /// predict
-    #[arg(long, conflicts_with_all = ["explore", "inputs"])]
+    /// predict; with --explore, look first for inputs that reach it
+    #[arg(long, conflicts_with = "inputs")]
     pub scan: bool,
     #[command(flatten)]
     pub oracles: Oracles,
@@ -609,6 +611,9 @@ pub struct Runs {
     /// show new orders of events if not given
     #[arg(long, value_name = "N")]
     pub walks: Option<u32>,
+    /// End with the first finding that is proven. Whether a race harms is not asked then, unless with --fail-on harmful
+    #[arg(long)]
+    pub fail_fast: bool,
     /// Runs at the same time; as many as there are cores if not given
     #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub jobs: Option<u32>,

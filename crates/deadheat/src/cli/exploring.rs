@@ -2,7 +2,7 @@
 
 use super::arguments::{Explore, Output, Runs, Searching};
 use super::hunting::{Refusal, prepare, store_of};
-use super::{failed, misused, output};
+use super::{failed, misused, output, scan};
 use crate::driver::flavour;
 use deadheat_campaign::confirm::Program;
 use deadheat_campaign::explore::{Bounds, Exploration, Prune, explore as run};
@@ -21,7 +21,7 @@ pub fn explore(explore: Explore) -> ExitCode {
     };
     go(
         explore.budget,
-        false,
+        Then::Detect,
         &explore.search,
         &explore.runs,
         &output,
@@ -29,16 +29,25 @@ pub fn explore(explore: Explore) -> ExitCode {
     )
 }
 
-/// Explores; `confirm` says whether to prove what the inputs make suspicious.
+/// What is done with the inputs that bring something.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Then {
+    /// Their suspicions are told.
+    Detect,
+    /// They are hunted with; `scan`: for what the static stage warns of, too.
+    Hunt { scan: bool },
+}
+
+/// Explores.
 pub fn go(
     budget: Duration,
-    confirm: bool,
+    then: Then,
     search: &Searching,
     runs: &Runs,
     output: &Output,
     program: Vec<OsString>,
 ) -> ExitCode {
-    let (program, options) = match prepare(Extent::Hunt, Some(budget), runs, output, program) {
+    let (program, mut options) = match prepare(Extent::Hunt, Some(budget), runs, output, program) {
         Ok(ready) => ready,
         Err(Refusal::Usage(text)) => return misused(&text),
         Err(Refusal::Failed(text)) => return failed(&text),
@@ -47,6 +56,12 @@ pub fn go(
         return failed(&error);
     }
     let store = store_of(&program, options.store.as_deref());
+    if then == (Then::Hunt { scan: true }) {
+        match scan::warnings(&program.file, &store, &options) {
+            Ok(warnings) => options.warnings = warnings,
+            Err(error) => return failed(&error),
+        }
+    }
     let flavour = match flavour::symbolic(&program.file, &store, options.jobs, search.prune == Prune::RaceSafe) {
         Ok(flavour) => flavour,
         Err(error) => return failed(&error),
@@ -60,7 +75,7 @@ pub fn go(
         },
         inputs: search.most_inputs,
         room: search.room,
-        confirm,
+        confirm: then != Then::Detect,
         anew: search.anew,
         mutate: !search.no_mutation,
         ..Exploration::new(flavour)

@@ -5,7 +5,8 @@ use super::{exploring, failed, misused, output, scan, selecting, stdin};
 use clap::CommandFactory;
 use deadheat_campaign::confirm::{Oracle, Program};
 use deadheat_campaign::hunt::Hunt as Hunted;
-use deadheat_campaign::report::Suppressions;
+use deadheat_campaign::report::{Suppressions, Verdict};
+
 use deadheat_campaign::store::DIRECTORY;
 use deadheat_campaign::{Extent, Options, Store};
 use signal_hook::consts::{SIGINT, SIGTERM};
@@ -19,7 +20,8 @@ use std::time::Duration;
 /// `deadheat hunt`.
 pub fn hunt(hunt: Hunt) -> ExitCode {
     if hunt.explore {
-        return exploring::go(hunt.budget, true, &hunt.search, &hunt.runs, &hunt.output, hunt.program);
+        let then = exploring::Then::Hunt { scan: hunt.scan };
+        return exploring::go(hunt.budget, then, &hunt.search, &hunt.runs, &hunt.output, hunt.program);
     }
     if hunt.many.inputs.is_some() {
         let budget = Some(hunt.budget);
@@ -177,7 +179,10 @@ pub fn prepare(
     output: &Output,
     program: Vec<OsString>,
 ) -> Result<(Program, Options), Refusal> {
-    let options = options(extent, budget, runs, output.quiet)?;
+    let options = Options {
+        enough: runs.fail_fast.then_some(output.fail_on.0),
+        ..options(extent, budget, runs, output.quiet)?
+    };
     output::check(output).map_err(Refusal::Usage)?;
     let failed = |error: &dyn std::fmt::Display| Refusal::Failed(error.to_string());
     let Some((name, arguments)) = program.split_first() else {
@@ -215,6 +220,7 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         runs: runs.runs,
         tries: runs.tries,
         walks: runs.walks,
+        enough: runs.fail_fast.then_some(Verdict::Real),
         plain: 0,
         jobs: runs.jobs.map_or(cores, |j| j as usize),
         seed: runs.seed,

@@ -96,7 +96,7 @@ impl Search {
         if self.pending.contains_key(&wish.prefix) {
             self.number += 1;
             self.queue.push(Queued {
-                rank: (rank, 0, std::cmp::Reverse(self.number)),
+                rank: (rank, self.nearness(side), 0, std::cmp::Reverse(self.number)),
                 in_the_way: Some(side),
                 wish,
             });

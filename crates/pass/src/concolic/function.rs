@@ -3,6 +3,7 @@
 use super::Concolic;
 use super::branches::{self, Branches};
 use super::calls::is_must_tail;
+use super::flow::Flow;
 use super::slots::{self, ARGUMENTS, Slots};
 use super::touches;
 use crate::ir::{self, Ir, Value, llvm};
@@ -14,7 +15,7 @@ use llvm_sys::prelude::*;
 use std::collections::{HashMap, HashSet};
 
 /// Instruments a function.
-pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, function: Value) {
+pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, flow: &mut Flow, function: Value) {
     let name = ir::name(function);
     if is_naked(function) {
         return;
@@ -28,6 +29,7 @@ pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, function: Val
     }) else {
         return;
     };
+    flow.function(function, &order, branches.site(&name, 0));
     let mut work = Concolic {
         ir,
         slots,
@@ -78,6 +80,7 @@ pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, function: Val
             LLVMRet if is_must_tail(llvm!(LLVMGetPreviousInstruction(i))) => {}
             LLVMRet => work.returns(i, function),
             LLVMBr if branches::is_conditional(i) => {
+                flow.branch(i, site);
                 work.branch(branches, i, &name, site, covers);
                 decisions += 1;
             }

@@ -23,6 +23,7 @@
 mod arithmetic;
 mod branches;
 mod calls;
+mod flow;
 mod function;
 mod memory;
 mod slots;
@@ -63,9 +64,11 @@ pub unsafe extern "C" fn dh_concolic(module: LLVMModuleRef) {
     }
     let mut branches = branches::Branches::new(&ir);
     let slots = slots::Slots::new(&ir);
+    let mut flow = flow::Flow::default();
     for function in functions {
-        function::instrument(&ir, &slots, &mut branches, function);
+        function::instrument(&ir, &slots, &mut branches, &mut flow, function);
     }
+    flow.write(&ir);
     run_passes(module, c"function(sccp,adce,simplifycfg)");
 }
 

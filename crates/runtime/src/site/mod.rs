@@ -65,9 +65,18 @@ pub struct Site {
     pub target: bool,
     /// Whether it is a target that a thread may pass without a decision: a plain access of fixed size.
     pub passes: bool,
+    /// The bytes of its NOP that the jump to its stub covers; none where it is a call.
+    pub covered: Option<[u8; 5]>,
 }
 
 impl Site {
+    /// Puts its NOP back. A thread that is in its stub goes on from there.
+    pub fn switch_off(&self) {
+        if let Some(code) = self.covered.map(Vec::from) {
+            patch::write(&[patch::Jump { at: self.nop, code }], &mut patch::Outcome::default());
+        }
+    }
+
     /// A thread's access of `len` bytes here.
     #[inline(always)]
     pub fn access(&self, thread: ThreadId, address: u64, len: u64) -> Access {
@@ -346,6 +355,7 @@ impl Module {
             size: d.size,
             target: false,
             passes: false,
+            covered: None,
         })
     }
 

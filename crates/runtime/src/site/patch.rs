@@ -100,6 +100,7 @@ pub fn sites(module: &Module, wanted: impl Fn(u32, SiteKind) -> Option<bool>) ->
         site.nop = relative(row);
         if let Some(target) = wanted(site.id.index, site.kind) {
             site.target = target;
+            site.covered = Some(bytes(site.nop));
             let fixed =
                 (1..=LARGEST).contains(&u64::from(site.size)) && site.flags & (FLAG_CSTRING | FLAG_DYNAMIC) == 0;
             site.passes =
