@@ -245,6 +245,10 @@ unsafe extern "C" fn dh_sym_load(address: u64, width: u32) -> u32 {
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_sym_load_at(address: u64, width: u32, number: u32, site: u64) -> u32 {
+    if number == 0 {
+        // SAFETY: as there.
+        return unsafe { dh_sym_load(address, width) };
+    }
     // A null or wild pointer faults where the program reads, not here.
     if !on() || !super::sources::readable(address, u64::from(width.div_ceil(8))) {
         pin(number, address, 64, site);

@@ -209,7 +209,7 @@ pub fn readable(address: u64, len: u64) -> bool {
         return false;
     }
     let (first, last) = (address & !(PAGE - 1), address.saturating_add(len - 1) & !(PAGE - 1));
-    [first, last].iter().all(|page| {
+    [first, last][..1 + usize::from(first != last)].iter().all(|page| {
         let mut byte = 0u8;
         let to = libc::iovec {
             iov_base: (&raw mut byte).cast(),
