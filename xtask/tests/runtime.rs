@@ -363,6 +363,7 @@ fn trace(program: &Path, argument: &str) -> (Vec<Node>, Vec<Constraint>) {
         most_arguments: 3,
         largest_file: 0,
         files: Vec::new(),
+        fixed: 0,
     };
     let plan = Plan {
         symbolic: Some(symbolic),

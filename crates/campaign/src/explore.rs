@@ -11,6 +11,7 @@
 
 mod aiming;
 mod bad_ends;
+mod fixed;
 mod growth;
 mod hunting;
 mod input_files;
@@ -19,6 +20,7 @@ mod mutating;
 mod running;
 mod telling;
 
+pub use fixed::Fixed;
 pub use kept::KeptExploration;
 
 use crate::coverage::{self, Coverage};
@@ -32,7 +34,7 @@ use deadheat_confirm::{Isolation, Oracle, Program, Stage, StageOptions};
 pub use deadheat_explore::{Bounds, Order, Prune};
 use deadheat_explore::{Next, Own, Path, Prover, Search, Side, sat_solver::SatSolver};
 use deadheat_report::finding::{self, Report};
-use hunting::{Judged, merge};
+use hunting::Judged;
 use input_files::InputFiles;
 use mutating::Mutating;
 use std::collections::BTreeSet;
@@ -65,6 +67,8 @@ pub struct Exploration {
     pub anew: bool,
     /// Change inputs by chance, too.
     pub mutate: bool,
+    /// What is no input.
+    pub fixed: Fixed,
 }
 
 impl Exploration {
@@ -81,6 +85,7 @@ impl Exploration {
             confirm: false,
             anew: false,
             mutate: true,
+            fixed: Fixed::default(),
         }
     }
 }
@@ -208,7 +213,9 @@ pub fn explore(program: Program, options: &Options, how: &Exploration) -> Result
         runs: 0,
         progress: Progress::new(options.quiet),
     };
-    explorer.files = InputFiles::of(&program, options.setup.is_some(), &explorer.plain.isolation);
+    if !how.fixed.has_files() {
+        explorer.files = InputFiles::of(&program, options.setup.is_some(), &explorer.plain.isolation);
+    }
     let kept = explorer.at_store(&program, |explorer, store| {
         explorer.notices.extend(store.warnings.iter().cloned());
         // What the runs of an earlier one have reached is not kept.
@@ -288,6 +295,8 @@ impl Explorer<'_> {
         self.judge_bad_ends(&store, given);
         self.keep(&store, given)?;
         drop(store);
+        self.notices.extend(self.aims.told());
+        self.leave_warnings_to_the_given();
         self.hunt_with_the_rest(given)?;
         let Judged {
             mut findings,
@@ -295,8 +304,9 @@ impl Explorer<'_> {
             trouble,
             ..
         } = std::mem::take(&mut self.judged);
-        self.aims.unreached().for_each(|warning| merge(&mut findings, warning));
-        self.notices.extend(self.aims.told());
+        if !self.options.warnings.is_empty() {
+            aiming::leave_out_proven(&mut findings);
+        }
         self.progress.finish();
         stats.runs += self.runs;
         stats.exploration = Some(self.figures());

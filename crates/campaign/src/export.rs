@@ -77,7 +77,7 @@ fn variable((name, value): &(Vec<u8>, Option<Vec<u8>>)) -> Vec<u8> {
 fn script(program: &Program, setup: Option<&str>, differences: &str, beyond: bool) -> Vec<u8> {
     let mut text = format!("#!/bin/sh\n# {differences}\n").into_bytes();
     if beyond {
-        text.extend(b"# Random numbers, the time and marked bytes are not given here: they are as they come. Files outside the\n");
+        text.extend(b"# Random numbers, the time, marked bytes and a client's are not given here: they are as they come. Files outside the\n");
         text.extend(b"# working directory, if there are any in `elsewhere`, have to be put there by hand.\n");
     }
     let mut line = |words: &[&[u8]]| {

@@ -273,13 +273,8 @@ impl<'a> Work<'a> {
             .for_each(|c| c.suspicious = suspicious.clone());
         if self.options.extent != Extent::Detect {
             bad = self.bad_endings(&phase);
-            if !bad.is_empty() {
-                self.found(Verdict::Harmful);
-            }
+            self.found_ends(&bad, &phase);
             self.confirm_cycles(&cycles, &mut rings, &phase);
-            if rings.iter().any(|ring| ring.shown.is_some()) {
-                self.found(Verdict::Harmful);
-            }
             self.confirm(&candidates, &mut cases, &order, &phase, !suspects.cases.is_empty());
             self.confirm_suspects(&mut suspects, &mut candidates, &mut cases, &mut bad, &phase);
             let begun = Instant::now();
@@ -356,9 +351,7 @@ impl<'a> Work<'a> {
             if !self.has_enough() {
                 self.try_early(phase);
             }
-            if !self.early.explored.bad.is_empty() {
-                self.found(Verdict::Harmful);
-            }
+            self.found_ends(&self.early.explored.bad, phase);
             self.confirming += started.elapsed();
         }
         if phase.whole == 0 && self.trouble.is_none() && !self.interrupted() {
@@ -474,7 +467,9 @@ impl<'a> Work<'a> {
                 self.store
                     .save_tried(&cycle.fingerprint, program, input, &tried(case))?;
             }
-            self.save_shown(self.shown_cycles(cycles, cases, phase))
+            let shown = self.shown_cycles(cycles, cases, phase);
+            self.found(shown.iter().map(|(finding, _)| finding));
+            self.save_shown(shown)
         });
         let trouble = result
             .err()
@@ -500,7 +495,9 @@ impl<'a> Work<'a> {
         let mut unsaved = None;
         let mut saved = HashSet::new();
         let mut keep = |cases: &[Case]| {
-            self.found_in(cases);
+            let mut names = Names::new(&phase.sites);
+            let real = candidates.iter().zip(cases).filter(|(_, case)| case.shown.is_some());
+            self.found(real.map(|(candidate, case)| names.race(candidate, case)));
             let shown = self.newly_shown(candidates, cases, phase, &mut saved);
             unsaved = self.save_round(candidates, cases, shown).err().map(|e| e.to_string());
         };

@@ -7,7 +7,7 @@ use crate::outcome::Outcome;
 use crate::records::Of;
 use crate::stage::Run;
 use deadheat_model::{Evidence, Harm, SiteId, ThreadId};
-use deadheat_wire::plan::{HOT, Mode, Plan, Policy, Scheduling, Side, Targets};
+use deadheat_wire::plan::{Mode, Plan, Policy, Scheduling, Side, Targets};
 use deadheat_wire::record::{Meeting, Unordered};
 use std::sync::Arc;
 
@@ -86,13 +86,9 @@ impl Rules {
         plan
     }
 
-    /// A try directed at these statements, or the walk of that number. Every second one lets hot statements meet twice as often
-    /// before they rest, so that the late rounds of a loop get their turn, too.
+    /// A try directed at these statements, or the walk of that number.
     pub(crate) fn directed_or_walk(&self, targets: &Targets, number: u32) -> Plan {
         let mut plan = self.directed(targets, number);
-        if let Mode::Confirm(targets) = &mut plan.mode {
-            targets.rest_after = Some(HOT.saturating_mul(2u32.saturating_pow(number / 2)));
-        }
         if let (Policy::RaceDirected { postponements, .. }, true) = (&mut plan.policy, number % WALK == WALK - 1) {
             *postponements = 0;
         }

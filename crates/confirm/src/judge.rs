@@ -58,7 +58,7 @@ impl Judge<'_> {
     /// shows it counts as a try.
     pub fn prove(&self, case: &mut Case) -> Result<(), RunError> {
         let once = Targets {
-            rest_after: Some(0),
+            once: true,
             ..case.targets.clone()
         };
         let plan = self.rules.directed(&once, 0);

@@ -412,7 +412,6 @@ mod tests {
             hurried_ns: 0,
             others: false,
             stopped: false,
-            rested: false,
             at: None,
             fault_address: None,
             assertion: None,

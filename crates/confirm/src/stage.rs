@@ -87,7 +87,6 @@ pub struct Stage {
     options: StageOptions,
     limit_ms: AtomicU64,
     runs: AtomicU64,
-    rested: AtomicU64,
     /// How the controlled ones ended.
     pub ends: Ends,
     /// Uses of freed blocks that ordinary runs show.
@@ -146,7 +145,6 @@ impl Stage {
             options,
             limit_ms: AtomicU64::new(limit.as_millis() as u64),
             runs: AtomicU64::new(0),
-            rested: AtomicU64::new(0),
             ends: Ends::default(),
             freed_uses: OrdinaryUses::default(),
             ordinary_ends: OrdinaryEnds::default(),
@@ -225,11 +223,6 @@ impl Stage {
         self.runs.load(Ordering::Relaxed)
     }
 
-    /// Runs in which hot statements were switched off.
-    pub fn rested(&self) -> u64 {
-        self.rested.load(Ordering::Relaxed)
-    }
-
     /// Sightings of misuses that were not kept for want of room.
     pub fn misuses_cut(&self) -> u64 {
         self.misuses.lock().map_or(0, |misuses| misuses.cut())
@@ -285,8 +278,6 @@ impl Stage {
         if let Ok(mut misuses) = self.misuses.lock() {
             misuses.note(plan, &run);
         }
-        let rested = run.records.ended.as_ref().is_some_and(|ended| ended.rested);
-        self.rested.fetch_add(rested.into(), Ordering::Relaxed);
         // The runtime notes how a run ends; where it gives up before it can, its exit status alone tells.
         let refused = match &run.records.ended {
             Some(ended) => ended.how == deadheat_wire::record::EndKind::Refused,

@@ -465,3 +465,60 @@ fn what_has_no_expressions_is_counted_and_the_rest_is_explored() {
         assert_eq!(report["findings"][0]["kind"], "crash", "{name}: {report}");
     }
 }
+
+/// A race behind a command of four bytes, which stands behind 200 branches that lead nowhere, and one in code that no input reaches.
+fn far_race() -> String {
+    let idle: String = (0..200)
+        .map(|n| format!("if (in[{n}] == 'x') idle[{n}]++;\n"))
+        .collect();
+    format!(
+        "#include <pthread.h>\n#include <unistd.h>\nunsigned char in[204]; int shared, never, idle[200];\n\
+         static void *one(void *p) {{ shared++; return p; }}\nstatic void *other(void *p) {{ never++; return p; }}\n\
+         #define TWICE(f) {{ pthread_t a, b; pthread_create(&a, 0, f, 0); pthread_create(&b, 0, f, 0); \
+         pthread_join(a, 0); pthread_join(b, 0); }}\n\
+         static int command(void) {{ if (in[201] == 'a') if (in[202] == 'i') if (in[203] == 'm') return 7; return 0; }}\n\
+         int main(void) {{ if (read(0, in, sizeof in) != sizeof in) return 0;\n{idle}\
+         if (in[200] == '!' && command() == 7) TWICE(one)\nif (idle[0] > 1) TWICE(other)\nreturn 0; }}\n"
+    )
+}
+
+#[test]
+fn static_warnings_ask_for_the_inputs_that_reach_them() {
+    let place = Place::new("aimed");
+    place.build("far", &far_race());
+    place.write("in", &".".repeat(204));
+    let hunt = |more: &[&str]| {
+        let options = [
+            "hunt",
+            "--explore",
+            "--most-inputs",
+            "40",
+            "--suspected",
+            "--stdin",
+            "in",
+        ];
+        place.run(&[&options, more, &["--", "./far"]].concat())
+    };
+    assert_eq!(hunt(&[]).0, 0);
+    let (status, told) = hunt(&["--scan"]);
+    assert!(
+        status == 1 && told.contains("real data race on global `shared`"),
+        "{told}"
+    );
+    assert!(
+        told.contains("0 reached by the given input, 1 by others, 1 by none"),
+        "{told}"
+    );
+    assert!(told.contains("suspected data race on global `never`"), "{told}");
+}
+
+#[test]
+fn what_is_fixed_is_no_input() {
+    let place = Place::new("fixed");
+    place.build("crash", CRASH);
+    let explore = |fixed| place.run(&["explore", "--fixed", fixed, "--", "./crash", "1"]);
+    let (status, told) = explore("time,arguments");
+    assert!(status == 0 && told.contains("explored 1 inputs"), "{told}");
+    assert_eq!(explore("time,environment").0, 1);
+    assert_eq!(explore("weather").0, 2);
+}

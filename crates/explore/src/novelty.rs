@@ -10,7 +10,7 @@
 //! discovery that the caller tells of, the next one shows something with a probability below 5 % (the rule of
 //! three, 3/60, where the missing mass by Good and Turing is estimated with no singleton seen).
 
-use crate::expression::mixed;
+use crate::expression::{Expr, mixed};
 use crate::path::{Constraint, Kind};
 use rustc_hash::{FxHashMap, FxHashSet, FxHasher};
 use serde::{Deserialize, Serialize};
@@ -55,15 +55,30 @@ pub const BARREN: u32 = 60;
 
 /// Counts how often a path comes to each branch.
 #[derive(Debug, Default)]
-pub struct Times(FxHashMap<u64, u32>);
+pub struct Times {
+    by_site: FxHashMap<u64, u32>,
+    met: FxHashMap<(u64, Expr), Turn>,
+}
 
 impl Times {
-    /// The turn that the path took at its next constraint.
+    /// Whether the path met this very condition at this branch before: two threads read one text, say.
+    pub fn repeats(&self, c: &Constraint) -> bool {
+        self.met.contains_key(&(c.site, c.condition))
+    }
+
+    /// The turn that the path took at its next constraint. One that [repeats](Self::repeats) is the same turn again: the first
+    /// digit, read once more, is not the second.
     pub fn turn(&mut self, c: &Constraint) -> Turn {
-        let times = self.0.entry(c.site).or_default();
+        if let Some(turn) = self.met.get(&(c.site, c.condition)) {
+            return *turn;
+        }
+        let times = self.by_site.entry(c.site).or_default();
         let is_exact = *times < TIMES || c.kind == Kind::Length;
         let bucket = if is_exact { *times } else { TIMES + times.ilog2() };
         *times += 1;
+        if c.kind == Kind::Branch {
+            self.met.insert((c.site, c.condition), (Side::of(c), bucket));
+        }
         (Side::of(c), bucket)
     }
 }

@@ -268,6 +268,11 @@ impl Search {
         self.sides.len()
     }
 
+    /// Whether some run took this side by its input.
+    pub fn took(&self, side: Side) -> bool {
+        self.sides.contains(&side)
+    }
+
     /// Branches on input of which a side was never taken, with that side.
     pub fn open_sides(&self) -> impl Iterator<Item = Side> + '_ {
         let others = self.sides.iter().map(|side| side.other());
@@ -426,7 +431,8 @@ impl Search {
                 }
                 _ => None,
             };
-            if self.says_nothing(c) {
+            // Pruning has to know that a repeated condition has no other side.
+            if self.says_nothing(c) || !self.prunes() && times.repeats(c) {
                 before = prefixes[n];
                 continue;
             }

@@ -66,6 +66,19 @@ extern "C" void dh_allow_optimisation(LLVMModuleRef module) {
     }
 }
 
+// Drops what a call and its callee promise about memory (`pure`, `const`): expressions are handed over through it. A
+// constant function without arguments has none to hand over.
+extern "C" void dh_let_call_use_memory(LLVMValueRef call) {
+  auto *Call = cast<CallBase>(unwrap(call));
+  if (Call->arg_empty() && Call->doesNotAccessMemory())
+    return;
+  Call->removeFnAttr(Attribute::Memory);
+  if (Function *Callee = Call->getCalledFunction()) {
+    Callee->removeFnAttr(Attribute::Memory);
+    Callee->removeFnAttr(Attribute::Speculatable);
+  }
+}
+
 // A GEP as base + constant + sum of scaled variables; the number of variables, -1 if it has no such form.
 extern "C" int dh_address_parts(LLVMValueRef gep, LLVMValueRef *variables, int64_t *scales, int64_t *constant, int most) {
   auto *G = dyn_cast<GEPOperator>(unwrap(gep));

@@ -74,6 +74,7 @@ LLVMTypeRef dh_byval_type(LLVMValueRef call, unsigned argument);
 
 // concolic.cc
 int dh_symbolic();
+void dh_let_call_use_memory(LLVMValueRef call);
 int dh_touches();
 void dh_split_at_calls(LLVMValueRef function);
 int dh_is_standard_stream(LLVMValueRef call, int argument);

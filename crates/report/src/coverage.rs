@@ -119,7 +119,7 @@ impl Coverage {
         text
     }
 
-    /// The format of lcov's tracefiles: branches only. A branch that was never reached has `-`.
+    /// The format of lcov's tracefiles: branches, and the lines that have any. A branch that was never reached has `-`.
     pub fn lcov(&self) -> String {
         let mut text = String::from("TN:deadheat\n");
         let mut files: BTreeMap<&str, Vec<&Branch>> = BTreeMap::new();
@@ -143,6 +143,10 @@ impl Coverage {
                     let _ = writeln!(text, "BRDA:{},{block},{side},{taken}", branch.line);
                 }
             }
+            for line in branches.chunk_by(|a, b| a.line == b.line) {
+                let reached = line.iter().any(|branch| branch.seen.contains(&true));
+                let _ = writeln!(text, "DA:{},{}", line[0].line, u8::from(reached));
+            }
             let _ = writeln!(text, "BRF:{found}\nBRH:{hit}\nend_of_record");
         }
         text
@@ -164,7 +168,7 @@ mod tests {
         let coverage = Coverage {
             branches: vec![branch(9, [false, false]), branch(3, [true, false])],
         };
-        let wanted = "TN:deadheat\nSF:a.c\nBRDA:3,0,0,1\nBRDA:3,0,1,0\nBRDA:9,1,0,-\nBRDA:9,1,1,-\nBRF:4\nBRH:1\nend_of_record\n";
+        let wanted = "TN:deadheat\nSF:a.c\nBRDA:3,0,0,1\nBRDA:3,0,1,0\nBRDA:9,1,0,-\nBRDA:9,1,1,-\nDA:3,1\nDA:9,0\nBRF:4\nBRH:1\nend_of_record\n";
         assert_eq!(coverage.lcov(), wanted);
         assert!(coverage.table().contains("1 of       4"), "{}", coverage.table());
     }

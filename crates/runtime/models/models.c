@@ -407,11 +407,8 @@ static unsigned long dh_model_number(const char *s, char **end, int base, int *m
     int any = 0;
     *minus = *over = 0;
     while (dh_model_isspace((u8)*s)) s++;
-    if (*s == '-') {
-        *minus = 1;
-        s++;
-    } else if (*s == '+')
-        s++;
+    // Which sign it is decides no branch, and a decimal digit one: the search has few paths to a number of some length.
+    if ((*s == '-') | (*s == '+')) *minus = *s++ == '-';
     if ((base == 0 || base == 16) && s[0] == '0' && (s[1] == 'x' || s[1] == 'X') && dh_model_isxdigit((u8)s[2])) {
         base = 16;
         s += 2;
@@ -419,11 +416,12 @@ static unsigned long dh_model_number(const char *s, char **end, int base, int *m
     if (base == 0) base = *s == '0' ? 8 : 10;
     for (;; s++) {
         int digit;
-        if (*s >= '0' && *s <= '9') digit = *s - '0';
+        if (dh_model_isdigit((u8)*s)) digit = *s - '0';
+        else if (base <= 10) break;
         else if (*s >= 'a' && *s <= 'z') digit = *s - 'a' + 10;
         else if (*s >= 'A' && *s <= 'Z') digit = *s - 'A' + 10;
         else break;
-        if (digit >= base) break;
+        if (base != 10 && digit >= base) break;
         // Twelve digits fit in any base up to 36: no test of the value, which would burden every constraint.
         if (any >= 12 && (*over || value > (ULONG_MAX - (unsigned)digit) / (unsigned)base)) *over = 1;
         value = value * (unsigned)base + (unsigned)digit;
@@ -432,6 +430,8 @@ static unsigned long dh_model_number(const char *s, char **end, int base, int *m
     if (end) *end = (char *)(any ? s : begin);
     return value;
 }
+
+static unsigned long dh_model_signed(unsigned long value, int minus) { return (value ^ -(unsigned long)minus) + (unsigned)minus; }
 
 long dh_model_strtol(const char *s, char **end, int base)
 {
@@ -444,7 +444,7 @@ long dh_model_strtol(const char *s, char **end, int base)
         errno = ERANGE;
         return minus ? LONG_MIN : LONG_MAX;
     }
-    return minus ? (long)-value : (long)value;
+    return (long)dh_model_signed(value, minus);
 }
 
 unsigned long dh_model_strtoul(const char *s, char **end, int base)
@@ -455,7 +455,7 @@ unsigned long dh_model_strtoul(const char *s, char **end, int base)
         errno = ERANGE;
         return ULONG_MAX;
     }
-    return minus ? -value : value;
+    return dh_model_signed(value, minus);
 }
 
 long long dh_model_strtoll(const char *s, char **end, int base) { return dh_model_strtol(s, end, base); }

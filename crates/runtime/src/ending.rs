@@ -224,7 +224,6 @@ pub fn finish(how: EndKind, place: Option<Place>) {
         hurried_ns: s.hurried,
         others: s.others,
         stopped: targets::has_stopped(),
-        rested: crate::hot_targets::any_rests(),
         at,
         fault_address,
         assertion: ASSERTION.get().take(),

@@ -42,7 +42,6 @@ mod granules;
 mod hazards;
 mod heap;
 mod held;
-mod hot_targets;
 mod images;
 mod inside;
 mod intercept;

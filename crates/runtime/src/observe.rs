@@ -371,7 +371,7 @@ pub fn switched(to: ThreadId) {
 /// Whether a target access that meets nobody leaves nothing but its count and its place in the trail.
 pub fn passes_targets() -> bool {
     let observer = OBSERVER.get();
-    observer.purpose == Purpose::Confirm && !observer.unordered && !crate::hot_targets::window_is_open()
+    observer.purpose == Purpose::Confirm && !observer.unordered && !crate::targets::are_spent()
 }
 
 /// Whether pairs are looked for that nothing orders.

@@ -12,7 +12,7 @@ use crate::held::Held;
 use crate::site::{self, Site};
 use crate::spin::{Locals, Lost, Spin};
 use crate::thread::Frame;
-use crate::{hot_targets, journal, meeting, observe, quarantine, tls, token, unordered};
+use crate::{journal, meeting, observe, quarantine, tls, token, unordered};
 use alloc::vec::Vec;
 use deadheat_model::{Access, ByteRange, Operation, SiteKind, ThreadId};
 use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC, FLAG_INEXACT, FLAG_SENT};
@@ -42,6 +42,7 @@ struct Targets {
     hits: u64,
     stop: Option<Stop>,
     stopped: bool,
+    spent: bool,
 }
 
 static TARGETS: Held<Targets> = Held::new(Targets {
@@ -49,6 +50,7 @@ static TARGETS: Held<Targets> = Held::new(Targets {
     hits: 0,
     stop: None,
     stopped: false,
+    spent: false,
 });
 
 fn state(thread: ThreadId) -> &'static mut State {
@@ -67,6 +69,13 @@ pub fn start(stop: &Option<Stop>) {
 /// Whether a thread stopped beside the targets.
 pub fn has_stopped() -> bool {
     TARGETS.get().stopped
+}
+
+/// Whether the one meeting that the plan asks for has taken place. Plain targets count for nothing from then on, under every
+/// policy alike, and each is switched off when it is come to.
+#[inline]
+pub fn are_spent() -> bool {
+    TARGETS.get().spent
 }
 
 /// Whether the thread's last atomic operation read what it had waited for.
@@ -92,7 +101,7 @@ pub fn frame_of(thread: ThreadId) -> Frame {
 /// Two threads at target sites met: called by the scheduler before either goes on.
 pub fn met(met: &deadheat_schedule::Met, step: u64) {
     meeting::met(met, step);
-    hot_targets::met(met);
+    TARGETS.get().spent = matches!(crate::start::mode(), Some(Mode::Confirm(targets)) if targets.once);
 }
 
 /// The running thread passed this many plain targets without a decision.
@@ -126,8 +135,8 @@ pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
                 return;
             }
             note_frame(frame);
-            if site.target && hot_targets::rests(site, address, len) {
-                return;
+            if site.target && are_spent() && !kind.is_atomic() {
+                return site.switch_off();
             }
             if site.target && sure > 0 {
                 target(thread, site, address, len, frame);

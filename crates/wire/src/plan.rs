@@ -82,6 +82,8 @@ pub struct Symbolic {
     /// Files that are input wherever they lie, and those that were changed: their names, relative to the working
     /// directory where they lie in it, and the longest that each may become.
     pub files: Vec<(Vec<u8>, u32)>,
+    /// Kinds of sources that get no symbols: bit n for kind n (see [`crate::trace::source`]).
+    pub fixed: u16,
 }
 
 /// Where a run is stopped for a debugger.
@@ -140,12 +142,10 @@ pub struct Targets {
     pub lock_order: bool,
     /// A thread that stops at other statements too.
     pub stop: Option<Stop>,
-    /// Targets that meet after so many meetings, [`HOT`] if it is not said, are switched off for the rest of the run.
-    pub rest_after: Option<u32>,
+    /// After the first meeting the targets that are plain accesses are switched off: in a hot loop each costs a hundred times
+    /// the access.
+    pub once: bool,
 }
-
-/// See [`Targets::rest_after`].
-pub const HOT: u32 = 1 << 14;
 
 /// A thread that makes one access and no more: its next scheduling point comes as early as at one of these statements.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -483,7 +483,7 @@ mod tests {
             (crate::VERSION, text.as_str()),
             (
                 23,
-                "17030000000000000000000001a0c21ea09c01a09c018080a8b1e39fe7cb1701000000000100010000000000000000000100"
+                "17030000000000000000000001a0c21ea09c01a09c018080a8b1e39fe7cb170100000000010001000000000000000000000100"
             )
         );
     }

@@ -531,8 +531,6 @@ pub struct Ended {
     pub others: bool,
     /// Whether the thread of [`Targets::stop`](crate::plan::Targets::stop) stopped at one of the statements.
     pub stopped: bool,
-    /// Whether targets were switched off: see [`Targets::rest_after`](crate::plan::Targets::rest_after).
-    pub rested: bool,
     /// Thread and stack that ended it, for signals and aborts.
     pub at: Option<(ThreadId, Stack)>,
     /// Address of a memory fault.

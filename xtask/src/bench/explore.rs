@@ -3,6 +3,7 @@
 //! A trial takes one core. All of them take six hours, so each adds a line to a record in the repository, and a later command
 //! makes only those that the record lacks: it can be interrupted, and two commands can work on different programs or tools.
 
+mod concrete;
 mod growth;
 mod subjects;
 mod trial;
@@ -23,12 +24,15 @@ pub const NAME: &str = "explore";
 const USAGE: &str =
     "usage: cargo xtask bench explore [--trials N] [--seconds N] [--programs A,B] [--tools afl,explore] \
                      [--record FILE]
-       cargo xtask bench explore --growth";
+       cargo xtask bench explore --growth | --concrete";
 
 /// Parses the arguments, makes the trials that the record lacks, and prints its table.
 pub fn run(arguments: &[String]) -> Outcome {
     if arguments == ["--growth"] {
         return growth::run();
+    }
+    if arguments == ["--concrete"] {
+        return concrete::run();
     }
     let (mut trials, mut seconds, mut programs, mut tools) = (3, 600, None, None);
     let mut record = layout::root().join("benches/records/explore.jsonl");
@@ -82,7 +86,8 @@ fn of<'a>(trials: &'a [Trial], program: &'a str, tool: Tool) -> impl Iterator<It
     trials.iter().filter(move |t| t.program == program && t.tool == tool)
 }
 
-/// Each trial, and the ratio of the medians.
+/// Each trial, and the ratio of the medians. The median of three lies between any two of them, so where a tool has two trials it
+/// is the ratio that no third can undercut.
 fn table(trials: &[Trial]) -> String {
     let mut text =
         "| program | branches | AFL++ | explore | ratio of the medians |\n|---|---:|---:|---:|---:|".to_owned();
@@ -93,7 +98,16 @@ fn table(trials: &[Trial]) -> String {
         let covered = Tool::ALL.map(|tool| of(trials, name, tool).map(|t| t.covered as f64).collect::<Vec<_>>());
         let ratio = match &covered {
             [afl, own] if afl.is_empty() || own.is_empty() => String::new(),
-            [afl, own] => format!("{:.2}", median(own.clone()) / median(afl.clone())),
+            [afl, own] => {
+                let with =
+                    |all: &[f64], third| median(all.iter().copied().chain((all.len() == 2).then_some(third)).collect());
+                let least = if afl.len() == 2 || own.len() == 2 {
+                    "at least "
+                } else {
+                    ""
+                };
+                format!("{least}{:.3}", with(own, 0.0) / with(afl, f64::MAX))
+            }
         };
         let [afl, own] = covered.map(|all| all.iter().map(f64::to_string).collect::<Vec<_>>().join(", "));
         text += &format!("\n| {name} | {} | {afl} | {own} | {ratio} |", any.branches);

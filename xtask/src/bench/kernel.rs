@@ -4,14 +4,14 @@ use std::error::Error;
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use deadheat_model::SiteId;
-use deadheat_wire::channel;
 use deadheat_wire::object::{DESCS, META, UNITS};
 use deadheat_wire::plan::{self, PLAN_VARIABLE, Plan, Policy, RECORD_VARIABLE, Targets};
 use deadheat_wire::record::{Granules, Record};
 use deadheat_wire::sites::{Section, Tables};
+use deadheat_wire::{channel, trace};
 use object::{Object, ObjectSection};
 
 use super::Mode;
@@ -98,9 +98,7 @@ impl Kernel {
                     self.deadheat
                         .with_extension(format!("{}.plan", mode.name().replace(' ', "-"))),
                 )?;
-                let record = File::create(&self.record)?;
-                record.set_len(RECORD_SIZE)?;
-                record.write_all_at(&channel::MAGIC, 0)?;
+                shared_file(&self.record, RECORD_SIZE, &channel::MAGIC)?;
                 &[(PLAN_VARIABLE, &self.plan), (RECORD_VARIABLE, &self.record)]
             }
             None => &[],
@@ -115,6 +113,38 @@ impl Kernel {
             self.read_records(mode, flagged)?;
         }
         Ok((sample, fs::read_to_string(&self.output)?))
+    }
+
+    /// Has the kernel's symbolic flavour made; its file.
+    pub fn flavour(&self) -> Result<PathBuf, Box<dyn Error>> {
+        let store = self.deadheat.with_extension("store");
+        let _ = fs::remove_dir_all(&store);
+        let mut tool = Command::new(layout::dist().join(part::TOOL));
+        tool.args(["explore", "-q", "--budget", "1ms", "--store"]).arg(&store);
+        // What the exploration comes to in no time is of no interest.
+        tool.arg("--").arg(&self.deadheat).stdin(Stdio::null()).output()?;
+        let made = fs::read_dir(store.join("symbolic"))?
+            .next()
+            .ok_or("no flavour was made")??;
+        Ok(made.path().join("program"))
+    }
+
+    /// Runs the flavour as an exploration does; what it took, and what it printed.
+    pub fn run_traced(&self, flavour: &Path) -> Result<(Sample, String), Box<dyn Error>> {
+        let trace = self.plan.with_file_name("trace");
+        shared_file(&trace, trace::FILE_SIZE as u64, &trace::MAGIC)?;
+        shared_file(&self.record, RECORD_SIZE, &channel::MAGIC)?;
+        let plan = Plan {
+            symbolic: Some(plan::Symbolic {
+                trace: trace.display().to_string(),
+                ..plan::Symbolic::default()
+            }),
+            ..Plan::new(plan::Mode::Schedule, Policy::Fifo)
+        };
+        fs::write(&self.plan, plan.encode())?;
+        let mut command = Command::new(flavour);
+        command.envs([(PLAN_VARIABLE, &self.plan), (RECORD_VARIABLE, &self.record)]);
+        Ok((measure::run(&command, &self.output)?, fs::read_to_string(&self.output)?))
     }
 
     /// A run that the runtime did not control measures nothing.
@@ -143,6 +173,13 @@ impl Kernel {
         }
         Ok(())
     }
+}
+
+/// Makes a sparse file that the runtime is to map.
+fn shared_file(path: &Path, size: u64, magic: &[u8]) -> std::io::Result<()> {
+    let file = File::create(path)?;
+    file.set_len(size)?;
+    file.write_all_at(magic, 0)
 }
 
 /// The sites on the marked lines.

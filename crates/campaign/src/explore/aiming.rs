@@ -7,16 +7,18 @@
 use super::Explorer;
 use crate::coverage::Coverage;
 use deadheat_explore::{Flow, Side};
-use deadheat_model::FindingKind;
+use deadheat_model::{FindingKind, Verdict};
 use deadheat_report::Finding;
 use deadheat_report::words::count;
 use deadheat_wire::flow::{Edge, Node, SECTION};
 use object::{Object, ObjectSection};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::Path;
 
 /// The best warnings, which are aimed at. The others are tried with the given input.
 const MOST: usize = 256;
+/// Warnings without an input whose places are told.
+const NAMED: usize = 4;
 
 /// Which warnings wait for an input, and which have one.
 #[derive(Default)]
@@ -115,27 +117,20 @@ impl Aims {
         self.reached.get(&number).map_or(&[], Vec::as_slice)
     }
 
-    /// Those that have no input.
-    pub(super) fn unreached(&self) -> impl Iterator<Item = Finding> {
-        self.waiting.iter().map(|(warning, _)| {
-            let mut warning = warning.clone();
-            let told = "no explored input was seen to reach both of its lines with threads: not tried";
-            warning.reasons.push(told.into());
-            warning
-        })
-    }
-
     /// What became of them, if there were any.
     pub(super) fn told(&self) -> Option<String> {
         let reached = self.reached.values().map(Vec::len).sum::<usize>() - self.left_out;
         let by_given = self.of(0).len() - self.left_out;
         let all = reached + self.waiting.len();
         let mut told = format!(
-            "the search was aimed at {}: the given input reaches {by_given}, others {}, none {}",
+            "the search was aimed at {}: {by_given} reached by the given input, {} by others, {} by none that was seen",
             count(all as u64, "static warning"),
             reached - by_given,
             self.waiting.len()
         );
+        for (warning, _) in self.waiting.iter().take(NAMED) {
+            told += &format!("; {}:{}", warning.accesses[0].file, warning.accesses[0].line);
+        }
         if self.left_out > 0 {
             told += &format!("; {} more are left to the given input", self.left_out);
         }
@@ -144,6 +139,19 @@ impl Aims {
 }
 
 impl Explorer<'_> {
+    /// Warnings that no input was seen to reach are tried with the given one, as without an exploration: a call through a pointer
+    /// may lead there unseen.
+    pub(super) fn leave_warnings_to_the_given(&mut self) {
+        if self.aims.waiting.is_empty() {
+            return;
+        }
+        let waiting = self.aims.waiting.drain(..).map(|(warning, _)| warning);
+        self.aims.reached.entry(0).or_default().extend(waiting);
+        if !self.hunted[self.judged.hunted..].contains(&0) {
+            self.hunted.push(0);
+        }
+    }
+
     /// Takes in the run of an input: it is hunted with if it reaches warnings, and the search turns to those that are left.
     pub(super) fn aim(&mut self, number: usize, hits: &[u8], has_threads: bool) {
         if self.aims.waiting.is_empty() || !self.aims.see(number, hits, has_threads) {
@@ -156,4 +164,15 @@ impl Explorer<'_> {
         let near = sides(&self.coverage).filter_map(|(side, node)| Some((side, *distances.get(&node)?)));
         self.search.aim(near);
     }
+}
+
+/// Takes out the warnings that one input left suspected, and whose lines another has shown to race.
+pub(super) fn leave_out_proven(findings: &mut Vec<Finding>) {
+    let lines =
+        |f: &Finding| -> BTreeSet<(String, u32)> { f.accesses.iter().map(|a| (a.file.clone(), a.line)).collect() };
+    let shown = findings
+        .iter()
+        .filter(|f| f.verdict > Verdict::Suspected && !f.accesses.is_empty());
+    let shown: BTreeSet<_> = shown.map(lines).collect();
+    findings.retain(|f| f.verdict > Verdict::Suspected || !shown.contains(&lines(f)));
 }

@@ -5,6 +5,7 @@ use crate::explored_input::told;
 use crate::hunt::{Extent, FAILED_FAST, HuntError, Options, hunt};
 use deadheat_confirm::Program;
 use deadheat_report::finding::{Finding, Stats};
+use deadheat_report::words::count;
 
 /// Inputs that are hunted with; what is beyond is counted.
 const MOST: usize = 64;
@@ -21,7 +22,7 @@ pub(super) struct Judged {
     pub stats: Stats,
     pub trouble: Option<String>,
     /// How many of the inputs with suspicions had their turn.
-    hunted: usize,
+    pub hunted: usize,
     /// The same of those that end badly.
     pub bad: usize,
 }
@@ -64,12 +65,26 @@ impl Explorer<'_> {
             && !self.is_enough()
         {
             if !self.hunt_with_next(given, left as u32)? {
-                self.judged.stats.stopped = Some("the budget is used up".into());
-                self.notices.push(format!(
-                    "{left} inputs that brought suspicions were not looked at further; the next exploration goes on with them"
-                ));
+                let why = if self.plain.interrupted() {
+                    "interrupted"
+                } else {
+                    "the budget is used up"
+                };
+                let left = count(left as u64, "input");
+                self.judged.stats.stopped = Some(format!("{why} before the suspicions of {left} were looked at"));
+                self.notices
+                    .push("the next exploration goes on with those suspicions".into());
                 break;
             }
+        }
+        if !self.how.confirm && !self.hunted.is_empty() {
+            let told =
+                "suspicions are proven by `deadheat hunt --explore`, those of one input by `deadheat hunt --input ID`";
+            self.notices.push(told.into());
+        }
+        if self.how.confirm && self.hunted.is_empty() {
+            let told = "no input made anything suspicious under one schedule; `deadheat hunt` tries many, with the given input";
+            self.notices.push(told.into());
         }
         if self.is_enough() {
             self.judged.stats.stopped = Some(FAILED_FAST.into());
@@ -127,7 +142,7 @@ fn add(total: &mut Stats, one: &Stats) {
 }
 
 /// The stronger verdict stands.
-pub(super) fn merge(all: &mut Vec<Finding>, finding: Finding) {
+fn merge(all: &mut Vec<Finding>, finding: Finding) {
     match all.iter_mut().find(|f| f.fingerprint == finding.fingerprint) {
         Some(known) if known.verdict >= finding.verdict => {}
         Some(known) => *known = finding,

@@ -2,7 +2,7 @@
 //! whose branches were not all turned. Their paths are traced again; nothing else is run twice.
 
 use super::input_files::{Hashes, hashes};
-use super::{Exploration, Explorer, Order, Prune};
+use super::{Exploration, Explorer, Fixed, Order, Prune};
 use crate::explored_input::with_variables;
 use crate::store::{Store, StoreError};
 use deadheat_confirm::{Chosen, Program, RunError};
@@ -50,6 +50,7 @@ struct Terms {
     room: u32,
     conflicts: u64,
     prune: Prune,
+    fixed: Fixed,
     /// Whether the given input is as it was.
     given: Recipe,
 }
@@ -95,6 +96,7 @@ impl Terms {
             room: how.room,
             conflicts: how.conflicts,
             prune: how.prune,
+            fixed: how.fixed,
             given: Recipe::of(given),
         }
     }
@@ -138,8 +140,9 @@ impl Explorer<'_> {
         let (_, errors) = self.look_at(&looked_at);
         self.failures += errors.len() as u64;
         self.notices.push(format!(
-            "went on from an earlier exploration of {} inputs (--anew begins anew)",
-            self.before
+            "went on from an earlier exploration of {} inputs, {} of which had to run again first (--anew begins anew)",
+            self.before,
+            (0..kept.inputs.len().min(MOST + 1)).filter(|n| is_open(*n)).count()
         ));
         if left_out > 0 {
             self.notices.push(format!(

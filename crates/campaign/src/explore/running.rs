@@ -6,6 +6,7 @@
 
 use super::input_files::InputFiles;
 use super::{Exploration, Explored, Explorer, SUSPECTED_HANG};
+use crate::describe::Names;
 use crate::explored_input::changed;
 use crate::hunt::Options;
 use crate::known_code;
@@ -86,6 +87,7 @@ impl Runner<'_> {
                 most_arguments: self.most_arguments,
                 touches: self.how.prune == Prune::RaceSafe && !hits_alone,
                 hits_alone,
+                fixed: self.how.fixed.0,
                 largest_file: self.files.largest(),
                 files: self.files.longest(program, self.room),
             }),
@@ -343,6 +345,11 @@ impl Explorer<'_> {
         for candidate in std::mem::take(&mut phase.candidates).in_order() {
             any = true;
             new |= self.suspected.insert(candidate.fingerprint());
+        }
+        let (cycles, _) = std::mem::take(&mut phase.cycles).in_order(&mut Names::new(&phase.sites));
+        for cycle in cycles {
+            any = true;
+            new |= self.suspected.insert(cycle.fingerprint);
         }
         if any {
             self.search.spare(number as u32);

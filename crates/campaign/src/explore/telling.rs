@@ -1,8 +1,9 @@
 //! What an exploration came to, in words.
 
 use super::{Explorer, Prune};
+use crate::coverage::Branch;
 use crate::input::Input;
-use deadheat_explore::search::{BARREN, Tally};
+use deadheat_explore::search::{BARREN, Side, Tally};
 use deadheat_report::finding;
 
 impl Explorer<'_> {
@@ -26,10 +27,15 @@ impl Explorer<'_> {
             }
             (n, false) => format!("{n} waiting"),
         };
+        let by_input = |branch: &Branch| {
+            let (site, seen) = (branch.site, [false, true].into_iter().zip(branch.seen));
+            seen.filter(|&(taken, seen)| seen && self.search.took(Side { site, taken }))
+                .count()
+        };
         let mut told = vec![format!(
             "explored {runs} inputs on {paths} paths: {covered} of {} branch sides taken, {} of them decided by input; {infeasible} turns infeasible, {} undecided, {waiting}",
             sides,
-            self.search.sides(),
+            self.coverage.branches.iter().map(by_input).sum::<usize>(),
             asked.unknown,
         )];
         if self.room > self.how.room {

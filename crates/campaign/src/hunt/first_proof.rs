@@ -2,11 +2,15 @@
 //! alone. Harm is not looked for then, nor a shorter schedule, unless only harm counts.
 
 use super::Work;
+use crate::bad_end;
 use crate::candidate::Candidate;
-use crate::describe;
+use crate::describe::Names;
 use crate::phase_one::PhaseOne;
 use deadheat_confirm::Case;
+use deadheat_confirm::candidate::BadRun;
 use deadheat_model::Verdict;
+use deadheat_report::Finding;
+use std::borrow::Borrow;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -43,16 +47,19 @@ impl Work<'_> {
         self.first_proof.is_enough.load(Relaxed)
     }
 
-    /// Something has this verdict now.
-    pub(super) fn found(&self, verdict: Verdict) {
-        self.first_proof
-            .is_enough
-            .fetch_or(self.options.is_enough(verdict), Relaxed);
+    /// These are found; one that is suppressed ends nothing.
+    pub(super) fn found<F: Borrow<Finding>>(&self, findings: impl IntoIterator<Item = F>) {
+        let options = self.options;
+        let counts = |f: &Finding| options.is_enough(f.verdict) && options.suppressions.suppresses(f).is_none();
+        if options.enough.is_some() && findings.into_iter().any(|f| counts(f.borrow())) {
+            self.first_proof.is_enough.store(true, Relaxed);
+        }
     }
 
-    /// The same of these cases.
-    pub(super) fn found_in(&self, cases: &[Case]) {
-        cases.iter().for_each(|case| self.found(describe::verdict(case)));
+    /// The same of bad ends.
+    pub(super) fn found_ends(&self, ends: &[BadRun], phase: &PhaseOne) {
+        let mut names = Names::new(&phase.sites);
+        self.found(ends.iter().map(|end| bad_end::finding(&mut names, end)));
     }
 
     /// Gives the candidates that are new one directed try each, until one is shown.
@@ -70,8 +77,12 @@ impl Work<'_> {
                 self.trouble = self.trouble.take().or(Some(error.to_string()));
                 return;
             }
-            if case.shown.is_some() {
-                self.found(Verdict::Real);
+            self.found(
+                case.shown
+                    .iter()
+                    .map(|_| Names::new(&phase.sites).race(candidate, &case)),
+            );
+            if self.has_enough() {
                 self.first_proof.shown = Some((candidate.fingerprint(), case));
                 return;
             }

@@ -15,9 +15,8 @@ use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use deadheat_report::finding::{self, AtomicityCandidate, Finding, Report, Stats};
-use deadheat_report::words::count;
-use deadheat_wire::plan::HOT;
 use deadheat_wire::record::FreedUseKind;
+use std::collections::HashSet;
 
 /// What a hunt has judged.
 pub(super) struct Judged {
@@ -116,13 +115,11 @@ impl Work<'_> {
             let told = format!("misuses of synchronisation: {cut} left out for want of room");
             self.notices.push(told);
         }
-        if self.stage.rested() > 0 && !self.has_enough() {
-            self.notices.push(format!(
-                "in {} statements that went on meeting after {HOT} meetings or more were not watched to the end; later tries watch longer (--tries)",
-                count(self.stage.rested(), "run")
-            ));
-        }
-        let mut seen = std::collections::HashSet::new();
+        // A deadlock may have happened in another run than the tries of its cycle.
+        let shown = found.iter().filter(|(f, _)| f.verdict > Verdict::Suspected);
+        let shown: HashSet<String> = shown.map(|(f, _)| f.fingerprint.clone()).collect();
+        found.retain(|(f, _)| f.verdict > Verdict::Suspected || !shown.contains(&f.fingerprint));
+        let mut seen = HashSet::new();
         found.retain(|(f, _)| seen.insert(f.fingerprint.clone()));
         self.suppress_found(&mut found);
         let hazards = found.extract_if(.., |(f, _)| f.misuse.as_ref().is_some_and(|m| m.kind.is_hazard()));

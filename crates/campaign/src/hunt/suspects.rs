@@ -227,7 +227,8 @@ impl Work<'_> {
         let (mut unsaved, mut names) = (None, Names::new(&phase.sites));
         let mut saved = HashSet::new();
         let mut keep = |cases: &[Case]| {
-            self.found_in(cases);
+            let real = cases.iter().filter_map(|c| shown_as(c, &phase.sites));
+            self.found(real.map(|(candidate, case)| names.race(&candidate, &case)));
             let shown = cases.iter().filter_map(|c| shown_as(c, &phase.sites));
             let found = shown.filter(|(candidate, _)| saved.insert(candidate.fingerprint()));
             let found = found.map(|(candidate, case)| {

@@ -59,13 +59,15 @@ Examples:
   deadheat explore --budget 5m -- ./parser < sample.txt
   deadheat hunt --explore -- ./bank 100       and prove what they show
   deadheat hunt --explore --scan -- ./bank    first those that reach static warnings
+  deadheat explore --fixed arguments,environment --with ./client -- ./server
   deadheat hunt --input i1a2b3c4d -- ./bank   hunt with an input that was found
 
 The program's arguments, standard input, environment, random numbers and time
 are input. It is compiled again from the bitcode that it holds, with the
 computation of expressions added, and run under one deterministic schedule; a
 solver finds the input that takes a branch the other way. Bad ends that an
-input causes (crashes, failed assertions, hangs) are findings of their own.";
+input causes (crashes, failed assertions, hangs) are findings of their own.
+The time of that compilation, which is made once, comes before the budget.";
 
 const SELECT_EXAMPLES: &str = "\
 Examples:
@@ -437,6 +439,9 @@ pub struct Searching {
     /// Ask the solver for inputs alone: change none by chance
     #[arg(long)]
     pub no_mutation: bool,
+    /// Leave these as they are given: any of arguments,environment,stdin,files,connections,random,time
+    #[arg(long, value_name = "KINDS")]
+    pub fixed: Option<deadheat_campaign::explore::Fixed>,
     /// Turns towards one side of one branch, at most
     #[arg(long, value_name = "N", default_value_t = 40, value_parser = clap::value_parser!(u32).range(1..))]
     pub per_side: u32,

@@ -62,7 +62,13 @@ pub fn go(
             Err(error) => return failed(&error),
         }
     }
-    let flavour = match flavour::symbolic(&program.file, &store, options.jobs, search.prune == Prune::RaceSafe) {
+    let announce = |modules| {
+        if modules > 1 && !output.quiet {
+            anstream::eprintln!("deadheat: compiling {modules} modules once more, for symbolic execution");
+        }
+    };
+    let touches = search.prune == Prune::RaceSafe;
+    let flavour = match flavour::symbolic(&program.file, &store, options.jobs, touches, announce) {
         Ok(flavour) => flavour,
         Err(error) => return failed(&error),
     };
@@ -78,6 +84,7 @@ pub fn go(
         confirm: then != Then::Detect,
         anew: search.anew,
         mutate: !search.no_mutation,
+        fixed: search.fixed.unwrap_or_default(),
         ..Exploration::new(flavour)
     };
     match run(program.clone(), &options, &how) {

@@ -51,8 +51,14 @@ pub enum FlavourError {
 }
 
 /// The symbolic flavour of a program, made if it is not there yet. `store` is the store's directory; `touches` says
-/// whether it is to tell of accesses.
-pub fn symbolic(program: &Path, store: &Path, jobs: usize, touches: bool) -> Result<PathBuf, FlavourError> {
+/// whether it is to tell of accesses; `announce` is told how many modules are about to be compiled.
+pub fn symbolic(
+    program: &Path,
+    store: &Path,
+    jobs: usize,
+    touches: bool,
+    announce: impl FnOnce(usize),
+) -> Result<PathBuf, FlavourError> {
     let file = |path: &Path| {
         let path = path.to_owned();
         move |error| FlavourError::File(path, error)
@@ -88,6 +94,7 @@ pub fn symbolic(program: &Path, store: &Path, jobs: usize, touches: bool) -> Res
     let record = record.ok_or_else(|| FlavourError::NoRecord(program.into()))?;
     fs::create_dir_all(&directory).map_err(file(&directory))?;
     let work = tempfile::tempdir_in(&directory).map_err(file(&directory))?;
+    announce(pieces.len());
     let objects = compile(&pieces, work.path(), &parts, jobs, touches)?;
     let near = work.path().join("program");
     link(record, &objects, &parts, &models(touches), &near)?;

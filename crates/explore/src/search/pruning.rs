@@ -236,6 +236,10 @@ impl Search {
         self
     }
 
+    pub(super) fn prunes(&self) -> bool {
+        self.pruning.mode != Prune::Off
+    }
+
     /// Runs whose turns were cancelled and that must be there for another search to ask for them.
     pub(super) fn merged_runs(&self) -> impl Iterator<Item = u32> {
         let runs = self.pruning.runs.iter().filter(|(_, r)| r.merged.is_some());
@@ -251,7 +255,7 @@ impl Search {
         (from, accesses): (usize, Accesses),
         made_for: Option<&Next>,
     ) -> Option<Cancelled> {
-        if self.pruning.mode == Prune::Off {
+        if !self.prunes() {
             return None;
         }
         self.compared = 0;

@@ -65,6 +65,7 @@ impl Concolic<'_> {
         if is_modelled {
             callee = self.redirect(i, callee, &name);
         }
+        llvm!(shim::dh_let_call_use_memory(i));
         if let ("longjmp" | "_longjmp" | "siglongjmp" | "__longjmp_chk", [_, value]) = (name.as_str(), &arguments[..]) {
             self.lost(*value, i);
         }

@@ -169,8 +169,11 @@ unsafe fn table(address: u64, width: u32, number: u32) -> Option<u32> {
     Some(if made.op == op::CONST { 0 } else { result })
 }
 
-/// A node of a source's byte.
+/// A node of a source's byte; 0 if the plan holds that kind of source fixed.
 pub fn symbol(source: u32, offset: u32, value: u8) -> u32 {
+    if super::sources::symbolic().is_some_and(|plan| plan.fixed >> trace::source::split(source).0 & 1 != 0) {
+        return 0;
+    }
     make(Node {
         op: op::SYMBOL,
         width: 8,
