@@ -2,7 +2,7 @@
 //!
 //! Each input runs twice or more: once in the symbolic flavour, for its path, and in the program itself, for
 //! detection under the same `fifo` schedule. Which input comes next is decided by `deadheat-explore`; this
-//! module runs, keeps and tells. An input on whose run no new pair of statements is suspected and that ends
+//! module runs, keeps and tells. An input on whose run nothing new is suspected, that reaches no static warning and that ends
 //! like others is not hunted with.
 //!
 //! Ends when no branch is left to turn within the bounds, when what is left only repeats, or by budget, runs or

@@ -364,8 +364,7 @@ pub struct Many {
 /// Which functions are measured.
 #[derive(Debug, Args)]
 pub struct Measuring {
-    /// With --inputs: read the program's bitcode, and do not measure functions that need not be. It pays where small
-    /// functions are called very often under a lock, and runs take longer than the reading
+    /// With --inputs: read the program's bitcode, and do not measure functions that need not be
     #[arg(long, requires = "inputs")]
     pub leave_out: bool,
     /// With --leave-out: do not take it that a loop goes round at least once, when it is decided which functions have the
