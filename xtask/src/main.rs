@@ -9,6 +9,8 @@ mod dependencies;
 mod edges;
 mod figures;
 mod install;
+#[cfg(test)]
+mod layers;
 mod layout;
 mod process;
 mod real;

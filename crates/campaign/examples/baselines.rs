@@ -38,7 +38,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let hang_yields = baseline.hang_yields(&rules.plan);
     let mut phase = PhaseOne::default();
     while !phase.done(false) {
-        phase.look(&stage, rules.seed, rules.switch, hang_yields)?;
+        let policy = deadheat_campaign::policies::next_detecting(&phase, rules.seed, rules.switch);
+        phase.look(&stage, policy, hang_yields)?;
     }
     let mode = Mode::Confirm(watched(phase.candidates.in_order().iter().map(|c| &c.targets)));
     let run = |policy| {

@@ -1,65 +1,48 @@
 //! The hunt: phases in turn within a budget, many runs at once, and a store that remembers.
 //!
-//! - [`site_index`], [`call_sites`], [`statement`], [`candidate`]: sites to statements, statements to candidate pairs;
-//! - [`phase_one`]: candidates by detection under several schedules;
-//! - [`cause`]: in which order candidates are tried, and which together;
-//! - [`hunt`]: the pipeline; [`confirmation`]: candidates before the judge, in parallel;
-//! - [`scan`], [`static_findings`], [`scan_memory`], [`baseline`]: the static stage, its warnings in the words of the report,
-//!   what it remembers, those warnings that are new;
-//! - [`waiting_cycle`]: cycles of waiting, which may be deadlocks;
-//! - [`inputs`], [`measuring`], [`selecting`], [`guided`]: many inputs, and detection only where it is new;
-//! - [`exploration`], [`policies`]: schedules that are directed at nothing;
-//! - [`minimisation`]: findings in their fewest switches;
-//! - [`mod@explore`], [`explored_input`], [`coverage`]: inputs by symbolic execution, detection on each;
-//! - [`describe`], [`bad_end`], [`misuse`], [`story`]: findings in the words of the report;
-//! - [`store`], [`token`], [`replay`]: what is kept, named and run again.
+//! The layers, top to bottom. A layer imports only those below it; a test in `xtask` reads this list.
+//!
+//! - [`session`]: the budget, the collected findings, and the pipeline for one program and input;
+//! - [`suite`]: lists of inputs and test suites, measured and selected;
+//! - [`concolic`]: inputs found by concolic execution;
+//! - [`scan`]: the static stage and its warnings;
+//! - [`options`]: what a hunt may do, and what it returns;
+//! - [`search`]: which schedule to run next, and when to stop;
+//! - [`prove`]: confirmation and minimisation;
+//! - [`progress`]: the progress line;
+//! - [`store`]: the database, replay tokens, replay;
+//! - [`predict`]: candidates and their order;
+//! - [`findings`]: from the records of a run to typed findings;
+//! - [`program`]: sites, linked files, inputs.
 //!
 //! Architecture invariant: verdicts come from `deadheat-confirm` alone; what a user reads is formatted by
 //! `deadheat-report` alone.
 #![forbid(unsafe_code)]
 
-pub mod bad_end;
-pub mod baseline;
-pub mod call_sites;
-pub mod candidate;
-pub mod cause;
-pub mod confirmation;
-pub mod coverage;
-pub mod describe;
-pub mod exploration;
-pub mod explore;
-pub mod explored_input;
-pub mod export;
-pub mod guided;
-pub mod hash;
-pub mod hunt;
-pub mod input;
-pub mod inputs;
-mod known_code;
-pub mod left_out;
-pub mod limits;
-pub mod linked_code;
-pub mod linked_files;
-pub mod measuring;
-pub mod minimisation;
-pub mod misuse;
-mod parts;
-pub mod phase_one;
-pub mod policies;
+pub mod concolic;
+pub mod findings;
+pub mod options;
+pub mod predict;
+pub mod program;
 pub mod progress;
-pub mod replay;
+pub mod prove;
 pub mod scan;
-pub mod scan_memory;
-pub mod selecting;
-pub mod site_index;
-pub mod statement;
-pub mod static_findings;
+pub mod search;
+pub mod session;
 pub mod store;
-pub mod story;
-pub mod token;
-pub mod waiting_cycle;
+pub mod suite;
 
+pub use concolic::{coverage, explore, export};
 pub use deadheat_confirm as confirm;
 pub use deadheat_report as report;
-pub use hunt::{Extent, Hunt, HuntError, Options};
+pub use findings::{bad_end, describe, misuse, story};
+pub use options::{Extent, Hunt, HuntError, Options};
+pub use predict::{candidate, cause, earlier, limits, phase_one, waiting_cycle};
+pub use program::{call_sites, context, explored_input, hash, input, linked_files, site_index, statement};
+pub use prove::{confirmation, minimisation};
+pub use scan::{baseline, scan_memory, static_findings};
+pub use search::{exploration, policies};
+pub use session::{guided, hunt};
 pub use store::Store;
+pub use store::{replay, token};
+pub use suite::{inputs, left_out, linked_code, measuring, selecting};

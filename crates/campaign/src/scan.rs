@@ -3,6 +3,10 @@
 //! Executables named together are separate programs: each is joined with whatever else is named that is no
 //! executable (shared objects, archives, objects). Where no executable is named, all is one program.
 
+pub mod baseline;
+pub mod scan_memory;
+pub mod static_findings;
+
 use deadheat_bitcode::{Counts, InputKind, ReadError, Reading, Skipped};
 use deadheat_ir::{Instruction, LinkReport, Module, Operation, Program};
 use std::collections::BTreeMap;

@@ -4,15 +4,18 @@
 //! message; one of a later version is left alone, and the user told. Where nothing can be written the store lives in
 //! memory, with a warning. Labels (`F3`) are given once per fingerprint and never again.
 
+pub mod replay;
+pub mod token;
+
 mod explorations;
 mod measurements;
 mod tables;
 
 pub use measurements::MeasuredInput;
 
-use crate::candidate::{Candidate, Suspicion};
-use crate::input::Input;
-use crate::waiting_cycle::{StoredCycle, WaitingCycle};
+use crate::predict::candidate::{Candidate, Suspicion};
+use crate::predict::waiting_cycle::{StoredCycle, WaitingCycle};
+use crate::program::input::Input;
 use deadheat_report::Finding;
 use deadheat_wire::plan::{Plan, Switch};
 use rusqlite::{Connection, OptionalExtension, params};

@@ -4,9 +4,10 @@
 //! those under `fifo` do not repeat; where they do, what they do not show is the schedule's doing.
 
 use crate::outcome::Outcome;
-use crate::stage::{End, Run, RunError, Stage, StopReason};
+use crate::run::{End, Run, RunError, StopReason};
+use crate::stage::Stage;
 use deadheat_model::{Harm, HarmKind};
-use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
+use deadheat_wire::plan::Plan;
 use std::time::Duration;
 
 /// What the ordinary runs showed.
@@ -91,11 +92,7 @@ impl Baseline {
     /// The plan of the ordinary runs under `fifo`, as long as no other is needed: with atomics and back edges on, as in phase 2, so that spin loops
     /// give way and loops are counted.
     pub fn plan() -> Plan {
-        let watched = Targets {
-            atomics: true,
-            ..Targets::default()
-        };
-        Plan::new(Mode::Confirm(watched), Policy::Fifo)
+        crate::run::plans::baseline()
     }
 
     /// The bound of idling after which a run is a hang: ten times the back edges of a whole ordinary run,
@@ -250,7 +247,8 @@ fn ready(run: &Run) -> Result<(), RunError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Output, Records};
+    use crate::run::output::Output;
+    use crate::run::records::Records;
 
     fn baseline(fifo: [Outcome; 3], native: Outcome) -> Baseline {
         let output = Output::default();

@@ -14,19 +14,21 @@
 mod attempts;
 mod story;
 
-pub use story::{Story, Swap, averted};
+pub use crate::outcome::shown::{Story, Swap};
+pub use story::averted;
 
-use crate::bad_end::BadEnd;
-use crate::candidate::{meetings, unordered};
-use crate::cause;
-use crate::deadlock::is_at;
-use crate::hang;
-use crate::judge::with_torn;
-use crate::orders;
 use crate::outcome::Outcome;
-use crate::stage::{Run, RunError, Stage};
+use crate::outcome::bad_end::BadEnd;
+use crate::run::plans::{deviations, with};
+use crate::run::{Run, RunError};
+use crate::stage::Stage;
+use crate::verdict::candidate::{meetings, unordered};
+use crate::verdict::cause;
+use crate::verdict::deadlock::is_at;
+use crate::verdict::hang;
+use crate::verdict::judge::with_torn;
+use crate::verdict::orders;
 use attempts::{Attempts, targets};
-pub(crate) use attempts::{deviations, with};
 use deadheat_model::Harm;
 use deadheat_wire::plan::{CyclePlace, Deviation, Plan, Switch, Targets};
 use deadheat_wire::record::Meeting;

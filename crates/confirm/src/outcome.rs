@@ -1,8 +1,15 @@
 //! How a run ended, in the terms by which harm is judged.
 
-use crate::client::ClientEnd;
-use crate::freed_use::{self, FreedUsePlace};
-use crate::stage::{End, Run, StopReason};
+pub mod bad_end;
+pub mod ends;
+pub mod freed_use;
+pub mod misuse;
+pub(crate) mod ordinary_ends;
+pub mod shown;
+
+use crate::outcome::freed_use::FreedUsePlace;
+use crate::run::client::ClientEnd;
+use crate::run::{End, Run, StopReason};
 use deadheat_model::{Harm, HarmKind};
 use deadheat_wire::record::EndKind;
 
@@ -269,7 +276,8 @@ pub fn signal_name(signal: i32) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Output, Records};
+    use crate::run::output::Output;
+    use crate::run::records::Records;
     use std::time::Duration;
 
     fn run(end: End, stderr: &str) -> Run {

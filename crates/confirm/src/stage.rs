@@ -1,37 +1,36 @@
 //! The stage: starts a program, run after run, each time under the same conditions.
 //!
-//! The same for every run: files (see [`crate::isolation`]), standard input, environment (the paths of
+//! The same for every run: files (see [`crate::run::isolation`]), standard input, environment (the paths of
 //! plan and record file have constant length), working directory, umask, limits. A run that exceeds the
 //! wall-clock limit, or is killed from outside, is *stopped*: that says nothing of the program.
 
 mod place;
-mod run;
 mod serving;
 mod switching;
 mod traced;
 mod watching;
 
+pub use crate::run::{End, Run, RunError, StageError, StopReason};
 use place::Prepared;
-pub use run::{End, Run, RunError, StageError, StopReason};
 
-use crate::asleep::Sleep;
-use crate::client::{Client, Peer, Place};
-use crate::ends::Ends;
-use crate::freed_use::OrdinaryUses;
-use crate::hang::Hangs;
-use crate::isolation::Isolation;
-use crate::misuse::Sightings;
-use crate::network;
-use crate::oracle::{self, Checked, Oracle};
-use crate::ordinary_ends::OrdinaryEnds;
 use crate::outcome::Outcome;
-use crate::output::{Growing, Output};
-use crate::program::Program;
-use crate::records::Records;
-use crate::scratch::{Input, RunDirectory, Scratch};
-use crate::server::Servers;
+use crate::outcome::ends::Ends;
+use crate::outcome::freed_use::OrdinaryUses;
+use crate::outcome::misuse::Sightings;
+use crate::outcome::ordinary_ends::OrdinaryEnds;
+use crate::run::asleep::Sleep;
+use crate::run::client::{Client, Peer, Place};
+use crate::run::isolation::Isolation;
+use crate::run::network;
+use crate::run::oracle::{self, Checked, Oracle};
+use crate::run::output::{Growing, Output};
+use crate::run::program::Program;
+use crate::run::records::Records;
+use crate::run::scratch::{Input, RunDirectory, Scratch};
+use crate::run::server::Servers;
 use deadheat_wire::plan::{Mode, PLAN_VARIABLE, Plan, Policy, RECORD_VARIABLE};
 use deadheat_wire::record::{Module, Notice};
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io;
@@ -517,3 +516,6 @@ impl Stage {
         }))
     }
 }
+
+/// Of schedules that were stopped as hangs, by hash, and the bound: whether they last.
+pub(crate) type Hangs = BTreeMap<(u64, u64), bool>;

@@ -1,7 +1,9 @@
 //! Attempts of a minimisation: runs with some of the recorded switches alone.
 
 use super::Showing;
-use crate::stage::{Run, RunError, Stage};
+use crate::run::plans::with;
+use crate::run::{Run, RunError};
+use crate::stage::Stage;
 use deadheat_model::ThreadId;
 use deadheat_wire::plan::{Deviation, Mode, Plan, Policy, ProcessName, Switch};
 use std::cmp::Reverse;
@@ -69,33 +71,6 @@ impl<'a> Attempts<'a> {
             self.left = self.more;
         }
         self.left > 0
-    }
-}
-
-/// The plan with these switches.
-pub(crate) fn with(plan: &Plan, kept: &[Deviation]) -> Plan {
-    Plan {
-        policy: Policy::Deviations {
-            switches: kept.to_vec(),
-        },
-        ..plan.clone()
-    }
-}
-
-/// Recorded switches, named by the thread that loses the turn and its own count of points.
-pub(crate) fn deviations(switches: &[Switch]) -> Vec<Deviation> {
-    switches.iter().map(deviation).collect()
-}
-
-/// A recorded switch, named so.
-pub(crate) fn deviation(switch: &Switch) -> Deviation {
-    Deviation {
-        process: switch.process,
-        of: switch.of,
-        point: switch.point,
-        waits: switch.waits,
-        to: switch.to,
-        timeout: switch.timeout,
     }
 }
 

@@ -2,73 +2,10 @@
 
 use super::{Minimal, deviations};
 use crate::outcome::Outcome;
-use crate::stage::Run;
+use crate::outcome::shown::{Story, Swap, at_one_object};
 use deadheat_model::ThreadId;
-use deadheat_wire::plan::{Deviation, Switch};
-use deadheat_wire::record::{Meeting, Step, StepKind};
-
-/// What happens in a minimised execution, in the process that it is about.
-#[derive(Clone, Debug)]
-pub struct Story {
-    /// Index of the process.
-    pub process: usize,
-    /// Its events in order.
-    pub steps: Vec<Step>,
-    /// Its switches.
-    pub switches: Vec<Switch>,
-    /// The two events whose swap makes the finding go away.
-    pub swap: Option<Swap>,
-    /// Runs that the minimisation took.
-    pub runs: u32,
-}
-
-impl Story {
-    /// What happens in a process of a run that told its events.
-    pub(super) fn of(run: &Run, process: usize, runs: u32) -> Story {
-        let records = &run.records;
-        Story {
-            process,
-            steps: records
-                .processes
-                .get(process)
-                .map(|p| p.steps.clone())
-                .unwrap_or_default(),
-            switches: records.switches_of(records.name(process)).copied().collect(),
-            swap: None,
-            runs,
-        }
-    }
-
-    /// Whether a thread used an object, was interrupted before it used it again, another thread used it in between, and
-    /// without that the run ends well: the two uses were to be one (an atomicity violation, shown as created).
-    pub fn is_unserialisable(&self) -> bool {
-        let Some(swap) = &self.swap else { return false };
-        let (between, again) = (&self.steps[swap.first], &self.steps[swap.second]);
-        let takes = matches!(again.kind, StepKind::Takes | StepKind::Accesses);
-        let own = |s: &&Step| s.thread == again.thread && at_one_object(s, again);
-        let Some(before) = self.steps[..swap.second].iter().rfind(own) else {
-            return false;
-        };
-        let interrupts = |s: &Switch| s.preempts && (before.step..between.step).contains(&s.step);
-        takes && at_one_object(between, again) && self.switches.iter().any(interrupts)
-    }
-
-    /// Switches by which a thread lost the turn that could have gone on.
-    pub fn preemptions(&self) -> u32 {
-        self.switches.iter().filter(|s| s.preempts).count() as u32
-    }
-}
-
-/// Two events in the order of the finding, and what comes of it the other way round.
-#[derive(Clone, Debug)]
-pub struct Swap {
-    /// Index of the event that comes first in the finding.
-    pub first: usize,
-    /// Index of the one that comes second, or would come.
-    pub second: usize,
-    /// How the run ends if the second comes first.
-    pub outcome: Outcome,
-}
+use deadheat_wire::plan::Deviation;
+use deadheat_wire::record::{Meeting, Step};
 
 /// The two events whose order in `averting`, a minimised run that ends well, keeps it from ending as `failing` does, in
 /// the order that they have there.
@@ -135,11 +72,4 @@ pub(super) fn of_switch(story: &Story, needed: &Deviation, outcome: Outcome) -> 
         .or_else(|| later().next())?
         .0;
     Some(Swap { first, second, outcome })
-}
-
-fn at_one_object(a: &Step, b: &Step) -> bool {
-    match (&a.access, &b.access) {
-        (Some(x), Some(y)) => x.bytes.overlaps(y.bytes),
-        _ => a.object.is_some() && a.object == b.object,
-    }
 }

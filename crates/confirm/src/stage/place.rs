@@ -1,10 +1,10 @@
 //! What a run is given: its directory with the plan and the record file, environment, working directory; its start.
 
 use super::{RunError, Stage};
-use crate::client::Peer;
-use crate::isolation::{self, Isolation};
-use crate::launch::{self, Launch};
-use crate::scratch::RunDirectory;
+use crate::run::client::Peer;
+use crate::run::isolation::{self, Isolation};
+use crate::run::launch::{self, Launch};
+use crate::run::scratch::RunDirectory;
 use deadheat_wire::channel::{self, module_key};
 use deadheat_wire::plan::{PLAN_VARIABLE, Plan, RECORD_VARIABLE};
 use deadheat_wire::record::Module;

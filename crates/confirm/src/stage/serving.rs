@@ -1,11 +1,11 @@
-//! Runs that a server forks ([`crate::server`]).
+//! Runs that a server forks ([`crate::run::server`]).
 
 use super::{End, Prepared, Run, RunError, Stage, StopReason};
-use crate::isolation::Isolation;
-use crate::network;
-use crate::output::Growing;
-use crate::records::Records;
-use crate::server::{self, Served, Server};
+use crate::run::isolation::Isolation;
+use crate::run::network;
+use crate::run::output::Growing;
+use crate::run::records::Records;
+use crate::run::server::{self, Served, Server};
 use deadheat_wire::plan::Plan;
 use deadheat_wire::server::MAGIC;
 use std::fs::File;

@@ -1,6 +1,6 @@
 //! The symbolic trace that a run has left.
 
-use crate::scratch::RunDirectory;
+use crate::run::scratch::RunDirectory;
 use deadheat_wire::trace::{
     CONSTRAINT_COUNT_AT, CONSTRAINT_SIZE, CONSTRAINTS_AT, HIT_BYTES_AT, HIT_ROOM, HITS_AT, MOST_CONSTRAINTS,
     MOST_NODES, MOST_TOUCHES, NAME_BYTES_AT, NAME_ROOM, NAMES_AT, NODE_COUNT_AT, NODE_SIZE, NODES_AT, TOUCH_COUNT_AT,

@@ -1,9 +1,9 @@
 //! Waits for a run that was started by itself.
 
 use super::{Stage, StopReason};
-use crate::asleep::Sleep;
-use crate::client::Peer;
-use crate::processes;
+use crate::run::asleep::Sleep;
+use crate::run::client::Peer;
+use crate::run::processes;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, ExitStatus};

@@ -87,7 +87,7 @@ pub fn go(
         fixed: search.fixed.unwrap_or_default(),
         ..Exploration::new(flavour)
     };
-    match run(program.clone(), &options, &how) {
+    match run(program.clone(), &options, &how, deadheat_campaign::hunt::hunt) {
         Ok((hunt, coverage)) => {
             if search.coverage {
                 anstream::eprint!("{}", coverage.table());

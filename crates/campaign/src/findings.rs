@@ -1,0 +1,6 @@
+//! From the records of a run to typed findings: stacks, fingerprints, traces.
+
+pub mod bad_end;
+pub mod describe;
+pub mod misuse;
+pub mod story;

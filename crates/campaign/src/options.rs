@@ -1,0 +1,139 @@
+//! What a hunt may do, what it comes to, and why it could not begin.
+
+use crate::predict::earlier::{Earlier, HandedOn};
+use crate::program::input::Input;
+use crate::store::StoreError;
+use deadheat_confirm::{Client, Oracle, Program, ProgramError, RunError, StageError};
+use deadheat_model::{SiteId, Verdict};
+use deadheat_report::{Finding, Report, Suppressions};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+/// How much of the pipeline is wanted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Extent {
+    /// All of it.
+    #[default]
+    Hunt,
+    /// Phase 1 under `fifo` alone.
+    Detect,
+    /// Phase 2 alone, for stored suspicions: those with these labels, or all.
+    Confirm(Vec<String>),
+}
+
+/// What a hunt may do.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// How much of the pipeline.
+    pub extent: Extent,
+    /// Most time.
+    pub budget: Option<Duration>,
+    /// Tries per candidate, exactly, and no clock.
+    pub runs: Option<u32>,
+    /// Most tries per candidate, if not as many as usual.
+    pub tries: Option<u32>,
+    /// End as soon as something has this verdict, or a stronger one; a suspicion is never enough.
+    pub enough: Option<Verdict>,
+    /// Runs without deadheat, to see how often the program fails by itself; 0: only the one that every hunt makes.
+    pub plain: u32,
+    /// Most undirected runs.
+    pub walks: Option<u32>,
+    /// Runs at the same time.
+    pub jobs: usize,
+    /// First seed.
+    pub seed: u64,
+    /// Probability of a switch at scheduling points, in 1/1024.
+    pub switch: u32,
+    /// Keep runs apart.
+    pub isolate: bool,
+    /// Shell command that prepares each run.
+    pub setup: Option<String>,
+    /// Who talks to the program, if it serves.
+    pub client: Option<Client>,
+    /// What the user says of a good run.
+    pub oracle: Oracle,
+    /// Follow child processes.
+    pub follow: bool,
+    /// Wall-clock limit of a run.
+    pub limit: Option<Duration>,
+    /// No progress line.
+    pub quiet: bool,
+    /// Directory of the store; beside the program if none.
+    pub store: Option<PathBuf>,
+    /// What the user does not want to hear of.
+    pub suppressions: Arc<Suppressions>,
+    /// Set by the user's interrupt.
+    pub interrupted: Arc<AtomicBool>,
+    /// Detect in these functions only, as [`deadheat_wire::plan::Plan::functions`] names them; in all if none.
+    pub functions: Option<Arc<[SiteId]>>,
+    /// What the static stage warned of.
+    pub warnings: Arc<[Finding]>,
+    /// What hunts with other inputs came to.
+    pub earlier: Arc<Earlier>,
+}
+
+/// Why work ended that had [`Options::enough`].
+pub const FAILED_FAST: &str = "ended with the first finding (--fail-fast)";
+
+impl Options {
+    /// Whether a finding with this verdict ends the work.
+    pub fn is_enough(&self, verdict: Verdict) -> bool {
+        self.enough.is_some_and(|enough| verdict >= enough.max(Verdict::Real))
+    }
+
+    /// A program as it is stored with these options.
+    pub fn input(&self, program: &Program) -> std::io::Result<Input> {
+        Ok(Input::of(program, self.setup.clone())?.served(self.client.clone(), self.follow))
+    }
+}
+
+/// Why a hunt could not begin.
+#[derive(Debug, thiserror::Error)]
+pub enum HuntError {
+    /// The program.
+    #[error(transparent)]
+    Program(#[from] ProgramError),
+    /// The stage.
+    #[error(transparent)]
+    Stage(#[from] StageError),
+    /// The store.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// An ordinary run.
+    #[error(transparent)]
+    Run(#[from] RunError),
+    /// The program's file.
+    #[error("the program cannot be read: {0}")]
+    Read(#[from] std::io::Error),
+    /// The program does not end.
+    #[error(
+        "the program did not end within {0:.0?} in its ordinary run; give it arguments with which it ends, a client if it serves (--with CMD), or a longer limit: --timeout DURATION"
+    )]
+    Endless(Duration),
+    /// The budget ended before the ordinary runs did.
+    #[error("the budget was used up in the program's ordinary runs; give more: --budget DURATION")]
+    Spent,
+    /// A label that cannot be tried.
+    #[error("{0}")]
+    Label(String),
+    /// Interrupted before anything was found.
+    #[error("interrupted before anything was found")]
+    Interrupted,
+}
+
+/// What a hunt came to.
+#[derive(Clone, Debug)]
+pub struct Hunt {
+    /// The report.
+    pub report: Report,
+    /// Whether the user stopped it.
+    pub interrupted: bool,
+    /// What kept it from doing its whole job.
+    pub trouble: Option<String>,
+    /// Where results are kept; none in memory.
+    pub store: Option<PathBuf>,
+    /// For hunts with further inputs.
+    pub handed_on: HandedOn,
+}

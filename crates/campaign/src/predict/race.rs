@@ -1,0 +1,138 @@
+//! A candidate and its runs as a finding.
+
+use crate::findings::bad_end;
+use crate::findings::describe::{Described, Names, ending, verdict};
+use crate::predict::candidate::Candidate;
+use crate::program::context::Context;
+use deadheat_confirm::candidate::Shown;
+use deadheat_confirm::{Case, Outcome, Run};
+use deadheat_model::FindingKind;
+use deadheat_report::finding::{Access, Finding, Order, value};
+use deadheat_report::words;
+use deadheat_wire::record::{Meeting, Witness};
+
+impl Names<'_> {
+    /// The finding of a candidate after what its case has shown.
+    pub fn race(&mut self, candidate: &Candidate, case: &Case) -> Finding {
+        let verdict = verdict(case);
+        let mut finding = Finding {
+            id: String::new(),
+            kind: FindingKind::DataRace,
+            verdict,
+            evidence: case.shown.as_ref().map(|s| s.evidence),
+            process: None,
+            accesses: Vec::new(),
+            object: None,
+            orders: Vec::new(),
+            threads: Vec::new(),
+            threads_left_out: 0,
+            misuse: None,
+            ended_at: None,
+            freed: None,
+            story: None,
+            harm: case.harm.clone(),
+            input: None,
+            inputs: Vec::new(),
+            tries: case.tries,
+            hits: case.hits,
+            directed_tries: case.directed,
+            directed_hits: case.directed_hits,
+            probability: None,
+            replay: None,
+            varies: case.shown.as_ref().is_some_and(|s| s.varies),
+            reasons: Vec::new(),
+            fingerprint: candidate.fingerprint(),
+        };
+        match &case.shown {
+            Some(shown) => {
+                self.shown_race(candidate, case, shown, &mut finding);
+                finding.story = crate::findings::story::of(self, shown);
+            }
+            None => {
+                let pair = &candidate.pair;
+                finding.process = candidate.context.process.clone();
+                let mut described = self.of(&candidate.context);
+                finding.accesses = described.accesses(candidate, &pair.first, &pair.second);
+                finding.object = Some(described.object(&pair.memory, &pair.first, &pair.second));
+            }
+        }
+        finding
+    }
+
+    fn shown_race(&mut self, candidate: &Candidate, case: &Case, shown: &Shown, finding: &mut Finding) {
+        let records = &shown.run.records;
+        let of_pair = |n| deadheat_confirm::candidate::meetings(&case.targets, &shown.run).find(|m| m.number == n);
+        let meeting = shown.meeting.and_then(of_pair);
+        let unordered = case.unordered(&shown.run);
+        let process = meeting.map(|m| m.process).or(unordered.map(|u| u.process));
+        let context = Context::of(records, process.unwrap_or(0));
+        finding.process = context.process.clone();
+        let mut described = self.of(&context);
+        if let Some(m) = meeting {
+            finding.accesses = described.accesses(candidate, &m.arriving, &m.postponed);
+            finding.object = Some(described.object(&m.memory, &m.arriving, &m.postponed));
+            let arriving = &finding.accesses;
+            let role = |w: &Witness| {
+                let same = arriving.iter().find(|a| a.thread.number == w.access.thread.0);
+                same.map_or_else(String::new, |a| a.role.clone())
+            };
+            finding.orders.push(order(m, &shown.run, &role));
+            if let Some(other) = &shown.other
+                && let Some(turned) = other
+                    .records
+                    .meetings
+                    .iter()
+                    .find(|o| (other.records.name(o.process), o.number) == (records.name(m.process), m.number))
+            {
+                finding.orders.push(order(turned, other, &role));
+            }
+        } else if let Some(u) = unordered {
+            finding.accesses = described.accesses(candidate, &u.first, &u.second);
+            finding.object = Some(described.object(&u.memory, &u.first, &u.second));
+        }
+        debug_assert!(!finding.accesses.is_empty(), "what is shown has two accesses");
+        if finding.harm.is_some() {
+            finding.ended_at = self.end(&shown.run);
+            finding.freed = self.freed(records);
+            if let Some(stuck) = &records.deadlock {
+                let context = Context::of(records, stuck.process);
+                let mut described = self.of(&context);
+                (finding.threads, finding.threads_left_out) = bad_end::waiting(&mut described, &stuck.threads);
+            }
+        }
+    }
+}
+
+/// What one order of a meeting led to.
+fn order(m: &Meeting, run: &Run, role: &dyn Fn(&Witness) -> String) -> Order {
+    let (first, second) = if m.arriving_first {
+        (&m.arriving, &m.postponed)
+    } else {
+        (&m.postponed, &m.arriving)
+    };
+    let size = first.access.bytes.len.min(second.access.bytes.len);
+    let same_start = first.access.bytes.start == second.access.bytes.start;
+    Order {
+        first: role(first),
+        before: value(&first.before, size).filter(|_| same_start),
+        after: value(&m.after, size).filter(|_| same_start),
+        outcome: if m.torn {
+            format!("{}{}", words::TORN, ending(&Outcome::of(run)))
+        } else {
+            ending(&Outcome::of(run))
+        },
+    }
+}
+
+impl Described<'_> {
+    /// The two accesses, in the order of the candidate's statements.
+    fn accesses(&mut self, candidate: &Candidate, a: &Witness, b: &Witness) -> Vec<Access> {
+        let of_a = self.sites.statement(a.access.site);
+        let swap = of_a != Some(&candidate.first);
+        let (first, second) = if swap { (b, a) } else { (a, b) };
+        vec![
+            self.access(first, "first", &candidate.first),
+            self.access(second, "second", &candidate.second),
+        ]
+    }
+}

@@ -1,0 +1,11 @@
+//! The program under test: its sites, linked files and inputs.
+
+pub mod call_sites;
+pub mod context;
+pub mod explored_input;
+pub mod hash;
+pub mod input;
+pub(crate) mod known_code;
+pub mod linked_files;
+pub mod site_index;
+pub mod statement;

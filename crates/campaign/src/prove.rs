@@ -1,0 +1,4 @@
+//! Confirmation of candidates, and minimisation of what was proven.
+
+pub mod confirmation;
+pub mod minimisation;

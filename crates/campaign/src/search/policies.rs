@@ -1,0 +1,183 @@
+//! Policies of runs that are directed at no pair and no cycle, by turns.
+//!
+//! No one of them is best on all programs. Which come how often was measured on the small programs of
+//! `docs/small-programs.md`: SURW shows most failures soonest, overtaking those that no other
+//! shows, late changes those of algorithms without locks.
+
+use crate::predict::phase_one::PhaseOne;
+use deadheat_confirm::Records;
+use deadheat_wire::plan::{Policy, ProcessName, Switch};
+use deadheat_wire::record::Busy;
+
+/// Ordered events that PCT looks for.
+const DEPTH: u32 = 3;
+/// Probability of a switch in a plain walk, in 1/1024.
+const EVEN: u32 = 512;
+/// Random schedules of phase 1 differ in how often they switch: by turns so many tenths as often as asked.
+const SWITCHES: [u32; 4] = [10, 50, 25, 5];
+
+/// The policy of phase 1's next schedule: `fifo` first, `newest`, `fifo` with short turns, `abreast`, then others by turns.
+pub fn next_detecting(phase: &PhaseOne, seed: u64, switch: u32) -> Policy {
+    match (phase.schedules, &phase.ordinary) {
+        (1, _) => Policy::Newest,
+        (3, _) => Policy::Abreast,
+        (n @ 4.., Some(ordinary)) => Policies::new(seed, switch, &ordinary.run.records).detecting(n - 4),
+        _ => Policy::Fifo,
+    }
+}
+
+/// What policies are made of.
+#[derive(Clone, Debug)]
+pub struct Policies {
+    seed: u64,
+    switch: u32,
+    /// Scheduling points of an ordinary run.
+    pub steps: u64,
+    /// The same of each thread.
+    counts: Vec<u64>,
+    /// Objects of synchronisation that threads come to most often, once a run told.
+    pub busy: Vec<Busy>,
+}
+
+impl Policies {
+    /// For a program that does this in an ordinary run. `switch` is the usual probability of a switch, in 1/1024.
+    pub fn new(seed: u64, switch: u32, ordinary: &Records) -> Policies {
+        let steps = ordinary.ended.as_ref().map_or(1, |e| e.steps);
+        Policies {
+            seed,
+            switch,
+            steps,
+            counts: counts(ordinary.switches_of(ProcessName::FIRST), steps),
+            busy: Vec::new(),
+        }
+    }
+
+    /// Of the undirected run with this number.
+    pub fn undirected(&self, number: u32) -> Policy {
+        match number % 9 {
+            0 => self.surw(number),
+            4 => self.surw_at_object(number, number / 9),
+            8 => self.stale(number),
+            1 | 6 => self.overtaken(number, Vec::new()),
+            2 => self.pos(number),
+            3 => self.random(number, self.switch),
+            5 => self.pct(number),
+            _ => self.random(number, EVEN),
+        }
+    }
+
+    /// Of one of many short runs: SURW, with a number, and so a seed, that no other run has.
+    pub fn apart(&self, number: u32) -> Policy {
+        self.surw(!number)
+    }
+
+    /// Of the run of phase 1 with this number, from 0, after those under `fifo`. None that goes by places in the code:
+    /// those of a detecting body are others, and a bad end is looked at again in plain bodies.
+    pub fn detecting(&self, number: u32) -> Policy {
+        let turn = number / 2;
+        match (number % 2, turn % 2) {
+            (0, _) => {
+                let tenths = SWITCHES[turn as usize % SWITCHES.len()];
+                self.random(number, (self.switch * tenths / 10).clamp(1, 1024))
+            }
+            (_, 0) => self.surw(number),
+            _ => self.pos(number),
+        }
+    }
+
+    /// Operations at these places, or at some if there are none, are overtaken.
+    pub fn overtaken(&self, number: u32, places: Vec<u64>) -> Policy {
+        Policy::Overtaken {
+            seed: self.seed_of(number),
+            switch: self.switch,
+            places,
+        }
+    }
+
+    /// A walk that switches with this probability, in 1/1024.
+    pub fn random(&self, number: u32, switch: u32) -> Policy {
+        let seed = self.seed_of(number);
+        Policy::Random { seed, switch }
+    }
+
+    /// Probabilistic concurrency testing.
+    pub fn pct(&self, number: u32) -> Policy {
+        Policy::Pct {
+            seed: self.seed_of(number),
+            depth: DEPTH,
+            steps: self.steps,
+        }
+    }
+
+    /// Partial order sampling.
+    pub fn pos(&self, number: u32) -> Policy {
+        let seed = self.seed_of(number);
+        Policy::Pos { seed }
+    }
+
+    fn surw(&self, number: u32) -> Policy {
+        Policy::Surw {
+            seed: self.seed_of(number),
+            counts: self.counts.clone(),
+            object: None,
+        }
+    }
+
+    /// Changes of words come late.
+    pub fn stale(&self, number: u32) -> Policy {
+        let seed = self.seed_of(number);
+        Policy::Stale { seed }
+    }
+
+    /// The walk of the order of what is done to one of the objects that threads come to most often, by turns.
+    pub fn surw_at_object(&self, number: u32, turn: u32) -> Policy {
+        let Some(busy) = turn.checked_rem(self.busy.len() as u32).map(|n| &self.busy[n as usize]) else {
+            return self.surw(number);
+        };
+        Policy::Surw {
+            seed: self.seed_of(number),
+            counts: busy.counts.clone(),
+            object: Some(busy.object),
+        }
+    }
+
+    fn seed_of(&self, number: u32) -> u64 {
+        self.seed.wrapping_add(number.into())
+    }
+}
+
+/// Scheduling points of each thread in a recorded run of so many.
+fn counts<'a>(switches: impl Iterator<Item = &'a Switch>, steps: u64) -> Vec<u64> {
+    let mut counts = vec![0];
+    let (mut running, mut since) = (0, 0);
+    for (step, to) in switches.map(|s| (s.step, s.to.index())).chain([(steps, 0)]) {
+        counts[running] += step.saturating_sub(since);
+        (running, since) = (to, step);
+        if counts.len() <= to {
+            counts.resize(to + 1, 0);
+        }
+    }
+    counts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use deadheat_model::ThreadId;
+
+    #[test]
+    fn each_thread_has_the_points_between_its_switches() {
+        let to = |step, thread| Switch {
+            process: ProcessName::FIRST,
+            step,
+            of: ThreadId::MAIN,
+            to: ThreadId(thread),
+            timeout: false,
+            preempts: false,
+            point: 0,
+            waits: false,
+        };
+        assert_eq!(counts([to(4, 2), to(9, 0), to(10, 1)].iter(), 16), [5, 6, 5]);
+        assert_eq!(counts([].iter(), 7), [7]);
+    }
+}

@@ -1,0 +1,4 @@
+//! The hunt: every command that hunts goes through this layer.
+
+pub mod guided;
+pub mod hunt;

@@ -1,0 +1,8 @@
+//! Many inputs of one program: lists and test suites, measured and selected.
+
+pub mod inputs;
+pub mod left_out;
+pub mod linked_code;
+pub mod measuring;
+pub(crate) mod parts;
+pub mod selecting;

@@ -1,0 +1,98 @@
+//! An execution that shows a finding, with its trace if it was minimised.
+
+use crate::outcome::Outcome;
+use crate::run::Run;
+use deadheat_model::Evidence;
+use deadheat_wire::plan::{Plan, Switch};
+use deadheat_wire::record::{Step, StepKind};
+
+/// An execution that shows something, repeated once with the same schedule hash, unless a client [varies](Shown::varies) it.
+#[derive(Clone, Debug)]
+pub struct Shown {
+    /// On what ground.
+    pub evidence: Evidence,
+    /// Its plan.
+    pub plan: Plan,
+    /// The execution.
+    pub run: Run,
+    /// Hash of its schedule.
+    pub hash: u64,
+    /// Its repetition had another schedule, since the client's speed differs: the pair met in both.
+    pub varies: bool,
+    /// Number of the meeting (for `created`).
+    pub meeting: Option<u32>,
+    /// The execution with that meeting resolved the other way.
+    pub other: Option<Run>,
+    /// What happens in it, if it is minimised.
+    pub story: Option<Story>,
+}
+
+/// What happens in a minimised execution, in the process that it is about.
+#[derive(Clone, Debug)]
+pub struct Story {
+    /// Index of the process.
+    pub process: usize,
+    /// Its events in order.
+    pub steps: Vec<Step>,
+    /// Its switches.
+    pub switches: Vec<Switch>,
+    /// The two events whose swap makes the finding go away.
+    pub swap: Option<Swap>,
+    /// Runs that the minimisation took.
+    pub runs: u32,
+}
+
+impl Story {
+    /// What happens in a process of a run that told its events.
+    pub(crate) fn of(run: &Run, process: usize, runs: u32) -> Story {
+        let records = &run.records;
+        Story {
+            process,
+            steps: records
+                .processes
+                .get(process)
+                .map(|p| p.steps.clone())
+                .unwrap_or_default(),
+            switches: records.switches_of(records.name(process)).copied().collect(),
+            swap: None,
+            runs,
+        }
+    }
+
+    /// Whether a thread used an object, was interrupted before it used it again, another thread used it in between, and
+    /// without that the run ends well: the two uses were to be one (an atomicity violation, shown as created).
+    pub fn is_unserialisable(&self) -> bool {
+        let Some(swap) = &self.swap else { return false };
+        let (between, again) = (&self.steps[swap.first], &self.steps[swap.second]);
+        let takes = matches!(again.kind, StepKind::Takes | StepKind::Accesses);
+        let own = |s: &&Step| s.thread == again.thread && at_one_object(s, again);
+        let Some(before) = self.steps[..swap.second].iter().rfind(own) else {
+            return false;
+        };
+        let interrupts = |s: &Switch| s.preempts && (before.step..between.step).contains(&s.step);
+        takes && at_one_object(between, again) && self.switches.iter().any(interrupts)
+    }
+
+    /// Switches by which a thread lost the turn that could have gone on.
+    pub fn preemptions(&self) -> u32 {
+        self.switches.iter().filter(|s| s.preempts).count() as u32
+    }
+}
+
+/// Two events in the order of the finding, and what comes of it the other way round.
+#[derive(Clone, Debug)]
+pub struct Swap {
+    /// Index of the event that comes first in the finding.
+    pub first: usize,
+    /// Index of the one that comes second, or would come.
+    pub second: usize,
+    /// How the run ends if the second comes first.
+    pub outcome: Outcome,
+}
+
+pub(crate) fn at_one_object(a: &Step, b: &Step) -> bool {
+    match (&a.access, &b.access) {
+        (Some(x), Some(y)) => x.bytes.overlaps(y.bytes),
+        _ => a.object.is_some() && a.object == b.object,
+    }
+}

@@ -1,0 +1,53 @@
+//! Plans that several layers build: the baseline plan, and variants of a given plan.
+
+use deadheat_wire::plan::{Deviation, Mode, Plan, Policy, Switch, Targets};
+
+/// The plan of the baseline runs. Atomics and back edges are on, so that spin loops yield and loops are counted.
+pub(crate) fn baseline() -> Plan {
+    let watched = Targets {
+        atomics: true,
+        ..Targets::default()
+    };
+    Plan::new(Mode::Confirm(watched), Policy::Fifo)
+}
+
+/// The same plan under another policy, with nothing recorded or stopped for.
+pub(crate) fn schedule_free(plan: &Plan, policy: Policy) -> Plan {
+    let usual = Plan::new(plan.mode.clone(), policy);
+    Plan {
+        poison: plan.poison,
+        input_seed: plan.input_seed,
+        hang_yields: plan.hang_yields,
+        values: plan.values.clone(),
+        stack_limit: plan.stack_limit,
+        follow: plan.follow,
+        ..usual
+    }
+}
+
+/// The plan with these switches.
+pub(crate) fn with(plan: &Plan, kept: &[Deviation]) -> Plan {
+    Plan {
+        policy: Policy::Deviations {
+            switches: kept.to_vec(),
+        },
+        ..plan.clone()
+    }
+}
+
+/// Recorded switches, named by the thread that loses the turn and its own count of points.
+pub(crate) fn deviations(switches: &[Switch]) -> Vec<Deviation> {
+    switches.iter().map(deviation).collect()
+}
+
+/// A recorded switch, named so.
+pub(crate) fn deviation(switch: &Switch) -> Deviation {
+    Deviation {
+        process: switch.process,
+        of: switch.of,
+        point: switch.point,
+        waits: switch.waits,
+        to: switch.to,
+        timeout: switch.timeout,
+    }
+}

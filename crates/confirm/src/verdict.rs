@@ -1,0 +1,13 @@
+//! The verdicts: on racing pairs, deadlocks, hangs, misuses and uses of freed blocks.
+
+pub mod candidate;
+pub(crate) mod cause;
+pub mod deadlock;
+pub mod hang;
+pub mod judge;
+pub(crate) mod moved;
+pub(crate) mod orders;
+pub(crate) mod ordinary_use;
+pub mod replay;
+pub(crate) mod seen_misuse;
+pub mod together;

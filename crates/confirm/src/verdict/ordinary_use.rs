@@ -1,0 +1,39 @@
+//! The verdict on a use of a freed block that a baseline run shows.
+
+use crate::outcome::Outcome;
+use crate::outcome::freed_use::{OrdinaryUse, key};
+use crate::run::RunError;
+use crate::verdict::candidate::{BadRun, Shown};
+use crate::verdict::judge::Judge;
+use deadheat_model::Evidence;
+
+impl Judge<'_> {
+    /// The use in a repetition of its run, if that is the same execution.
+    pub fn ordinary_use(&self, seen: &OrdinaryUse) -> Result<Option<BadRun>, RunError> {
+        let mut run = self.stage.run_whole(&seen.plan)?;
+        let wanted = key(&seen.freed_use, &seen.context);
+        let mut freed_uses = std::mem::take(&mut run.records.freed_uses);
+        freed_uses.retain(|freed_use| key(freed_use, &run.records) == wanted);
+        let hash = run.records.schedule_hash().filter(|hash| seen.hash == Some(*hash));
+        let (Some(hash), false) = (hash, freed_uses.is_empty()) else {
+            return Ok(None);
+        };
+        run.records.freed_uses = freed_uses;
+        let outcome = Outcome::of(&run);
+        Ok(outcome.as_harm().map(|harm| BadRun {
+            outcome,
+            harm,
+            shown: Shown {
+                evidence: Evidence::Happened,
+                plan: seen.plan.clone(),
+                run,
+                hash,
+                varies: false,
+                meeting: None,
+                other: None,
+                story: None,
+            },
+            met: false,
+        }))
+    }
+}

@@ -1,0 +1,103 @@
+//! Checks that imports inside a crate only go down its layers.
+//!
+//! The layers of a crate are the list items of its `lib.rs` comment, top to bottom. Each is a top-level module.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::layout;
+
+const LAYERED_CRATES: [&str; 2] = ["campaign", "confirm"];
+
+/// The layers that the comment of a `lib.rs` lists.
+fn layers(lib: &str) -> Vec<&str> {
+    let items = lib.lines().filter_map(|line| line.strip_prefix("//! - [`"));
+    items.filter_map(|item| Some(item.split_once("`]")?.0)).collect()
+}
+
+fn rust_files(directory: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(directory).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            files.extend(rust_files(&path));
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            files.push(path);
+        }
+    }
+    files
+}
+
+/// The first segment of each path that starts at the crate root, in a file `depth` modules below the root.
+/// The segment is empty for a grouped import such as `crate::{a, b}`.
+fn imports(source: &str, depth: usize) -> Vec<&str> {
+    let mut found = Vec::new();
+    let mut to_root = "super::".repeat(depth);
+    for line in source.lines() {
+        if line.starts_with("mod ") && line.ends_with('{') {
+            to_root = "super::".repeat(depth + 1);
+        } else if line == "}" {
+            to_root = "super::".repeat(depth);
+        }
+        if line.trim_start().starts_with("//") {
+            continue;
+        }
+        for root in ["crate::", &to_root] {
+            let paths = line.split(root).skip(1);
+            found.extend(paths.filter_map(|path| path.split(|c: char| !c.is_alphanumeric() && c != '_').next()));
+        }
+    }
+    found
+}
+
+/// What is wrong with the file at `path`, which is relative to the crate's `src`.
+fn violations(layers: &[&str], path: &Path, source: &str) -> Vec<String> {
+    let own = Path::new(path.iter().next().unwrap()).file_stem().unwrap();
+    let Some(level) = layers.iter().position(|layer| own == *layer) else {
+        return vec![format!("{} is in none of the layers that lib.rs lists", path.display())];
+    };
+    let depth = path.iter().count() - usize::from(path.ends_with("mod.rs"));
+    let imports = imports(source, depth).into_iter();
+    imports
+        .filter(|import| !layers[level..].contains(import))
+        .map(|import| {
+            format!(
+                "{} uses `crate::{import}`, which is not a layer at or below its own",
+                path.display()
+            )
+        })
+        .collect()
+}
+
+#[test]
+fn imports_go_down_the_layers() {
+    for name in LAYERED_CRATES {
+        let src = layout::root().join("crates").join(name).join("src");
+        let lib = fs::read_to_string(src.join("lib.rs")).unwrap();
+        let layers = layers(&lib);
+        let mut wrong = Vec::new();
+        for file in rust_files(&src).iter().filter(|file| **file != src.join("lib.rs")) {
+            let source = fs::read_to_string(file).unwrap();
+            wrong.extend(violations(&layers, file.strip_prefix(&src).unwrap(), &source));
+        }
+        assert!(wrong.is_empty(), "in {name}:\n{}", wrong.join("\n"));
+    }
+}
+
+#[test]
+fn every_way_to_import_upwards_is_found() {
+    let count = |path: &str, source: &str| violations(&["top", "bottom"], Path::new(path), source).len();
+    assert_eq!(count("top/a.rs", "use crate::bottom::B;\nuse super::Sibling;"), 0);
+    assert_eq!(
+        count(
+            "bottom.rs",
+            "/// See [`crate::top`].\nmod tests {\n    use super::*;\n}"
+        ),
+        0
+    );
+    assert_eq!(count("bottom/b.rs", "let a = crate::top::a();"), 1);
+    assert_eq!(count("bottom/b.rs", "use super::super::top;"), 1);
+    assert_eq!(count("bottom/b.rs", "use crate::{top, bottom};"), 1);
+    assert_eq!(count("bottom/b.rs", "use crate::Reexported;"), 1);
+    assert_eq!(count("unlisted.rs", ""), 1);
+}
