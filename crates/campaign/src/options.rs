@@ -5,7 +5,7 @@ use crate::program::input::Input;
 use crate::store::StoreError;
 use deadheat_confirm::{Client, Oracle, Program, ProgramError, RunError, StageError};
 use deadheat_model::{SiteId, Verdict};
-use deadheat_report::{Finding, Report, Suppressions};
+use deadheat_report::{Finding, Report, Suppressions, Trouble};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -60,6 +60,8 @@ pub struct Options {
     pub limit: Option<Duration>,
     /// No progress line.
     pub quiet: bool,
+    /// Print the first proof on standard error when it is found.
+    pub announce: bool,
     /// Directory of the store; beside the program if none.
     pub store: Option<PathBuf>,
     /// What the user does not want to hear of.
@@ -73,9 +75,6 @@ pub struct Options {
     /// What hunts with other inputs came to.
     pub earlier: Arc<Earlier>,
 }
-
-/// Why work ended that had [`Options::enough`].
-pub const FAILED_FAST: &str = "ended with the first finding (--fail-fast)";
 
 impl Options {
     /// Whether a finding with this verdict ends the work.
@@ -131,7 +130,7 @@ pub struct Hunt {
     /// Whether the user stopped it.
     pub interrupted: bool,
     /// What kept it from doing its whole job.
-    pub trouble: Option<String>,
+    pub trouble: Option<Trouble>,
     /// Where results are kept; none in memory.
     pub store: Option<PathBuf>,
     /// For hunts with further inputs.

@@ -2,7 +2,7 @@
 
 use deadheat_confirm::Case;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use std::io::IsTerminal;
+use std::io::{IsTerminal, Write};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
@@ -99,6 +99,12 @@ impl Progress {
         if let Ok(mut state) = self.state.lock() {
             state.1.add(before, after);
         }
+    }
+
+    /// Prints a line on standard error, above the progress line.
+    pub fn print(&self, line: &str) {
+        // A closed standard error must not end the hunt.
+        let _ = self.bar.suspend(|| writeln!(std::io::stderr(), "{line}"));
     }
 
     /// Takes the line away.

@@ -71,7 +71,7 @@ fn a_library_of_another_version_is_named_and_counted() {
     let (status, told) = place.run(&["hunt", "--runs", "3", "--", "./program"]);
     let why = "1 of its 1 source files were compiled by another version of deadheat";
     assert!(
-        status == 0 && told.contains("liblib.so is not watched") && told.contains(why),
+        status == 0 && told.contains("liblib.so are not detected") && told.contains(why),
         "{told}"
     );
     assert!(told.contains("build it again"), "{told}");

@@ -87,7 +87,7 @@ fn what_was_linked_is_asked_of_the_linker() {
     ] {
         let told = holds(&place, words);
         assert!(
-            told.contains("code without sites (") && told.contains(named),
+            told.contains("uninstrumented code (") && told.contains(named),
             "{words}: {told}"
         );
     }
@@ -98,10 +98,10 @@ fn objects_of_several_compilers_are_told_from_whole_ones() {
     let place = place("partial");
     for words in ["partial.o", "partial2.o", "included.c"] {
         let told = holds(&place, words);
-        assert!(told.contains("code without sites ("), "{words}: {told}");
+        assert!(told.contains("uninstrumented code ("), "{words}: {told}");
     }
     let told = holds(&place, "whole.o");
-    assert!(!told.contains("code without sites"), "{told}");
+    assert!(!told.contains("uninstrumented code"), "{told}");
 }
 
 #[test]

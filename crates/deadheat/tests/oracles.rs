@@ -54,7 +54,7 @@ fn an_oracle_that_ordinary_runs_do_not_satisfy_harms_nowhere_and_is_told() {
     place.build("counter", COUNTER);
     let (status, told) = harms(&place, &["--check", "grep -q '^3$'"]);
     assert!(status == 1 && !told.contains("harmful"), "{told}");
-    assert!(told.contains("ordinary runs already end badly (failed check"), "{told}");
+    assert!(told.contains("baseline runs already fail (failed check"), "{told}");
 }
 
 #[test]

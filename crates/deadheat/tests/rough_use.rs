@@ -86,7 +86,7 @@ fn a_signal_to_the_process_group_reaches_the_program_alone() {
         ),
     );
     let (status, told) = place.run(&["hunt", "--runs", "3", "--", "./group"]);
-    assert!(status == 1 && !told.contains("already end badly"), "{told}");
+    assert!(status == 1 && !told.contains("already fail"), "{told}");
 }
 
 #[test]

@@ -36,7 +36,7 @@ fn a_race_in_a_file_is_shown_with_its_functions_name() {
     let (status, told) = installed(&place, "deadheat", &["hunt", "--runs", "4", "--", "./racy"]);
     assert_eq!(status, 1, "{told}");
     assert!(told.contains("racy.rs:4:") && told.contains("racy::count"), "{told}");
-    assert!(!told.contains("code without sites"), "{told}");
+    assert!(!told.contains("uninstrumented code"), "{told}");
 }
 
 #[test]

@@ -376,7 +376,7 @@ fn a_hunt_tries_what_the_scan_warns_of_beyond_what_runs_predict() {
         told.contains(unreached) && told.contains("none of its statements was executed"),
         "{told}"
     );
-    let stage = "1 predicted by runs too, 1 shown beyond them; 0 tried and not shown, 1 not reached with this input";
+    let stage = "1 also predicted by runs, 1 more proven; 0 tried and not proven, 1 not reached with this input";
     assert!(told.contains(stage), "{told}");
     let (_, told) = place.run(&["hunt", "--scan", "--runs", "8", "--", "./booking", "again"]);
     assert!(told.contains(" 0 not reached with this input"), "{told}");

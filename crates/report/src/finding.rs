@@ -7,8 +7,11 @@ use deadheat_model::{AccessKind, Evidence, FindingKind, Harm, MisuseKind, Verdic
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::completeness::{Remaining, Search};
 use crate::interval::Interval;
+use crate::notice::Notice;
 use crate::schema;
+use crate::stop::Stop;
 
 /// Version of the JSON format.
 pub const VERSION: u32 = 1;
@@ -25,7 +28,8 @@ pub struct Report {
     /// What the work amounted to.
     pub stats: Stats,
     /// What limits these results.
-    pub notices: Vec<String>,
+    #[schemars(with = "Vec<String>")]
+    pub notices: Vec<Notice>,
 }
 
 /// What was run.
@@ -109,8 +113,22 @@ pub struct Finding {
     /// What speaks for a suspicion of the static stage, and against it.
     #[serde(default)]
     pub reasons: Vec<String>,
+    /// The unlock and the lock that ordered the accesses of a suspected pair.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hand_off: Option<HandOff>,
     /// Hash of kind and sites: the finding's name across builds and stores.
     pub fingerprint: String,
+}
+
+/// One thread unlocks, and another then locks and reads what the first wrote.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct HandOff {
+    /// Stack of the unlock, innermost frame first.
+    pub release: Vec<Frame>,
+    /// Stack of the lock, innermost frame first.
+    pub acquire: Vec<Frame>,
+    /// Whether the other order was tried and the accesses stayed ordered.
+    pub tested: bool,
 }
 
 /// An input that an exploration chose.
@@ -362,7 +380,17 @@ pub struct Stats {
     #[serde(default)]
     pub suppressed: u32,
     /// Whether the work was cut short, and by what.
-    pub stopped: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub stopped: Option<Stop>,
+    /// Whether a hunt finished its search. Always false for commands that do not hunt.
+    #[serde(default)]
+    pub complete: bool,
+    /// Why a hunt is incomplete. Empty if it is complete, and for commands that do not hunt.
+    #[serde(default)]
+    pub remaining: Vec<Remaining>,
+    /// Coverage of the schedule search.
+    #[serde(default)]
+    pub search: Search,
     /// Seconds of the run without deadheat.
     #[serde(default)]
     pub plain_seconds: f64,
@@ -445,6 +473,12 @@ pub struct Pruning {
 }
 
 impl Stats {
+    /// Records the verdict of a hunt: it is complete if nothing remains.
+    pub fn conclude(&mut self, remaining: Vec<Remaining>) {
+        self.complete = remaining.is_empty();
+        self.remaining = remaining;
+    }
+
     /// Adds those of a hunt with another input.
     pub fn take_in(&mut self, one: &Stats) {
         self.runs += one.runs;

@@ -28,7 +28,8 @@ pub fn text(report: &Report, options: &Options) -> String {
         suite.add_test_case(TestCase::new("nothing found", TestCaseStatus::success()));
     }
     if !report.notices.is_empty() {
-        suite.set_system_out(report.notices.join("\n"));
+        let notices: Vec<String> = report.notices.iter().map(ToString::to_string).collect();
+        suite.set_system_out(notices.join("\n"));
     }
     let mut junit = Junit::new("deadheat");
     junit.add_test_suite(suite);

@@ -1,6 +1,7 @@
 //! What a user is told: findings in words, and the formats they are written in.
 //!
 //! - [`finding`]: the report itself, which is also the JSON format (`docs/schema/findings-1.json`);
+//! - [`notice`], [`stop`], [`completeness`]: what limits a result, why work ended, what is left of a hunt;
 //! - [`symbol`]: addresses to functions, lines and variables, from ELF and DWARF;
 //! - [`suppression`]: what a user does not want to hear of, in ThreadSanitizer's format;
 //! - [`interval`]: how probable it is that a run shows a finding;
@@ -11,7 +12,9 @@
 //! Architecture invariant: only this crate formats; it judges nothing and starts nothing.
 #![forbid(unsafe_code)]
 
+mod as_text;
 mod cause;
+pub mod completeness;
 pub mod coverage;
 pub mod exit;
 pub mod finding;
@@ -21,11 +24,13 @@ pub mod html;
 pub mod interval;
 mod json;
 pub mod junit;
+pub mod notice;
 pub mod sarif;
 pub mod schema;
 pub mod selection;
 mod selection_page;
 mod source;
+pub mod stop;
 mod story;
 pub mod suppression;
 pub mod symbol;
@@ -33,8 +38,11 @@ pub mod table;
 pub mod terminal;
 pub mod words;
 
+pub use completeness::Remaining;
 pub use deadheat_model::{HarmKind, Verdict};
 pub use finding::{Finding, Report};
 pub use format::Format;
+pub use notice::Notice;
+pub use stop::{Stop, Trouble};
 pub use suppression::Suppressions;
 pub use symbol::Symboliser;

@@ -30,7 +30,7 @@ pub fn text(report: &Report) -> String {
 }
 
 /// What limits the results.
-fn notification(notice: &String) -> Value {
+fn notification(notice: &crate::Notice) -> Value {
     json!({ "level": "note", "message": { "text": notice } })
 }
 

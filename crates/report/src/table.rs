@@ -54,7 +54,7 @@ pub struct Row {
 
 impl Row {
     /// Of a hunt's report; `trouble` is what kept it from being whole.
-    pub fn of(program: String, report: &Report, trouble: Option<String>) -> Row {
+    pub fn of(program: String, report: &Report, trouble: Option<crate::Trouble>) -> Row {
         let stats: &Stats = &report.stats;
         let shares: Vec<f64> = report
             .findings
@@ -77,7 +77,10 @@ impl Row {
             plain_failures: stats.plain_failures,
             first_failure: stats.first_failure,
             probability: (!shares.is_empty()).then_some(mean),
-            trouble: trouble.or_else(|| stats.stopped.clone()),
+            trouble: trouble
+                .map(crate::Stop::Trouble)
+                .or_else(|| stats.stopped.clone())
+                .map(|stop| stop.to_string()),
         }
     }
 

@@ -221,6 +221,21 @@ pub fn summary(finding: &Finding) -> String {
     text
 }
 
+/// The line that announces the first proof of a hunt.
+pub fn first_proof(finding: &Finding, after: std::time::Duration) -> String {
+    let stacks = finding.threads.iter().map(|waiting| &waiting.stack);
+    let stacks = stacks.chain(finding.misuse.iter().map(|misuse| &misuse.stack));
+    let stacks = stacks.chain(finding.ended_at.iter().map(|place| &place.stack));
+    let mut places: Vec<String> = finding.accesses.iter().map(Access::place).collect();
+    places.extend(stacks.filter_map(|stack| own(stack)).map(|frame| frame.place()));
+    places.truncate(2);
+    places.retain(|place| !place.is_empty());
+    places.dedup();
+    let at = if places.is_empty() { "" } else { " at " };
+    let (seconds, title, places) = (after.as_secs_f64(), title(finding), places.join(" and "));
+    format!("deadheat: first proof after {seconds:.1} s: {title}{at}{places}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::short;

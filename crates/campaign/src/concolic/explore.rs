@@ -334,7 +334,7 @@ impl Explorer<'_> {
             },
             findings,
             stats,
-            notices: self.notices,
+            notices: self.notices.into_iter().map(deadheat_report::Notice::Text).collect(),
         };
         report.sort();
         Ok(Hunt {

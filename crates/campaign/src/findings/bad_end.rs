@@ -241,6 +241,7 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         replay: None,
         varies: false,
         reasons: Vec::new(),
+        hand_off: None,
         fingerprint: hash.hex(),
     }
 }

@@ -7,6 +7,7 @@ use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::{Case, Records, Run};
 use deadheat_model::{Evidence, LockMode, ObjectId, ObjectKind, ThreadId, Verdict, WaitReason};
 use deadheat_report::finding::{Access, Frame, FreedBlock, Lock, Object, Place, Thread, Waiting, own};
+use deadheat_report::notice::Limit;
 use deadheat_report::symbol::{Registers, Variable};
 use deadheat_report::{Symboliser, words};
 use deadheat_wire::object::{DESCRIPTOR_SIZE, DESCRIPTORS_NAME};
@@ -378,30 +379,25 @@ pub(crate) fn kind_of_object(kind: ObjectKind) -> &'static str {
     }
 }
 
-/// A runtime's notice in words.
-pub fn notice(notice: &Notice) -> String {
-    match notice {
-        Notice::NotModelled { call, count } => {
-            format!("`{call}` is not modelled (called {count} times): schedules around it are not controlled")
-        }
-        Notice::NotReplayable { reason } => format!("runs may not repeat: {reason}"),
-        Notice::NotInterposed { call } => format!("`{call}` does not reach deadheat's runtime"),
-        Notice::Cut { what, count } => format!("{what}: {count} left out for want of room"),
-        Notice::NotPatched { site } => format!(
-            "a statement could not be watched (module {}, site {})",
-            site.module, site.index
-        ),
-        Notice::Excused { count } => {
-            format!("annotations in the program excuse accesses ({count} in one run): races of theirs are not told")
-        }
-        Notice::Text(text) => text.clone(),
-        Notice::Unwatched { library, why } => {
-            format!("{library} is not watched, races in it are not seen: {why}")
-        }
-    }
-}
-
 /// Evidence, for the store.
 pub fn evidence_name(evidence: Evidence) -> String {
     deadheat_report::schema::name(&evidence)
+}
+
+/// A notice of the runtime as a notice of the report.
+pub fn notice(notice: &Notice) -> deadheat_report::Notice {
+    let limit = match notice.clone() {
+        Notice::NotModelled { call, count } => Limit::NotModelled { call, count },
+        Notice::NotReplayable { reason } => Limit::NotReplayable(reason),
+        Notice::NotInterposed { call } => Limit::NotIntercepted(call),
+        Notice::Cut { what, count } => Limit::Capacity { what, dropped: count },
+        Notice::NotPatched { site } => Limit::SiteNotPatched {
+            module: site.module,
+            site: site.index,
+        },
+        Notice::Excused { count } => Limit::Exempted(count),
+        Notice::Unwatched { library, why } => Limit::UnusableLibrary { library, why },
+        Notice::Text(text) => return deadheat_report::Notice::Text(text),
+    };
+    limit.into()
 }

@@ -8,7 +8,7 @@ use crate::program::context::Context;
 use crate::program::hash::Fnv;
 use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_model::{Evidence, FindingKind, MisuseKind, Verdict};
-use deadheat_report::finding::{Finding, Frame, Lock, Misuse, own};
+use deadheat_report::finding::{Finding, Frame, Lock, Misuse};
 use deadheat_wire::record;
 
 /// Places by which a statement is named.
@@ -62,18 +62,10 @@ impl Names<'_> {
                 true => Vec::new(),
                 false => vec!["it was seen in a run whose schedule did not repeat".into()],
             },
+            hand_off: None,
             fingerprint: hash.hex(),
         }
     }
-}
-
-/// The note on a [hazard](MisuseKind::is_hazard).
-pub fn note(misuse: &Misuse) -> String {
-    let frame = own(&misuse.stack).or(own(&misuse.taken));
-    let place = frame.map_or(String::new(), |frame| {
-        format!(": {} at {}", frame.function, frame.place())
-    });
-    format!("a thread {}{place}", misuse.what)
 }
 
 /// The innermost places of the user's own code, or of any code if none is.

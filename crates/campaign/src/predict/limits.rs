@@ -7,10 +7,8 @@
 
 use crate::findings::describe;
 use deadheat_confirm::Run;
+use deadheat_report::notice::Limit;
 use deadheat_wire::record::Notice;
-
-/// Accesses without shadow in words.
-const OUTSIDE: &str = "accesses to memory at unusual addresses";
 
 /// The limits that runs have told of.
 #[derive(Debug, Default)]
@@ -20,8 +18,8 @@ pub struct Limits {
     outside: u64,
     /// Most records of one run that did not fit.
     lost: u64,
-    /// In words.
-    others: Vec<String>,
+    /// Those that the tool met itself.
+    others: Vec<Limit>,
 }
 
 impl Limits {
@@ -34,12 +32,12 @@ impl Limits {
         self.outside = self.outside.max(outside);
         self.lost = self.lost.max(run.records.lost);
         if let Some(damage) = run.records.damage {
-            self.say(format!("a record file was cut short ({damage:?})"));
+            self.say(Limit::RecordsDamaged(format!("{damage:?}")));
         }
     }
 
-    /// Adds one in words.
-    pub fn say(&mut self, told: String) {
+    /// Adds one that the tool met itself.
+    pub fn say(&mut self, told: Limit) {
         if !self.others.contains(&told) {
             self.others.push(told);
         }
@@ -67,20 +65,22 @@ impl Limits {
         self.notices.push(new.clone());
     }
 
-    /// All of them in words.
-    pub fn told(self) -> Vec<String> {
-        let mut told: Vec<String> = self.notices.iter().map(describe::notice).collect();
-        if self.outside > 0 {
-            told.push(format!(
-                "{OUTSIDE} ({} in one run): not watched, races there are not seen",
-                self.outside
-            ));
-        }
-        if self.lost > 0 {
-            told.push(format!("{} records of one run did not fit", self.lost));
-        }
-        told.extend(self.others);
-        told
+    /// Whether detection dropped something that it should have kept, so that the hunt is incomplete.
+    pub fn cut_detection(&self) -> bool {
+        let cuts = |notice: &Notice| matches!(notice, Notice::Cut { .. } | Notice::NotPatched { .. });
+        self.outside > 0 || self.lost > 0 || !self.others.is_empty() || self.notices.iter().any(cuts)
+    }
+
+    /// All of them as notices of the report.
+    pub fn told(&self) -> Vec<deadheat_report::Notice> {
+        let outside = (self.outside > 0).then_some(Limit::NoShadow(self.outside));
+        let lost = (self.lost > 0).then_some(Limit::RecordsLost(self.lost));
+        let own = outside.into_iter().chain(lost).chain(self.others.iter().cloned());
+        self.notices
+            .iter()
+            .map(describe::notice)
+            .chain(own.map(Into::into))
+            .collect()
     }
 }
 
@@ -103,9 +103,9 @@ mod tests {
         ] {
             limits.note(&notice);
         }
-        limits.say("a thing".into());
-        limits.say("a thing".into());
-        let told = limits.told();
+        limits.say(Limit::DeadlocksNotTried(1));
+        limits.say(Limit::DeadlocksNotTried(1));
+        let told: Vec<String> = limits.told().iter().map(ToString::to_string).collect();
         assert_eq!(told.len(), 3);
         assert!(told[0].starts_with("stacks: 20 ") && told[1].starts_with("threads: 1 "));
     }

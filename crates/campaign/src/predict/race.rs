@@ -41,6 +41,7 @@ impl Names<'_> {
             replay: None,
             varies: case.shown.as_ref().is_some_and(|s| s.varies),
             reasons: Vec::new(),
+            hand_off: None,
             fingerprint: candidate.fingerprint(),
         };
         match &case.shown {

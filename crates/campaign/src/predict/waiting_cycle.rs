@@ -219,6 +219,7 @@ impl WaitingCycle {
             replay: None,
             varies: false,
             reasons: vec![],
+            hand_off: None,
             fingerprint: self.fingerprint.clone(),
         }
     }

@@ -38,10 +38,10 @@ impl Baseline {
         let before = report.findings.len();
         report.findings.retain(|f| !self.known.contains(&f.fingerprint));
         let left_out = before - report.findings.len();
-        report.notices.push(format!(
+        report.notices.push(deadheat_report::Notice::Text(format!(
             "against the baseline: {} new, {left_out} known and not listed, {gone} gone",
             report.findings.len()
-        ));
+        )));
     }
 }
 

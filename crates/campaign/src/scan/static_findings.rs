@@ -69,7 +69,10 @@ pub(crate) fn analyse_with(
         finding.id = format!("F{number}");
     }
     let candidates = u32::try_from(findings.len()).unwrap_or(u32::MAX);
-    let notices = notices(&scan, points_to);
+    let notices = notices(&scan, points_to)
+        .into_iter()
+        .map(deadheat_report::Notice::Text)
+        .collect();
     // Millions of small values, which nobody need wait for.
     rayon::spawn(move || drop(scan));
     Ok(Report {
@@ -338,6 +341,7 @@ fn blank(kind: FindingKind, fingerprint: String) -> Finding {
         replay: None,
         varies: false,
         reasons: vec![],
+        hand_off: None,
         fingerprint,
     }
 }

@@ -5,7 +5,7 @@
 
 use crate::findings::bad_end;
 use crate::program::explored_input::told;
-use crate::session::hunt::{Earlier, FAILED_FAST, HandedOn, Hunt, HuntError, Options, hunt};
+use crate::session::hunt::{Earlier, HandedOn, Hunt, HuntError, Options, hunt};
 use crate::store::{self, Store};
 use crate::suite::inputs;
 use crate::suite::left_out::{self, Reading};
@@ -16,6 +16,7 @@ use deadheat_model::Verdict;
 use deadheat_pairs::Chosen;
 use deadheat_report::finding::{self, ChosenInput, Finding, Report, Stats};
 use deadheat_report::selection::SelectionReport;
+use deadheat_report::{Notice, Stop, Trouble};
 use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -125,7 +126,7 @@ pub fn over_inputs(
         notices.extend(selected.notices);
     }
     let mut found = Found {
-        notices,
+        notices: notices.into_iter().map(Notice::Text).collect(),
         ..Found::default()
     };
     let mut failed = 0;
@@ -135,10 +136,10 @@ pub fn over_inputs(
         let rest = (chosen.len() - n) as u32;
         let left = clocked.map(|b| b.saturating_sub(begun.elapsed()) / rest);
         if left.is_some_and(|left| left.is_zero()) {
-            found.stats.stopped = Some(format!(
-                "the budget is used up: {rest} of {} inputs were left out",
-                chosen.len()
-            ));
+            found.stats.stopped = Some(Stop::InputsLeftOut {
+                left: rest,
+                all: chosen.len() as u32,
+            });
             break;
         }
         let own = Options {
@@ -156,12 +157,14 @@ pub fn over_inputs(
             }
             Err(HuntError::Interrupted) => found.interrupted = true,
             Err(error) => {
-                found.notices.push(format!("input {}: {error}", input.input.id()));
+                found
+                    .notices
+                    .push(Notice::Text(format!("input {}: {error}", input.input.id())));
                 failed += 1;
             }
         }
         if found.findings.values().any(|f| options.is_enough(f.verdict)) {
-            found.stats.stopped = Some(FAILED_FAST.into());
+            found.stats.stopped = Some(Stop::FailFast);
             break;
         }
         if found.interrupted {
@@ -169,7 +172,7 @@ pub fn over_inputs(
         }
     }
     if failed > 0 && failed == chosen.len() {
-        found.trouble = Some("no input could be looked at".into());
+        found.trouble = Some(Trouble::NoInputHunted);
     }
     let mut stats = found.stats;
     stats.runs += inputs.runs;
@@ -220,10 +223,10 @@ struct Found {
     /// By their fingerprints.
     findings: BTreeMap<String, Finding>,
     stats: Stats,
-    notices: Vec<String>,
+    notices: Vec<Notice>,
     /// Those of the hunts.
     told: HashSet<String>,
-    trouble: Option<String>,
+    trouble: Option<Trouble>,
     interrupted: bool,
 }
 
@@ -234,7 +237,7 @@ impl Found {
         self.stats.take_in(&hunt.report.stats);
         let notices = hunt.report.notices.into_iter();
         self.notices
-            .extend(notices.filter(|notice| self.told.insert(notice.clone())));
+            .extend(notices.filter(|notice| self.told.insert(notice.to_string())));
         for mut finding in hunt.report.findings {
             finding.input.get_or_insert_with(|| input.clone());
             add(&mut self.findings, finding);

@@ -13,7 +13,7 @@ mod stored;
 mod suppressed;
 mod suspects;
 
-pub use crate::options::{Extent, FAILED_FAST, Hunt, HuntError, Options};
+pub use crate::options::{Extent, Hunt, HuntError, Options};
 pub use crate::predict::earlier::{Earlier, HandedOn};
 
 use crate::findings::describe::{self, Names};
@@ -28,6 +28,7 @@ use crate::prove::confirmation;
 use crate::prove::minimisation;
 use crate::search::exploration::{self, Explored};
 use crate::search::policies;
+use crate::session::collector::Collector;
 use crate::store::{self, Store, Tried};
 use always::AlwaysBad;
 use deadheat_confirm::baseline::FIFO_RUNS;
@@ -38,6 +39,9 @@ use deadheat_confirm::minimise::Minimiser;
 use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{BadEnd, Baseline, Case, Isolation, Outcome, Program, Stage, StageOptions};
 use deadheat_model::{SiteId, Verdict};
+use deadheat_report::Notice;
+use deadheat_report::Trouble;
+use deadheat_report::notice::Limit;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -53,11 +57,10 @@ const ORDINARY: u32 = 4;
 const PHASE_ONE: u32 = 5;
 /// But no less than this.
 const LEAST_LIMIT: Duration = Duration::from_secs(10);
-/// Files without sites that a note names.
-const NAMED: usize = 4;
-
 struct Work<'a> {
     options: &'a Options,
+    /// Receives each finding as soon as it is proven.
+    collector: &'a Collector,
     begun: Instant,
     stage: &'a Stage,
     store: &'a Store,
@@ -65,7 +68,7 @@ struct Work<'a> {
     baseline: &'a Baseline,
     judge: Judge<'a>,
     progress: Progress,
-    notices: Vec<String>,
+    notices: Vec<Notice>,
     /// Runs without deadheat that failed.
     failures: u32,
     /// Time of phase 1.
@@ -74,7 +77,7 @@ struct Work<'a> {
     confirming: Duration,
     /// Of that, the time of undirected runs.
     exploring: Duration,
-    trouble: Option<String>,
+    trouble: Option<Trouble>,
     /// Different causes that the candidates have.
     causes: usize,
     /// See [`HandedOn::left_out`].
@@ -86,8 +89,13 @@ struct Work<'a> {
     suppressed: suppressed::Suppressed,
 }
 
-/// Hunts in a program.
+/// Hunts in a program, outside of a session.
 pub fn hunt(program: Program, options: &Options) -> Result<Hunt, HuntError> {
+    hunt_one(program, options, &Collector::new(options))
+}
+
+/// Hunts in one program with one input.
+pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collector) -> Result<Hunt, HuntError> {
     let begun = Instant::now();
     let build = program.check()?;
     let input = options.input(&program)?;
@@ -142,8 +150,8 @@ pub fn hunt(program: Program, options: &Options) -> Result<Hunt, HuntError> {
         let patient = (baseline.elapsed * PATIENCE).max(LEAST_LIMIT);
         stage.set_limit(patient.min(most.max(baseline.elapsed * 2)));
     }
-    let mut notices = store.warnings.clone();
-    notices.extend(stage.isolation.limits());
+    let mut notices = store.warnings.iter().cloned().map(Notice::Text).collect::<Vec<_>>();
+    notices.extend(stage.isolation.limits().map(Notice::Text));
     stage.leave_network(&baseline.run.records);
     known_code::exchange_threads(&mut stage, &baseline.run.records);
     stage.serve(&baseline.run.records);
@@ -155,11 +163,12 @@ pub fn hunt(program: Program, options: &Options) -> Result<Hunt, HuntError> {
     stage.set_deadline(budget.map(|b| begun + b));
     notices.extend(ordinary::notices(&baseline));
     if !build.debug {
-        notices.push("the program has no debug information (stripped?): stacks and variables have no names".into());
+        notices.push(Notice::NoDebugInformation);
     }
     let (stage, store, input, baseline, rules) = (&stage, &store, &input, &baseline, &rules);
     let work = Work {
         options,
+        collector,
         begun,
         stage,
         store,
@@ -212,8 +221,8 @@ impl<'a> Work<'a> {
 
     /// Asks the same, and whether this moment has come.
     fn until(&self, until: Option<Instant>) -> impl Fn() -> bool + Sync + use<'a> {
-        let (stage, enough) = (self.stage, self.first_proof.is_enough.clone());
-        move || stage.stopped() || enough.load(Ordering::Relaxed) || until.is_some_and(|until| Instant::now() >= until)
+        let (stage, collector) = (self.stage, self.collector);
+        move || stage.stopped() || collector.has_enough() || until.is_some_and(|until| Instant::now() >= until)
     }
 
     fn go(mut self) -> Hunt {
@@ -228,20 +237,14 @@ impl<'a> Work<'a> {
         // Early runs are none of detection.
         self.detecting = started.elapsed().saturating_sub(self.confirming);
         let started = Instant::now();
-        self.notices.extend(std::mem::take(&mut phase.limits).told());
+        self.notices.extend(phase.limits.told());
         let foreign: std::collections::BTreeSet<&str> = phase.sites.foreign().collect();
         if !foreign.is_empty() {
-            let mut names = foreign.iter().take(NAMED).copied().collect::<Vec<_>>().join(", ");
-            if foreign.len() > NAMED {
-                names += &format!(", and {} more", foreign.len() - NAMED);
-            }
-            let told = format!("code without sites ({names}): it is not watched, races in it are not seen");
-            self.notices.push(told);
+            let files = foreign.into_iter().map(String::from).collect();
+            self.notices.push(Limit::UninstrumentedFiles(files).into());
         }
         if phase.sites.has_calls() {
-            let told = "code that was instrumented for ThreadSanitizer: what its inline assembly orders is not seen, so \
-                        a pair is real only if it was brought about";
-            self.notices.push(told.into());
+            self.notices.push(Limit::SanitizerCode.into());
         }
         self.progress.candidates(candidates.len());
         let earlier = &self.options.earlier;
@@ -280,6 +283,7 @@ impl<'a> Work<'a> {
             explored.take_in(self.explore(&cases, &phase));
             self.exploring = begun.elapsed();
             explored.bad.retain(|e| !e.is_among(&bad));
+            self.found_ends(&explored.bad, &phase);
             bad.append(&mut explored.bad);
             if !self.first_proof.is_early() {
                 self.minimise(&mut cases, &mut rings, &mut bad);
@@ -334,7 +338,7 @@ impl<'a> Work<'a> {
             self.progress.phase("detecting", self.stage.runs());
             let policy = policies::next_detecting(phase, self.options.seed, self.options.switch);
             if let Err(error) = phase.look(self.stage, policy, self.judge.rules.plan.hang_yields) {
-                self.trouble = Some(error.to_string());
+                self.trouble = Some(Trouble::of(error));
                 break;
             }
             self.progress.candidates(phase.candidates.len());
@@ -351,22 +355,15 @@ impl<'a> Work<'a> {
         }
         if phase.whole == 0 && self.trouble.is_none() && !self.interrupted() {
             self.trouble = Some(match phase.schedules {
-                0 => "the budget was used up before detection began; give more: --budget DURATION".into(),
-                _ if phase.unseen_ends > 0 => {
-                    "the program ends by a system call in assembly, so what its runs showed is lost; have it call `_exit`".into()
-                }
-                _ => format!(
-                    "no run of detection came to its end (the longest was stopped after {:.0?}), so nothing can be said; give the program less to do, or more time: --budget DURATION, --timeout DURATION",
-                    phase.longest
-                ),
+                0 => Trouble::BudgetBeforeDetection,
+                _ if phase.unseen_ends > 0 => Trouble::RawExit,
+                _ => Trouble::NoDetectionRunEnded { longest: phase.longest },
             });
         }
         let cycles = std::mem::take(&mut phase.cycles);
         let (mut cycles, left_out) = cycles.in_order(&mut Names::new(&phase.sites));
         if left_out > 0 {
-            phase.limits.say(format!(
-                "{left_out} predicted deadlocks were not tried: there are too many"
-            ));
+            phase.limits.say(Limit::DeadlocksNotTried(left_out));
         }
         let earlier = &self.options.earlier;
         let mut candidates = std::mem::take(&mut phase.candidates).in_order();
@@ -383,7 +380,7 @@ impl<'a> Work<'a> {
         // A deadlock is one though the ordinary runs show it too.
         match judge.ordinary_deadlock() {
             Ok(ordinary) => found.extend(ordinary),
-            Err(error) => self.trouble = self.trouble.take().or(Some(error.to_string())),
+            Err(error) => self.trouble = self.trouble.take().or(Some(Trouble::of(error))),
         }
         // Detecting bodies have frames and addresses of their own: what they come to under `fifo` too is no schedule's doing.
         let anyway = phase.ordinary.as_ref().map(|ending| &ending.outcome);
@@ -405,7 +402,7 @@ impl<'a> Work<'a> {
                     continue;
                 }
                 Ok(None) => {}
-                Err(error) => self.trouble = self.trouble.take().or(Some(error.to_string())),
+                Err(error) => self.trouble = self.trouble.take().or(Some(Trouble::of(error))),
             }
             if let Ok(Some(shown)) = judge.happened(&ending.plan, &ending.run) {
                 found.push(BadRun {
@@ -424,7 +421,7 @@ impl<'a> Work<'a> {
         let judge = self.judge;
         let stage = self.stage;
         judge.misuses(&|| stage.stopped()).unwrap_or_else(|error| {
-            self.trouble = self.trouble.take().or(Some(error.to_string()));
+            self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
             Vec::new()
         })
     }
@@ -436,7 +433,7 @@ impl<'a> Work<'a> {
                 return;
             }
             judged.push(self.judge.ordinary_use(seen).unwrap_or_else(|error| {
-                self.trouble = self.trouble.take().or(Some(error.to_string()));
+                self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
                 None
             }));
         }
@@ -466,10 +463,7 @@ impl<'a> Work<'a> {
             self.found(shown.iter().map(|(finding, _)| finding));
             self.save_shown(shown)
         });
-        let trouble = result
-            .err()
-            .map(|e| e.to_string())
-            .or(saved.err().map(|e| e.to_string()));
+        let trouble = result.err().map(Trouble::of).or(saved.err().map(Trouble::of));
         self.trouble = self.trouble.take().or(trouble);
     }
 
@@ -494,10 +488,10 @@ impl<'a> Work<'a> {
             let real = candidates.iter().zip(cases).filter(|(_, case)| case.shown.is_some());
             self.found(real.map(|(candidate, case)| names.race(candidate, case)));
             let shown = self.newly_shown(candidates, cases, phase, &mut saved);
-            unsaved = self.save_round(candidates, cases, shown).err().map(|e| e.to_string());
+            unsaved = self.save_round(candidates, cases, shown).err().map(Trouble::of);
         };
         let result = confirmation::settle(judge, cases, order, jobs, &stop, &self.progress, &mut keep);
-        let trouble = result.err().map(|e| e.to_string()).or(unsaved);
+        let trouble = result.err().map(Trouble::of).or(unsaved);
         self.trouble = self.trouble.take().or(trouble);
     }
 
@@ -515,7 +509,7 @@ impl<'a> Work<'a> {
         }
         if self.baseline.has_one_schedule() || self.is_harmed(cases) {
             let result = exploration::watch_ordinary_run(self.judge, &phase.sites);
-            self.trouble = self.trouble.take().or(result.err().map(|e| e.to_string()));
+            self.trouble = self.trouble.take().or(result.err().map(Trouble::of));
             return Explored::default();
         }
         self.progress.phase("exploring", self.stage.runs());
@@ -537,16 +531,12 @@ impl<'a> Work<'a> {
         ) {
             Ok(explored) => {
                 if explored.left_out > 0 {
-                    self.notices.push(format!(
-                        "no runs were directed at {} further groups of locks and atomics: there are too many for runs as long \
-                         as these",
-                        explored.left_out
-                    ));
+                    self.notices.push(Limit::GroupsNotTried(explored.left_out).into());
                 }
                 explored
             }
             Err(error) => {
-                self.trouble = self.trouble.take().or(Some(error.to_string()));
+                self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
                 Explored::default()
             }
         }
@@ -579,10 +569,9 @@ impl<'a> Work<'a> {
         let stop = minimiser.stop;
         let result = minimisation::minimise(minimiser, cases, rings, bad, self.jobs());
         if stop() && (!bad.is_empty() || cases.iter().any(|case| case.harm.is_some())) {
-            let told = "time ran out while schedules were minimised: stories may be missing, or have more preemptions than needed";
-            self.notices.push(told.into());
+            self.notices.push(Notice::MinimisationCut);
         }
-        self.trouble = self.trouble.take().or(result.err().map(|e| e.to_string()));
+        self.trouble = self.trouble.take().or(result.err().map(Trouble::of));
     }
 
     fn jobs(&self) -> usize {

@@ -46,6 +46,7 @@ fn finding(fingerprint: &str, verdict: Verdict) -> Finding {
         replay: None,
         varies: false,
         reasons: vec![],
+        hand_off: None,
         fingerprint: fingerprint.into(),
     }
 }
@@ -194,9 +195,9 @@ fn what_a_stopped_hunt_tried_often_enough_is_done() {
 fn a_damaged_exploration_is_told_with_what_to_do() {
     let place = Place::new("exploration");
     let store = Store::open(&place.0).unwrap();
-    assert!(store.exploration(1, 2).unwrap().is_none());
+    assert!(store.exploration::<Vec<String>>(1, 2).unwrap().is_none());
     let sql = "INSERT INTO explorations (program, input, body) VALUES (1, 2, x'ff00ff')";
     store.connection.execute(sql, []).unwrap();
-    let error = store.exploration(1, 2).unwrap_err().to_string();
+    let error = store.exploration::<Vec<String>>(1, 2).unwrap_err().to_string();
     assert!(error.contains("cannot be read") && error.contains("--anew"), "{error}");
 }

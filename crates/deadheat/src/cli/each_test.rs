@@ -106,7 +106,7 @@ fn one(each: &EachTest, program: &OsString, name: &str, arguments: &[OsString]) 
             &quiet,
             hunt.store.as_deref(),
             hunt.interrupted,
-            hunt.trouble.as_deref(),
+            hunt.trouble.as_ref(),
         );
     }
 }

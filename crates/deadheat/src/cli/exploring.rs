@@ -107,7 +107,7 @@ pub fn go(
                 output,
                 hunt.store.as_deref(),
                 hunt.interrupted,
-                hunt.trouble.as_deref(),
+                hunt.trouble.as_ref(),
                 Some(coverage),
             )
         }

@@ -129,7 +129,7 @@ fn finish(hunted: Result<Hunted, Refusal>, output: &Output) -> ExitCode {
             output,
             hunt.store.as_deref(),
             hunt.interrupted,
-            hunt.trouble.as_deref(),
+            hunt.trouble.as_ref(),
         ),
         Err(Refusal::Usage(text)) => misused(&text),
         Err(Refusal::Failed(text)) => failed(&text),
@@ -181,6 +181,7 @@ pub fn prepare(
 ) -> Result<(Program, Options), Refusal> {
     let options = Options {
         enough: runs.fail_fast.then_some(output.fail_on.0),
+        announce: output::may_announce(output),
         ..options(extent, budget, runs, output.quiet)?
     };
     output::check(output).map_err(Refusal::Usage)?;
@@ -232,6 +233,7 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         follow: !runs.serving.no_follow,
         limit: runs.timeout,
         quiet,
+        announce: !quiet,
         store: runs.store.clone(),
         suppressions: Arc::new(suppressions),
         interrupted: interrupts(),

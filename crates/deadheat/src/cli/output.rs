@@ -3,8 +3,8 @@
 use super::arguments::Output;
 use deadheat_campaign::report::coverage::Coverage;
 use deadheat_campaign::report::format::{self, Format};
-use deadheat_campaign::report::{Report, exit};
-use std::io::Write;
+use deadheat_campaign::report::{Report, Trouble, exit};
+use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -14,7 +14,7 @@ pub fn finish(
     output: &Output,
     store: Option<&Path>,
     interrupted: bool,
-    trouble: Option<&str>,
+    trouble: Option<&Trouble>,
 ) -> ExitCode {
     finish_covered(report, output, store, interrupted, trouble, None)
 }
@@ -31,13 +31,20 @@ pub fn check(output: &Output) -> Result<(), String> {
     }
 }
 
+/// Whether the first proof is printed on standard error. If a machine-readable report goes to standard output, it is
+/// printed only on a terminal, since a script may read both streams as one.
+pub fn may_announce(output: &Output) -> bool {
+    let machine_reads = output.format != Format::Human && output.output.is_none();
+    !output.quiet && (!machine_reads || std::io::stderr().is_terminal())
+}
+
 /// The same with what an exploration covered.
 pub fn finish_covered(
     report: &Report,
     output: &Output,
     store: Option<&Path>,
     interrupted: bool,
-    trouble: Option<&str>,
+    trouble: Option<&Trouble>,
     coverage: Option<Coverage>,
 ) -> ExitCode {
     let options = format::Options {

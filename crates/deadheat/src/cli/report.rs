@@ -7,7 +7,7 @@ use super::{failed, output};
 use deadheat_campaign::explored_input::{beside_arguments, told};
 use deadheat_campaign::input::Input;
 use deadheat_campaign::report::finding::{Program, Report, Stats, VERSION};
-use deadheat_campaign::report::{Format, Verdict};
+use deadheat_campaign::report::{Format, Notice, Verdict};
 use deadheat_campaign::store::StoreError;
 use deadheat_campaign::{Store, confirm, guided};
 use std::ffi::OsStr;
@@ -52,7 +52,7 @@ fn stored(arguments: &Arguments) -> Result<Vec<(String, Report)>, StoreError> {
         [one] => of(&store, one)?,
         _ => of_all(&store, &own)?,
     };
-    report.notices.extend(also(&store, &others)?);
+    report.notices.extend(also(&store, &others)?.map(Notice::Text));
     Ok(vec![(own[0].told(), report)])
 }
 
@@ -133,14 +133,16 @@ fn of(store: &Store, input: &Input) -> Result<Report, StoreError> {
         notices: Vec::new(),
     };
     if input.is_outdated() {
-        report.notices.push(format!(
+        report.notices.push(Notice::Text(format!(
             "{} has changed since: what its lines say now may not be what they said. Hunt again.",
             report.program.file
-        ));
+        )));
     }
     if input.has_other_files() && !report.findings.is_empty() {
         let told = "a file that the arguments name has changed since: what was found with it may not replay";
-        report.notices.push(format!("`{}`: {told}", input.command()));
+        report
+            .notices
+            .push(Notice::Text(format!("`{}`: {told}", input.command())));
     }
     deadheat_campaign::bad_end::leave_out_laid(&mut report.findings, |f| f);
     report.sort();

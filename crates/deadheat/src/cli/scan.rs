@@ -4,6 +4,7 @@ use super::arguments::Scan;
 use super::failed;
 use crate::driver::installation;
 use deadheat_campaign::baseline::Baseline;
+use deadheat_campaign::report::Notice;
 use deadheat_campaign::report::{Finding, exit};
 use deadheat_campaign::scan::{self, Linked, Models, ReadOptions, Size, worker_in};
 use deadheat_campaign::scan_memory::ScanMemory;
@@ -148,13 +149,17 @@ fn analyse(
         match memory.analyse(program, models, &options) {
             Ok((mut report, notes)) => {
                 notes.iter().for_each(|note| anstream::eprintln!("deadheat: {note}"));
-                report
-                    .notices
-                    .extend(scan::link_notes(&program.program.report, &program.program.module));
+                report.notices.extend(
+                    scan::link_notes(&program.program.report, &program.program.module)
+                        .into_iter()
+                        .map(Notice::Text),
+                );
                 let skipped = linked.skipped.iter();
-                report
-                    .notices
-                    .extend(skipped.map(|s| format!("not scanned: {}: {}", s.origin, s.reason)));
+                report.notices.extend(
+                    skipped
+                        .map(|s| format!("not scanned: {}: {}", s.origin, s.reason))
+                        .map(Notice::Text),
+                );
                 if let Some(known) = baseline {
                     known.leave_out(&mut report);
                 }

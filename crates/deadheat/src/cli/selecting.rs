@@ -48,6 +48,7 @@ pub fn select(select: Select) -> ExitCode {
         follow: !select.serving.no_follow,
         limit: select.timeout,
         quiet: select.quiet,
+        announce: false,
         store: select.store.clone(),
         suppressions: Arc::default(),
         interrupted: interrupts(),
@@ -135,7 +136,7 @@ pub fn over_inputs(
             output,
             hunt.store.as_deref(),
             hunt.interrupted,
-            hunt.trouble.as_deref(),
+            hunt.trouble.as_ref(),
         ),
         Err(error) => failed(&error),
     }

@@ -72,6 +72,7 @@ fn finding(id: &str, kind: FindingKind, verdict: Verdict) -> Finding {
         replay: None,
         varies: false,
         reasons: vec![],
+        hand_off: None,
         fingerprint: "0123456789abcdef".into(),
     }
 }
@@ -139,7 +140,7 @@ pub fn report() -> Report {
             settled: 2,
             ..Stats::default()
         },
-        notices: vec!["`ptrace` is not modelled".into()],
+        notices: vec![deadheat_report::Notice::Text("`ptrace` is not modelled".into())],
     };
     report.sort();
     report

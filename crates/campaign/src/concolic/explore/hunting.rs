@@ -1,11 +1,11 @@
 //! The hunts with the inputs that brought something: after the exploration, or, if the first finding is enough, as they come.
 
 use super::Explorer;
-use crate::options::{Extent, FAILED_FAST, HuntError, Options};
+use crate::options::{Extent, HuntError, Options};
 use crate::program::explored_input::told;
 use deadheat_confirm::Program;
 use deadheat_report::finding::{Finding, Stats};
-use deadheat_report::words::count;
+use deadheat_report::{Stop, Trouble};
 
 /// Inputs that are hunted with; what is beyond is counted.
 const MOST: usize = 64;
@@ -20,7 +20,7 @@ const MEANWHILE: u32 = 8;
 pub(super) struct Judged {
     pub findings: Vec<Finding>,
     pub stats: Stats,
-    pub trouble: Option<String>,
+    pub trouble: Option<Trouble>,
     /// How many of the inputs with suspicions had their turn.
     pub hunted: usize,
     /// The same of those that end badly.
@@ -65,13 +65,8 @@ impl Explorer<'_> {
             && !self.is_enough()
         {
             if !self.hunt_with_next(given, left as u32)? {
-                let why = if self.plain.interrupted() {
-                    "interrupted"
-                } else {
-                    "the budget is used up"
-                };
-                let left = count(left as u64, "input");
-                self.judged.stats.stopped = Some(format!("{why} before the suspicions of {left} were looked at"));
+                let (left, interrupted) = (left as u32, self.plain.interrupted());
+                self.judged.stats.stopped = Some(Stop::ExploredInputsLeftOut { left, interrupted });
                 self.notices
                     .push("the next exploration goes on with those suspicions".into());
                 break;
@@ -87,7 +82,7 @@ impl Explorer<'_> {
             self.notices.push(told.into());
         }
         if self.is_enough() {
-            self.judged.stats.stopped = Some(FAILED_FAST.into());
+            self.judged.stats.stopped = Some(Stop::FailFast);
         }
         Ok(())
     }
@@ -114,7 +109,7 @@ impl Explorer<'_> {
             Ok(hunt) => {
                 self.judged.trouble = self.judged.trouble.take().or(hunt.trouble);
                 add(&mut self.judged.stats, &hunt.report.stats);
-                for notice in hunt.report.notices {
+                for notice in hunt.report.notices.iter().map(ToString::to_string) {
                     if !self.notices.contains(&notice) {
                         self.notices.push(notice);
                     }

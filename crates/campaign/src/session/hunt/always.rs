@@ -10,6 +10,8 @@ use deadheat_confirm::candidate::BadRun;
 use deadheat_confirm::minimise::Minimiser;
 use deadheat_confirm::{BadEnd, Baseline, Case, Outcome};
 use deadheat_model::Harm;
+use deadheat_report::Trouble;
+use deadheat_report::notice::BaselineNotice;
 use std::time::Instant;
 
 /// A bad end that every ordinary run comes to.
@@ -48,23 +50,18 @@ impl Work<'_> {
         if bad_end::is_laid(&crash, &known.unwrap_or_default()) {
             return None;
         }
-        let (outcome, harm) = (&bad.outcome, &bad.harm);
-        let told = format!("{}: {}", deadheat_report::words::harm(harm.kind), harm.detail);
+        let (outcome, harm) = (&bad.outcome, bad.harm.clone());
         if explored.good.is_none() {
             if matches!(outcome, Outcome::Exit(_)) {
                 return None;
             }
-            let others = match explored.runs {
-                0 => String::new(),
-                runs => format!(", and none of {runs} under other schedules ended well"),
+            let by_itself = self.baseline.native.alike(outcome);
+            let notice = BaselineNotice::AllFail {
+                harm: harm.clone(),
+                other_runs: explored.runs,
+                natively: by_itself,
             };
-            let (by_itself, so) = match self.baseline.native.alike(outcome) {
-                true => (true, "the program does it by itself"),
-                false => (false, "that is laid to no schedule"),
-            };
-            self.notices.push(format!(
-                "the program's ordinary runs already end badly ({told}){others}: {so}"
-            ));
+            self.notices.push(notice.into());
             if !by_itself || self.options.extent == Extent::Detect {
                 return None;
             }
@@ -82,14 +79,13 @@ impl Work<'_> {
         };
         let averted = minimisation::averted(minimiser, &mut bad, &good);
         let averted = averted.unwrap_or_else(|error| {
-            self.trouble = self.trouble.take().or(Some(error.to_string()));
+            self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
             None
         });
         let token = self.token(&self.execution(averted.as_ref().unwrap_or(&good)));
-        self.notices.push(format!(
-            "every ordinary run ends badly ({told}), but not a run under another schedule; that one is: deadheat replay {token} -- {}",
-            self.input.command()
-        ));
+        let command = self.input.command();
+        self.notices
+            .push(BaselineNotice::OtherSchedulePasses { harm, token, command }.into());
         Some(AlwaysBad::Schedule(bad))
     }
 
@@ -98,11 +94,8 @@ impl Work<'_> {
         let judge = self.judge;
         match judge.happened(&Baseline::plan(), &self.baseline.run) {
             Ok(None) if self.stop() && !matches!(outcome, Outcome::Exit(_)) => {
-                let told = format!(
-                    "the ordinary runs end badly ({}), and no time was left to look into it",
-                    harm.detail
-                );
-                self.trouble.get_or_insert(told);
+                self.trouble
+                    .get_or_insert(Trouble::BaselineFailureNotExamined { detail: harm.detail });
                 None
             }
             Ok(shown) => shown.map(|shown| BadRun {
@@ -112,7 +105,7 @@ impl Work<'_> {
                 met: false,
             }),
             Err(error) => {
-                self.trouble = self.trouble.take().or(Some(error.to_string()));
+                self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
                 None
             }
         }

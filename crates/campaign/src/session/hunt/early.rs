@@ -11,6 +11,7 @@ use crate::predict::waiting_cycle::WaitingCycle;
 use crate::search::exploration::early::Aim;
 use crate::search::exploration::{self, Explored, Explorer};
 use deadheat_confirm::RunError;
+use deadheat_report::Trouble;
 use deadheat_wire::plan::{Side, Targets};
 use std::collections::HashSet;
 use std::ops::Range;
@@ -60,7 +61,7 @@ impl Work<'_> {
         candidates.retain(|c| !self.options.earlier.has(c));
         self.suppress(&mut candidates, &mut Vec::new(), phase);
         if let Err(error) = self.early_runs(&candidates, phase) {
-            self.trouble = self.trouble.take().or(Some(error.to_string()));
+            self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
         }
     }
 

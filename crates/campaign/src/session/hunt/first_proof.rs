@@ -10,10 +10,9 @@ use deadheat_confirm::Case;
 use deadheat_confirm::candidate::BadRun;
 use deadheat_model::Verdict;
 use deadheat_report::Finding;
+use deadheat_report::Trouble;
 use std::borrow::Borrow;
 use std::collections::HashSet;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// New candidates that are tried after a schedule of phase 1, the likeliest ones.
 const AT_ONCE: usize = 4;
@@ -25,7 +24,6 @@ pub(super) struct FirstProof {
     tried: HashSet<String>,
     /// The one that was shown.
     shown: Option<(String, Case)>,
-    pub(super) is_enough: Arc<AtomicBool>,
 }
 
 impl FirstProof {
@@ -44,16 +42,12 @@ impl FirstProof {
 impl Work<'_> {
     /// Whether what was found ends the hunt.
     pub(super) fn has_enough(&self) -> bool {
-        self.first_proof.is_enough.load(Relaxed)
+        self.collector.has_enough()
     }
 
-    /// These are found; one that is suppressed ends nothing.
+    /// Hands newly proven findings to the session.
     pub(super) fn found<F: Borrow<Finding>>(&self, findings: impl IntoIterator<Item = F>) {
-        let options = self.options;
-        let counts = |f: &Finding| options.is_enough(f.verdict) && options.suppressions.suppresses(f).is_none();
-        if options.enough.is_some() && findings.into_iter().any(|f| counts(f.borrow())) {
-            self.first_proof.is_enough.store(true, Relaxed);
-        }
+        self.collector.proven(findings, &self.progress);
     }
 
     /// The same of bad ends.
@@ -74,7 +68,7 @@ impl Work<'_> {
             self.first_proof.tried.insert(candidate.fingerprint());
             let mut case = self.case(candidate, phase);
             if let Err(error) = self.judge.prove(&mut case) {
-                self.trouble = self.trouble.take().or(Some(error.to_string()));
+                self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
                 return;
             }
             self.found(

@@ -1,7 +1,7 @@
 //! From cases to a report: findings described, labelled, stored, and joined with what is known already.
 
 use super::suspects::Suspects;
-use super::{Extent, FAILED_FAST, HandedOn, Hunt, Work, ordinary};
+use super::{Extent, HandedOn, Hunt, Work};
 use crate::findings::bad_end;
 use crate::findings::describe::Names;
 use crate::predict::candidate::{Candidate, Context};
@@ -14,7 +14,11 @@ use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
+use deadheat_report::Trouble;
+use deadheat_report::completeness::Search;
 use deadheat_report::finding::{self, AtomicityCandidate, Finding, Report, Stats};
+use deadheat_report::notice::{BaselineNotice, Limit};
+use deadheat_report::{Notice, Remaining, Stop};
 use deadheat_wire::record::FreedUseKind;
 use std::collections::HashSet;
 
@@ -112,8 +116,7 @@ impl Work<'_> {
         }
         let cut = self.stage.misuses_cut();
         if cut > 0 {
-            let told = format!("misuses of synchronisation: {cut} left out for want of room");
-            self.notices.push(told);
+            self.notices.push(Limit::MisusesDropped(cut).into());
         }
         // A deadlock may have happened in another run than the tries of its cycle.
         let shown = found.iter().filter(|(f, _)| f.verdict > Verdict::Suspected);
@@ -124,15 +127,16 @@ impl Work<'_> {
         self.suppress_found(&mut found);
         let hazards = found.extract_if(.., |(f, _)| f.misuse.as_ref().is_some_and(|m| m.kind.is_hazard()));
         self.notices
-            .extend(hazards.filter_map(|(f, _)| f.misuse.as_ref().map(crate::findings::misuse::note)));
+            .extend(hazards.filter_map(|(f, _)| f.misuse.map(|misuse| Notice::Hazard(Box::new(misuse)))));
         bad_end::leave_out_laid(&mut found, |(f, _)| f);
         if let Err(error) = self.keep(&judged, &mut found) {
-            self.trouble = self.trouble.take().or(Some(error.to_string()));
+            self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
         }
+        self.found(found.iter().map(|(finding, _)| finding));
         let findings = self.joined(found);
         self.notices.extend(self.stage.freed_uses.told().iter().map(|seen| {
             let context = Context::of(&seen.context, seen.freed_use.process);
-            ordinary::freed_use(&names.of(&context).freed_use(&seen.freed_use))
+            BaselineNotice::FreedUse(Box::new(names.of(&context).freed_use(&seen.freed_use))).into()
         }));
         let stats = self.stats(&judged, phase);
         self.notices.extend(self.suppressed.told());
@@ -148,7 +152,7 @@ impl Work<'_> {
         let noted = self
             .store
             .save_hunt(self.input.program, self.input.hash(), self.stage.runs(), seconds);
-        self.trouble = self.trouble.take().or(noted.err().map(|e| e.to_string()));
+        self.trouble = self.trouble.take().or(noted.err().map(Trouble::of));
         let store = self.store.directory().map(Into::into);
         Hunt {
             report,
@@ -259,10 +263,7 @@ impl Work<'_> {
             asked || without_oracle(known)
         });
         if unasked > 0 {
-            let told = format!(
-                "findings of earlier hunts ({unasked}) harm only by what `--check` or `--expect-output` said, which is not asked now: `deadheat report` tells them"
-            );
-            self.notices.push(told);
+            self.notices.push(Notice::StoredOracleFindings(unasked));
         }
         for known in stored {
             match all.iter_mut().find(|f| f.fingerprint == known.fingerprint) {
@@ -303,14 +304,14 @@ impl Work<'_> {
         let looked = phase.done(true) || self.baseline.has_one_schedule();
         let done = settled == candidates && (looked || self.options.extent != Extent::Hunt);
         let stopped = match () {
-            () if self.interrupted() => Some("interrupted".to_string()),
-            () if self.trouble.is_some() => self.trouble.clone(),
+            () if self.interrupted() => Some(Stop::Interrupted),
+            () if self.trouble.is_some() => self.trouble.clone().map(Stop::Trouble),
             () if self.options.extent == Extent::Detect || done => None,
-            () if self.has_enough() => Some(FAILED_FAST.to_string()),
-            () if self.options.runs.is_some() => Some("the tries asked for are used up".to_string()),
-            () => Some("the budget is used up".to_string()),
+            () if self.has_enough() => Some(Stop::FailFast),
+            () if self.options.runs.is_some() => Some(Stop::Tries),
+            () => Some(Stop::Budget),
         };
-        Stats {
+        let mut stats = Stats {
             runs: self.stage.runs(),
             seconds: self.begun.elapsed().as_secs_f64(),
             schedules: phase.schedules,
@@ -332,8 +333,47 @@ impl Work<'_> {
             plain_failures: self.failures,
             first_failure: self.first_failure(),
             harmless: self.harmless(judged, phase),
-            exploration: None,
+            search: Search {
+                quiet_schedules: phase.barren,
+                ..Search::default()
+            },
+            ..Stats::default()
+        };
+        // `detect` and `confirm` do only a part of a hunt, so they give no verdict.
+        if self.options.extent == Extent::Hunt {
+            stats.conclude(self.remaining(&stats, judged, phase));
         }
+        stats
+    }
+
+    /// Why the hunt is incomplete; nothing if it is complete.
+    fn remaining(&self, stats: &Stats, judged: &Judged, phase: &PhaseOne) -> Vec<Remaining> {
+        let pairs = judged.cases.iter().chain(&judged.suspects.cases);
+        let pairs = pairs.filter(|case| case.settled.is_none() && case.shown.is_none());
+        let rings = judged
+            .rings
+            .iter()
+            .filter(|case| case.settled.is_none() && case.shown.is_none());
+        let untried = (pairs.count() + rings.count()) as u32;
+        let quiet = phase.done(false) || self.baseline.has_one_schedule();
+        let reasons = [
+            (untried > 0, Remaining::UntriedCandidates { count: untried }),
+            (
+                stats.inconclusive > 0,
+                Remaining::StoppedRuns {
+                    count: stats.inconclusive,
+                },
+            ),
+            (!quiet, Remaining::NotQuiet { quiet: phase.barren }),
+            (phase.limits.cut_detection(), Remaining::DetectionLimit),
+            (self.interrupted(), Remaining::Interrupted),
+            (self.has_enough(), Remaining::FailFast),
+            (self.trouble.is_some(), Remaining::Error),
+        ];
+        reasons
+            .into_iter()
+            .filter_map(|(applies, reason)| applies.then_some(reason))
+            .collect()
     }
 
     fn harmless(&self, judged: &Judged, phase: &PhaseOne) -> Vec<AtomicityCandidate> {

@@ -13,6 +13,7 @@ use deadheat_confirm::Case;
 use deadheat_confirm::candidate::Settled;
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_model::Verdict;
+use deadheat_report::Notice;
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -49,8 +50,7 @@ impl Work<'_> {
             .find(|all| !all.is_empty());
         let stored = stored.unwrap_or_default();
         if stored.is_empty() {
-            self.notices
-                .push("no suspicions are stored for this program and input; run `deadheat detect` first".into());
+            self.notices.push(Notice::NoStoredCandidates);
         }
         let (mut wanted, mut cycles) = (Vec::new(), Vec::new());
         let named = |print: &str| {

@@ -8,7 +8,7 @@ use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
 use deadheat_confirm::Case;
 use deadheat_confirm::deadlock::CycleCase;
-use deadheat_report::Finding;
+use deadheat_report::{Finding, Notice};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The fingerprints of what each line of the suppression file left out.
@@ -22,10 +22,11 @@ impl Suppressed {
     }
 
     /// The lines, with how much each left out.
-    pub(super) fn told(&self) -> impl Iterator<Item = String> {
-        self.0
-            .iter()
-            .map(|(line, findings)| format!("suppressed by {line}: {}", findings.len()))
+    pub(super) fn told(&self) -> impl Iterator<Item = Notice> {
+        self.0.iter().map(|(line, findings)| Notice::Suppressed {
+            rule: line.clone(),
+            findings: findings.len(),
+        })
     }
 }
 

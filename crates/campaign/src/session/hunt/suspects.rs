@@ -18,7 +18,9 @@ use deadheat_confirm::Case;
 use deadheat_confirm::candidate::BadRun;
 use deadheat_model::{AccessKind, FindingKind, SiteKind};
 use deadheat_report::Finding;
+use deadheat_report::Trouble;
 use deadheat_report::finding::Access;
+use deadheat_report::notice::{Notice, StaticWarnings};
 use deadheat_report::words::count;
 use deadheat_wire::plan::Targets;
 use std::collections::{HashMap, HashSet};
@@ -171,19 +173,17 @@ impl Suspects {
     }
 
     /// What became of the warnings.
-    pub fn told(&self) -> String {
+    pub fn told(&self) -> Notice {
         let reached = self.cases.iter().filter(|c| c.reached).count();
         let untried = self.cases.iter().filter(|c| c.tries == 0).count();
-        let open = self.cases.len() - reached - untried;
-        let all = self.predicted + self.shown + self.cases.len() + self.without_sites.len();
-        format!(
-            "static stage: {}; {} predicted by runs too, {} shown beyond them; {reached} tried and not shown, {open} not \
-             reached with this input, {untried} not tried, {} without a site",
-            count(all as u64, "warning"),
-            self.predicted,
-            self.shown,
-            self.without_sites.len()
-        )
+        Notice::StaticWarnings(StaticWarnings {
+            predicted: self.predicted,
+            proven: self.shown,
+            tried: reached,
+            unreached: self.cases.len() - reached - untried,
+            untried,
+            uninstrumented: self.without_sites.len(),
+        })
     }
 }
 
@@ -238,7 +238,7 @@ impl Work<'_> {
             });
             let found = found.collect();
             let kept = self.store.together(|| self.save_shown(found));
-            unsaved = kept.err().map(|e| e.to_string());
+            unsaved = kept.err().map(Trouble::of);
         };
         let order = order(suspects.cases.len(), self.options.runs.is_some());
         let result = confirmation::settle(
@@ -250,7 +250,7 @@ impl Work<'_> {
             &self.progress,
             &mut keep,
         );
-        let trouble = result.err().map(|e| e.to_string()).or(unsaved);
+        let trouble = result.err().map(Trouble::of).or(unsaved);
         self.trouble = self.trouble.take().or(trouble);
         for (candidate, case) in suspects.take_shown(&phase.sites) {
             candidates.push(candidate);

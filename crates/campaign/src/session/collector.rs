@@ -1,0 +1,59 @@
+//! The findings of a session.
+
+use crate::options::Options;
+use crate::progress::Progress;
+use deadheat_model::Verdict;
+use deadheat_report::{Finding, Suppressions, words};
+use std::borrow::Borrow;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Instant;
+
+/// Receives each finding as soon as it is proven: prints the first, and decides when `--fail-fast` ends the session.
+#[derive(Debug)]
+pub struct Collector {
+    begun: Instant,
+    suppressions: Arc<Suppressions>,
+    /// The verdict that ends the session, if any does.
+    ends_at: Option<Verdict>,
+    has_enough: AtomicBool,
+    /// Whether the next proof is to be printed.
+    announce: AtomicBool,
+}
+
+impl Collector {
+    /// A collector that has received nothing.
+    pub fn new(options: &Options) -> Collector {
+        Collector {
+            begun: Instant::now(),
+            suppressions: options.suppressions.clone(),
+            ends_at: options.enough.map(|verdict| verdict.max(Verdict::Real)),
+            has_enough: AtomicBool::new(false),
+            announce: AtomicBool::new(options.announce),
+        }
+    }
+
+    /// Hands over findings that were just proven. Suspected, suppressed and repeated ones do no harm. The iterator is
+    /// advanced only while the result matters, so it may symbolise lazily.
+    pub fn proven<F: Borrow<Finding>>(&self, findings: impl IntoIterator<Item = F>, progress: &Progress) {
+        let mut findings = findings.into_iter();
+        while self.announce.load(Relaxed) || self.ends_at.is_some() && !self.has_enough() {
+            let Some(finding) = findings.next() else { return };
+            let finding = finding.borrow();
+            if finding.verdict == Verdict::Suspected || self.suppressions.suppresses(finding).is_some() {
+                continue;
+            }
+            if self.announce.swap(false, Relaxed) {
+                progress.print(&words::first_proof(finding, self.begun.elapsed()));
+            }
+            if self.ends_at.is_some_and(|verdict| finding.verdict >= verdict) {
+                self.has_enough.store(true, Relaxed);
+            }
+        }
+    }
+
+    /// Whether a finding has ended the session.
+    pub fn has_enough(&self) -> bool {
+        self.has_enough.load(Relaxed)
+    }
+}

@@ -1,0 +1,72 @@
+//! How far the search of a hunt got, and what is left if it is incomplete.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A hunt is complete only if this many schedules in a row showed nothing new.
+pub const QUIET_SCHEDULES: u32 = 20;
+
+/// Coverage of the schedule search. An edge is a pair of places, one of which reads what the other wrote under
+/// synchronisation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Search {
+    /// Distinct edges that runs showed.
+    pub edges: u32,
+    /// Edges that ran in both orders.
+    pub edges_reversed: u32,
+    /// Edges whose order the program forces.
+    pub edges_forced: u32,
+    /// Times that the edges occurred.
+    pub occurrences: u64,
+    /// Occurrences at which the other order was tried.
+    pub occurrences_tested: u64,
+    /// Candidates that a tested hand-off resolved.
+    pub hand_offs: u32,
+    /// Schedules in a row, at the end of the hunt, that showed nothing new.
+    pub quiet_schedules: u32,
+}
+
+/// One reason why a hunt is incomplete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "reason", rename_all = "kebab-case")]
+pub enum Remaining {
+    /// Candidates that are not proven, not resolved by a hand-off, and have not had their directed tries.
+    UntriedCandidates {
+        /// How many.
+        count: u32,
+    },
+    /// Edges that were neither reversed nor shown to be forced.
+    UntestedEdges {
+        /// How many.
+        count: u32,
+    },
+    /// Runs that a limit stopped.
+    StoppedRuns {
+        /// How many.
+        count: u32,
+    },
+    /// Fewer than 20 schedules in a row showed nothing new.
+    NotQuiet {
+        /// How many did.
+        quiet: u32,
+    },
+    /// Inputs or tests that were not hunted.
+    InputsNotHunted {
+        /// How many.
+        count: u32,
+    },
+    /// Branch flips that an exploration of inputs has not tried yet.
+    UnexploredBranches {
+        /// How many.
+        count: u32,
+    },
+    /// Detection reached an internal limit, which the notices name.
+    DetectionLimit,
+    /// The user interrupted the hunt.
+    Interrupted,
+    /// `--fail-fast` ended the hunt.
+    FailFast,
+    /// An error ended the hunt or a part of it.
+    Error,
+}

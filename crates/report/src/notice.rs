@@ -1,0 +1,379 @@
+//! Notices: facts that limit a result or help to read it. JSON has each as a sentence.
+
+use crate::as_text::json_as_text;
+use crate::finding::{Frame, FreedBlock, Misuse, Place, own};
+use crate::words::{self, count};
+use deadheat_model::Harm;
+use std::fmt;
+use std::time::Duration;
+
+/// Files or inputs that one notice names.
+const MAX_NAMES: usize = 4;
+
+/// A notice in a report.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Notice {
+    /// About the baseline runs.
+    Baseline(BaselineNotice),
+    /// About what detection could not see.
+    Limit(Limit),
+    /// The program has no debug information.
+    NoDebugInformation,
+    /// `confirm` found nothing to confirm.
+    NoStoredCandidates,
+    /// The budget ended during minimisation.
+    MinimisationCut,
+    /// A call that is legal but often a mistake.
+    Hazard(Box<Misuse>),
+    /// Stored findings that fail only by an oracle that this hunt does not have.
+    StoredOracleFindings(usize),
+    /// What became of the warnings of `--scan`.
+    StaticWarnings(StaticWarnings),
+    /// What one line of the suppression file matched.
+    Suppressed {
+        /// The line and its place.
+        rule: String,
+        /// Distinct findings.
+        findings: usize,
+    },
+    /// A message from another component (the runtime, the store, the static analysis), or one read from JSON.
+    Text(String),
+}
+
+/// What the baseline runs and the native run showed.
+#[derive(Clone, Debug, PartialEq)]
+pub enum BaselineNotice {
+    /// Some were stopped by the time limit.
+    Stopped {
+        /// How many.
+        stopped: usize,
+        /// Out of how many.
+        all: usize,
+        /// Duration of the longest one that ended.
+        longest: Duration,
+    },
+    /// No thread was started.
+    SingleThreaded,
+    /// They exit with a status other than 0.
+    ExitStatus {
+        /// The status.
+        status: i32,
+        /// The last line of the error output.
+        last_line: Option<String>,
+    },
+    /// Some of them fail.
+    SomeFail(Harm),
+    /// All of them fail, and no other schedule passed.
+    AllFail {
+        /// The failure.
+        harm: Harm,
+        /// Runs under other schedules.
+        other_runs: u32,
+        /// Whether the native run fails in the same way.
+        natively: bool,
+    },
+    /// All of them fail, and another schedule passes.
+    OtherSchedulePasses {
+        /// The failure.
+        harm: Harm,
+        /// Replay token of the run that passes.
+        token: String,
+        /// The program's command line.
+        command: String,
+    },
+    /// The native run failed in this way, or did not end.
+    NativeRunFails(Option<Harm>),
+    /// They had different schedules.
+    NotRepeatable,
+    /// Address randomisation could not be disabled.
+    RandomAddresses,
+    /// This many child processes die of a signal.
+    ChildrenDie(usize),
+    /// They end differently when freed blocks are overwritten.
+    DependsOnFreedMemory,
+    /// They use a freed block.
+    FreedUse(Box<FreedBlock>),
+}
+
+/// Something that detection could not see or did not do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Limit {
+    /// Linked files that are not instrumented.
+    UninstrumentedFiles(Vec<String>),
+    /// Loaded libraries that are not instrumented.
+    UninstrumentedLibraries(Vec<String>),
+    /// An instrumented library that the runtime cannot use.
+    UnusableLibrary {
+        /// Its path.
+        library: String,
+        /// The runtime's reason.
+        why: String,
+    },
+    /// Some code is instrumented for ThreadSanitizer.
+    SanitizerCode,
+    /// A call that the scheduler does not model.
+    NotModelled {
+        /// Its name.
+        call: String,
+        /// Maximum calls in one run.
+        count: u64,
+    },
+    /// A call that bypasses the runtime.
+    NotIntercepted(String),
+    /// Runs may differ, for this reason.
+    NotReplayable(String),
+    /// A table was full.
+    Capacity {
+        /// What it holds.
+        what: String,
+        /// Maximum entries dropped in one run.
+        dropped: u64,
+    },
+    /// A site could not be enabled.
+    SiteNotPatched {
+        /// Number of its module.
+        module: u16,
+        /// Its index there.
+        site: u32,
+    },
+    /// Annotations exempted this many accesses in one run.
+    Exempted(u64),
+    /// This many accesses of one run had no shadow memory.
+    NoShadow(u64),
+    /// This many records of one run were lost.
+    RecordsLost(u64),
+    /// A record file was damaged in this way.
+    RecordsDamaged(String),
+    /// This many predicted deadlocks were not tried.
+    DeadlocksNotTried(usize),
+    /// No run was directed at this many groups of locks and atomics.
+    GroupsNotTried(usize),
+    /// This many sightings of misuses were dropped.
+    MisusesDropped(u64),
+}
+
+/// What became of the warnings of the static analysis; each is counted once.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StaticWarnings {
+    /// Detection predicted them too.
+    pub predicted: usize,
+    /// Proven, though detection did not predict them.
+    pub proven: usize,
+    /// Reached and tried, not proven.
+    pub tried: usize,
+    /// No run executed their statements.
+    pub unreached: usize,
+    /// No time was left for them.
+    pub untried: usize,
+    /// One of their statements is not instrumented.
+    pub uninstrumented: usize,
+}
+
+impl From<BaselineNotice> for Notice {
+    fn from(notice: BaselineNotice) -> Notice {
+        Notice::Baseline(notice)
+    }
+}
+
+impl From<Limit> for Notice {
+    fn from(limit: Limit) -> Notice {
+        Notice::Limit(limit)
+    }
+}
+
+json_as_text!(Notice, Notice::Text);
+
+impl fmt::Display for Notice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Notice::Baseline(notice) => notice.fmt(f),
+            Notice::Limit(limit) => limit.fmt(f),
+            Notice::NoDebugInformation => {
+                f.write_str("the program has no debug information (stripped?), so stacks and variables have no names")
+            }
+            Notice::NoStoredCandidates => {
+                f.write_str("no candidates are stored for this program and input; run `deadheat detect` first")
+            }
+            Notice::MinimisationCut => f.write_str(
+                "time ran out during minimisation, so traces may be missing or have more preemptions than needed",
+            ),
+            Notice::Hazard(misuse) => {
+                write!(f, "a thread {}", misuse.what)?;
+                match own(&misuse.stack).or(own(&misuse.taken)) {
+                    Some(frame) => write!(f, ": {} at {}", frame.function, frame.place()),
+                    None => Ok(()),
+                }
+            }
+            Notice::StoredOracleFindings(findings) => write!(
+                f,
+                "findings of earlier hunts ({findings}) fail only under `--check` or `--expect-output`, which this hunt \
+                 does not use; `deadheat report` lists them"
+            ),
+            Notice::StaticWarnings(w) => write!(
+                f,
+                "static analysis: {}; {} also predicted by runs, {} more proven; {} tried and not proven, {} not reached \
+                 with this input, {} not tried, {} not instrumented",
+                count(
+                    (w.predicted + w.proven + w.tried + w.unreached + w.untried + w.uninstrumented) as u64,
+                    "warning"
+                ),
+                w.predicted,
+                w.proven,
+                w.tried,
+                w.unreached,
+                w.untried,
+                w.uninstrumented
+            ),
+            Notice::Suppressed { rule, findings } => write!(f, "suppressed by {rule}: {findings}"),
+            Notice::Text(text) => f.write_str(text),
+        }
+    }
+}
+
+fn failure(harm: &Harm) -> String {
+    format!("{}: {}", words::harm(harm.kind), harm.detail)
+}
+
+impl fmt::Display for BaselineNotice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const NOT_ATTRIBUTED: &str = "this is not attributed to a schedule";
+        match self {
+            Self::Stopped { stopped, all, longest } => write!(
+                f,
+                "{stopped} of {all} baseline runs were stopped by the time limit and are ignored (the others took at \
+                 most {longest:.1?}); the machine may be busy, or the program may sleep or sometimes hang in a native run"
+            ),
+            Self::SingleThreaded => f.write_str(
+                "the baseline runs never had more than one thread; give arguments that make the program start threads",
+            ),
+            Self::ExitStatus { status, last_line } => {
+                write!(f, "the program's baseline runs exit with status {status}")?;
+                match last_line {
+                    Some(line) => write!(f, "; the last line of its error output: {line}"),
+                    None => Ok(()),
+                }
+            }
+            Self::SomeFail(harm) => write!(
+                f,
+                "the baseline runs already fail ({}); {NOT_ATTRIBUTED}",
+                failure(harm)
+            ),
+            Self::AllFail {
+                harm,
+                other_runs,
+                natively,
+            } => {
+                write!(f, "the baseline runs already fail ({})", failure(harm))?;
+                if *other_runs > 0 {
+                    write!(f, ", and none of {other_runs} runs under other schedules passed")?;
+                }
+                let so = if *natively {
+                    "the program does it by itself"
+                } else {
+                    NOT_ATTRIBUTED
+                };
+                write!(f, "; {so}")
+            }
+            Self::OtherSchedulePasses { harm, token, command } => write!(
+                f,
+                "every baseline run fails ({}), but a run under another schedule passes: deadheat replay {token} -- {command}",
+                failure(harm)
+            ),
+            Self::NativeRunFails(harm) => {
+                let how = harm
+                    .as_ref()
+                    .map_or("did not end".into(), |harm| format!("failed ({})", failure(harm)));
+                write!(
+                    f,
+                    "the run without deadheat {how}: the program fails by itself, at least sometimes"
+                )
+            }
+            Self::NotRepeatable => {
+                f.write_str("the baseline runs had different schedules, so something outside the program affects them")
+            }
+            Self::RandomAddresses => {
+                f.write_str("address randomisation cannot be disabled here, so replays may depend on addresses")
+            }
+            Self::ChildrenDie(1) => write!(f, "in baseline runs a child process dies of a signal; {NOT_ATTRIBUTED}"),
+            Self::ChildrenDie(n) => write!(
+                f,
+                "in baseline runs {n} child processes die of a signal; {NOT_ATTRIBUTED}"
+            ),
+            Self::DependsOnFreedMemory => f.write_str(
+                "the baseline runs end differently when freed blocks are overwritten, so the program reads freed or \
+                 uninitialised memory; freed blocks are left as they are",
+            ),
+            Self::FreedUse(block) => {
+                let at = |place: &Place| own(&place.stack).map_or_else(|| "an unknown place".into(), Frame::place);
+                let (thread, does, used) = (block.used.thread.label(), &block.does, at(&block.used));
+                write!(
+                    f,
+                    "the baseline runs do this too, so it is not attributed to a schedule: {thread} {does} at {used}"
+                )?;
+                match &block.freed {
+                    Some(freed) => write!(f, ", freed at {}", at(freed)),
+                    None => Ok(()),
+                }
+            }
+        }
+    }
+}
+
+impl fmt::Display for Limit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Limit::UninstrumentedFiles(files) => {
+                let (named, more) = files.split_at(files.len().min(MAX_NAMES));
+                write!(f, "uninstrumented code ({}", named.join(", "))?;
+                if !more.is_empty() {
+                    write!(f, ", and {} more", more.len())?;
+                }
+                f.write_str("): races inside it are not detected; rebuild it with `deadheat build`")
+            }
+            Limit::UninstrumentedLibraries(libraries) => write!(
+                f,
+                "uninstrumented libraries ({}): synchronisation inside them is not seen",
+                libraries.join(", ")
+            ),
+            Limit::UnusableLibrary { library, why } => write!(f, "races inside {library} are not detected: {why}"),
+            Limit::SanitizerCode => f.write_str(
+                "some code is instrumented for ThreadSanitizer, which hides synchronisation in inline assembly, so a \
+                 race is proven only when both threads were paused at the accesses",
+            ),
+            Limit::NotModelled { call, count } => write!(
+                f,
+                "`{call}` is not modelled (called {count} times): schedules around it are not controlled"
+            ),
+            Limit::NotIntercepted(call) => write!(f, "`{call}` does not reach deadheat's runtime"),
+            Limit::NotReplayable(reason) => write!(f, "runs may not repeat: {reason}"),
+            Limit::Capacity { what, dropped } => write!(f, "{what}: {dropped} left out at an internal limit"),
+            Limit::SiteNotPatched { module, site } => {
+                write!(
+                    f,
+                    "detection could not be enabled at a statement (module {module}, site {site})"
+                )
+            }
+            Limit::Exempted(accesses) => write!(
+                f,
+                "annotations in the program exempt accesses ({accesses} in one run); their races are not reported"
+            ),
+            Limit::NoShadow(accesses) => write!(
+                f,
+                "races on memory at unusual addresses are not detected ({accesses} accesses in one run)"
+            ),
+            Limit::RecordsLost(records) => write!(f, "{records} records of one run did not fit"),
+            Limit::RecordsDamaged(damage) => write!(f, "a record file was cut short ({damage})"),
+            Limit::DeadlocksNotTried(cycles) => {
+                write!(f, "{cycles} predicted deadlocks were not tried: there are too many")
+            }
+            Limit::GroupsNotTried(groups) => write!(
+                f,
+                "no runs were directed at {groups} further groups of locks and atomics: there are too many for runs of \
+                 this length"
+            ),
+            Limit::MisusesDropped(dropped) => {
+                write!(f, "misuses of synchronisation: {dropped} left out at an internal limit")
+            }
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Why work ended early, and what kept it from doing its job.
+//!
+//! The texts are the values of `stats.stopped` in JSON. Scripts compare them, so they must not change.
+
+use crate::as_text::json_as_text;
+use crate::words::count;
+use std::fmt;
+use std::time::Duration;
+
+/// What kept a command from doing its job. The exit status is then 3.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Trouble {
+    /// An error of a run or of the store, with its message.
+    Error(String),
+    /// The budget ended before the first run with detection.
+    BudgetBeforeDetection,
+    /// The program exits by a raw system call, so the runtime cannot write its records.
+    RawExit,
+    /// Every run with detection was stopped by a limit.
+    NoDetectionRunEnded {
+        /// Duration of the longest one.
+        longest: Duration,
+    },
+    /// The baseline runs fail, and the budget ended before that was examined.
+    BaselineFailureNotExamined {
+        /// How they fail.
+        detail: String,
+    },
+    /// The hunt failed to start for every input.
+    NoInputHunted,
+}
+
+impl Trouble {
+    /// The trouble that an error causes.
+    pub fn of(error: impl fmt::Display) -> Trouble {
+        Trouble::Error(error.to_string())
+    }
+}
+
+impl fmt::Display for Trouble {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Trouble::Error(message) => f.write_str(message),
+            Trouble::BudgetBeforeDetection => {
+                f.write_str("the budget was used up before detection began; give more: --budget DURATION")
+            }
+            Trouble::RawExit => f.write_str(
+                "the program ends by a system call in assembly, so what its runs showed is lost; have it call `_exit`",
+            ),
+            Trouble::NoDetectionRunEnded { longest } => write!(
+                f,
+                "no run of detection came to its end (the longest was stopped after {longest:.0?}), so nothing can be \
+                 said; give the program less to do, or more time: --budget DURATION, --timeout DURATION"
+            ),
+            Trouble::BaselineFailureNotExamined { detail } => write!(
+                f,
+                "the ordinary runs end badly ({detail}), and no time was left to look into it"
+            ),
+            Trouble::NoInputHunted => f.write_str("no input could be looked at"),
+        }
+    }
+}
+
+/// Why work ended early.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Stop {
+    /// The user interrupted it.
+    Interrupted,
+    /// It could not go on.
+    Trouble(Trouble),
+    /// `--fail-fast` ended it at the first finding.
+    FailFast,
+    /// The tries of `--runs` are used up.
+    Tries,
+    /// The budget is used up.
+    Budget,
+    /// The budget ended before all inputs of a list were hunted.
+    InputsLeftOut {
+        /// Inputs that were not hunted.
+        left: u32,
+        /// Inputs that were to be hunted.
+        all: u32,
+    },
+    /// An exploration ended before all inputs with new candidates were hunted.
+    ExploredInputsLeftOut {
+        /// Inputs that were not hunted.
+        left: u32,
+        /// Whether the cause was an interrupt rather than the budget.
+        interrupted: bool,
+    },
+    /// The reason as it was read from JSON.
+    Text(String),
+}
+
+impl fmt::Display for Stop {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Stop::Interrupted => f.write_str("interrupted"),
+            Stop::Trouble(trouble) => trouble.fmt(f),
+            Stop::FailFast => f.write_str("ended with the first finding (--fail-fast)"),
+            Stop::Tries => f.write_str("the tries asked for are used up"),
+            Stop::Budget => f.write_str("the budget is used up"),
+            Stop::InputsLeftOut { left, all } => write!(f, "{}: {left} of {all} inputs were left out", Stop::Budget),
+            Stop::ExploredInputsLeftOut { left, interrupted } => {
+                let why = if *interrupted { Stop::Interrupted } else { Stop::Budget };
+                let inputs = count((*left).into(), "input");
+                write!(f, "{why} before the suspicions of {inputs} were looked at")
+            }
+            Stop::Text(text) => f.write_str(text),
+        }
+    }
+}
+
+json_as_text!(Stop, Stop::Text);
