@@ -1,7 +1,7 @@
 //! What deadheat remembers: `.deadheat/` beside the program, a SQLite file.
 //!
-//! One process writes at a time (a lock file). A damaged file, and one of an earlier version, is set aside with a
-//! message; one of a later version is left alone, and the user told. Where nothing can be written the store lives in
+//! One process writes at a time (a lock file). A damaged file is set aside with a message. A store of an earlier release
+//! is migrated; one of a later version is left alone, with an error. Where nothing can be written the store lives in
 //! memory, with a warning. Labels (`F3`) are given once per fingerprint and never again.
 
 pub mod replay;
@@ -9,6 +9,7 @@ pub mod token;
 
 mod explorations;
 mod measurements;
+mod migrations;
 mod tables;
 
 pub use measurements::MeasuredInput;
@@ -18,6 +19,8 @@ use crate::predict::waiting_cycle::{StoredCycle, WaitingCycle};
 use crate::program::input::Input;
 use deadheat_report::Finding;
 use deadheat_wire::plan::{Plan, Switch};
+use deadheat_wire::released;
+use migrations::{MIGRATIONS, Migration};
 use rusqlite::{Connection, OptionalExtension, params};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
@@ -71,15 +74,19 @@ pub enum StoreError {
     /// A later deadheat wrote it.
     #[error(
         "the store at {0} was written by a newer deadheat (version {1}, this one's is {own}); use that one, or give this one its own store: --store DIR",
-        own = tables::VERSION
+        own = migrations::VERSION
     )]
     Newer(PathBuf, i64),
-    /// An earlier deadheat wrote it.
+    /// A development version wrote it, before the first release.
     #[error(
-        "the store at {0} was written by an earlier deadheat (version {1}, this one's is {own}); hunt again: that begins a new one",
-        own = tables::VERSION
+        "the store at {0} dates from before the first release of deadheat (version {1}) and cannot be migrated; delete it, or use another store: --store DIR"
     )]
-    Older(PathBuf, i64),
+    Unreleased(PathBuf, i64),
+    /// Migrating it to the current version failed.
+    #[error(
+        "the store at {0} could not be migrated to this version of deadheat ({1}) and was left unchanged; try again, or use another store: --store DIR"
+    )]
+    Migration(PathBuf, rusqlite::Error),
     /// A kept exploration is damaged, or an earlier deadheat kept it.
     #[error("the exploration that the store holds cannot be read ({0}); --anew begins a new one in its place")]
     Exploration(String),
@@ -139,6 +146,10 @@ impl Tried {
 impl Store {
     /// Opens the store in a directory for writing, or one in memory if nothing can be written there.
     pub fn open(directory: &Path) -> Result<Store, StoreError> {
+        Store::open_with(directory, MIGRATIONS)
+    }
+
+    fn open_with(directory: &Path, steps: &[Migration]) -> Result<Store, StoreError> {
         let unwritable = |why: std::io::Error| {
             let told = format!(
                 "{} cannot be written ({why}): results are kept in memory only",
@@ -162,38 +173,24 @@ impl Store {
         };
         lock_for(&lock, directory)?;
         let mut warnings = Vec::new();
-        let connection = match open_file(&directory.join(FILE)) {
+        let connection = match open_file(&directory.join(FILE), steps) {
             Ok(Opened::Sound(connection)) => connection,
-            Ok(Opened::Version(found)) if found > tables::VERSION => {
-                return Err(StoreError::Newer(directory.into(), found));
-            }
-            Ok(Opened::Version(found)) => match set_aside(directory, &format!("version-{found}")) {
-                Ok(path) => {
-                    warnings.push(format!(
-                        "the store was written by an earlier deadheat; it is set aside as {}, and a new one begun",
-                        path.display()
-                    ));
-                    match open_file(&directory.join(FILE)) {
-                        Ok(Opened::Sound(connection)) => connection,
-                        _ => return Store::memory(warnings),
-                    }
-                }
-                Err(error) => return unwritable(error),
-            },
+            Ok(Opened::Version(found)) => return Err(unsupported(directory, found)),
             // A sound store must not be set aside because the disk is full or refuses.
             Err(error) if !damaged(&error) => return unwritable(std::io::Error::other(error)),
             Err(error) => {
-                let aside = set_aside(directory, "damaged");
+                let aside = set_aside(directory);
                 warnings.push(match &aside {
                     Ok(path) => format!("the store was damaged ({error}); it is set aside as {}", path.display()),
                     Err(e) => format!("the store is damaged ({error}) and cannot be set aside ({e})"),
                 });
-                match aside.ok().and_then(|_| open_file(&directory.join(FILE)).ok()) {
+                match aside.ok().and_then(|_| open_file(&directory.join(FILE), steps).ok()) {
                     Some(Opened::Sound(connection)) => connection,
                     _ => return Store::memory(warnings),
                 }
             }
         };
+        migrations::migrate(&connection, steps).map_err(|error| StoreError::Migration(directory.into(), error))?;
         Ok(Store {
             connection,
             directory: Some(directory.into()),
@@ -204,19 +201,23 @@ impl Store {
 
     /// Opens an existing store for reading.
     pub fn read(directory: &Path) -> Result<Store, StoreError> {
+        Store::read_with(directory, MIGRATIONS)
+    }
+
+    fn read_with(directory: &Path, steps: &[Migration]) -> Result<Store, StoreError> {
         let path = directory.join(FILE);
         if !path.exists() {
             return Err(StoreError::Missing(directory.into()));
         }
         let unreadable = |e: rusqlite::Error| StoreError::Unreadable(directory.into(), e.to_string());
-        let connection =
-            Connection::open_with_flags(&path, rusqlite::OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(unreadable)?;
-        match tables::version(&connection).map_err(unreadable)? {
-            tables::VERSION => {}
+        let file = Connection::open_with_flags(&path, migrations::READ_ONLY).map_err(unreadable)?;
+        let connection = match tables::version(&file).map_err(unreadable)? {
             0 => return Err(StoreError::Missing(directory.into())),
-            found if found > tables::VERSION => return Err(StoreError::Newer(directory.into(), found)),
-            found => return Err(StoreError::Older(directory.into(), found)),
-        }
+            found if found == migrations::latest(steps) => file,
+            found if is_supported(found, steps) => migrations::migrated_copy(&file, steps)
+                .map_err(|error| StoreError::Migration(directory.into(), error))?,
+            found => return Err(unsupported(directory, found)),
+        };
         Ok(Store {
             connection,
             directory: Some(directory.into()),
@@ -229,6 +230,7 @@ impl Store {
     pub fn memory(warnings: Vec<String>) -> Result<Store, StoreError> {
         let connection = Connection::open_in_memory()?;
         tables::create(&connection)?;
+        migrations::migrate(&connection, MIGRATIONS)?;
         Ok(Store {
             connection,
             directory: None,
@@ -402,12 +404,12 @@ impl Store {
         Ok(rows.flatten().filter_map(|b| serde_json::from_str(&b).ok()).collect())
     }
 
-    /// The execution that shows the finding with this label, the latest program's first.
-    pub fn execution(&self, label: &str) -> Result<Option<Execution>, StoreError> {
+    /// The execution that shows the finding with this label, in the program with this hash, or else in the latest.
+    pub fn execution(&self, label: &str, program: Option<u64>) -> Result<Option<Execution>, StoreError> {
         let number: Option<i64> = label.trim_start_matches(['F', 'f']).parse().ok();
         let sql = "SELECT f.program, f.input, f.plan, f.switches, f.schedule_hash, f.meeting
                    FROM findings f JOIN labels l USING (fingerprint) JOIN inputs i USING (program, input)
-                   WHERE l.number = ?1 AND f.plan IS NOT NULL ORDER BY i.used DESC LIMIT 1";
+                   WHERE l.number = ?1 AND f.plan IS NOT NULL ORDER BY f.program IS ?2 DESC, i.used DESC LIMIT 1";
         let row = |r: &rusqlite::Row<'_>| -> rusqlite::Result<Result<Execution, String>> {
             let (plan, switches): (Vec<u8>, Vec<u8>) = (r.get(2)?, r.get(3)?);
             let number = |at: usize| r.get::<_, i64>(at).map(|n| n as u64);
@@ -417,7 +419,7 @@ impl Store {
                 Ok(Execution {
                     program,
                     input,
-                    plan: Plan::decode(&plan).map_err(|e| e.to_string())?,
+                    plan: released::decode_plan(&plan).map_err(|e| e.to_string())?,
                     switches: postcard::from_bytes(&switches).map_err(|e| e.to_string())?,
                     schedule_hash,
                     meeting,
@@ -425,18 +427,24 @@ impl Store {
             };
             Ok(read())
         };
-        let found = self.connection.query_row(sql, [number], row).optional()?;
+        let found = self
+            .connection
+            .query_row(sql, params![number, program.map(key)], row)
+            .optional()?;
         found
             .transpose()
             .map_err(|why| StoreError::Execution(label.into(), why))
     }
 
     /// The finding that [`Store::execution`] shows under this label.
-    pub fn shown(&self, label: &str) -> Result<Option<Finding>, StoreError> {
+    pub fn shown(&self, label: &str, program: Option<u64>) -> Result<Option<Finding>, StoreError> {
         let number: Option<i64> = label.trim_start_matches(['F', 'f']).parse().ok();
         let sql = "SELECT f.body FROM findings f JOIN labels l USING (fingerprint) JOIN inputs i USING (program, input)
-                   WHERE l.number = ?1 AND f.plan IS NOT NULL ORDER BY i.used DESC LIMIT 1";
-        let body: Option<String> = self.connection.query_row(sql, [number], |r| r.get(0)).optional()?;
+                   WHERE l.number = ?1 AND f.plan IS NOT NULL ORDER BY f.program IS ?2 DESC, i.used DESC LIMIT 1";
+        let body: Option<String> = self
+            .connection
+            .query_row(sql, params![number, program.map(key)], |r| r.get(0))
+            .optional()?;
         Ok(body.and_then(|b| serde_json::from_str(&b).ok()))
     }
 
@@ -524,24 +532,37 @@ fn lock_for(mut lock: &File, directory: &Path) -> Result<(), StoreError> {
 
 /// A file that could be read.
 enum Opened {
-    /// It is sound, and of this version.
+    /// It is sound, and of this version or one that can be migrated.
     Sound(Connection),
     /// It is of another version.
     Version(i64),
 }
 
-fn open_file(path: &Path) -> rusqlite::Result<Opened> {
+fn is_supported(version: i64, steps: &[Migration]) -> bool {
+    (migrations::OLDEST..=migrations::latest(steps)).contains(&version)
+}
+
+fn unsupported(directory: &Path, version: i64) -> StoreError {
+    match version < migrations::OLDEST {
+        true => StoreError::Unreleased(directory.into(), version),
+        false => StoreError::Newer(directory.into(), version),
+    }
+}
+
+fn open_file(path: &Path, steps: &[Migration]) -> rusqlite::Result<Opened> {
     let connection = Connection::open(path)?;
+    // The version comes first: what looks like damage may be valid in a newer store.
+    let found = tables::version(&connection)?;
+    if found != 0 && !is_supported(found, steps) {
+        return Ok(Opened::Version(found));
+    }
     let sound: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0))?;
     if sound != "ok" {
         let corrupt = rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_CORRUPT);
         return Err(rusqlite::Error::SqliteFailure(corrupt, Some(sound)));
     }
     tables::create(&connection)?;
-    match tables::version(&connection)? {
-        tables::VERSION => Ok(Opened::Sound(connection)),
-        found => Ok(Opened::Version(found)),
-    }
+    Ok(Opened::Sound(connection))
 }
 
 /// Whether the error lies in what the file holds.
@@ -551,12 +572,12 @@ fn damaged(error: &rusqlite::Error) -> bool {
     code.is_none_or(|code| matches!(code, DatabaseCorrupt | NotADatabase | Unknown))
 }
 
-/// Renames the file; `why` becomes part of its name.
-fn set_aside(directory: &Path, why: &str) -> std::io::Result<PathBuf> {
+/// Renames a damaged file.
+fn set_aside(directory: &Path) -> std::io::Result<PathBuf> {
     let free = (1..1000)
-        .map(|n| directory.join(format!("store.{why}-{n}")))
+        .map(|n| directory.join(format!("store.damaged-{n}")))
         .find(|p| !p.exists());
-    let to = free.unwrap_or_else(|| directory.join(format!("store.{why}")));
+    let to = free.unwrap_or_else(|| directory.join("store.damaged"));
     for suffix in ["-journal", "-wal", "-shm"] {
         let _ = std::fs::remove_file(directory.join(format!("{FILE}{suffix}")));
     }

@@ -3,6 +3,7 @@
 //! - [`object`]: what the pass writes into object files, the runtime patches by and the tool reads;
 //! - [`plan`]: what the tool tells the runtime of one run;
 //! - [`record`]: what the runtime tells the tool;
+//! - [`released`]: plans and records in the layouts of earlier releases, for replay;
 //! - [`sites`]: the reader of those tables in a linked file;
 //! - [`server`]: what the tool and a server of runs say to each other;
 //! - [`lowering`]: what the tool and the worker that lowers bitcode say to each other;
@@ -22,10 +23,12 @@ pub mod lowering;
 pub mod object;
 pub mod plan;
 pub mod record;
+pub mod released;
 pub mod server;
 pub mod sites;
 pub mod trace;
 
 /// Version of the layouts by which tool and runtime talk; parts that disagree refuse to work together by name. What the
-/// compiled code of a program holds has [`object::VERSION`].
-pub const VERSION: u32 = 23;
+/// compiled code of a program holds has [`object::VERSION`]. Raise it once per release in which plans, records or the runtime's
+/// schedules change; [`released`] says which changes are allowed.
+pub const VERSION: u32 = 24;

@@ -5,19 +5,24 @@ use crate::store::Execution;
 use crate::store::token::Token;
 use deadheat_confirm::candidate::meetings;
 use deadheat_confirm::replay::{Repetition, by_policy, by_schedule};
-use deadheat_confirm::{Run, RunError, Stage};
+use deadheat_confirm::{Program, Run, RunError, Stage};
 use deadheat_model::{Evidence, FindingKind};
 use deadheat_report::Finding;
 use deadheat_wire::plan::{Mode, Plan, PlanError, StopAt};
+use deadheat_wire::released;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
 
 /// Why an execution cannot be run again.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplayError {
     /// The program is another one now.
-    #[error("`{0}` has changed since: the execution was recorded with another build of it. Hunt again.")]
+    #[error(
+        "`{0}` has changed since: the execution was recorded with another build of it. Hunt again.\n  If you kept that build, name it: deadheat replay ID -- PROGRAM"
+    )]
     Changed(String),
     /// The program is gone.
-    #[error("`{0}` cannot be read: {1}")]
+    #[error("`{0}` cannot be read: {1}\n  If the program was moved, name it: deadheat replay ID -- PROGRAM")]
     Gone(String, std::io::Error),
     /// The token belongs to another program.
     #[error("the token is of another program or build than `{0}`")]
@@ -46,6 +51,21 @@ pub fn unchanged(input: &Input) -> Result<(), ReplayError> {
     }
 }
 
+/// Points a stored input at another copy of the same build. If the recorded working directory is gone, the copy runs in
+/// the current one.
+pub fn relocated(input: Input, copy: &Program) -> Input {
+    let bytes = |path: &Path| path.as_os_str().as_bytes().to_vec();
+    let directory = match input.program().directory {
+        recorded if recorded.is_dir() => bytes(&recorded),
+        _ => bytes(&copy.directory),
+    };
+    Input {
+        file: bytes(&copy.file),
+        directory,
+        ..input
+    }
+}
+
 /// The execution that a token names, for a program and input given by the user.
 pub fn of_token(token: &Token, input: &Input) -> Result<Execution, ReplayError> {
     if token.program != input.program {
@@ -54,7 +74,7 @@ pub fn of_token(token: &Token, input: &Input) -> Result<Execution, ReplayError> 
     if token.input != input.hash() {
         return Err(ReplayError::OtherInput);
     }
-    let plan = Plan::decode(&token.plan).map_err(ReplayError::Plan)?;
+    let plan = released::decode_plan(&token.plan).map_err(ReplayError::Plan)?;
     Ok(Execution {
         program: token.program,
         input: token.input,

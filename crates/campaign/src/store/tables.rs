@@ -1,8 +1,7 @@
-//! The tables.
+//! The tables of the first release. They never change here: `migrations` holds all later changes.
 
+use super::migrations::OLDEST;
 use rusqlite::{Connection, Result};
-
-pub(super) const VERSION: i64 = 7;
 
 const TABLES: &str = "
 CREATE TABLE IF NOT EXISTS labels (number INTEGER PRIMARY KEY AUTOINCREMENT, fingerprint TEXT NOT NULL UNIQUE);
@@ -37,7 +36,7 @@ pub(super) fn create(connection: &Connection) -> Result<()> {
     // Each transaction waits for the disk.
     let all = connection.unchecked_transaction()?;
     all.execute_batch(TABLES)?;
-    all.pragma_update(None, "user_version", VERSION)?;
+    all.pragma_update(None, "user_version", OLDEST)?;
     all.commit()
 }
 

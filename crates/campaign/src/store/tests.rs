@@ -93,15 +93,18 @@ fn labels_last_and_executions_come_back() {
     }
     let store = Store::open(&place.0).unwrap();
     assert_eq!(store.label("b").unwrap(), "F2");
-    assert_eq!(store.execution("F2").unwrap(), Some(execution));
-    assert_eq!(store.shown("F2").unwrap().map(|f| f.fingerprint), Some("b".into()));
+    assert_eq!(store.execution("F2", None).unwrap(), Some(execution));
+    assert_eq!(
+        store.shown("F2", None).unwrap().map(|f| f.fingerprint),
+        Some("b".into())
+    );
     assert_eq!(
         store.findings(u64::MAX, input().hash()).unwrap()[0].verdict,
         Verdict::Real
     );
     let earlier = "UPDATE findings SET plan = x'4448504c414e0103'";
     store.connection.execute(earlier, []).unwrap();
-    let told = store.execution("F2").unwrap_err().to_string();
+    let told = store.execution("F2", None).unwrap_err().to_string();
     assert!(told.contains("F2") && told.contains("another version"), "{told}");
 }
 
@@ -121,26 +124,6 @@ fn a_damaged_store_is_set_aside() {
     let store = Store::open(&place.0).unwrap();
     assert!(store.warnings[0].contains("set aside"), "{:?}", store.warnings);
     assert!(place.0.join("store.damaged-1").exists());
-    assert_eq!(store.label("a").unwrap(), "F1");
-}
-
-#[test]
-fn a_store_of_another_version_is_not_touched_or_set_aside() {
-    let place = Place::new("version");
-    drop(Store::open(&place.0).unwrap());
-    let stamp = |version: i64| {
-        let connection = Connection::open(place.0.join(FILE)).unwrap();
-        connection.pragma_update(None, "user_version", version).unwrap();
-    };
-    stamp(tables::VERSION + 1);
-    assert!(matches!(Store::open(&place.0), Err(StoreError::Newer(..))));
-    assert!(matches!(Store::read(&place.0), Err(StoreError::Newer(..))));
-    stamp(tables::VERSION - 1);
-    assert!(matches!(Store::read(&place.0), Err(StoreError::Older(..))));
-    let store = Store::open(&place.0).unwrap();
-    assert!(store.warnings[0].contains("earlier deadheat"), "{:?}", store.warnings);
-    let aside = format!("store.version-{}-1", tables::VERSION - 1);
-    assert!(place.0.join(aside).exists());
     assert_eq!(store.label("a").unwrap(), "F1");
 }
 

@@ -1,6 +1,7 @@
 //! Replay tokens: an execution as a line of text that can be sent to someone with the same program.
 
 use deadheat_wire::plan::{Plan, PlanError};
+use deadheat_wire::released;
 use serde::{Deserialize, Serialize};
 
 /// First characters of a token.
@@ -84,7 +85,7 @@ impl Token {
 
     /// The plan in it.
     pub fn plan(&self) -> Result<Plan, TokenError> {
-        Plan::decode(&self.plan).map_err(TokenError::Plan)
+        released::decode_plan(&self.plan).map_err(TokenError::Plan)
     }
 }
 

@@ -15,6 +15,7 @@ pub(crate) fn baseline() -> Plan {
 pub(crate) fn schedule_free(plan: &Plan, policy: Policy) -> Plan {
     let usual = Plan::new(plan.mode.clone(), policy);
     Plan {
+        version: plan.version,
         poison: plan.poison,
         input_seed: plan.input_seed,
         hang_yields: plan.hang_yields,

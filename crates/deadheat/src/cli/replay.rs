@@ -57,17 +57,16 @@ pub fn replay(arguments: Arguments) -> ExitCode {
 }
 
 fn from_store(arguments: &Arguments) -> Result<(Input, Execution, Option<Finding>), Error> {
-    let beside = || {
-        let program = arguments.program.first().and_then(|p| Program::find(p, vec![]).ok());
-        program.and_then(|p| p.file.parent().map(|d| d.join(".deadheat")))
-    };
+    let named = arguments.program.first().and_then(|p| Program::find(p, vec![]).ok());
+    let build = named.as_ref().and_then(|program| hash_file(&program.file).ok());
+    let beside = || named.as_ref()?.file.parent().map(|d| d.join(".deadheat"));
     let directory = arguments
         .store
         .clone()
         .or_else(beside)
         .unwrap_or_else(|| PathBuf::from(".deadheat"));
     let store = Store::read(&directory)?;
-    let Some(execution) = store.execution(&arguments.id)? else {
+    let Some(execution) = store.execution(&arguments.id, build)? else {
         let label = arguments.id.clone();
         return Err(match store.owners(&label)?.is_empty() {
             true => Error::Unknown(label, directory.display().to_string()),
@@ -77,14 +76,18 @@ fn from_store(arguments: &Arguments) -> Result<(Input, Execution, Option<Finding
     let input = store
         .input(execution.program, execution.input)?
         .ok_or_else(|| Error::NoInput(arguments.id.clone()))?;
-    replay::unchanged(&input)?;
+    let input = match (replay::unchanged(&input), &named) {
+        (Ok(()), _) => input,
+        (Err(_), Some(copy)) if build == Some(input.program) => replay::relocated(input, copy),
+        (Err(error), _) => return Err(error.into()),
+    };
     if input.has_other_files() {
         anstream::eprintln!("deadheat: a file that the arguments name has changed since: the run may go otherwise");
     }
     if let Some(name) = arguments.program.first() {
         same_program(&arguments.id, name, &input)?;
     }
-    let finding = store.shown(&arguments.id)?;
+    let finding = store.shown(&arguments.id, build)?;
     Ok((input, execution, finding))
 }
 

@@ -1,0 +1,25 @@
+//! Plans and records in the layouts of earlier releases.
+//!
+//! A program contains the runtime it was built with, and that runtime accepts only its own layout. Replaying a stored
+//! execution therefore means talking to the program in the layout of the release that recorded it.
+//!
+//! Since layout 23, [`Plan`] and [`Record`](crate::record::Record) only gain enum variants, at the end. The encoding of
+//! an old value never changes, so the current types are the codec of every layout from [`OLDEST`] on. A decoded plan
+//! keeps its layout in [`Plan::version`], and [`Plan::encode`] writes it back byte for byte. `tests/layout_23.txt` holds
+//! the frozen bytes of every variant.
+
+use crate::plan::{MAGIC, Plan, PlanError};
+use alloc::string::ToString;
+
+/// The layout of the first release.
+pub const OLDEST: u32 = 23;
+
+/// Decodes a stored plan of any released layout. The runtime uses [`Plan::decode`], which accepts only the current one.
+pub fn decode_plan(bytes: &[u8]) -> Result<Plan, PlanError> {
+    match Plan::decode(bytes) {
+        Err(PlanError::Version(layout)) if (OLDEST..crate::VERSION).contains(&layout) => {
+            postcard::from_bytes(&bytes[MAGIC.len()..]).map_err(|error| PlanError::Damaged(error.to_string()))
+        }
+        current => current,
+    }
+}
