@@ -1,5 +1,6 @@
 //! The verdicts: on racing pairs, deadlocks, hangs, misuses and uses of freed blocks.
 
+mod attribution;
 pub mod candidate;
 pub(crate) mod cause;
 pub mod deadlock;
