@@ -11,6 +11,7 @@ mod measure;
 mod select;
 mod starts;
 mod table;
+mod verdict;
 
 use std::fs;
 use std::path::Path;
@@ -120,6 +121,11 @@ pub fn run(arguments: &[String]) -> Outcome {
         && name == explore::NAME
     {
         return explore::run(arguments);
+    }
+    if let [name, arguments @ ..] = arguments
+        && name == verdict::NAME
+    {
+        return verdict::run(arguments);
     }
     if let [flag, program] = arguments
         && flag == starts::FLAG

@@ -6,7 +6,7 @@
 //! a patch in `cases/real`, has that race proven. What is real in the unmodified programs is argued in
 //! `docs/real-programs.md` and listed in their recipes; anything beyond that is a failure.
 
-mod hunt;
+pub mod hunt;
 pub mod programs;
 pub mod recipe;
 pub mod sources;

@@ -18,6 +18,9 @@ struct Figures {
     runs: u64,
     seconds: f64,
     candidates: u64,
+    #[serde(default)]
+    stopped: u64,
+    complete: Option<bool>,
 }
 
 #[derive(Deserialize)]
@@ -36,6 +39,14 @@ struct Access {
 impl Finding {
     fn shown(&self) -> bool {
         self.verdict != "suspected"
+    }
+
+    fn has_access_in(&self, functions: &[&str]) -> bool {
+        let mut names = self
+            .accesses
+            .iter()
+            .filter_map(|access| access.function.split('(').next());
+        names.any(|name| functions.contains(&name))
     }
 
     /// Whether a race between these two functions is known to be real.
@@ -77,14 +88,34 @@ impl Report {
 
     /// Whether a race with an access in one of these functions was shown.
     pub fn shows(&self, functions: &[&str]) -> bool {
-        let within = |access: &Access| {
-            access
-                .function
-                .split('(')
-                .next()
-                .is_some_and(|name| functions.contains(&name))
-        };
-        self.findings.iter().any(|f| f.shown() && f.accesses.iter().any(within))
+        self.findings.iter().any(|f| f.shown() && f.has_access_in(functions))
+    }
+
+    /// Whether the first real finding has an access in one of these functions.
+    pub fn shows_first(&self, functions: &[&str]) -> bool {
+        let first = self.findings.iter().find(|f| f.shown());
+        first.is_some_and(|f| f.has_access_in(functions))
+    }
+
+    /// Kind and verdict of each finding that is more than suspected.
+    pub fn real(&self) -> impl Iterator<Item = (&str, &str)> {
+        let shown = self.findings.iter().filter(|f| f.shown());
+        shown.map(|f| (f.kind.as_str(), f.verdict.as_str()))
+    }
+
+    /// Whether the hunt was complete; none if the report does not say.
+    pub fn complete(&self) -> Option<bool> {
+        self.stats.complete
+    }
+
+    /// The number of runs.
+    pub fn runs(&self) -> u64 {
+        self.stats.runs
+    }
+
+    /// The number of runs that were stopped at a limit.
+    pub fn stopped(&self) -> u64 {
+        self.stats.stopped
     }
 }
 

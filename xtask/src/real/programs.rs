@@ -20,6 +20,12 @@ rm -rf checks; mkdir checks; cd checks
 ../threadtest4 4 > threads.log; tail -n 1 threads.log
 ../mptester mptest.db ../mptest/multiwrite01.test > processes.log; grep Summary processes.log";
 
+/// The options of its makefile, which compiles and links in one step and so keeps no objects.
+const BUILD_PBZIP2: &str = "F='-g -O2 -pthread -D_POSIX_PTHREAD_SEMANTICS -D_LARGEFILE64_SOURCE \
+  -D_FILE_OFFSET_BITS=64 -DUSE_STACKSIZE_CUSTOMIZATION'
+make -f /dev/null CXX=\"$CXX\" CXXFLAGS=\"$F\" pbzip2.o BZ2StreamScanner.o ErrorContext.o
+$CXX pbzip2.o BZ2StreamScanner.o ErrorContext.o -o pbzip2 -lbz2 -pthread";
+
 const CHECK_PBZIP2: &str = "./pbzip2 -h 2>&1 | grep -q Example:
 s=debian/tests/stuff
 ./pbzip2 -c -d $s/random10K.gz | cmp - $s/random10K
@@ -54,7 +60,7 @@ done
 END";
 
 /// What `mksquashfs` is told, so that it writes the same each time.
-const SQUASHFS: &[&str] = &[
+pub const SQUASHFS: &[&str] = &[
     "in",
     "out.sq",
     "-noappend",
@@ -206,8 +212,8 @@ pub const PROGRAMS: &[Program] = &[
         package: "pbzip2",
         needs: &["libbz2-dev", "patch", "dpkg-dev"],
         prepare: "",
-        build: "CXXFLAGS='-g -O2' make CXX=\"$CXX\" pbzip2",
-        rebuild: "CXXFLAGS='-g -O2' make CXX=\"$CXX\" pbzip2",
+        build: BUILD_PBZIP2,
+        rebuild: BUILD_PBZIP2,
         file: "pbzip2",
         environment: &[],
         check: CHECK_PBZIP2,

@@ -1,0 +1,209 @@
+//! The tables of real programs, unmodified and with an injected race.
+
+use std::path::PathBuf;
+
+use super::build::Workspace;
+use super::link::Toolchain;
+use super::subjects::{Origin, Subject};
+use super::workload::{Hunt, Workload};
+use super::{Fallible, Options, empty_directory, median, print_header, yes_or_no};
+use crate::real::steps;
+
+/// A default hunt may cost this many runs under ThreadSanitizer, or [`MINIMUM_BOUND`] if that is more.
+const BOUND_IN_TSAN_RUNS: f64 = 20.0;
+/// CPU seconds.
+const MINIMUM_BOUND: f64 = 3.0;
+const TSAN_REPETITIONS: usize = 3;
+/// ThreadSanitizer's exit status after a report.
+const TSAN_REPORTED: i32 = 66;
+
+/// A subject that is linked with the runtime under test.
+struct Linked<'a> {
+    options: &'a Options,
+    subject: &'a Subject,
+    workspace: Workspace<'a>,
+    workload: Workload<'a>,
+    program: PathBuf,
+}
+
+/// The runs of a subject under ThreadSanitizer.
+struct Baseline {
+    /// Median CPU seconds.
+    cpu: f64,
+    /// Runs that reported something.
+    reports: usize,
+}
+
+impl<'a> Linked<'a> {
+    fn new(options: &'a Options, subject: &'a Subject) -> Fallible<Linked<'a>> {
+        let workspace = Workspace::open(subject, &options.cache)?;
+        let program = workspace.linked(Toolchain::Deadheat(&options.dist))?;
+        let workload = Workload {
+            arguments: subject.task.arguments,
+            environment: subject.program.environment,
+            client: subject.task.client,
+            directory: options.cache.join("work").join(&subject.name),
+        };
+        Ok(Linked {
+            options,
+            subject,
+            workspace,
+            workload,
+            program,
+        })
+    }
+
+    /// Makes a fresh working directory with the input.
+    fn set_up(&self) -> Fallible<()> {
+        let directory = self.workload.working_directory();
+        empty_directory(&directory)?;
+        let input = self.workload.directory.join("input.bin");
+        if !input.exists() {
+            std::fs::write(&input, steps::input(steps::INPUT_BYTES))?;
+        }
+        let environment = vec![("INPUT", input), ("PROGRAM", self.program.clone())];
+        steps::run(&directory, &environment, self.subject.task.setup, "setup")?;
+        Ok(())
+    }
+
+    fn baseline(&self) -> Fallible<Baseline> {
+        let program = self.workspace.linked(Toolchain::ThreadSanitizer)?;
+        // Rust's standard library is not instrumented, and printing the false reports would inflate the baseline.
+        let tsan_options = match self.subject.origin {
+            Origin::Crate => "report_bugs=0",
+            Origin::Debian => "",
+        };
+        let (mut samples, mut reports) = (Vec::new(), 0);
+        for _ in 0..TSAN_REPETITIONS {
+            self.set_up()?;
+            let usage = self.workload.run_sanitized(&program, tsan_options)?;
+            let log = self.workload.sanitizer_log();
+            let reported = usage.status.code() == Some(TSAN_REPORTED)
+                || String::from_utf8_lossy(&std::fs::read(&log)?).contains("WARNING: ThreadSanitizer");
+            if !usage.status.success() && !reported {
+                return Err(format!("the TSan run failed ({}), see {}", usage.status, log.display()).into());
+            }
+            reports += usize::from(reported);
+            samples.push(usage.cpu);
+        }
+        let cpu = median(samples).ok_or("no TSan run")?;
+        Ok(Baseline { cpu, reports })
+    }
+
+    fn hunt(&self, name: &str, hunt_options: &[&str]) -> Fallible<Hunt> {
+        self.set_up()?;
+        self.workload.hunt(self.options, &self.program, name, hunt_options)
+    }
+}
+
+/// Links each subject and passes it to `row`. Returns the number of errors.
+fn each(options: &Options, subjects: &[&Subject], mut row: impl FnMut(&Linked) -> Fallible<()>) -> usize {
+    let mut errors = 0;
+    for subject in subjects {
+        if let Err(error) = Linked::new(options, subject).and_then(|linked| row(&linked)) {
+            println!("| {} | error: {error} |", subject.name);
+            errors += 1;
+        }
+    }
+    errors
+}
+
+/// Prints the shell command that hunts in each subject. Returns the number of errors.
+pub fn link_only(options: &Options, subjects: &[&Subject]) -> usize {
+    each(options, subjects, |linked| {
+        linked.set_up()?;
+        println!("{:?}", linked.workload.hunt_command(options, &linked.program, &[]));
+        Ok(())
+    })
+}
+
+/// Prints the table of unmodified programs. Returns the number of errors.
+pub fn unmodified(options: &Options, subjects: &[&Subject]) -> usize {
+    if subjects.is_empty() {
+        return 0;
+    }
+    print_header(&[
+        "program",
+        "TSan s",
+        "hunt s",
+        "TSan runs",
+        "bound s",
+        "complete",
+        "runs",
+        "real",
+        "holds",
+    ]);
+    let mut held = 0;
+    let errors = each(options, subjects, |linked| {
+        let tsan = linked.baseline()?.cpu;
+        let hunt = linked.hunt("default", &[])?;
+        let (cpu, report, race_in) = (hunt.usage.cpu, &hunt.report, linked.subject.race_in);
+        let bound = (BOUND_IN_TSAN_RUNS * tsan).max(MINIMUM_BOUND);
+        let missed = !race_in.is_empty() && !report.shows(race_in);
+        let holds = report.complete() == Some(true) && hunt.ended_by_itself() && cpu <= bound && !missed;
+        held += usize::from(holds);
+        println!(
+            "| {} | {tsan:.3} | {cpu:.2} | {:.1} | {bound:.1} | {} | {} | {}{} | {} |",
+            linked.subject.name,
+            cpu / tsan,
+            report.complete().map_or("not reported", yes_or_no),
+            report.runs(),
+            report.real().count(),
+            if missed { ", known race missed" } else { "" },
+            yes_or_no(holds),
+        );
+        Ok(())
+    });
+    println!("\n{held} of {} are complete within the bound.\n", subjects.len());
+    errors
+}
+
+/// Prints the table of injected races. Returns the number of errors.
+pub fn injected(options: &Options, subjects: &[&Subject]) -> usize {
+    if subjects.is_empty() {
+        return 0;
+    }
+    print_header(&[
+        "program",
+        "TSan s",
+        "TSan reports",
+        "proven",
+        "first finding",
+        "first proof s",
+        "TSan runs",
+        "runs",
+    ]);
+    let (mut proven_races, mut ratios) = (0, Vec::new());
+    let errors = each(options, subjects, |linked| {
+        let subject = linked.subject;
+        let tsan = linked.baseline()?;
+        let fast = linked.hunt("fail-fast", &["--fail-fast"])?;
+        let found_something = fast.report.real().next().is_some();
+        // --fail-fast may stop at a race that the unmodified program has too.
+        let needs_default = subject.race_is_first || (found_something && !fast.report.shows(subject.race_in));
+        let default = needs_default.then(|| linked.hunt("default", &[])).transpose()?;
+        let report = &default.as_ref().unwrap_or(&fast).report;
+        let proven = report.shows(subject.race_in);
+        proven_races += usize::from(proven);
+        let ratio = fast.usage.cpu / tsan.cpu;
+        ratios.push(if found_something { ratio } else { f64::INFINITY });
+        let more_than = if found_something { "" } else { "> " };
+        println!(
+            "| {} | {:.3} | {} of {TSAN_REPETITIONS} | {} | {} | {more_than}{:.2} | {more_than}{ratio:.1} | {} |",
+            subject.name,
+            tsan.cpu,
+            tsan.reports,
+            yes_or_no(proven),
+            yes_or_no(fast.report.shows_first(subject.race_in) && report.shows_first(subject.race_in)),
+            fast.usage.cpu,
+            fast.report.runs(),
+        );
+        Ok(())
+    });
+    let ratio = median(ratios).unwrap_or(f64::INFINITY);
+    println!(
+        "\n{proven_races} of {} are proven. The median first proof costs {ratio:.1} TSan runs.\n",
+        subjects.len()
+    );
+    errors
+}
