@@ -28,7 +28,7 @@ exec "$VERDICT_@DRIVER@" $VERDICT_OPTION "$@"
 "#;
 
 const CARGO_BUILD: &str = "cargo rustc --locked --lib --profile test --target x86_64-unknown-linux-gnu \
-                           -- -Csave-temps --print link-args=\"$VERDICT_LINK\"";
+                           -- -Csave-temps --print link-args > \"$VERDICT_LINK\"";
 
 /// Stable rustc instruments, and clang's runtime is linked. The standard library stays as shipped.
 const RUST_TSAN_FLAGS: &str = "-Zsanitizer=thread -Zexternal-clangrt -Cunsafe-allow-abi-mismatch=sanitizer \

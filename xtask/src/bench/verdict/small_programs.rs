@@ -46,11 +46,8 @@ impl Program<'_> {
         if self.driver == Driver::Rust {
             let mut rustc = Command::new(options.tool());
             rustc.args(["rustc", "-g", "--edition", "2021", "-Csave-temps", "-o", "program"]);
-            rustc.args([
-                "--print",
-                "link-args=link.record",
-                &format!("-Copt-level={}", self.level),
-            ]);
+            rustc.args(["--print", "link-args", &format!("-Copt-level={}", self.level)]);
+            rustc.stdout(fs::File::create(tree.join("link.record"))?);
             run_quietly(rustc.args(flags).arg(self.source).current_dir(tree))?;
             return Link::from_rustc(&fs::read_to_string(tree.join("link.record"))?, tree);
         }
