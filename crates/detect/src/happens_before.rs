@@ -18,6 +18,7 @@ use crate::atomics::{Atomics, Release};
 use crate::context::{Context, Contexts, ThreadContexts};
 use crate::locks::{Held, LockTable};
 use crate::lockset::{Lockset, Locksets};
+use crate::reads_from::Sections;
 use crate::vector_clock::{Clocks, Epoch, VectorClock};
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
@@ -77,6 +78,8 @@ pub struct HappensBefore {
     pub(crate) known_words: HashSet<u64, FxBuildHasher>,
     pub(crate) freed_words: HashSet<u64, FxBuildHasher>,
     pub(crate) learned_late: u64,
+    /// Present if the hybrid clock takes reads-from edges.
+    pub(crate) sections: Option<Sections>,
 }
 
 impl HappensBefore {
@@ -94,6 +97,7 @@ impl HappensBefore {
             known_words: HashSet::default(),
             freed_words: HashSet::default(),
             learned_late: 0,
+            sections: None,
         };
         hb.ensure(ThreadId::MAIN);
         hb

@@ -42,6 +42,9 @@
 //!   granule; new pairs come back at once, all with counts from [`Statements::pairs`].
 //! - **Confirm**: [`Exact::access`] for each exact access of a target, between the halves if it is atomic.
 //!
+//! After [`HappensBefore::follow_reads`] both runs also report each read: [`HappensBefore::read_from`] in run 1,
+//! [`Statements::read`] in run 2.
+//!
 //! Deadlocks: a [`LockOrder`] is told of waits, locks taken and given back, and signals; [`cycles`] of waiting are
 //! candidates.
 //!
@@ -61,6 +64,7 @@ mod context;
 mod exact;
 mod function_instances;
 mod granules;
+mod hand_offs;
 mod happens_before;
 mod history_set;
 mod lock_cycle;
@@ -68,6 +72,7 @@ mod lock_order;
 mod lock_word;
 mod locks;
 mod lockset;
+mod reads_from;
 mod signature;
 mod statements;
 pub mod trace;
@@ -78,12 +83,14 @@ pub use context::{Context, Contexts};
 pub use exact::{Exact, TargetAccess};
 pub use function_instances::{Ended, Entered, FunctionInstances, Limits};
 pub use granules::{Covered, Granules, Transition};
+pub use hand_offs::HandOffs;
 pub use happens_before::{HappensBefore, Keep};
 pub use history_set::{Entry, HistorySets};
 pub use lock_cycle::{Cycles, Part, cycles};
 pub use lock_order::{Dependency, Hold, LockOrder, Moment, Place, Resource};
 pub use locks::Held;
 pub use lockset::{LockId, Lockset, Locksets};
+pub use reads_from::ReadEdge;
 pub use signature::Flags;
 pub use statements::{AccessFlags, News, Side, StatementPair, Statements};
 pub use vector_clock::{Epoch, VectorClock};

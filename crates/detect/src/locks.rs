@@ -244,6 +244,7 @@ impl HappensBefore {
             Some(before) if at == t.held.len() => before,
             _ => self.locksets.without(t.lockset, lock, mode),
         };
+        self.section_ends(thread, lock);
         Some(mode)
     }
 }

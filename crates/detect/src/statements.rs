@@ -20,6 +20,7 @@
 use crate::access_records::{Chain, NONE, Record, Records};
 use crate::happens_before::HappensBefore;
 use crate::lockset::Lockset;
+use crate::vector_clock::Epoch;
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 use hashbrown::HashMap;
@@ -75,6 +76,8 @@ pub struct StatementPair<W> {
     pub mask: u8,
     /// Whether the full clock leaves them unordered too, and both are exact.
     pub precise: bool,
+    /// The full epoch of the earlier access.
+    pub epoch: Epoch,
     /// How often it was seen; repetitions in one moment count once or more.
     pub count: u64,
 }
@@ -95,6 +98,8 @@ const RECENT: usize = 64;
 pub struct Statements<W> {
     granules: HashMap<u64, u32, FxBuildHasher>,
     chains: Vec<Vec<Chain>>,
+    /// The context of each granule's last write; 0 if there was none.
+    writers: Vec<u32>,
     statements: Vec<(u64, AccessFlags)>,
     statement_index: HashMap<(u64, u32), u32, FxBuildHasher>,
     recent: [(u64, u32, u32); RECENT],
@@ -120,6 +125,7 @@ impl<W: Clone> Statements<W> {
         Statements {
             granules: granules.iter().map(|g| g & !7).zip(0..).collect(),
             chains: granules.iter().map(|_| Vec::new()).collect(),
+            writers: alloc::vec![0; granules.len()],
             everything: false,
             ..Self::everything()
         }
@@ -130,6 +136,7 @@ impl<W: Clone> Statements<W> {
         Statements {
             granules: HashMap::default(),
             chains: Vec::new(),
+            writers: Vec::new(),
             statements: Vec::new(),
             statement_index: HashMap::default(),
             recent: [(0, u32::MAX, 0); RECENT],
@@ -153,6 +160,16 @@ impl<W: Clone> Statements<W> {
     /// The pairs found so far.
     pub fn pairs(&self) -> &[StatementPair<W>] {
         &self.pairs
+    }
+
+    /// The thread reads a granule: takes the reads-from edge, if there is one. Call this before [`record`](Self::record).
+    #[inline]
+    pub fn read(&self, hb: &mut HappensBefore, thread: ThreadId, granule: u64) {
+        if hb.sections.is_some()
+            && let Some(at) = self.granules.get(&granule)
+        {
+            hb.read_from(thread, self.writers[*at as usize]);
+        }
     }
 
     /// An access of the thread to bytes of a granule, in its present context (`context`, from
@@ -180,10 +197,14 @@ impl<W: Clone> Statements<W> {
             None if self.everything => {
                 self.granules.insert(granule, self.chains.len() as u32);
                 self.chains.push(Vec::new());
+                self.writers.push(0);
                 self.chains.len() - 1
             }
             None => return &self.news,
         };
+        if flags.write {
+            self.writers[at] = context;
+        }
         let statement = self.number(site, flags);
         let c = hb.context_of(context);
         let new = Record {
@@ -266,6 +287,7 @@ impl<W: Clone> Statements<W> {
         let Some(at) = self.granules.get(&granule) else {
             return;
         };
+        self.writers[*at as usize] = 0;
         let records = &mut self.records;
         self.chains[*at as usize].retain_mut(|chain| records.forget(chain, mask));
     }
@@ -333,6 +355,7 @@ impl<W: Clone> Statements<W> {
                 granule: now.granule,
                 mask: old.mask & new.mask,
                 precise,
+                epoch: old.full_epoch,
                 count: known.map_or(1, |k| self.pairs[k as usize].count),
             };
             let index = match known {

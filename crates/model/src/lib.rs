@@ -13,6 +13,7 @@ mod function_span;
 mod misuse;
 mod object;
 mod operation;
+pub mod search;
 mod site;
 mod thread;
 

@@ -230,11 +230,7 @@ fn connection(fd: i32) -> Option<u64> {
 
 /// Whether the run predicts: there an order that only the world outside kept is not taken for one.
 fn predicts() -> bool {
-    use deadheat_wire::plan::Mode;
-    matches!(
-        crate::start::mode(),
-        Some(Mode::Granules { .. } | Mode::Statements { .. })
-    )
+    crate::start::mode().is_some_and(deadheat_wire::plan::Mode::detects)
 }
 
 /// Key of the edges through whatever has no key of its own; its bit is set in all keys.

@@ -200,6 +200,7 @@ pub fn finish(how: EndKind, place: Option<Place>) {
     };
     observe::finish();
     crate::successions::finish();
+    crate::search::finish();
     crate::concolic::sources::finish();
     crate::intercept::notices();
     report::heartbeat(s.step);

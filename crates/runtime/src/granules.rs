@@ -9,8 +9,8 @@
 use crate::check;
 use crate::held::Held;
 use crate::memo::{self, Step};
-use crate::observe;
 use crate::shadow::{self, HAS_SETS, IS_UNIFORM, cell, set, side};
+use crate::{observe, reads_from};
 use deadheat_detect::{AtomicEvent, Covered, Flags, Granules, HappensBefore};
 use deadheat_model::ThreadId;
 use deadheat_wire::record::{self, Record};
@@ -158,6 +158,9 @@ pub fn granule(at: u64, write: bool, site: u64) {
         if (if write { found as u32 } else { (found >> 32) as u32 }) == context {
             return;
         }
+        if reads_from::enabled() {
+            take_read_edge(at, found, write.then_some(site));
+        }
         let had = if *side(at) & HAS_SETS != 0 { *set(at) } else { 0 };
         let covered = memo::covered();
         if let Some(step) = memo::find(found, had, write)
@@ -221,6 +224,17 @@ pub fn granule(at: u64, write: bool, site: u64) {
                 }
             }
         }
+    }
+}
+
+/// Takes the reads-from edge of an access that finds this cell; see [`reads_from::accessed`].
+#[inline]
+fn take_read_edge(at: u64, cell: u64, store: Option<u64>) {
+    let context = check::context();
+    if reads_from::accessed(at, context, cell as u32, store)
+        && let Some(clocks) = observe::clocks()
+    {
+        refresh(clocks.context_of(context).thread);
     }
 }
 
@@ -293,7 +307,10 @@ unsafe fn step(
 }
 
 /// The next value of a uniform block's word, if it needs no set and flags nothing.
-pub fn plain_successor(word: u64, write: bool) -> Option<u64> {
+pub fn plain_successor(at: u64, word: u64, write: bool) -> Option<u64> {
+    if reads_from::enabled() && !write {
+        take_read_edge(at, word, None);
+    }
     let detector = RUN.get().detector.as_mut()?;
     let clocks = observe::clocks()?;
     let (w, r) = (word as u32, (word >> 32) as u32);
@@ -333,6 +350,9 @@ pub fn atomic(context: u32, event: &AtomicEvent, site: u64) {
             }
             let write = event.writes();
             let found = *cell(at);
+            if reads_from::enabled() && event.reads() {
+                take_read_edge(at, found, None);
+            }
             if (if write { found as u32 } else { (found >> 32) as u32 }) != context
                 && let (Some(detector), Some(clocks)) = (&mut run.detector, observe::clocks())
             {
@@ -347,8 +367,14 @@ pub fn finish() {
     let run = RUN.get();
     let Some(detector) = &run.detector else { return };
     let flags = detector.flags();
+    let mut addresses = flags.granules();
+    if !addresses.is_empty() {
+        addresses.extend(reads_from::carriers());
+        addresses.sort_unstable();
+        addresses.dedup();
+    }
     crate::report::write(&Record::Granules(record::Granules {
-        addresses: flags.granules(),
+        addresses,
         cut: flags.cut() + run.cut + *memo::CUT.get(),
         outside: run.outside,
         lock_words: observe::clocks().map(|c| c.lock_words()).unwrap_or_default(),

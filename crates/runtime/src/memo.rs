@@ -84,15 +84,25 @@ pub fn covered() -> Covered {
     if *STAYS.get() < 0 { Covered::Move } else { Covered::Stay }
 }
 
-static TABLES: Held<Vec<Option<Box<Table>>>> = Held::new(Vec::new());
+/// Each table with the context that it belongs to.
+static TABLES: Held<Vec<Option<(u32, Box<Table>)>>> = Held::new(Vec::new());
+/// Tables in a run with reads-from edges. Each critical section has a new context there, so they are reused.
+const REUSED_TABLES: usize = 256;
 
 /// Makes this context's table the running one; its steps are good for this version of the thread's clock.
 pub fn enter(context: u32, version: u32) {
     let tables = TABLES.get();
-    if tables.len() <= context as usize {
-        tables.resize_with(context as usize + 64, || None);
+    let slot = match crate::reads_from::enabled() {
+        true => context as usize % REUSED_TABLES,
+        false => context as usize,
+    };
+    if tables.len() <= slot {
+        tables.resize_with(slot + 64, || None);
     }
-    let table = tables[context as usize].get_or_insert_with(|| Box::new(Table([NEVER; 2 * STEPS])));
+    let (owner, table) = tables[slot].get_or_insert_with(|| (context, Box::new(Table([NEVER; 2 * STEPS]))));
+    if core::mem::replace(owner, context) != context {
+        table.0.iter_mut().for_each(|step| step.cell = NEVER.cell);
+    }
     *CURRENT.get() = &raw const **table;
     *VERSION.get() = version;
     *STAYS.get() = STAY;

@@ -80,17 +80,18 @@ pub fn start(plan: &'static Plan) {
     }
     match &plan.mode {
         Mode::Schedule => {}
-        Mode::Granules { per_signature } => {
+        Mode::Granules { per_signature } | Mode::ReadsFromGranules { per_signature } => {
             begin_detection(observer, Purpose::Granules, Keep::Hybrid);
             lock_order::start();
             granules::start(*per_signature);
         }
-        Mode::Statements { granules, lock_words } => {
+        Mode::Statements { granules, lock_words } | Mode::ReadsFromStatements { granules, lock_words } => {
             begin_detection(observer, Purpose::Statements, Keep::Both);
             if let Some(clocks) = &mut observer.clocks {
                 clocks.know_lock_words(lock_words);
             }
             statements::start(granules);
+            crate::hand_offs::start();
         }
         Mode::Functions => {
             observer.purpose = Purpose::Functions;
@@ -115,6 +116,9 @@ pub fn start(plan: &'static Plan) {
                 unordered::start();
             }
         }
+    }
+    if plan.mode.follows_reads() {
+        crate::reads_from::start();
     }
     site::register_executable();
     crate::call_sites::start();
@@ -442,7 +446,10 @@ pub fn turn() -> i64 {
 fn refresh(t: ThreadId) {
     match OBSERVER.get().purpose {
         Purpose::Granules => granules::refresh(t),
-        Purpose::Statements => statements::refresh(),
+        Purpose::Statements => {
+            crate::hand_offs::update(t);
+            statements::refresh();
+        }
         Purpose::Functions => functions::changed(),
         Purpose::Schedule | Purpose::Confirm => {}
     }

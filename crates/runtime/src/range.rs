@@ -146,7 +146,7 @@ unsafe fn whole_block<const WRITE: bool>(at: u64, want: u64, mask: u64) -> bool 
         if (word ^ want) & mask == 0 {
             return true;
         }
-        match plain_step::<WRITE>(word).or_else(|| granules::plain_successor(word, WRITE)) {
+        match plain_step::<WRITE>(word).or_else(|| granules::plain_successor(at, word, WRITE)) {
             Some(next) => {
                 *block(at) = next;
                 true

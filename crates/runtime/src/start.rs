@@ -12,7 +12,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
-use deadheat_schedule::{AnyPolicy, CycleParameters, Deviation, Kind, Parameters, RacingPair, Turn};
+use deadheat_schedule::{AnyPolicy, CycleParameters, Deviation, Kind, Parameters, RacingPair, Search, Turn};
 use deadheat_wire::plan::{self, Mode, Plan, PlanError, Policy, Side};
 use deadheat_wire::record::{EndKind, Notice, Record, Started};
 use libc::{c_char, c_int};
@@ -207,23 +207,38 @@ pub fn libraries(images: &[images::Image]) {
 
 /// Whether each process follows a schedule of its own.
 fn is_recorded(plan: &Plan) -> bool {
-    matches!(plan.policy, Policy::Replay { .. } | Policy::Deviations { .. })
+    match &plan.policy {
+        Policy::Replay { .. } | Policy::Deviations { .. } => true,
+        Policy::Search(search) => !search.prefixes.is_empty(),
+        _ => false,
+    }
 }
 
 /// The policy of a child process that begins with this thread, if it is not to go on by its parent's.
 pub fn recorded_of_child(first: ThreadId) -> Option<AnyPolicy> {
-    let plan = plan().filter(|plan| is_recorded(plan))?;
+    let plan = plan().filter(|plan| is_recorded(plan) || matches!(plan.policy, Policy::Search(_)))?;
     Some(policy(plan, first))
 }
 
 /// The plan's policy for this process, in which this thread has the turn.
 fn policy(plan: &Plan, first: ThreadId) -> AnyPolicy {
+    policy_of(plan, &plan.policy, first)
+}
+
+fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
     let own = crate::family::name();
     let pair = match &plan.mode {
         Mode::Confirm(targets) => RacingPair::new(targets.first.clone(), targets.second.clone()),
         _ => RacingPair::default(),
     };
-    let kind = match &plan.policy {
+    let kind = match policy {
+        Policy::Search(search) => {
+            let prefix = search.prefixes.iter().find(|(process, _)| *process == own);
+            let prefix = prefix.map(|(_, prefix)| prefix.clone()).unwrap_or_default();
+            crate::search::start(search.reversals.frames);
+            let base = policy_of(plan, &search.base.clone().into(), first);
+            return base.searching(Search::new(first, prefix, &search.reversals));
+        }
         Policy::Fifo => Kind::Fifo { quantum: plan.quantum },
         Policy::Newest => Kind::Newest { quantum: plan.quantum },
         Policy::Abreast => Kind::Abreast { quantum: plan.quantum },

@@ -236,6 +236,9 @@ fn note(
             known,
         }
     };
+    if crate::reads_from::reads(statement.kind) {
+        detector.read(clocks, thread, granule);
+    }
     let news = detector.record(clocks, thread, number, granule, mask, statement.flags, context, moment);
     if !news.is_empty() {
         targets::note_frame(frame);
@@ -326,6 +329,7 @@ pub fn finish() {
             count: pair.count,
         }));
     }
+    crate::hand_offs::finish(detector.pairs(), site_of);
     for (what, count) in [
         ("accesses not kept", detector.cut),
         ("pairs not told apart", detector.pairs_cut),
@@ -339,6 +343,14 @@ pub fn finish() {
     }
 }
 
+/// The site that the detector knows by this number.
+fn site_of(number: u64) -> SiteId {
+    SiteId {
+        module: (number >> 32) as u16,
+        index: number as u32,
+    }
+}
+
 fn witness(side: &Side<Moment>) -> Witness {
     let Moment {
         kind,
@@ -347,10 +359,7 @@ fn witness(side: &Side<Moment>) -> Witness {
         before,
         known,
     } = side.witness;
-    let site = SiteId {
-        module: (side.site >> 32) as u16,
-        index: side.site as u32,
-    };
+    let site = site_of(side.site);
     Witness {
         access: Access {
             thread: side.thread,

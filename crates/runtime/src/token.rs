@@ -21,7 +21,7 @@ use crate::{descriptors, event_trace, journal, lock_order, observe, signals, stu
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use deadheat_model::{Access, LockMode, ObjectKind, Operation, SiteKind, ThreadId};
-use deadheat_schedule::{AnyPolicy, Cause, Enabled};
+use deadheat_schedule::{AnyPolicy, Cause, Enabled, Search};
 
 /// Descriptors are polled at every so many picks: a count, never a time.
 const POLL_EVERY: u32 = 32;
@@ -128,7 +128,7 @@ pub fn scheduler() -> &'static mut Scheduler {
 pub fn start(policy: AnyPolicy, hang_yields: u64, replayed: bool, places: bool) -> &'static mut Thread {
     let s = scheduler();
     s.restless = policy.wants_timeouts() && !replayed;
-    if s.restless {
+    if s.restless && !policy.searches() {
         successions::start(places);
     }
     s.policy = Some(policy);
@@ -285,6 +285,9 @@ fn yield_as(t: &mut Thread, cause: Cause) {
     s.alone = false;
     s.step += 1;
     s.trail.mix(t.id, Event::Yields, cause as u64);
+    if let Some(search) = s.search() {
+        search.yields(cause);
+    }
     clock::tick();
     t.stamp = next_stamp();
     if t.locks.last().is_some_and(|lock| waits_for(lock.0, lock.1).is_some()) {
@@ -303,6 +306,9 @@ pub fn wait(t: &mut Thread, wait: Wait, next: Operation, deadline: u64) -> Outco
     s.step += 1;
     t.since += 1;
     s.trail.mix(t.id, Event::Waits, 0);
+    if let Some(search) = s.search() {
+        search.blocks(&next, || crate::search::location(t, &next));
+    }
     t.wait = wait;
     t.deadline = deadline;
     event_trace::waits(t, s.step);
@@ -454,6 +460,12 @@ impl Scheduler {
         self.ring.map(|r| r.0)
     }
 
+    /// The search layer of the policy, if it has one.
+    #[inline]
+    pub fn search(&mut self) -> Option<&mut Search> {
+        self.policy.as_mut()?.search()
+    }
+
     fn comes(&mut self, t: &Thread, next: &Operation) {
         self.step += 1;
         self.alone &= matches!(next, Operation::Access(_));
@@ -462,6 +474,9 @@ impl Scheduler {
         }
         event_trace::comes(t, self.step, next);
         successions::comes(t, next);
+        if let Some(search) = self.search() {
+            search.arrives(next, || crate::search::location(t, next));
+        }
         clock::tick();
         if self.step & 1023 == 0 {
             crate::report::heartbeat(self.step);

@@ -9,8 +9,10 @@ use crate::lingering::Lingering;
 use crate::racing::Meetings;
 use crate::{
     Abreast, Answer, Cause, CycleDirected, CycleParameters, Delayed, Deviation, Deviations, Enabled, Fifo, Newest,
-    Overtaken, Parameters, Pct, Policy, Pos, Question, RaceDirected, RacingPair, Random, Replay, Stale, Surw, Turn,
+    Overtaken, Parameters, Pct, Policy, Pos, Question, RaceDirected, RacingPair, Random, Replay, Search, Stale, Surw,
+    Turn,
 };
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use deadheat_model::{Operation, ThreadId};
 
@@ -130,6 +132,7 @@ pub struct AnyPolicy {
     pair: RacingPair,
     meetings: Meetings,
     lingering: Option<Lingering>,
+    search: Option<Box<Search>>,
 }
 
 impl AnyPolicy {
@@ -171,7 +174,27 @@ impl AnyPolicy {
             pair,
             meetings: Meetings::default(),
             lingering,
+            search: None,
         }
+    }
+
+    /// This policy as the base of a search.
+    pub fn searching(self, search: Search) -> AnyPolicy {
+        AnyPolicy {
+            search: Some(Box::new(search)),
+            ..self
+        }
+    }
+
+    /// The search layer, which the runtime must keep informed.
+    #[inline]
+    pub fn search(&mut self) -> Option<&mut Search> {
+        self.search.as_deref_mut()
+    }
+
+    /// Whether there is a search layer.
+    pub fn searches(&self) -> bool {
+        self.search.is_some()
     }
 
     /// Who was held back and let go since nobody else worked, under a race-directed policy.
@@ -186,11 +209,12 @@ impl AnyPolicy {
     /// `timeout` need be listed only when there are no others.
     pub fn wants_timeouts(&self) -> bool {
         !matches!(self.one, One::Fifo(_) | One::Newest(_) | One::Abreast(_))
+            || self.search.as_ref().is_some_and(|search| search.intervenes())
     }
 
     fn choose_of(&mut self, q: &Question<'_>) -> Answer {
-        let mut answer = match &mut self.one {
-            One::RaceDirected(policy) => return policy.choose(q),
+        match &mut self.one {
+            One::RaceDirected(policy) => policy.choose(q),
             One::Fifo(policy) => policy.choose(q),
             One::Newest(policy) => policy.choose(q),
             One::Abreast(policy) => policy.choose(q),
@@ -204,7 +228,19 @@ impl AnyPolicy {
             One::Stale(policy) => policy.choose(q),
             One::Deviations(policy) => policy.choose(q),
             One::Replay(policy) => policy.choose(q),
-        };
+        }
+    }
+
+    fn choose_lingering(&mut self, q: &Question<'_>) -> Answer {
+        if let Some(others) = self.lingering.as_mut().and_then(|lingering| lingering.others(q)) {
+            let enabled = &others;
+            return self.choose_of(&Question { enabled, ..*q });
+        }
+        self.choose_of(q)
+    }
+
+    /// Adds the meeting that this scheduling point makes, if any.
+    fn with_meeting(&mut self, q: &Question<'_>, mut answer: Answer) -> Answer {
         // Mostly nobody stands anywhere: a look at the list is all that an arrival costs then.
         let stands = |e: &Enabled| e.thread != q.running && e.access().is_some();
         if q.cause == Cause::Point
@@ -227,16 +263,46 @@ impl AnyPolicy {
 
 impl Policy for AnyPolicy {
     fn choose(&mut self, q: &Question<'_>) -> Answer {
-        if let Some(others) = self.lingering.as_mut().and_then(|lingering| lingering.others(q)) {
-            let enabled = &others;
-            return self.choose_of(&Question { enabled, ..*q });
+        let answer = match self.search.take() {
+            Some(mut search) => {
+                let run = search.choose(q, |q| self.choose_lingering(q).run);
+                self.search = Some(search);
+                Answer::run(run)
+            }
+            None => self.choose_lingering(q),
+        };
+        match self.one {
+            One::RaceDirected(_) => answer,
+            _ => self.with_meeting(q, answer),
         }
-        self.choose_of(q)
     }
 
     #[inline]
     fn stays(&mut self, step: u64, next: &Operation) -> bool {
-        match &mut self.one {
+        match &mut self.search {
+            Some(search) => search.stays(step, next, || self.one.stays(step, next)),
+            None => self.one.stays(step, next),
+        }
+    }
+
+    fn spare(&self) -> [u32; 2] {
+        match &self.one {
+            One::Fifo(policy) => policy.spare(),
+            _ => [0; 2],
+        }
+    }
+
+    fn passed(&mut self, points: u32) {
+        if let One::Fifo(policy) = &mut self.one {
+            policy.passed(points);
+        }
+    }
+}
+
+impl One {
+    #[inline]
+    fn stays(&mut self, step: u64, next: &Operation) -> bool {
+        match self {
             One::Fifo(policy) => policy.stays(step, next),
             One::Newest(policy) => policy.stays(step, next),
             One::Abreast(policy) => policy.stays(step, next),
@@ -251,19 +317,6 @@ impl Policy for AnyPolicy {
             One::Stale(policy) => policy.stays(step, next),
             One::Deviations(policy) => policy.stays(step, next),
             One::Replay(policy) => policy.stays(step, next),
-        }
-    }
-
-    fn spare(&self) -> [u32; 2] {
-        match &self.one {
-            One::Fifo(policy) => policy.spare(),
-            _ => [0; 2],
-        }
-    }
-
-    fn passed(&mut self, points: u32) {
-        if let One::Fifo(policy) = &mut self.one {
-            policy.passed(points);
         }
     }
 }

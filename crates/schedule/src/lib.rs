@@ -6,7 +6,7 @@
 //! run is named by its policy and seed.
 //!
 //! One policy a file: [`Fifo`], [`Newest`], [`Abreast`], [`Random`], [`Pct`], [`Pos`], [`Surw`], [`Overtaken`], [`Stale`], [`Delayed`], [`RaceDirected`] (RaceFuzzer's algorithm 1),
-//! [`CycleDirected`] (DeadlockFuzzer's), [`Replay`], [`Deviations`];
+//! [`CycleDirected`] (DeadlockFuzzer's), [`Replay`], [`Deviations`]; [`Search`] is a layer over them;
 //! [`AnyPolicy`] is the one that a plan asks for. [`RacingPair`] has the paper's algorithm 2.
 #![no_std]
 #![forbid(unsafe_code)]
@@ -31,6 +31,7 @@ mod racing;
 mod random;
 mod replay;
 mod rng;
+mod search;
 mod stale;
 mod surw;
 
@@ -51,5 +52,6 @@ pub use racing::RacingPair;
 pub use random::Random;
 pub use replay::{Replay, Turn};
 pub use rng::Rng;
+pub use search::Search;
 pub use stale::Stale;
 pub use surw::Surw;

@@ -4,7 +4,8 @@
 //! record file in [`RECORD_VARIABLE`]. Without the first a program runs plainly. Both paths must have
 //! the same length in every run of a program, since the environment shifts the stack's addresses.
 
-use alloc::{string::String, vec::Vec};
+use alloc::{boxed::Box, string::String, vec::Vec};
+use deadheat_model::search::{Prefix, Reversals};
 use deadheat_model::{SiteId, ThreadId};
 use serde::{Deserialize, Serialize};
 
@@ -119,6 +120,30 @@ pub enum Mode {
     Confirm(Targets),
     /// When functions run: entries, exits and synchronisation only.
     Functions,
+    /// [`Mode::Granules`], with accesses ordered by reads-from edges between critical sections too.
+    ReadsFromGranules {
+        /// As in [`Mode::Granules`].
+        per_signature: u32,
+    },
+    /// [`Mode::Statements`] for the result of [`Mode::ReadsFromGranules`].
+    ReadsFromStatements {
+        /// 8-byte granule addresses, ascending: the flagged ones and those that carry the edges.
+        granules: Vec<u64>,
+        /// As in [`Mode::Statements`].
+        lock_words: Vec<u64>,
+    },
+}
+
+impl Mode {
+    /// Whether the run executes the detecting bodies.
+    pub fn detects(&self) -> bool {
+        matches!(self, Mode::Granules { .. } | Mode::Statements { .. }) || self.follows_reads()
+    }
+
+    /// Whether the detector takes reads-from edges.
+    pub fn follows_reads(&self) -> bool {
+        matches!(self, Mode::ReadsFromGranules { .. } | Mode::ReadsFromStatements { .. })
+    }
 }
 
 /// The statements that phase 2 watches.
@@ -312,6 +337,66 @@ pub enum Policy {
         /// Seed.
         seed: u64,
     },
+    /// Another policy, with a recorded beginning and with threads paused to reverse edges.
+    Search(Box<Search>),
+}
+
+/// A run of the edge search; see `deadheat_schedule::Search`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Search {
+    /// Decides wherever nothing else does.
+    pub base: Base,
+    /// The recorded time slices that each process begins with.
+    pub prefixes: Vec<(ProcessName, Prefix)>,
+    /// What to do after them.
+    pub reversals: Reversals,
+}
+
+/// The policies that [`Search`] can be based on; see the variants of [`Policy`] with the same names.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Base {
+    /// First in, first out.
+    Fifo,
+    /// Newest thread first.
+    Newest,
+    /// All threads reach their first lock together.
+    Abreast,
+    /// Random switches.
+    Random {
+        /// Seed.
+        seed: u64,
+        /// Probability of a switch, in 1/1024.
+        switch: u32,
+    },
+    /// Partial order sampling.
+    Pos {
+        /// Seed.
+        seed: u64,
+    },
+    /// A walk weighted by remaining work.
+    Surw {
+        /// Seed.
+        seed: u64,
+        /// Scheduling points of each thread in an earlier run.
+        counts: Vec<u64>,
+    },
+}
+
+impl From<Base> for Policy {
+    fn from(base: Base) -> Policy {
+        match base {
+            Base::Fifo => Policy::Fifo,
+            Base::Newest => Policy::Newest,
+            Base::Abreast => Policy::Abreast,
+            Base::Random { seed, switch } => Policy::Random { seed, switch },
+            Base::Pos { seed } => Policy::Pos { seed },
+            Base::Surw { seed, counts } => Policy::Surw {
+                seed,
+                counts,
+                object: None,
+            },
+        }
+    }
 }
 
 /// A process of a run, or each program that one becomes, named by how it came about: it has the same name in each run in
@@ -414,8 +499,8 @@ impl Plan {
         // that polls under a lock uses its turn up each time.
         let (quantum, back_edges) = match mode {
             Mode::Confirm(_) => (500_000, 20_000),
-            Mode::Granules { .. } | Mode::Statements { .. } | Mode::Functions => (100_000, 60_000),
             Mode::Schedule => (50, 20_000),
+            _ => (100_000, 60_000),
         };
         Plan {
             version: crate::VERSION,

@@ -2,6 +2,7 @@
 
 use crate::plan::{ProcessName, Spot, Switch};
 use alloc::{string::String, vec::Vec};
+use deadheat_model::search::Observed;
 use deadheat_model::{Access, FunctionSpans, LockMode, MisuseKind, ObjectId, ObjectKind, SiteId, ThreadId, WaitReason};
 use serde::{Deserialize, Serialize};
 
@@ -67,6 +68,19 @@ pub enum Record {
     FreedUse(FreedUse),
     /// Result of `Mode::Functions` too, for one module of one process.
     Reached(Reached),
+    /// What the policy `Search` observed in one process.
+    Search(Observed),
+    /// What orders pairs that are not precise.
+    HandOffs(HandOffs),
+}
+
+/// The hand-offs that order the suspicious pairs of a process.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HandOffs {
+    /// The stacks of each release and of the acquire that follows it.
+    pub stacks: Vec<(Stack, Stack)>,
+    /// The sites of a [`Pair`], and the index of its hand-off.
+    pub pairs: Vec<(SiteId, SiteId, u32)>,
 }
 
 /// A synchronisation call that broke its contract.

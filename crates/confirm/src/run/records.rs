@@ -1,11 +1,12 @@
 //! The records of one run, sorted by kind.
 
+use deadheat_model::search::Observed;
 use deadheat_model::{ObjectId, ObjectKind, ThreadId};
 use deadheat_wire::channel::{self, COMMITTED_AT, Damage, HEADER_SIZE, LOST_AT, STEPS_AT};
 use deadheat_wire::plan::{ProcessName, Switch};
 use deadheat_wire::record::{
-    Busy, CycleLink, Deadlock, EndKind, Ended, FreedUse, Functions, Granules, Hang, Held, Meeting, Memory, Misuse,
-    Module, Notice, Pair, Reached, Record, Started, Step, ThreadCreated, Unordered, Visited,
+    Busy, CycleLink, Deadlock, EndKind, Ended, FreedUse, Functions, Granules, HandOffs, Hang, Held, Meeting, Memory,
+    Misuse, Module, Notice, Pair, Reached, Record, Started, Step, ThreadCreated, Unordered, Visited,
 };
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -94,6 +95,10 @@ pub struct Records {
     pub places: Vec<Visited>,
     /// The objects that were come to most often.
     pub busy: Vec<Busy>,
+    /// What the policy `Search` observed, for each process.
+    pub searches: Vec<Of<Observed>>,
+    /// What orders the pairs that are not precise, for each process.
+    pub hand_offs: Vec<Of<HandOffs>>,
     /// The recorded schedules of all processes, each in order.
     pub switches: Vec<Switch>,
     /// Where a replay could not be followed.
@@ -229,6 +234,8 @@ impl Records {
             Record::Hang(record) => self.hang = Some(Of { process, record }),
             Record::Switches(s) => self.switches.extend(s),
             Record::Places(places) => self.places.extend(places),
+            Record::Search(record) => self.searches.push(Of { process, record }),
+            Record::HandOffs(record) => self.hand_offs.push(Of { process, record }),
             Record::Busy(busy) => self.busy.extend(busy),
             Record::Diverged { step, wanted } => {
                 self.diverged.get_or_insert((step, wanted));

@@ -217,7 +217,10 @@ pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
     match crate::start::mode()? {
         Mode::Confirm(targets) => wanted(targets, id, kind),
         Mode::Schedule | Mode::Functions => synchronises(kind).then_some(false),
-        Mode::Granules { .. } | Mode::Statements { .. } => {
+        Mode::Granules { .. }
+        | Mode::Statements { .. }
+        | Mode::ReadsFromGranules { .. }
+        | Mode::ReadsFromStatements { .. } => {
             let chosen = crate::start::plan()?.functions.as_ref();
             chosen
                 .is_none_or(|sites| sites.binary_search(&id).is_ok())
@@ -255,12 +258,13 @@ pub fn detach(gone: &[Range<u64>]) {
 fn attach(module: &mut Module, mode: &Mode) {
     crate::report::write(&Record::Module(module.number, module.record()));
     let outcome = match mode {
-        Mode::Granules { .. } | Mode::Statements { .. } => {
-            match crate::start::plan().and_then(|p| p.functions.as_ref()) {
-                None => patch::variants(module, |_| true),
-                Some(chosen) => functions::only(module, chosen),
-            }
-        }
+        Mode::Granules { .. }
+        | Mode::Statements { .. }
+        | Mode::ReadsFromGranules { .. }
+        | Mode::ReadsFromStatements { .. } => match crate::start::plan().and_then(|p| p.functions.as_ref()) {
+            None => patch::variants(module, |_| true),
+            Some(chosen) => functions::only(module, chosen),
+        },
         Mode::Functions => {
             let outcome = functions::all(module);
             reached::attached(module);

@@ -51,7 +51,9 @@ impl Scheduler {
     /// How many points the thread may pass without a decision: of any kind, and if the last of them is a target.
     pub fn spare(&self, t: &Thread) -> [u32; 2] {
         let unfair = t.kept_waiting >= super::UNFAIR || self.starved.is_some();
-        if t.keep > 0 || t.pending & !t.mask != 0 || self.restless || unfair {
+        // The search and reads-from edges need to see each lock when it is taken.
+        let observed = self.policy.as_ref().is_some_and(AnyPolicy::searches) || crate::reads_from::enabled();
+        if t.keep > 0 || t.pending & !t.mask != 0 || self.restless || unfair || observed {
             [0; 2]
         } else if self.threads.live.len() == 1 {
             [u32::MAX; 2]

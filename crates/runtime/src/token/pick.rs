@@ -240,6 +240,9 @@ impl Scheduler {
                 waits: cause == Cause::Blocked,
             });
         }
+        if let Some(search) = self.search() {
+            search.resumes(cause, entry.thread);
+        }
         family::runs();
         (to, answer.met)
     }

@@ -1,0 +1,101 @@
+//! The release and the acquire through which happens-before orders two accesses.
+//!
+//! The caller reports every synchronisation of a thread with a number for its location. For an access by one thread
+//! that is ordered before the present of another, [`HandOffs::between`] then names the first acquire by which the
+//! second thread learned of it, and the first thread's release that it learned from.
+//!
+//! Cost: an acquire that learns something is linear in the number of threads, like the join itself. Only the first
+//! [`MAX_THREADS`] threads and [`MAX_ENTRIES`] events are kept; hand-offs beyond those have no name.
+
+use crate::happens_before::HappensBefore;
+use crate::vector_clock::Epoch;
+use alloc::vec::Vec;
+use deadheat_model::ThreadId;
+
+const MAX_THREADS: usize = 256;
+const MAX_ENTRIES: usize = 1 << 21;
+
+#[derive(Default)]
+struct Log {
+    /// The thread's full epoch and its count of acquires at its last report.
+    seen: (Epoch, u32),
+    /// Each release with the epoch that it ended, ascending.
+    releases: Vec<(Epoch, u32)>,
+    /// For each other thread: the acquires that learned of it, with the epoch learned, ascending.
+    acquires: Vec<Vec<(Epoch, u32)>>,
+}
+
+/// Where threads released and acquired.
+#[derive(Default)]
+pub struct HandOffs {
+    threads: Vec<Log>,
+    entries: usize,
+}
+
+impl HandOffs {
+    /// The thread may have synchronised. `location` is only called if it did.
+    pub fn update(&mut self, hb: &HappensBefore, thread: ThreadId, location: impl FnOnce() -> u32) {
+        let Some(t) = hb.threads.get(thread.index()) else {
+            return;
+        };
+        if thread.index() >= MAX_THREADS || self.entries >= MAX_ENTRIES {
+            return;
+        }
+        let threads = hb.threads.len().min(MAX_THREADS);
+        self.threads.resize_with(threads, Log::default);
+        let log = &mut self.threads[thread.index()];
+        let now = (t.clocks.full.get(thread), t.learned);
+        let (epoch, learned) = core::mem::replace(&mut log.seen, now);
+        if (epoch, learned) == now {
+            return;
+        }
+        let location = location();
+        if now.0 > epoch.max(1) {
+            log.releases.push((now.0 - 1, location));
+            self.entries += 1;
+        }
+        if now.1 != learned {
+            log.acquires.resize_with(threads, Vec::new);
+            for (other, acquires) in (0..).map(ThreadId).zip(&mut log.acquires) {
+                let known = t.clocks.full.get(other);
+                if other != thread && known > acquires.last().map_or(0, |last| last.0) {
+                    acquires.push((known, location));
+                    self.entries += 1;
+                }
+            }
+        }
+    }
+
+    /// The locations of the release and the acquire that order what `first` did in full epoch `epoch` before `second`.
+    pub fn between(&self, first: ThreadId, epoch: Epoch, second: ThreadId) -> Option<(u32, u32)> {
+        let from = |log: &[(Epoch, u32)], epoch| log.get(log.partition_point(|entry| entry.0 < epoch)).copied();
+        let (learned, acquire) = from(self.threads.get(second.index())?.acquires.get(first.index())?, epoch)?;
+        let (_, release) = from(&self.threads.get(first.index())?.releases, learned)?;
+        Some((release, acquire))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Keep;
+    use deadheat_model::{LockMode, ObjectId, ObjectKind};
+
+    #[test]
+    fn the_hand_off_is_the_lock_that_the_second_thread_took() {
+        let (a, b) = (ThreadId(1), ThreadId(2));
+        let (mut hb, mut log) = (HappensBefore::new(Keep::Both), HandOffs::default());
+        hb.created(ThreadId::MAIN, a);
+        hb.created(ThreadId::MAIN, b);
+        let accessed = hb.full_epoch(a);
+        for (thread, address, location) in [(a, 8, 10), (a, 16, 20), (b, 24, 30), (b, 16, 40), (b, 16, 50)] {
+            let lock = hb.lock(ObjectKind::Mutex, ObjectId { address, generation: 0 });
+            hb.acquired(thread, lock, LockMode::Write);
+            log.update(&hb, thread, || location);
+            hb.released(thread, lock, LockMode::Write);
+            log.update(&hb, thread, || location + 1);
+        }
+        assert_eq!(log.between(a, accessed, b), Some((21, 40)));
+        assert_eq!(log.between(a, hb.full_epoch(a), b), None);
+    }
+}

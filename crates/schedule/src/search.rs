@@ -1,0 +1,294 @@
+//! `search`: a layer over another policy that observes edges between threads and reverses them.
+//!
+//! A run has two parts. It first follows a recorded prefix ([`follow`]), usually up to the source of one edge, as
+//! dynamic partial order reduction does. From there the base policy decides, except that threads are paused before the
+//! sources of edges ([`pause`]) so that other threads can reach the object first, as in RFF (Wolff et al., ASPLOS 2024).
+//! Throughout, the run records its time slices and its edges ([`edges`]), from which later runs are made.
+//!
+//! The runtime reports each operation that a thread reaches and each decision that takes effect. Watched plain accesses
+//! are not counted, so a schedule recorded during detection can be followed by a run that proves a race.
+//!
+//! Cost of an operation: one hash look-up, and one binary search if threads are paused.
+
+mod edges;
+mod follow;
+mod pause;
+
+use crate::{Cause, Enabled, Question};
+use alloc::vec::Vec;
+use deadheat_model::search::{Observed, Occurrence, Prefix, Reversals, Slice, SliceEnd};
+use deadheat_model::{ObjectKind, Operation, ThreadId};
+use edges::{EdgeLog, Test, Touch};
+use follow::Follower;
+use pause::{Pauses, Wait};
+
+/// Time slices that are recorded.
+const MAX_SLICES: usize = 1 << 18;
+
+/// The operation that a thread has reached and not executed yet.
+#[derive(Clone, Copy, Debug)]
+struct Pending {
+    touch: Touch,
+    location: u64,
+    /// The thread is to be paused before it.
+    pause: bool,
+    test: Test,
+}
+
+/// How far a thread has come.
+#[derive(Clone, Copy, Debug, Default)]
+struct Progress {
+    /// Operations reached.
+    points: u64,
+    /// Yields since the last one.
+    yields: u32,
+    pending: Option<Pending>,
+    /// The object of the last operation.
+    last: u64,
+}
+
+/// See the module.
+#[derive(Clone, Debug)]
+pub struct Search {
+    threads: Vec<Progress>,
+    follower: Follower,
+    pauses: Pauses,
+    edges: EdgeLog,
+    observed: Observed,
+    running: ThreadId,
+    observes: bool,
+    accesses: bool,
+}
+
+impl Search {
+    /// A run that begins with `prefix` in thread `first`.
+    pub fn new(first: ThreadId, prefix: Prefix, reversals: &Reversals) -> Search {
+        Search {
+            threads: Vec::new(),
+            follower: Follower::new(prefix),
+            pauses: Pauses::new(reversals),
+            edges: EdgeLog::default(),
+            observed: Observed::default(),
+            running: first,
+            observes: reversals.frames > 0,
+            accesses: reversals.accesses,
+        }
+    }
+
+    /// Whether the run departs from its base policy, and so may have to wake sleeping threads.
+    pub fn intervenes(&self) -> bool {
+        self.follower.has_prefix() || self.pauses.has_sources()
+    }
+
+    /// The running thread reaches an operation. `location` gives `None` for one that is no part of an edge.
+    #[inline]
+    pub fn arrives(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
+        self.execute(self.running);
+        if self.counts(next) {
+            let t = self.progress(self.running);
+            (t.points, t.yields) = (t.points + 1, 0);
+            self.reach(next, location);
+        }
+    }
+
+    /// The running thread blocks, and does `next` when it resumes.
+    pub fn blocks(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
+        self.execute(self.running);
+        let last = self.progress(self.running).last;
+        match touch(next) {
+            // A contended lock: the attempt was only the beginning of the operation.
+            Some(touch) if touch.object == last => self.reach(next, location),
+            // The lock after a condition wait needs a location apart from the wait's.
+            _ => self.reach(next, || location().map(|location| !location)),
+        }
+    }
+
+    /// The running thread yields. Loops yield at different moments in different modes, so those are no operations.
+    pub fn yields(&mut self, cause: Cause) {
+        self.execute(self.running);
+        self.observed.yields += 1;
+        let t = self.progress(self.running);
+        match cause {
+            Cause::Yield => (t.points, t.yields) = (t.points + 1, 1),
+            _ => t.yields = t.yields.saturating_add(1),
+        }
+    }
+
+    /// Whether the running thread goes on without a decision; see [`crate::Policy::stays`].
+    #[inline]
+    pub(crate) fn stays(&mut self, step: u64, next: &Operation, base: impl FnOnce() -> bool) -> bool {
+        let (running, counts) = (self.running, self.counts(next));
+        let t = *self.progress(running);
+        let stays = if self.follower.is_active() {
+            !counts || self.follower.continues(running, t.points) && !self.ends_prefix(running)
+        } else {
+            !self.pauses.needs_decision(step, t.pending) && base()
+        };
+        if stays {
+            self.execute(running);
+        }
+        stays
+    }
+
+    /// Picks the next thread; `base` is the base policy.
+    pub(crate) fn choose(&mut self, q: &Question<'_>, mut base: impl FnMut(&Question<'_>) -> ThreadId) -> ThreadId {
+        if self.follower.is_active() {
+            let at_access = q.arrival().is_some() && q.entry(q.running).is_some_and(|e| !self.counts(&e.next));
+            if at_access {
+                return q.running;
+            }
+            let threads = &self.threads;
+            let progress = |thread: ThreadId| threads.get(thread.index()).map_or((0, 0), |t| (t.points, t.yields));
+            match self.follower.choose(q, progress) {
+                Some(thread) if self.ends_prefix(thread) => {
+                    self.observed.reached = true;
+                    let edge = self.follower.finish();
+                    self.pause(thread, q.step, edge.map(|edge| (edge.reader, edge.target)));
+                }
+                Some(thread) => return thread,
+                None => {}
+            }
+        }
+        if self.pauses.paused().is_none() {
+            let thread = base(q);
+            let wanted = self.progress(thread).pending.is_some_and(|pending| pending.pause);
+            if !wanted || q.entry(thread).is_none_or(|e| e.timeout) {
+                return thread;
+            }
+            self.pause(thread, q.step, None);
+        }
+        self.choose_beside_paused(q, base)
+    }
+
+    fn choose_beside_paused(&mut self, q: &Question<'_>, mut base: impl FnMut(&Question<'_>) -> ThreadId) -> ThreadId {
+        let Some(paused) = self.pauses.paused() else {
+            return base(q);
+        };
+        let others: Vec<Enabled> = q.enabled.iter().filter(|e| e.thread != paused).copied().collect();
+        let beside = Question { enabled: &others, ..*q };
+        let at_operation = self.progress(q.running).pending.is_some();
+        match self.pauses.wait(&beside, at_operation) {
+            Wait::Others => base(&beside),
+            Wait::Run(thread) => thread,
+            Wait::Over(test) => {
+                if let Some(pending) = &mut self.progress(paused).pending {
+                    pending.test = test;
+                }
+                if q.entry(paused).is_some() { paused } else { base(q) }
+            }
+        }
+    }
+
+    /// The decision at a scheduling point with this cause took effect: `to` runs.
+    pub fn resumes(&mut self, cause: Cause, to: ThreadId) {
+        let from = self.running;
+        if to != from || cause == Cause::Blocked {
+            let t = *self.progress(from);
+            self.end_slice(match cause {
+                Cause::Point => SliceEnd::Preempted,
+                Cause::Blocked | Cause::Ended => SliceEnd::Blocked,
+                Cause::Yield | Cause::Spin => SliceEnd::Yielded(t.yields),
+            });
+        }
+        self.running = to;
+        // The runtime overrides the policy for a thread that starves.
+        if self.pauses.paused() == Some(to) {
+            self.pauses.cancel();
+        }
+        self.execute(to);
+    }
+
+    /// What the run observed.
+    pub fn finish(&mut self) -> Observed {
+        self.end_slice(SliceEnd::Blocked);
+        let mut observed = core::mem::take(&mut self.observed);
+        core::mem::take(&mut self.edges).report(&mut observed);
+        observed
+    }
+
+    fn end_slice(&mut self, end: SliceEnd) {
+        let (thread, until) = (self.running, self.progress(self.running).points);
+        if self.observed.slices.len() < MAX_SLICES {
+            self.observed.slices.push(Slice { thread, until, end });
+        } else {
+            self.observed.truncated = true;
+        }
+    }
+
+    #[inline]
+    fn progress(&mut self, thread: ThreadId) -> &mut Progress {
+        if self.threads.len() <= thread.index() {
+            self.threads.resize(thread.index() + 1, Progress::default());
+        }
+        &mut self.threads[thread.index()]
+    }
+
+    #[inline]
+    fn counts(&self, next: &Operation) -> bool {
+        self.accesses || !matches!(next, Operation::Access(access) if !access.kind.is_atomic())
+    }
+
+    #[inline]
+    fn reach(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
+        let Some(touch) = touch(next).filter(|_| self.observes) else {
+            return;
+        };
+        let Some(location) = location() else { return };
+        let pause = !self.follower.is_active() && self.pauses.selects(location);
+        self.progress(self.running).pending = Some(Pending {
+            touch,
+            location,
+            pause,
+            test: Test::None,
+        });
+    }
+
+    /// The thread executes the operation that it has reached.
+    #[inline]
+    fn execute(&mut self, thread: ThreadId) {
+        let slice = self.observed.slices.len() as u32;
+        let t = self.progress(thread);
+        let Some(pending) = t.pending.take() else { return };
+        t.last = pending.touch.object;
+        let occurrence = Occurrence {
+            thread,
+            point: t.points,
+            location: pending.location,
+            slice,
+        };
+        if let Some(overtaken) = self.pauses.executed(pending.touch, pending.location) {
+            self.edges.reversed(overtaken);
+        }
+        self.edges.executed(occurrence, pending.touch, pending.test);
+    }
+
+    /// Whether the thread is about to execute the source of the edge at which the prefix ends.
+    fn ends_prefix(&self, thread: ThreadId) -> bool {
+        let Some(source) = self.follower.source().filter(|source| source.thread == thread) else {
+            return false;
+        };
+        let t = self.threads.get(thread.index());
+        t.is_some_and(|t| t.points == source.point && t.pending.is_some_and(|p| p.location == source.location))
+    }
+
+    fn pause(&mut self, thread: ThreadId, step: u64, target: Option<(ThreadId, u64)>) {
+        if let Some(pending) = &mut self.progress(thread).pending {
+            pending.pause = false;
+            let pending = *pending;
+            self.pauses.begin(thread, pending, step, target);
+        }
+    }
+}
+
+/// The object that an operation works on. An unlock has none: the order of critical sections is that of their locks.
+#[inline]
+fn touch(operation: &Operation) -> Option<Touch> {
+    let (object, writes) = match operation {
+        Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, _) => return None,
+        Operation::Acquire(_, object) | Operation::Release(_, object) => (object.address, true),
+        Operation::Part(part) => (part.object.address, true),
+        Operation::Atomic(access) | Operation::Access(access) => (access.bytes.start, access.kind.writes()),
+        _ => return None,
+    };
+    Some(Touch { object, writes })
+}

@@ -1,0 +1,87 @@
+//! Follows recorded time slices.
+//!
+//! The run that follows may watch other accesses than the one that recorded, and its loops may yield at other moments.
+//! So a slice ends as soon as its thread has passed the recorded operation, and a slice whose thread cannot run is
+//! skipped. After [`MAX_MISSES`] such slices in a row the run has diverged, and the base policy takes over.
+
+use crate::{Cause, Question};
+use deadheat_model::ThreadId;
+use deadheat_model::search::{Edge, Occurrence, Prefix, Slice, SliceEnd};
+
+const MAX_MISSES: u32 = 8;
+
+#[derive(Clone, Debug)]
+pub(super) struct Follower {
+    prefix: Prefix,
+    /// Index of the current slice.
+    at: usize,
+}
+
+impl Follower {
+    pub fn new(prefix: Prefix) -> Follower {
+        Follower { prefix, at: 0 }
+    }
+
+    pub fn has_prefix(&self) -> bool {
+        !self.prefix.slices.is_empty()
+    }
+
+    #[inline]
+    pub fn is_active(&self) -> bool {
+        self.at < self.prefix.slices.len()
+    }
+
+    /// The operation at which the prefix ends, if it ends at one.
+    #[inline]
+    pub fn source(&self) -> Option<Occurrence> {
+        self.prefix.reverse.map(|edge| edge.source)
+    }
+
+    /// Ends the prefix; returns the edge to reverse.
+    pub fn finish(&mut self) -> Option<Edge> {
+        self.at = self.prefix.slices.len();
+        self.prefix.reverse
+    }
+
+    /// Whether the current slice lets this thread execute its operation number `point`.
+    #[inline]
+    pub fn continues(&self, thread: ThreadId, point: u64) -> bool {
+        let slice = self.prefix.slices.get(self.at);
+        slice.is_some_and(|slice| slice.thread == thread && covers(slice, point))
+    }
+
+    /// The next thread, or `None` when the prefix is over. `progress` gives a thread's operations and yields.
+    pub fn choose(&mut self, q: &Question<'_>, progress: impl Fn(ThreadId) -> (u64, u32)) -> Option<ThreadId> {
+        let slice = *self.prefix.slices.get(self.at)?;
+        let (points, yields) = progress(q.running);
+        let continues = match (q.cause, slice.end) {
+            (Cause::Blocked | Cause::Ended, _) => false,
+            (Cause::Point, _) => covers(&slice, points),
+            (_, SliceEnd::Yielded(recorded)) => (points, yields) < (slice.until, recorded),
+            _ => covers(&slice, points),
+        };
+        if continues && slice.thread == q.running && q.can_go_on() {
+            return Some(q.running);
+        }
+        let mut misses = 0;
+        while misses < MAX_MISSES {
+            self.at += 1;
+            let next = self.prefix.slices.get(self.at)?;
+            if progress(next.thread).0 > next.until {
+                continue;
+            }
+            if q.entry(next.thread).is_some() {
+                return Some(next.thread);
+            }
+            misses += 1;
+        }
+        self.finish();
+        None
+    }
+}
+
+/// Whether the thread executed its operation number `point` within the slice.
+#[inline]
+fn covers(slice: &Slice, point: u64) -> bool {
+    point < slice.until || point == slice.until && slice.end != SliceEnd::Preempted
+}
