@@ -2,5 +2,6 @@
 
 pub mod bad_end;
 pub mod describe;
+pub mod merge;
 pub mod misuse;
 pub mod story;

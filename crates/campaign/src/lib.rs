@@ -6,6 +6,8 @@
 //! - [`suite`]: lists of inputs and test suites, measured and selected;
 //! - [`concolic`]: inputs found by concolic execution;
 //! - [`scan`]: the static stage and its warnings;
+//! - [`source`]: what a source of programs and inputs is to a session;
+//! - [`budget`]: the time that a session has;
 //! - [`options`]: what a hunt may do, and what it returns;
 //! - [`search`]: which schedule to run next, and when to stop;
 //! - [`prove`]: confirmation and minimisation;
@@ -19,6 +21,7 @@
 //! `deadheat-report` alone.
 #![forbid(unsafe_code)]
 
+pub mod budget;
 pub mod concolic;
 pub mod findings;
 pub mod options;
@@ -29,6 +32,7 @@ pub mod prove;
 pub mod scan;
 pub mod search;
 pub mod session;
+pub mod source;
 pub mod store;
 pub mod suite;
 
@@ -42,7 +46,8 @@ pub use program::{call_sites, context, explored_input, hash, input, linked_files
 pub use prove::{confirmation, minimisation};
 pub use scan::{baseline, scan_memory, static_findings};
 pub use search::{exploration, policies};
-pub use session::{guided, hunt};
+pub use session::{Session, hunt};
 pub use store::Store;
 pub use store::{replay, token};
+pub use suite::guided;
 pub use suite::{inputs, left_out, linked_code, measuring, selecting};

@@ -82,6 +82,18 @@ impl Options {
         self.enough.is_some_and(|enough| verdict >= enough.max(Verdict::Real))
     }
 
+    /// The directory of a program's store.
+    pub fn store_directory(&self, program: &Program) -> PathBuf {
+        let beside = || {
+            program
+                .file
+                .parent()
+                .unwrap_or(&program.directory)
+                .join(crate::store::DIRECTORY)
+        };
+        self.store.clone().unwrap_or_else(beside)
+    }
+
     /// A program as it is stored with these options.
     pub fn input(&self, program: &Program) -> std::io::Result<Input> {
         Ok(Input::of(program, self.setup.clone())?.served(self.client.clone(), self.follow))

@@ -103,8 +103,14 @@ impl Progress {
 
     /// Prints a line on standard error, above the progress line.
     pub fn print(&self, line: &str) {
+        // An exploration may have its own progress line on the screen.
+        let erase = if std::io::stderr().is_terminal() {
+            "\r\x1b[2K"
+        } else {
+            ""
+        };
         // A closed standard error must not end the hunt.
-        let _ = self.bar.suspend(|| writeln!(std::io::stderr(), "{line}"));
+        let _ = self.bar.suspend(|| writeln!(std::io::stderr(), "{erase}{line}"));
     }
 
     /// Takes the line away.

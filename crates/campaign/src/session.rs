@@ -1,5 +1,184 @@
-//! The hunt: every command that hunts goes through this layer.
+//! The session: every command that hunts goes through it.
+//!
+//! A session owns one budget and one collector of findings. It draws inputs from a [`Source`], gives each to the
+//! pipeline in [`hunt`] with a share of the remaining time, and merges the results into one report.
 
 pub mod collector;
-pub mod guided;
 pub mod hunt;
+mod totals;
+
+use crate::budget::Budget;
+use crate::findings::merge;
+use crate::options::{Extent, Hunt, HuntError, Options};
+use crate::predict::earlier::{Earlier, HandedOn};
+use crate::progress::Progress;
+use crate::source::{Item, Source, Task};
+use collector::Collector;
+use deadheat_confirm::Program;
+use deadheat_report::completeness::InputCoverage;
+use deadheat_report::finding::{self, Finding, Report};
+use deadheat_report::notice::InputsNotice;
+use deadheat_report::{Remaining, Stop, Trouble};
+use std::sync::Arc;
+use totals::Totals;
+
+/// One invocation of a hunt on one program, with any number of inputs.
+#[derive(Debug)]
+pub struct Session<'a> {
+    options: &'a Options,
+    budget: Budget,
+    collector: Collector,
+    /// What the hunts so far spare the next one.
+    earlier: Arc<Earlier>,
+    totals: Totals,
+}
+
+impl<'a> Session<'a> {
+    /// Starts the budget.
+    pub fn start(options: &'a Options) -> Session<'a> {
+        Session {
+            options,
+            budget: Budget::start(options),
+            collector: Collector::new(options),
+            earlier: Arc::default(),
+            totals: Totals::new(options.extent == Extent::Hunt),
+        }
+    }
+
+    /// The budget, for a source that needs time itself.
+    pub fn budget(&self) -> &Budget {
+        &self.budget
+    }
+
+    /// Hunts with the one input that the program has. If that hunt cannot start, its error is the session's.
+    pub fn run_one(mut self, program: Program) -> Result<Hunt, HuntError> {
+        let name = self.hunt(Task::new(program))?;
+        Ok(self.conclude(name))
+    }
+
+    /// Hunts with each input of a source, until the source, the budget, an interrupt or `--fail-fast` ends the session.
+    pub fn run(mut self, given: &Program, source: &mut dyn Source) -> Result<Hunt, HuntError> {
+        let input = self.options.input(given)?;
+        self.totals.store = Some(self.options.store_directory(given));
+        let (mut hunted, mut failed, mut skipped) = (0, 0, 0);
+        while !self.collector.has_enough() && skipped == 0 {
+            match source.next()? {
+                None => break,
+                Some(Item::Proven(findings)) => self.take_proven(findings),
+                Some(Item::Hunt(_)) if self.budget.is_over() => skipped += 1,
+                Some(Item::Hunt(task)) => {
+                    let input = task.input.as_ref().map_or_else(|| input.id(), |own| own.id.clone());
+                    match self.hunt(*task) {
+                        Ok(_) => hunted += 1,
+                        Err(HuntError::Interrupted) => skipped += 1,
+                        Err(error) => {
+                            let error = error.to_string();
+                            self.totals.notices.push(InputsNotice::Failed { input, error }.into());
+                            failed += 1;
+                        }
+                    }
+                }
+            }
+        }
+        let summary = source.finish()?;
+        self.take_proven(summary.findings);
+        let totals = &mut self.totals;
+        totals.put_first(summary.notices);
+        totals.stats.runs += summary.runs;
+        totals.stats.exploration = summary.exploration;
+        totals.stats.inputs = Some(InputCoverage {
+            known: summary.known,
+            hunted,
+        });
+        summary.remaining.into_iter().for_each(|reason| totals.leave(reason));
+        let left = summary.left + skipped;
+        if left + failed > 0 {
+            totals.leave(Remaining::InputsNotHunted { count: left + failed });
+        }
+        if self.collector.has_enough() {
+            totals.stats.stopped = Some(Stop::FailFast);
+        } else if skipped > 0 {
+            totals.stats.stopped = Some(source.stopped(left, self.budget.is_interrupted()));
+        }
+        if failed > 0 && hunted == 0 && totals.findings.is_empty() {
+            totals.trouble = Some(Trouble::NoInputHunted);
+        }
+        Ok(self.conclude(finding::Program {
+            file: given.file.to_string_lossy().into_owned(),
+            args: given
+                .args
+                .iter()
+                .map(|arg| arg.to_string_lossy().into_owned())
+                .collect(),
+            hash: format!("{:016x}", input.program),
+        }))
+    }
+
+    /// Runs the pipeline for one input and adds its results to the totals. Returns how its report names the program.
+    fn hunt(&mut self, task: Task) -> Result<finding::Program, HuntError> {
+        let options = Options {
+            budget: self.budget.share(task.shares),
+            functions: task.functions,
+            walks: self.options.walks.or(task.walks),
+            warnings: task.warnings.unwrap_or_else(|| self.options.warnings.clone()),
+            earlier: self.earlier.clone(),
+            ..self.options.clone()
+        };
+        let hunt = hunt::hunt_one(task.program, &options, &self.collector)?;
+        // With the only other reference gone, `make_mut` does not copy.
+        drop(options);
+        totals::hand_on(Arc::make_mut(&mut self.earlier), &hunt, task.shares_work);
+        // The report may also have findings from the store, which end a session under `--fail-fast` too.
+        self.collector.known(&hunt.report.findings);
+        let name = hunt.report.program.clone();
+        self.totals.take_in(hunt, task.input.as_ref());
+        Ok(name)
+    }
+
+    fn take_proven(&mut self, mut findings: Vec<Finding>) {
+        let proven = findings.len();
+        findings.retain(|finding| self.options.suppressions.suppresses(finding).is_none());
+        self.totals.stats.suppressed += (proven - findings.len()) as u32;
+        if !findings.is_empty() {
+            self.collector.proven(&findings, &Progress::new(true));
+        }
+        for finding in findings {
+            merge::add(&mut self.totals.findings, finding);
+        }
+    }
+
+    fn conclude(self, program: finding::Program) -> Hunt {
+        let mut totals = self.totals;
+        let interrupted = self.budget.is_interrupted();
+        if interrupted {
+            totals.stats.stopped.get_or_insert(Stop::Interrupted);
+            totals.leave(Remaining::Interrupted);
+        }
+        if totals.stats.stopped == Some(Stop::FailFast) {
+            totals.leave(Remaining::FailFast);
+        }
+        if totals.trouble.is_some() {
+            totals.leave(Remaining::Error);
+        }
+        totals.stats.seconds = self.budget.elapsed().as_secs_f64();
+        let mut findings = merge::each_once(totals.findings);
+        if totals.stats.inputs.is_some() && !self.options.warnings.is_empty() {
+            merge::leave_out_proven(&mut findings);
+        }
+        let mut report = Report {
+            version: finding::VERSION,
+            program,
+            findings,
+            stats: totals.stats,
+            notices: totals.notices,
+        };
+        report.sort();
+        Hunt {
+            report,
+            interrupted,
+            trouble: totals.trouble,
+            store: totals.store,
+            handed_on: HandedOn::default(),
+        }
+    }
+}

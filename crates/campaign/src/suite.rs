@@ -1,5 +1,6 @@
 //! Many inputs of one program: lists and test suites, measured and selected.
 
+pub mod guided;
 pub mod inputs;
 pub mod left_out;
 pub mod linked_code;

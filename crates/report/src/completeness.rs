@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::mem::discriminant;
 
 /// A hunt is complete only if this many schedules in a row showed nothing new.
 pub const QUIET_SCHEDULES: u32 = 20;
@@ -25,6 +26,15 @@ pub struct Search {
     pub hand_offs: u32,
     /// Schedules in a row, at the end of the hunt, that showed nothing new.
     pub quiet_schedules: u32,
+}
+
+/// How many of several inputs were hunted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct InputCoverage {
+    /// Inputs that were listed or explored.
+    pub known: u32,
+    /// Inputs that were hunted. The others added nothing to these, unless `remaining` counts them.
+    pub hunted: u32,
 }
 
 /// One reason why a hunt is incomplete.
@@ -69,4 +79,24 @@ pub enum Remaining {
     FailFast,
     /// An error ended the hunt or a part of it.
     Error,
+}
+
+impl Remaining {
+    /// Adds a reason to a list that has each kind once.
+    pub fn add_to(self, all: &mut Vec<Remaining>) {
+        use Remaining::*;
+        let same_kind = |known: &&mut Remaining| discriminant(&**known) == discriminant(&self);
+        match (all.iter_mut().find(same_kind), self) {
+            (None, _) => all.push(self),
+            (Some(UntriedCandidates { count }), UntriedCandidates { count: more })
+            | (Some(UntestedEdges { count }), UntestedEdges { count: more })
+            | (Some(StoppedRuns { count }), StoppedRuns { count: more })
+            | (Some(InputsNotHunted { count }), InputsNotHunted { count: more })
+            | (Some(UnexploredBranches { count }), UnexploredBranches { count: more }) => {
+                *count = count.saturating_add(more);
+            }
+            (Some(NotQuiet { quiet }), NotQuiet { quiet: other }) => *quiet = other.min(*quiet),
+            (Some(_), _) => {}
+        }
+    }
 }

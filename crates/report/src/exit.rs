@@ -22,6 +22,20 @@ pub fn status(report: &Report, fail_on: Verdict, interrupted: bool) -> u8 {
     }
 }
 
+/// The status under `--require-complete`: an incomplete hunt that found nothing has not done its job.
+pub fn if_complete(status: u8, complete: bool, required: bool) -> u8 {
+    if status == NOTHING && required && !complete {
+        FAILED
+    } else {
+        status
+    }
+}
+
+/// The status under `--exit-code`.
+pub fn with_code(status: u8, found: u8) -> u8 {
+    if status == FOUND { found } else { status }
+}
+
 /// The verdict from which on a finding counts, by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Threshold(pub Verdict);

@@ -7,7 +7,7 @@ use deadheat_model::{AccessKind, Evidence, FindingKind, Harm, MisuseKind, Verdic
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::completeness::{Remaining, Search};
+use crate::completeness::{InputCoverage, Remaining, Search};
 use crate::interval::Interval;
 use crate::notice::Notice;
 use crate::schema;
@@ -234,6 +234,7 @@ pub struct Object {
 
 /// What one order of the accesses does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(from = "crate::stored_order::StoredOrder")]
 pub struct Order {
     /// Role of the access that goes first.
     pub first: String,
@@ -243,6 +244,10 @@ pub struct Order {
     pub after: Option<String>,
     /// How the run ended.
     pub outcome: String,
+    /// Whether that end is a failure other than an exit status.
+    pub fails: bool,
+    /// Whether the first access came between the read and the write of the other statement.
+    pub torn: bool,
 }
 
 /// What happens in a minimised run, as far as it matters.
@@ -391,6 +396,9 @@ pub struct Stats {
     /// Coverage of the schedule search.
     #[serde(default)]
     pub search: Search,
+    /// Coverage of inputs, with `--inputs` or `--explore`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inputs: Option<InputCoverage>,
     /// Seconds of the run without deadheat.
     #[serde(default)]
     pub plain_seconds: f64,
@@ -477,24 +485,6 @@ impl Stats {
     pub fn conclude(&mut self, remaining: Vec<Remaining>) {
         self.complete = remaining.is_empty();
         self.remaining = remaining;
-    }
-
-    /// Adds those of a hunt with another input.
-    pub fn take_in(&mut self, one: &Stats) {
-        self.runs += one.runs;
-        self.schedules += one.schedules;
-        self.candidates += one.candidates;
-        self.causes += one.causes;
-        self.settled += one.settled;
-        self.untried += one.untried;
-        self.inconclusive += one.inconclusive;
-        self.suppressed += one.suppressed;
-        self.harmless.extend_from_slice(&one.harmless);
-        self.plain_seconds += one.plain_seconds;
-        self.detecting_seconds += one.detecting_seconds;
-        self.confirming_seconds += one.confirming_seconds;
-        self.exploring_seconds += one.exploring_seconds;
-        self.stopped = self.stopped.take().or_else(|| one.stopped.clone());
     }
 }
 

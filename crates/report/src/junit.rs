@@ -2,7 +2,7 @@
 
 use crate::finding::Report;
 use crate::format::Options;
-use crate::words;
+use crate::{verdict, words};
 use deadheat_model::Verdict;
 use quick_junit::{NonSuccessKind, Report as Junit, TestCase, TestCaseStatus, TestSuite};
 
@@ -27,9 +27,13 @@ pub fn text(report: &Report, options: &Options) -> String {
     if report.findings.is_empty() {
         suite.add_test_case(TestCase::new("nothing found", TestCaseStatus::success()));
     }
-    if !report.notices.is_empty() {
-        let notices: Vec<String> = report.notices.iter().map(ToString::to_string).collect();
-        suite.set_system_out(notices.join("\n"));
+    let notices = report.notices.iter().map(ToString::to_string);
+    let lines: Vec<String> = notices.chain(verdict::line(&report.stats)).collect();
+    if !lines.is_empty() {
+        suite.set_system_out(lines.join(
+            "
+",
+        ));
     }
     let mut junit = Junit::new("deadheat");
     junit.add_test_suite(suite);

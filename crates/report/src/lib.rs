@@ -1,7 +1,7 @@
 //! What a user is told: findings in words, and the formats they are written in.
 //!
 //! - [`finding`]: the report itself, which is also the JSON format (`docs/schema/findings-1.json`);
-//! - [`notice`], [`stop`], [`completeness`]: what limits a result, why work ended, what is left of a hunt;
+//! - [`notice`], [`stop`], [`completeness`], [`verdict`]: what limits a result, why work ended, what is left of a hunt;
 //! - [`symbol`]: addresses to functions, lines and variables, from ELF and DWARF;
 //! - [`suppression`]: what a user does not want to hear of, in ThreadSanitizer's format;
 //! - [`interval`]: how probable it is that a run shows a finding;
@@ -24,6 +24,7 @@ pub mod html;
 pub mod interval;
 mod json;
 pub mod junit;
+mod merge;
 pub mod notice;
 pub mod sarif;
 pub mod schema;
@@ -31,11 +32,13 @@ pub mod selection;
 mod selection_page;
 mod source;
 pub mod stop;
+mod stored_order;
 mod story;
 pub mod suppression;
 pub mod symbol;
 pub mod table;
 pub mod terminal;
+pub mod verdict;
 pub mod words;
 
 pub use completeness::Remaining;

@@ -1,5 +1,9 @@
 //! Notices: facts that limit a result or help to read it. JSON has each as a sentence.
 
+mod inputs;
+
+pub use inputs::{AimedWarnings, InputsNotice, Loss};
+
 use crate::as_text::json_as_text;
 use crate::finding::{Frame, FreedBlock, Misuse, Place, own};
 use crate::words::{self, count};
@@ -17,6 +21,15 @@ pub enum Notice {
     Baseline(BaselineNotice),
     /// About what detection could not see.
     Limit(Limit),
+    /// About a list of inputs or an exploration.
+    Inputs(InputsNotice),
+    /// An option that was given has no effect.
+    UnusedOption {
+        /// Its name, with dashes.
+        option: String,
+        /// The command or option that makes it so.
+        with: String,
+    },
     /// The program has no debug information.
     NoDebugInformation,
     /// `confirm` found nothing to confirm.
@@ -188,6 +201,8 @@ impl fmt::Display for Notice {
         match self {
             Notice::Baseline(notice) => notice.fmt(f),
             Notice::Limit(limit) => limit.fmt(f),
+            Notice::Inputs(notice) => notice.fmt(f),
+            Notice::UnusedOption { option, with } => write!(f, "{option} has no effect with {with}"),
             Notice::NoDebugInformation => {
                 f.write_str("the program has no debug information (stripped?), so stacks and variables have no names")
             }

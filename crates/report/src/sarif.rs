@@ -21,6 +21,7 @@ pub fn text(report: &Report) -> String {
             }},
             "invocations": [{
                 "executionSuccessful": true,
+                "properties": { "complete": report.stats.complete, "remaining": report.stats.remaining },
                 "toolExecutionNotifications": report.notices.iter().map(notification).collect::<Vec<_>>(),
             }],
             "results": report.findings.iter().map(result).collect::<Vec<_>>(),

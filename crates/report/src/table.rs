@@ -1,8 +1,9 @@
 //! Many programs, a line each, as in RaceFuzzer's table 1: what each phase took, what was predicted, shown and harmful,
 //! how often the program fails by itself, and how probable it is that a directed run shows a finding.
 
+use crate::completeness::Remaining;
 use crate::finding::{Report, Stats};
-use crate::words;
+use crate::{verdict, words};
 use deadheat_model::Verdict;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -50,6 +51,12 @@ pub struct Row {
     pub probability: Option<f64>,
     /// Why the hunt did not end, or could not begin.
     pub trouble: Option<String>,
+    /// Whether the hunt finished its search.
+    #[serde(default)]
+    pub complete: bool,
+    /// Why it did not.
+    #[serde(default)]
+    pub remaining: Vec<Remaining>,
 }
 
 impl Row {
@@ -76,6 +83,8 @@ impl Row {
             plain_runs: stats.plain_runs,
             plain_failures: stats.plain_failures,
             first_failure: stats.first_failure,
+            complete: stats.complete,
+            remaining: stats.remaining.clone(),
             probability: (!shares.is_empty()).then_some(mean),
             trouble: trouble
                 .map(crate::Stop::Trouble)
@@ -170,6 +179,9 @@ impl Table {
             if let Some(why) = &row.trouble {
                 let _ = writeln!(text, "\n{}: {why}", row.program);
             }
+            if !row.remaining.is_empty() {
+                let _ = writeln!(text, "\n{}: {}", row.program, verdict::short(false, &row.remaining));
+            }
         }
         let sum = |of: fn(&Row) -> u32| self.rows.iter().map(of).sum::<u32>();
         let programs = words::count(self.rows.len() as u64, "program");
@@ -178,6 +190,8 @@ impl Table {
             text,
             "\n{programs}: {potential} potential, {real} real, of these {harmful} harmful"
         );
+        let complete = self.rows.iter().filter(|row| row.complete).count();
+        let _ = writeln!(text, "{}", verdict::of_several(complete, self.rows.len(), "program"));
         text
     }
 }

@@ -5,13 +5,13 @@
 
 use crate::cause;
 use crate::finding::{
-    Access, AtomicityCandidate, Finding, Frame, FreedBlock, Lock, Misuse, Report, Thread, Waiting, own,
+    Access, AtomicityCandidate, Finding, Frame, FreedBlock, HandOff, Lock, Misuse, Report, Thread, Waiting, own,
 };
 use crate::format::Options;
 use crate::freed_block;
 use crate::interval::Interval;
 use crate::source::Sources;
-use crate::{story, words};
+use crate::{story, verdict, words};
 use anstyle::{AnsiColor, Style};
 use deadheat_model::Verdict;
 use std::collections::BTreeSet;
@@ -143,6 +143,9 @@ fn write_summary(out: &mut String, report: &Report, shown: &[&Finding], options:
     for notice in &report.notices {
         writeln!(out, "{} {notice}", paint(BOLD, "note:"))?;
     }
+    if let Some(line) = verdict::line(s) {
+        writeln!(out, "{}", paint(BOLD, line))?;
+    }
     Ok(())
 }
 
@@ -227,13 +230,21 @@ fn write_finding(out: &mut String, f: &Finding, sources: &mut Sources) -> std::f
         let first = first.map_or(order.first.clone(), |a| {
             format!("{} ({})", a.thread.label(), words::access(a.kind))
         });
-        match order.outcome.strip_prefix(words::TORN) {
-            Some(outcome) => writeln!(out, "  if {first} comes {}{values}{outcome}", words::TORN)?,
-            None => writeln!(out, "  if {first} goes first: {values}{}", order.outcome)?,
+        if order.torn {
+            let outcome = order.outcome.trim_start_matches(words::TORN);
+            writeln!(out, "  if {first} comes {}{values}{outcome}", words::TORN)?;
+        } else {
+            writeln!(out, "  if {first} goes first: {values}{}", order.outcome)?;
         }
     }
-    if f.verdict == Verdict::Real && f.orders.len() > 1 && f.orders.iter().all(words::ends_badly) {
-        writeln!(out, "  either order ends badly: laid to no order")?;
+    if f.verdict == Verdict::Real && f.orders.len() > 1 && f.orders.iter().all(|order| order.fails) {
+        writeln!(
+            out,
+            "  the program fails in both orders, so the failure is not attributed to this race"
+        )?;
+    }
+    if let Some(order) = f.hand_off.as_ref().filter(|_| f.verdict == Verdict::Suspected) {
+        hand_off(out, order)?;
     }
     // Said already where an order led to it.
     let said = |h: &&deadheat_model::Harm| !f.orders.iter().any(|o| o.outcome.ends_with(&h.detail));
@@ -276,6 +287,18 @@ fn write_again(out: &mut String, f: &Finding, options: &Options) -> std::fmt::Re
         None => {}
     }
     Ok(())
+}
+
+/// The unlock and the lock that order a suspected pair.
+fn hand_off(out: &mut String, hand_off: &HandOff) -> std::fmt::Result {
+    let tested = match hand_off.tested {
+        true => "tested: the accesses stayed ordered",
+        false => "not tested",
+    };
+    writeln!(out, "  ordered by a hand-off ({tested}); one thread unlocks here")?;
+    stack(out, &hand_off.release, "    ")?;
+    writeln!(out, "  and the other then locks here")?;
+    stack(out, &hand_off.acquire, "    ")
 }
 
 /// What is done with a freed block, who freed it, who allocated it.

@@ -1,6 +1,6 @@
 //! The words by which a reader is told of kinds, verdicts and findings.
 
-use crate::finding::{Access, Finding, Object, Order, own};
+use crate::finding::{Access, Finding, Object, own};
 use crate::freed_block;
 use deadheat_model::{AccessKind, Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
 
@@ -37,12 +37,6 @@ pub fn act(access: &Access) -> String {
 /// `1 run`, `2 runs`.
 pub fn count(number: u64, what: &str) -> String {
     format!("{number} {what}{}", if number == 1 { "" } else { "s" })
-}
-
-/// Whether an order ended otherwise than by an exit.
-pub fn ends_badly(order: &Order) -> bool {
-    let ends = ["the program exits", "the program is ended"];
-    !ends.iter().any(|end| order.outcome.starts_with(end)) && order.outcome != "the run was stopped"
 }
 
 /// Names longer than this are shortened.

@@ -232,3 +232,47 @@ fn json_of_many_findings_is_put_together_from_pieces() {
         assert!(serde_json::to_string_pretty(&read).unwrap() + "\n" == text);
     }
 }
+
+#[test]
+fn a_suspected_pair_shows_its_hand_off() {
+    let at = |function: &str, line| deadheat_report::finding::Frame {
+        function: function.into(),
+        file: "queue.c".into(),
+        line,
+        column: 0,
+        inlined: false,
+        module: String::new(),
+    };
+    let mut report = sample::report();
+    let suspected = report
+        .findings
+        .iter_mut()
+        .find(|f| f.verdict == Verdict::Suspected)
+        .unwrap();
+    suspected.hand_off = Some(deadheat_report::finding::HandOff {
+        release: vec![at("push", 12)],
+        acquire: vec![at("pop", 30)],
+        tested: true,
+    });
+    for format in [Format::Human, Format::Html] {
+        let text = |suspected| {
+            write(
+                &report,
+                format,
+                &Options {
+                    suspected,
+                    ..Options::default()
+                },
+            )
+        };
+        for part in [
+            "ordered by a hand-off (tested",
+            "push at queue.c:12",
+            "pop at queue.c:30",
+        ] {
+            assert!(text(true).contains(part) && !text(false).contains(part), "{part}");
+        }
+    }
+    let json = write(&report, Format::Json, &Options::default());
+    assert_eq!(serde_json::from_str::<Report>(&json).unwrap(), report);
+}

@@ -23,26 +23,26 @@ mod telling;
 pub use fixed::Fixed;
 pub use kept::KeptExploration;
 
+use crate::budget::Budget;
 use crate::concolic::coverage::{self, Coverage};
-use crate::options::{Hunt, HuntError, Options};
+use crate::options::{Extent, HuntError, Options};
 use crate::predict::phase_one::{Ending, PhaseOne};
 use crate::program::site_index::SiteIndex;
 use crate::progress::Progress;
-use crate::store::{self, Store, StoreError};
+use crate::store::{Store, StoreError};
 use aiming::Aims;
 use deadheat_confirm::{Isolation, Oracle, Program, Stage, StageOptions};
 pub use deadheat_explore::{Bounds, Order, Prune};
 use deadheat_explore::{Next, Own, Path, Prover, Search, Side, sat_solver::SatSolver};
-use deadheat_report::finding::{self, Report};
-use hunting::Judged;
+use deadheat_report::Notice;
+use deadheat_report::notice::InputsNotice;
+use hunting::Queue;
 use input_files::InputFiles;
 use mutating::Mutating;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-use telling::ids;
 
 /// What an exploration may do.
 #[derive(Clone, Debug)]
@@ -61,8 +61,6 @@ pub struct Exploration {
     pub conflicts: u64,
     /// Bytes by which texts and files may grow at first.
     pub room: u32,
-    /// Hunt with the inputs that bring something; else only detect.
-    pub confirm: bool,
     /// Do not go on from an earlier exploration.
     pub anew: bool,
     /// Change inputs by chance, too.
@@ -82,7 +80,6 @@ impl Exploration {
             inputs: None,
             conflicts: 20_000,
             room: 12,
-            confirm: false,
             anew: false,
             mutate: true,
             fixed: Fixed::default(),
@@ -99,9 +96,6 @@ const SUSPECTED_HANG: u64 = 40;
 /// Arguments that may be added.
 const MORE_ARGUMENTS: u32 = 4;
 
-/// Hunts in one program.
-pub type Hunter = fn(Program, &Options) -> Result<Hunt, HuntError>;
-
 /// One input and what its runs brought.
 struct Explored {
     program: Program,
@@ -109,12 +103,15 @@ struct Explored {
     path: Path,
 }
 
-struct Explorer<'a> {
+/// The concolic search, as a source of inputs for a session.
+pub struct Explorer<'a> {
+    given: Program,
     options: &'a Options,
     how: &'a Exploration,
-    hunt: Hunter,
-    begun: Instant,
-    deadline: Option<Instant>,
+    /// The exploration's part of the session's budget.
+    budget: Budget,
+    /// When the exploration was last stored.
+    saved: Instant,
     symbolic: Stage,
     plain: Stage,
     /// How runs are kept apart that may use a network.
@@ -130,7 +127,7 @@ struct Explorer<'a> {
     /// Inputs with new suspicions, and those that reach warnings.
     hunted: Vec<usize>,
     aims: Aims,
-    judged: Judged,
+    queue: Queue,
     /// Those of them in whose run no waiting thread was woken.
     wakeless: BTreeSet<usize>,
     /// Bad ends, each kind once, with its input.
@@ -155,21 +152,22 @@ struct Explorer<'a> {
     undetected: Vec<usize>,
     runs: u64,
     progress: Progress,
-    notices: Vec<String>,
+    notices: Vec<Notice>,
 }
 
-/// Explores a program's inputs, beginning with the given one; the coverage is that of all of them.
-pub fn explore(
+/// Starts or resumes the exploration of a program's inputs, from the given one.
+pub fn explore<'a>(
     program: Program,
-    options: &Options,
-    how: &Exploration,
-    hunt: Hunter,
-) -> Result<(Hunt, Coverage), HuntError> {
-    let begun = Instant::now();
+    options: &'a Options,
+    how: &'a Exploration,
+    budget: &Budget,
+) -> Result<Explorer<'a>, HuntError> {
     program.check()?;
-    let budget = options.budget.filter(|_| options.runs.is_none());
-    let parts = if how.confirm { SHARE.0 } else { SHARE.1 };
-    let share = budget.map(|b| b * parts / 8);
+    let parts = if options.extent == Extent::Hunt {
+        SHARE.0
+    } else {
+        SHARE.1
+    };
     let stage_options = StageOptions {
         isolate: options.isolate,
         setup: options.setup.clone(),
@@ -177,7 +175,7 @@ pub fn explore(
         oracle: Oracle::default(),
         follow: options.follow,
         limit: options.limit.unwrap_or(LIMIT),
-        deadline: budget.map(|b| begun + b),
+        deadline: budget.deadline(),
         interrupted: options.interrupted.clone(),
     };
     let plain = Stage::new(program.clone(), stage_options)?;
@@ -192,10 +190,10 @@ pub fn explore(
     let mut explorer = Explorer {
         options,
         how,
-        hunt,
-        begun,
-        deadline: share.map(|s| begun + s),
-        notices: plain.isolation.limits().into_iter().collect(),
+        given: program.clone(),
+        budget: budget.first_part(parts, 8),
+        saved: Instant::now(),
+        notices: plain.isolation.limits().into_iter().map(Notice::Text).collect(),
         symbolic,
         apart: plain.isolation.clone(),
         listens: program.listens(),
@@ -206,7 +204,7 @@ pub fn explore(
         kept: Vec::new(),
         hunted: Vec::new(),
         aims: Aims::new(&options.warnings, &how.flavour, &coverage),
-        judged: Judged::default(),
+        queue: Queue::default(),
         wakeless: BTreeSet::new(),
         bad: Vec::new(),
         coverage,
@@ -227,7 +225,9 @@ pub fn explore(
         explorer.files = InputFiles::of(&program, options.setup.is_some(), &explorer.plain.isolation);
     }
     let kept = explorer.at_store(&program, |explorer, store| {
-        explorer.notices.extend(store.warnings.iter().cloned());
+        explorer
+            .notices
+            .extend(store.warnings.iter().cloned().map(Notice::Text));
         // What the runs of an earlier one have reached is not kept.
         if how.anew || !options.warnings.is_empty() {
             Ok(None)
@@ -239,20 +239,24 @@ pub fn explore(
         Some(kept) => explorer.resume(kept, &program)?,
         None => explorer.run_first(program.clone())?,
     }
-    explorer.go(&program);
-    let mut coverage = explorer.coverage.clone();
-    for branch in &mut coverage.branches {
-        for (side, infeasible) in branch.infeasible.iter_mut().enumerate() {
-            *infeasible = explorer.search.is_infeasible(Side {
-                site: branch.site,
-                taken: side == 1,
-            });
-        }
-    }
-    Ok((explorer.report(&program)?, coverage))
+    Ok(explorer)
 }
 
 impl Explorer<'_> {
+    /// The branch coverage of all inputs so far.
+    pub fn coverage(&self) -> Coverage {
+        let mut coverage = self.coverage.clone();
+        for branch in &mut coverage.branches {
+            for (side, infeasible) in branch.infeasible.iter_mut().enumerate() {
+                *infeasible = self.search.is_infeasible(Side {
+                    site: branch.site,
+                    taken: side == 1,
+                });
+            }
+        }
+        coverage
+    }
+
     fn stop(&self) -> bool {
         let made = self.search.tally.runs - self.before;
         let enough = self.how.inputs.is_some_and(|most| made >= most);
@@ -261,13 +265,8 @@ impl Explorer<'_> {
 
     /// Asks whether the time of the exploration is over, or the user wants to stop.
     fn late(&self) -> impl Fn() -> bool + Sync + use<> {
-        let (deadline, interrupted) = (self.deadline, self.options.interrupted.clone());
-        move || deadline.is_some_and(|d| Instant::now() >= d) || interrupted.load(Ordering::Relaxed)
-    }
-
-    fn directory(&self, given: &Program) -> PathBuf {
-        let beside = || given.file.parent().unwrap_or(&given.directory).join(store::DIRECTORY);
-        self.options.store.clone().unwrap_or_else(beside)
+        let budget = self.budget.clone();
+        move || budget.is_over()
     }
 
     /// Does something with the store, which is open that long only: hunts open it themselves.
@@ -276,7 +275,7 @@ impl Explorer<'_> {
         given: &Program,
         work: impl FnOnce(&mut Self, &Store) -> Result<T, StoreError>,
     ) -> Result<T, HuntError> {
-        let store = Store::open(&self.directory(given))?;
+        let store = Store::open(&self.options.store_directory(given))?;
         Ok(work(self, &store)?)
     }
 
@@ -289,60 +288,9 @@ impl Explorer<'_> {
         inputs.push(self.options.input(given)?);
         store.together(|| inputs.iter().try_for_each(|input| store.save_input(input)))?;
         if inputs.len() > 1 {
-            let told = format!(
-                "{} inputs that took new branch sides are stored: {}",
-                inputs.len() - 1,
-                ids(&inputs[..inputs.len() - 1])
-            );
-            self.notices.push(told);
+            let ids = inputs[..inputs.len() - 1].iter().map(|input| input.id());
+            self.notices.push(InputsNotice::Stored(ids.collect()).into());
         }
         Ok(())
-    }
-
-    fn report(mut self, given: &Program) -> Result<Hunt, HuntError> {
-        let directory = self.directory(given);
-        let store = Store::open(&directory)?;
-        self.judge_bad_ends(&store, given);
-        self.keep(&store, given)?;
-        drop(store);
-        self.notices.extend(self.aims.told());
-        self.leave_warnings_to_the_given();
-        self.hunt_with_the_rest(given)?;
-        let Judged {
-            mut findings,
-            mut stats,
-            trouble,
-            ..
-        } = std::mem::take(&mut self.judged);
-        if !self.options.warnings.is_empty() {
-            aiming::leave_out_proven(&mut findings);
-        }
-        self.progress.finish();
-        stats.runs += self.runs;
-        stats.exploration = Some(self.figures());
-        stats.seconds = self.begun.elapsed().as_secs_f64();
-        let told = self.told();
-        self.notices.splice(0..0, told);
-        let input = self.options.input(given)?;
-        let lossy = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let mut report = Report {
-            version: finding::VERSION,
-            program: finding::Program {
-                file: lossy(&input.file),
-                args: input.args.iter().map(|a| lossy(a)).collect(),
-                hash: format!("{:016x}", input.program),
-            },
-            findings,
-            stats,
-            notices: self.notices.into_iter().map(deadheat_report::Notice::Text).collect(),
-        };
-        report.sort();
-        Ok(Hunt {
-            report,
-            interrupted: self.plain.interrupted(),
-            trouble,
-            store: Some(directory),
-            handed_on: Default::default(),
-        })
     }
 }

@@ -52,6 +52,16 @@ impl Collector {
         }
     }
 
+    /// Hands over findings that may come from the store. They can end the session, and are not announced.
+    pub fn known(&self, findings: &[Finding]) {
+        if self
+            .ends_at
+            .is_some_and(|verdict| findings.iter().any(|finding| finding.verdict >= verdict))
+        {
+            self.has_enough.store(true, Relaxed);
+        }
+    }
+
     /// Whether a finding has ended the session.
     pub fn has_enough(&self) -> bool {
         self.has_enough.load(Relaxed)

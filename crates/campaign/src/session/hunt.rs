@@ -89,11 +89,6 @@ struct Work<'a> {
     suppressed: suppressed::Suppressed,
 }
 
-/// Hunts in a program, outside of a session.
-pub fn hunt(program: Program, options: &Options) -> Result<Hunt, HuntError> {
-    hunt_one(program, options, &Collector::new(options))
-}
-
 /// Hunts in one program with one input.
 pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collector) -> Result<Hunt, HuntError> {
     let begun = Instant::now();

@@ -39,6 +39,16 @@ pub struct LeftOut {
     pub notices: Vec<String>,
 }
 
+impl LeftOut {
+    /// Nothing is left out, because time ran out while the bitcode was read.
+    pub fn undecided() -> LeftOut {
+        LeftOut {
+            notices: vec!["every function is measured: time ran out while the bitcode was read".into()],
+            ..LeftOut::default()
+        }
+    }
+}
+
 /// Bytes of one stored module: far above any compiler's output.
 const LARGEST: u64 = 1 << 30;
 

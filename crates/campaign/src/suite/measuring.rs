@@ -1,6 +1,7 @@
 //! Measuring inputs: which functions can run at the same time under each; few runs, each nearly as fast as the
 //! program. What was measured is kept by program and input, so that only what is new is run.
 
+use crate::budget::Budget;
 use crate::options::{HuntError, Options};
 use crate::program::input::Input;
 use crate::program::known_code;
@@ -83,6 +84,9 @@ impl Inputs {
     pub fn unmeasured(programs: Vec<Program>, options: &Options) -> Result<Inputs, HuntError> {
         let mut inputs = Inputs::default();
         for program in programs {
+            if options.interrupted.load(Ordering::Relaxed) {
+                return Err(HuntError::Interrupted);
+            }
             inputs.inputs.push(One {
                 input: options.input(&program)?,
                 program,
@@ -124,13 +128,15 @@ pub fn measure(
     programs: Vec<Program>,
     base: &Program,
     options: &Options,
+    budget: &Budget,
     store: &Store,
     left_out: LeftOut,
 ) -> Result<Inputs, HuntError> {
     let begun = Instant::now();
     base.check()?;
-    let budget = options.budget.filter(|_| options.runs.is_none());
-    let share = budget.map_or(LIMIT, |b| (b / programs.len().clamp(1, ENDLESS) as u32).min(LIMIT));
+    let share = budget
+        .share(programs.len().min(ENDLESS) as u32)
+        .map_or(LIMIT, |share| share.min(LIMIT));
     let stage_options = StageOptions {
         isolate: options.isolate,
         setup: options.setup.clone(),
@@ -138,12 +144,15 @@ pub fn measure(
         oracle: Oracle::default(),
         follow: options.follow,
         limit: options.limit.unwrap_or(share),
-        deadline: budget.map(|b| begun + b),
+        deadline: budget.deadline(),
         interrupted: options.interrupted.clone(),
     };
     let mut stage = Stage::new(base.clone(), stage_options)?;
     let mut inputs: Vec<(One, u64)> = Vec::new();
     for program in programs {
+        if budget.is_interrupted() {
+            return Err(HuntError::Interrupted);
+        }
         let input = options.input(&program)?;
         let name = left_out.salt(inputs::name(&input, base));
         let measured = store.measured(input.program, name)?;

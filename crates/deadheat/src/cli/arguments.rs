@@ -28,6 +28,7 @@ Examples:
   deadheat hunt -- ./bank 100                 the usual hunt, at most a minute
   deadheat hunt --budget 5m -- ./server-test  more time
   deadheat hunt --fail-fast -- ./bank 100     end with the first proof
+  deadheat hunt --require-complete -- ./bank  in CI: status 3 if the hunt is incomplete
   deadheat hunt --runs 50 -j 8 -- ./bank      the same result every time, at any -j
   deadheat hunt --setup 'rm -f out.db' -- ./app
   deadheat hunt --with 'redis-benchmark -p 7000 -n 1000' --ready 7000 -- ./redis-server --port 7000
@@ -40,6 +41,9 @@ happen at the same moment. What it shows it has seen happen, twice.
 Results are kept in .deadheat/ beside the program; the next hunt goes on
 from there.
 
+The last line says whether the hunt is complete and, if not, what is left and how
+to go on.
+
 Calls that POSIX leaves undefined (a mutex given back by another thread, destroyed
 while held, a thread joined twice) are real once a run showed them and repeated.
 
@@ -50,7 +54,7 @@ const DETECT_EXAMPLES: &str = "\
 Examples:
 
   deadheat detect -- ./bank 100               what one run makes suspicious
-  deadheat detect --seed 7 --stdin input.txt -- ./app";
+  deadheat detect --stdin input.txt -- ./app";
 
 const EXPLORE_EXAMPLES: &str = "\
 Examples:
@@ -165,7 +169,8 @@ run of this hunt that failed; and how often a directed run shows a finding, as a
 over findings. Findings themselves: deadheat report.
 
 Exit status: 0 nothing real, 1 a real finding in some program, 2 wrong usage, 3 some
-program could not be hunted in.";
+program could not be hunted in or, with --require-complete, nothing was found and some
+hunt is incomplete.";
 
 const SCAN_EXAMPLES: &str = "\
 Examples:
@@ -271,12 +276,14 @@ pub struct Hunt {
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, default_value = "60s")]
     pub budget: Duration,
     /// Find further inputs by symbolic execution, and hunt with those that bring something
-    #[arg(long)]
+    #[arg(long, conflicts_with = "inputs")]
     pub explore: bool,
     /// Scan the program's bitcode first (its time comes before the budget), and try what that warns of beyond what runs
     /// predict; with --explore, look first for inputs that reach it
-    #[arg(long, conflicts_with = "inputs")]
+    #[arg(long)]
     pub scan: bool,
+    #[command(flatten)]
+    pub completeness: Completeness,
     #[command(flatten)]
     pub oracles: Oracles,
     #[command(flatten)]
@@ -311,6 +318,8 @@ pub struct Table {
     #[arg(short, long)]
     pub quiet: bool,
     #[command(flatten)]
+    pub completeness: Completeness,
+    #[command(flatten)]
     pub runs: Runs,
     /// The list of programs
     #[arg(value_name = "LIST")]
@@ -334,15 +343,23 @@ pub struct Explore {
     pub program: Vec<OsString>,
 }
 
+/// What an incomplete hunt means for the exit status.
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct Completeness {
+    /// Exit with status 3 if nothing was found and the hunt is incomplete
+    #[arg(long)]
+    pub require_complete: bool,
+}
+
 /// What a good run is, beside one that ends well. Of an oracle that ordinary runs do not satisfy nothing is said.
 #[derive(Debug, Args)]
 pub struct Oracles {
     /// Harm is also a standard output or an exit status that differs from that of the first ordinary run
-    #[arg(long, value_name = "same", value_parser = ["same"], conflicts_with_all = ["explore", "inputs"])]
+    #[arg(long, value_name = "same", value_parser = ["same"])]
     pub expect_output: Option<String>,
     /// Harm is also a run whose output this shell command rejects: it reads it from its standard input (and the exit
     /// status from DEADHEAT_STATUS) and fails
-    #[arg(long, value_name = "CMD", conflicts_with_all = ["explore", "inputs"])]
+    #[arg(long, value_name = "CMD")]
     pub check: Option<String>,
 }
 
@@ -355,7 +372,7 @@ pub struct Many {
     #[arg(long, value_name = "FILE")]
     pub inputs: Option<PathBuf>,
     /// With --inputs: detect under every input and in all functions
-    #[arg(long, requires = "inputs")]
+    #[arg(long, requires = "inputs", conflicts_with_all = ["leave_out", "pairs_only"])]
     pub no_select: bool,
     #[command(flatten)]
     pub measuring: Measuring,
@@ -645,7 +662,7 @@ pub struct Runs {
     #[arg(long, value_name = "FILE")]
     pub stdin: Option<PathBuf>,
     /// An input that an exploration stored, such as i1a2b3c4d, in the place of the given one
-    #[arg(long, value_name = "ID")]
+    #[arg(long, value_name = "ID", conflicts_with = "stdin")]
     pub input: Option<String>,
     /// Directory of the store; .deadheat beside the program if not given
     #[arg(long, value_name = "DIR")]
@@ -685,7 +702,7 @@ pub struct Output {
     /// Write the report to a file
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
-    /// List suspected findings too, and the atomicity candidates that a hunt tried without harm
+    /// List suspected findings too, each with the hand-off that orders it, and the atomicity candidates that a hunt tried without harm
     #[arg(long)]
     pub suspected: bool,
     /// Exit with status 1 from this verdict on: suspected, real or harmful
@@ -694,7 +711,7 @@ pub struct Output {
     /// Exit with this status, not 1, if something was found (ThreadSanitizer's is 66)
     #[arg(long, value_name = "N", default_value_t = usual_exit_code())]
     pub exit_code: u8,
-    /// No progress line
+    /// No progress line, and no line at the first proof
     #[arg(short, long)]
     pub quiet: bool,
 }

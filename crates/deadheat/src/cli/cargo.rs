@@ -4,9 +4,11 @@
 //! program's. Programs are started by cargo, through a runner, so that their working directory and environment
 //! are the usual ones.
 
-use super::each_test;
+use super::arguments::{Hunt, Select};
+use super::each_test::{self, EachTest};
 use crate::driver::DriverError;
 use crate::driver::rust::cargo::{Cargo, before_dashes, chooses_tests, names, runner};
+use clap::Args;
 use deadheat_campaign::report::exit;
 use std::ffi::OsString;
 use std::num::NonZeroU32;
@@ -36,42 +38,17 @@ Examples:
   cargo deadheat replay F1
   cargo deadheat replay --gdb F1
 
-Hunt options: --budget DURATION (of each test 10s if not given), --runs N, --tries N, --walks N, --seed N, --switch P, --setup CMD,
---timeout DURATION, --stdin FILE, --store DIR, --no-isolation, --suspected, --fail-on VERDICT, --suppressions FILE;
-for hunt also --format FORMAT, --output FILE, --exit-code N. See deadheat hunt --help. Those of select: --setup CMD,
---timeout DURATION, --store DIR, --no-isolation, --format FORMAT, --output FILE, --against FILE, --no-loop-assumption,
---leave-out, --pairs-only. Cargo's -j N also says how many runs are made at a time.
+hunt takes the options of deadheat hunt, and select those of deadheat select; see their --help. test takes those of
+deadheat confirm and --require-complete, but not --format, --output and --input; its --budget is for each test, 10s if
+not given. Cargo's -j N also says how many runs are made at a time, and its -q makes the hunt quiet too.
 
 The build lies in target/deadheat and leaves the ordinary one alone. Exit status: 0 nothing real found,
 1 at least one real finding, 2 wrong usage, 3 deadheat could not do the job, 101 cargo failed.";
 
-/// Options of a hunt that take a value.
-const VALUED: [&str; 12] = [
-    "--budget",
-    "--runs",
-    "--tries",
-    "--walks",
-    "--seed",
-    "--switch",
-    "--setup",
-    "--timeout",
-    "--stdin",
-    "--store",
-    "--fail-on",
-    "--suppressions",
-];
-/// Those that only a hunt in one program has.
-const OF_ONE: [&str; 3] = ["--format", "--output", "--exit-code"];
-/// Those that only a selection has.
-const OF_SELECTION: [&str; 3] = ["--format", "--output", "--against"];
-/// Options of a hunt or a selection without a value.
-const FLAGS: [&str; 5] = [
-    "--suspected",
-    "--no-isolation",
-    "--no-loop-assumption",
-    "--leave-out",
-    "--pairs-only",
-];
+/// Options of deadheat's commands that cargo has too. They stay cargo's; `--jobs` and `--quiet` are given to both.
+const CARGOS: [&str; 4] = ["--jobs", "--quiet", "--all", "--help"];
+/// Options that need one report or one input, which a run of many tests does not have.
+const NOT_FOR_TESTS: [&str; 3] = ["--format", "--output", "--input"];
 
 /// Runs `cargo deadheat`.
 pub fn main(arguments: &[OsString]) -> ExitCode {
@@ -107,7 +84,7 @@ fn build(name: &str, arguments: &[OsString]) -> Result<ExitCode, DriverError> {
 
 fn hunt(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     let cargo = Cargo::prepare(arguments)?;
-    let mut split = Split::of(arguments, &OF_ONE);
+    let mut split = Split::of::<Hunt>(arguments);
     split.keep_in(&cargo);
     let mut words = vec![runner("deadheat")?, "hunt".into()];
     words.append(&mut split.hunt);
@@ -121,8 +98,22 @@ fn test(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
             "--doc: rustdoc compiles documentation tests by itself; make one a test to hunt in it".to_owned(),
         ));
     }
+    let mut split = Split::of::<EachTest>(arguments);
+    if let Some(option) = NOT_FOR_TESTS.iter().find(|option| names(&split.hunt, option)) {
+        return Ok(super::misused(&format!(
+            "{option} cannot be used with `cargo deadheat test`, which hunts in many tests; `cargo deadheat report` writes \
+             the findings in any format"
+        )));
+    }
+    // Wrong options are refused before anything is built.
+    let (each, notices) = match EachTest::read(&[&split.hunt[..], &["--".into(), "TEST".into()]].concat()) {
+        Ok(read) => read,
+        Err(status) => return Ok(status),
+    };
+    for notice in notices {
+        anstream::eprintln!("deadheat: note: {notice}");
+    }
     let cargo = Cargo::prepare(arguments)?;
-    let mut split = Split::of(arguments, &[]);
     split.keep_in(&cargo);
     let mut words = vec![runner("cargo-deadheat")?, each_test::NAME.into()];
     words.append(&mut split.hunt);
@@ -139,7 +130,7 @@ fn test(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     let status = finished(command)?;
     // Runners end well whatever they find; another status is cargo's own.
     Ok(if status == ExitCode::SUCCESS {
-        log.conclude()
+        log.conclude(&each)
     } else {
         of_cargo(status)
     })
@@ -148,7 +139,7 @@ fn test(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
 /// `deadheat select` in each test program, its tests being the inputs.
 fn select(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     let cargo = Cargo::prepare(arguments)?;
-    let mut split = Split::of(arguments, &OF_SELECTION);
+    let mut split = Split::of::<Select>(arguments);
     split.keep_in(&cargo);
     let mut words: Vec<OsString> = vec![runner("deadheat")?, "select".into(), "--inputs".into(), "cargo".into()];
     words.append(&mut split.hunt);
@@ -220,25 +211,33 @@ struct Split {
 }
 
 impl Split {
-    fn of(arguments: &[OsString], more: &[&str]) -> Split {
+    /// The options that the command with arguments `A` declares are the hunt's.
+    fn of<A: Args>(arguments: &[OsString]) -> Split {
+        let command = A::augment_args(clap::Command::new("deadheat"));
         let mut split = Split::default();
         let own = before_dashes(arguments);
         let mut words = own.iter();
         while let Some(word) = words.next() {
             let text = word.to_string_lossy();
             let name = text.split('=').next().unwrap_or_default();
-            let valued = VALUED.contains(&name) || more.contains(&name);
-            if !valued && !FLAGS.contains(&name) {
+            let long = name.strip_prefix("--").filter(|_| !CARGOS.contains(&name));
+            let Some(option) = command
+                .get_arguments()
+                .find(|option| long.is_some() && option.get_long() == long)
+            else {
                 split.cargo.push(word.clone());
                 continue;
-            }
+            };
             split.hunt.push(word.clone());
-            if valued && !text.contains('=') {
+            if option.get_action().takes_values() && !text.contains('=') {
                 split.hunt.extend(words.next().cloned());
             }
         }
         if let Some(jobs) = jobs(&split.cargo) {
             split.hunt.push(format!("--jobs={jobs}").into());
+        }
+        if split.cargo.iter().any(|word| word == "-q" || word == "--quiet") {
+            split.hunt.push("--quiet".into());
         }
         split.cargo.extend_from_slice(&arguments[own.len()..]);
         split
@@ -271,18 +270,36 @@ mod tests {
     #[test]
     fn a_hunts_options_are_told_from_cargos_and_the_programs() {
         let words = |text: &str| text.split_whitespace().map(OsString::from).collect::<Vec<_>>();
-        let split = Split::of(&words("--budget 5s --bin x --seed=3 --suspected -- --seed 9"), &OF_ONE);
+        let split = Split::of::<Hunt>(&words("--budget 5s --bin x --seed=3 --suspected -- --seed 9"));
         assert_eq!(split.hunt, words("--budget 5s --seed=3 --suspected"));
         assert_eq!(split.cargo, words("--bin x -- --seed 9"));
+    }
+
+    #[test]
+    fn every_option_of_a_hunt_reaches_it() {
+        let command = Hunt::augment_args(clap::Command::new("hunt"));
+        for option in command.get_arguments() {
+            let Some(name) = option.get_long().map(|long| format!("--{long}")) else {
+                continue;
+            };
+            let mut words: Vec<OsString> = vec![name.as_str().into()];
+            words.extend(option.get_action().takes_values().then(|| "2".into()));
+            let split = Split::of::<Hunt>(&[&words[..], &["--release".into()]].concat());
+            assert!(names(&split.hunt, &name), "{name}");
+            assert!(
+                CARGOS.contains(&&*name) || (split.hunt, split.cargo) == (words, vec!["--release".into()]),
+                "{name}"
+            );
+        }
     }
 
     #[test]
     fn the_number_of_jobs_is_that_of_both() {
         let words = |text: &str| text.split_whitespace().map(OsString::from).collect::<Vec<_>>();
         for given in ["-j 3", "-j3", "--jobs 3", "--jobs=3"] {
-            let split = Split::of(&words(given), &[]);
+            let split = Split::of::<Hunt>(&words(given));
             assert_eq!((split.hunt, split.cargo), (words("--jobs=3"), words(given)));
         }
-        assert_eq!(Split::of(&words("-j default -- -j 3"), &[]).hunt, words(""));
+        assert_eq!(Split::of::<Hunt>(&words("-j default -- -j 3")).hunt, words(""));
     }
 }

@@ -6,15 +6,19 @@
 //!
 //! What came of it goes to a log that the calling `cargo deadheat test` reads at the end.
 
-use super::arguments::{Output, Runs};
-use super::{duration, hunting, output};
-use clap::Parser;
+use super::arguments::{Completeness, Output, Runs};
+use super::hunting::{self, Refusal};
+use super::{combinations, duration, output, stdin};
+use clap::{CommandFactory, FromArgMatches, Parser};
 use deadheat_campaign::inputs::libtest::Choice;
-use deadheat_campaign::report::{Verdict, exit};
+use deadheat_campaign::report::{Notice, Verdict, exit, verdict};
+use deadheat_campaign::{Extent, Hunt, HuntError, Options, Session};
+use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// The runner's name as a command of `cargo deadheat`.
@@ -25,10 +29,12 @@ pub const LOG: &str = "DEADHEAT_TEST_LOG";
 /// Arguments of the runner.
 #[derive(Debug, Parser)]
 #[command(name = "cargo deadheat test")]
-struct EachTest {
+pub struct EachTest {
     /// Most time for each test
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "10s")]
     budget: Duration,
+    #[command(flatten)]
+    completeness: Completeness,
     #[command(flatten)]
     runs: Runs,
     #[command(flatten)]
@@ -38,88 +44,121 @@ struct EachTest {
     program: Vec<OsString>,
 }
 
-/// Hunts in the tests of one program. Ends well whatever it finds; the log tells.
-pub fn main(arguments: &[OsString]) -> ExitCode {
-    let words = [OsString::from(NAME)].into_iter().chain(arguments.iter().cloned());
-    let each = match EachTest::try_parse_from(words) {
-        Ok(each) => each,
-        Err(error) => {
+impl EachTest {
+    /// Parses the runner's arguments; the notices are about options without effect.
+    pub fn read(arguments: &[OsString]) -> Result<(EachTest, Vec<Notice>), ExitCode> {
+        let words = [OsString::from(NAME)].into_iter().chain(arguments.iter().cloned());
+        let usage = |error: clap::Error| {
             let _ = error.print();
-            return ExitCode::from(exit::USAGE);
-        }
-    };
-    let Some((program, arguments)) = each.program.split_first() else {
-        return ExitCode::from(exit::USAGE);
-    };
-    let choice = Choice::of(arguments);
-    match choice.tests(program) {
-        Some(tests) => tests
-            .iter()
-            .for_each(|test| one(&each, program, test, &choice.of_one(test))),
-        None => {
-            let name = Path::new(program)
-                .file_name()
-                .unwrap_or_default()
-                .to_string_lossy()
-                .into_owned();
-            one(&each, program, &name, arguments);
-        }
+            ExitCode::from(exit::USAGE)
+        };
+        let matches = EachTest::command().try_get_matches_from(words).map_err(usage)?;
+        let notices = combinations::check(NAME, &matches).map_err(|refusal| super::misused(&refusal))?;
+        Ok((EachTest::from_arg_matches(&matches).map_err(usage)?, notices))
     }
-    ExitCode::SUCCESS
 }
 
-/// Hunts in one test and tells a line of it; of findings, the report.
-fn one(each: &EachTest, program: &OsString, name: &str, arguments: &[OsString]) {
-    let words: Vec<OsString> = [program.clone()].into_iter().chain(arguments.iter().cloned()).collect();
-    let quiet = Output {
+/// Hunts in the tests of one program. Ends well whatever it finds; the log tells.
+pub fn main(arguments: &[OsString]) -> ExitCode {
+    match EachTest::read(arguments) {
+        Ok((each, _)) => all(&each).map_or_else(|refusal| refusal.exit(), |()| ExitCode::SUCCESS),
+        Err(status) => status,
+    }
+}
+
+fn all(each: &EachTest) -> Result<(), Refusal> {
+    let options = Options {
         quiet: true,
-        ..each.output.clone()
+        ..hunting::reporting(Extent::Hunt, Some(each.budget), &each.runs, &each.output)?
     };
-    let hunt = match hunting::hunted(Some(each.budget), &each.runs, &quiet, words) {
-        Ok(hunt) => hunt,
-        Err(why) => {
-            anstream::println!("test {name} ... not hunted: {why}");
-            return log(exit::FAILED);
+    let Some((program, arguments)) = each.program.split_first() else {
+        return Err(Refusal::Usage("name the program to run".into()));
+    };
+    let stdin = stdin::capture(each.runs.stdin.as_deref()).map_err(Refusal::Failed)?;
+    let choice = Choice::of(arguments);
+    let tests: Vec<(String, Vec<OsString>)> = match choice.tests(program) {
+        Some(tests) => tests.iter().map(|test| (test.clone(), choice.of_one(test))).collect(),
+        None => {
+            let name = Path::new(program).file_name().unwrap_or_default();
+            vec![(name.to_string_lossy().into_owned(), arguments.to_vec())]
         }
     };
-    let (real, suspected) = (
-        hunt.report.count(Verdict::Real),
-        hunt.report.count(Verdict::Suspected) - hunt.report.count(Verdict::Real),
-    );
+    for (name, arguments) in tests {
+        let hunt = || -> Result<Hunt, Refusal> {
+            if options.interrupted.load(Relaxed) {
+                return Err(HuntError::Interrupted.into());
+            }
+            let words: Vec<OsString> = [program.clone()].into_iter().chain(arguments).collect();
+            let mut program = hunting::program(&words, &each.runs, &options)?;
+            program.stdin.clone_from(&stdin);
+            Ok(Session::start(&options).run_one(program)?)
+        };
+        match hunt() {
+            Ok(hunt) => print(each, &name, &hunt),
+            Err(why) => {
+                anstream::println!("test {name} ... not hunted: {why}");
+                log(Entry {
+                    status: exit::FAILED,
+                    complete: false,
+                });
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Prints the line of one test and, if it has findings, its report.
+fn print(each: &EachTest, name: &str, hunt: &Hunt) {
+    let real = hunt.report.count(Verdict::Real);
+    let suspected = hunt.report.count(Verdict::Suspected) - real;
     let stats = &hunt.report.stats;
+    let found = match real {
+        0 => "nothing real".into(),
+        n => format!("{n} REAL"),
+    };
     let cut = stats
         .stopped
         .as_ref()
         .map_or(String::new(), |why| format!("; stopped: {why}"));
-    let told = match real {
-        0 => format!("nothing real, {suspected} suspected; {} runs{cut}", stats.runs),
-        n => format!("{n} REAL, {suspected} suspected; {} runs{cut}", stats.runs),
+    let verdict = verdict::short(stats.complete, &stats.remaining);
+    anstream::println!(
+        "test {name} ... {found}, {suspected} suspected; {} runs{cut}; {verdict}",
+        stats.runs
+    );
+    let status = match hunt.trouble {
+        Some(_) => exit::FAILED,
+        None => exit::status(&hunt.report, each.output.fail_on.0, hunt.interrupted),
     };
-    anstream::println!("test {name} ... {told}");
-    let status = exit::status(&hunt.report, each.output.fail_on.0, hunt.interrupted);
-    log(if hunt.trouble.is_some() { exit::FAILED } else { status });
+    log(Entry {
+        status,
+        complete: stats.complete,
+    });
     // Of a failure that is laid to no schedule the notes tell.
     let failed = real > 0 || stats.first_failure.is_some();
     if failed || each.output.suspected && suspected > 0 || hunt.trouble.is_some() {
-        let _ = output::finish(
-            &hunt.report,
-            &quiet,
-            hunt.store.as_deref(),
-            hunt.interrupted,
-            hunt.trouble.as_ref(),
-        );
+        let _ = output::hunted(hunt, &each.output, each.completeness, None);
     }
 }
 
-fn log(status: u8) {
+/// The result of one test; a line of the log.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Entry {
+    status: u8,
+    complete: bool,
+}
+
+fn log(entry: Entry) {
     let Some(path) = std::env::var_os(LOG) else { return };
-    if let Ok(mut file) = std::fs::OpenOptions::new().append(true).open(path) {
+    if let (Ok(mut file), Ok(line)) = (
+        std::fs::OpenOptions::new().append(true).open(path),
+        serde_json::to_string(&entry),
+    ) {
         // The exit status of the whole is told by it; a test's own line is written already.
-        let _ = writeln!(file, "{status}");
+        let _ = writeln!(file, "{line}");
     }
 }
 
-/// What came of all tests: one exit status a line.
+/// What came of all tests: one entry a line.
 pub struct Log(tempfile::NamedTempFile);
 
 impl Log {
@@ -134,21 +173,29 @@ impl Log {
     }
 
     /// Tells the sum and gives the exit status of the whole: the gravest.
-    pub fn conclude(&self) -> ExitCode {
-        let statuses = statuses(&std::fs::read_to_string(self.path()).unwrap_or_default());
-        let of = |status: u8| statuses.iter().filter(|s| **s == status).count();
+    pub fn conclude(&self, each: &EachTest) -> ExitCode {
+        let text = std::fs::read_to_string(self.path()).unwrap_or_default();
+        let entries: Vec<Entry> = text
+            .lines()
+            .filter_map(|line| serde_json::from_str(line).ok())
+            .collect();
+        let of = |status: u8| entries.iter().filter(|entry| entry.status == status).count();
+        let complete = entries.iter().filter(|entry| entry.complete).count();
         anstream::println!(
-            "\ndeadheat: {} tests hunted in, {} with findings, {} that could not be hunted in",
-            statuses.len(),
+            "\ndeadheat: {} tests hunted in, {} with findings, {} that could not be hunted in\n{}",
+            entries.len(),
             of(exit::FOUND),
-            of(exit::FAILED)
+            of(exit::FAILED),
+            verdict::of_several(complete, entries.len(), "test")
         );
-        ExitCode::from(statuses.into_iter().max().unwrap_or(exit::NOTHING))
+        let status = gravest(&entries, each.completeness.require_complete);
+        ExitCode::from(exit::with_code(status, each.output.exit_code))
     }
 }
 
-fn statuses(text: &str) -> Vec<u8> {
-    text.lines().filter_map(|line| line.parse().ok()).collect()
+fn gravest(entries: &[Entry], require_complete: bool) -> u8 {
+    let status = entries.iter().map(|entry| entry.status).max().unwrap_or(exit::NOTHING);
+    exit::if_complete(status, entries.iter().all(|entry| entry.complete), require_complete)
 }
 
 #[cfg(test)]
@@ -156,7 +203,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_gravest_status_counts() {
-        assert_eq!(statuses("0\n1\n0\nnoise\n"), [0, 1, 0]);
+    fn an_incomplete_test_fails_the_run_only_on_request_and_without_findings() {
+        let entry = |status, complete| Entry { status, complete };
+        let (clean, cut, found) = (entry(0, true), entry(0, false), entry(1, true));
+        assert_eq!(gravest(&[clean, cut], false), exit::NOTHING);
+        assert_eq!(gravest(&[clean, cut], true), exit::FAILED);
+        assert_eq!(gravest(&[clean, clean], true), exit::NOTHING);
+        assert_eq!(gravest(&[cut, found], true), exit::FOUND);
     }
 }

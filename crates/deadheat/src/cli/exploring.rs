@@ -1,77 +1,28 @@
 //! `explore`, and `hunt --explore`.
 
-use super::arguments::{Explore, Output, Runs, Searching};
-use super::hunting::{Refusal, prepare, store_of};
-use super::{failed, misused, output, scan};
+use super::arguments::Searching;
+use super::hunting::{Refusal, before_budget};
 use crate::driver::flavour;
 use deadheat_campaign::confirm::Program;
-use deadheat_campaign::explore::{Bounds, Exploration, Prune, explore as run};
+use deadheat_campaign::explore::{Bounds, Exploration, Prune, explore};
 use deadheat_campaign::input::{Input, hash_file};
-use deadheat_campaign::{Extent, Store};
-use std::ffi::OsString;
+use deadheat_campaign::report::coverage::Coverage;
+use deadheat_campaign::{Hunt, HuntError, Options, Session, Store};
 use std::path::Path;
-use std::process::ExitCode;
-use std::time::Duration;
 
-/// `deadheat explore`.
-pub fn explore(explore: Explore) -> ExitCode {
-    let output = Output {
-        suspected: true,
-        ..explore.output
-    };
-    go(
-        explore.budget,
-        Then::Detect,
-        &explore.search,
-        &explore.runs,
-        &output,
-        explore.program,
-    )
-}
-
-/// What is done with the inputs that bring something.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Then {
-    /// Their suspicions are told.
-    Detect,
-    /// They are hunted with; `scan`: for what the static stage warns of, too.
-    Hunt { scan: bool },
-}
-
-/// Explores.
-pub fn go(
-    budget: Duration,
-    then: Then,
-    search: &Searching,
-    runs: &Runs,
-    output: &Output,
-    program: Vec<OsString>,
-) -> ExitCode {
-    let (program, mut options) = match prepare(Extent::Hunt, Some(budget), runs, output, program) {
-        Ok(ready) => ready,
-        Err(Refusal::Usage(text)) => return misused(&text),
-        Err(Refusal::Failed(text)) => return failed(&text),
-    };
-    if let Err(error) = program.check() {
-        return failed(&error);
-    }
-    let store = store_of(&program, options.store.as_deref());
-    if then == (Then::Hunt { scan: true }) {
-        match scan::warnings(&program.file, &store, &options) {
-            Ok(warnings) => options.warnings = warnings,
-            Err(error) => return failed(&error),
-        }
-    }
-    let announce = |modules| {
-        if modules > 1 && !output.quiet {
+/// Makes the symbolic build, runs a session on the inputs that the search finds, and writes coverage and inputs if asked to.
+pub fn run(program: &Program, options: &Options, search: &Searching) -> Result<(Hunt, Coverage), Refusal> {
+    program.check().map_err(HuntError::from)?;
+    let store = options.store_directory(program);
+    let (file, cache, jobs, quiet) = (program.file.clone(), store.clone(), options.jobs, options.quiet);
+    let announce = move |modules| {
+        if modules > 1 && !quiet {
             anstream::eprintln!("deadheat: compiling {modules} modules once more, for symbolic execution");
         }
     };
     let touches = search.prune == Prune::RaceSafe;
-    let flavour = match flavour::symbolic(&program.file, &store, options.jobs, touches, announce) {
-        Ok(flavour) => flavour,
-        Err(error) => return failed(&error),
-    };
+    let flavour =
+        before_budget(move || flavour::symbolic(&file, &cache, jobs, touches, announce).map_err(|e| e.to_string()))?;
     let how = Exploration {
         order: search.search,
         prune: search.prune,
@@ -81,38 +32,26 @@ pub fn go(
         },
         inputs: search.most_inputs,
         room: search.room,
-        confirm: then != Then::Detect,
         anew: search.anew,
         mutate: !search.no_mutation,
         fixed: search.fixed.unwrap_or_default(),
         ..Exploration::new(flavour)
     };
-    match run(program.clone(), &options, &how, deadheat_campaign::hunt::hunt) {
-        Ok((hunt, coverage)) => {
-            if search.coverage {
-                anstream::eprint!("{}", coverage.table());
-            }
-            if let Some(path) = &search.lcov
-                && let Err(error) = std::fs::write(path, coverage.lcov())
-            {
-                return failed(&format!("{}: {error}", path.display()));
-            }
-            if let Some(directory) = &search.export
-                && let Err(error) = export(&program, &store, directory, output.quiet)
-            {
-                return failed(&error);
-            }
-            output::finish_covered(
-                &hunt.report,
-                output,
-                hunt.store.as_deref(),
-                hunt.interrupted,
-                hunt.trouble.as_ref(),
-                Some(coverage),
-            )
-        }
-        Err(error) => failed(&error),
+    let session = Session::start(options);
+    let mut explorer = explore(program.clone(), options, &how, session.budget())?;
+    let hunt = session.run(program, &mut explorer)?;
+    let coverage = explorer.coverage();
+    if search.coverage {
+        anstream::eprint!("{}", coverage.table());
     }
+    if let Some(path) = &search.lcov {
+        std::fs::write(path, coverage.lcov())
+            .map_err(|error| Refusal::Failed(format!("{}: {error}", path.display())))?;
+    }
+    if let Some(directory) = &search.export {
+        export(program, &store, directory, quiet).map_err(Refusal::Failed)?;
+    }
+    Ok((hunt, coverage))
 }
 
 /// Writes the inputs of the program that are stored.

@@ -1,87 +1,199 @@
-//! `hunt`, `detect` and `confirm`.
+//! `hunt`, `explore`, `detect` and `confirm`: each prepares a program and runs one session.
 
-use super::arguments::{Confirm, Deadheat, Detect, Hunt, Output, Runs};
+use super::arguments::{
+    Completeness, Confirm, Deadheat, Detect, Explore, Hunt, Many, Oracles, Output, Runs, Searching,
+};
 use super::{exploring, failed, misused, output, scan, selecting, stdin};
 use clap::CommandFactory;
+use deadheat_campaign::budget::Budget;
 use deadheat_campaign::confirm::{Oracle, Program};
-use deadheat_campaign::hunt::Hunt as Hunted;
-use deadheat_campaign::report::{Suppressions, Verdict};
-
-use deadheat_campaign::store::DIRECTORY;
-use deadheat_campaign::{Extent, Options, Store};
+use deadheat_campaign::guided::Suite;
+use deadheat_campaign::report::coverage::Coverage;
+use deadheat_campaign::report::{Format, Notice, Suppressions, Verdict};
+use deadheat_campaign::{Extent, Hunt as Hunted, HuntError, Options, Session, Store};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+/// A command that runs one session, with the options that it has.
+struct Request<'a> {
+    extent: Extent,
+    budget: Option<Duration>,
+    runs: &'a Runs,
+    output: &'a Output,
+    program: &'a [OsString],
+    scan: bool,
+    oracles: Option<&'a Oracles>,
+    many: Option<&'a Many>,
+    search: Option<&'a Searching>,
+    completeness: Completeness,
+}
+
 /// `deadheat hunt`.
-pub fn hunt(hunt: Hunt) -> ExitCode {
-    if hunt.explore {
-        let then = exploring::Then::Hunt { scan: hunt.scan };
-        return exploring::go(hunt.budget, then, &hunt.search, &hunt.runs, &hunt.output, hunt.program);
-    }
-    if hunt.many.inputs.is_some() {
-        let budget = Some(hunt.budget);
-        return selecting::over_inputs(Extent::Hunt, budget, &hunt.many, &hunt.runs, &hunt.output, hunt.program);
-    }
-    let oracle = Oracle {
-        check: hunt.oracles.check,
-        same_output: hunt.oracles.expect_output.is_some(),
+pub fn hunt(hunt: Hunt, notices: Vec<Notice>) -> ExitCode {
+    let request = Request {
+        scan: hunt.scan,
+        oracles: Some(&hunt.oracles),
+        many: Some(&hunt.many),
+        search: hunt.explore.then_some(&hunt.search),
+        completeness: hunt.completeness,
+        ..Request::new(Extent::Hunt, Some(hunt.budget), &hunt.runs, &hunt.output, &hunt.program)
     };
-    swallowed(hunt.program.get(1..).unwrap_or_default());
-    let prepared = prepare(Extent::Hunt, Some(hunt.budget), &hunt.runs, &hunt.output, hunt.program);
-    let hunted = prepared.and_then(|(program, options)| {
-        let warnings = match hunt.scan {
-            true => scan::warnings(&program.file, &store_of(&program, hunt.runs.store.as_deref()), &options),
-            false => Ok(Arc::default()),
-        };
-        let warnings = warnings.map_err(Refusal::Failed)?;
-        let options = Options {
-            oracle,
-            warnings,
-            ..options
-        };
-        begin(program, &options)
-    });
-    finish(hunted, &hunt.output)
+    request.serve(notices)
+}
+
+/// `deadheat explore`.
+pub fn explore(mut explore: Explore, notices: Vec<Notice>) -> ExitCode {
+    explore.output.suspected = true;
+    let request = Request {
+        search: Some(&explore.search),
+        ..Request::new(
+            Extent::Detect,
+            Some(explore.budget),
+            &explore.runs,
+            &explore.output,
+            &explore.program,
+        )
+    };
+    request.serve(notices)
 }
 
 /// `deadheat detect`.
-pub fn detect(detect: Detect) -> ExitCode {
-    let output = Output {
-        suspected: true,
-        ..detect.output
+pub fn detect(mut detect: Detect, notices: Vec<Notice>) -> ExitCode {
+    detect.output.suspected = true;
+    let request = Request {
+        many: Some(&detect.many),
+        ..Request::new(Extent::Detect, None, &detect.runs, &detect.output, &detect.program)
     };
-    if detect.many.inputs.is_some() {
-        return selecting::over_inputs(
-            Extent::Detect,
-            None,
-            &detect.many,
-            &detect.runs,
-            &output,
-            detect.program,
-        );
-    }
-    go(Extent::Detect, None, detect.runs, &output, detect.program)
+    request.serve(notices)
 }
 
 /// `deadheat confirm`.
-pub fn confirm(confirm: Confirm) -> ExitCode {
-    let ids = confirm.ids.iter().map(|id| id.to_uppercase()).collect();
-    go(
-        Extent::Confirm(ids),
+pub fn confirm(confirm: Confirm, notices: Vec<Notice>) -> ExitCode {
+    let extent = Extent::Confirm(confirm.ids.iter().map(|id| id.to_uppercase()).collect());
+    Request::new(
+        extent,
         Some(confirm.budget),
-        confirm.runs,
+        &confirm.runs,
         &confirm.output,
-        confirm.program,
+        &confirm.program,
     )
+    .serve(notices)
 }
 
-/// Set by the first interrupt; a second one ends deadheat at once.
+impl<'a> Request<'a> {
+    fn new(
+        extent: Extent,
+        budget: Option<Duration>,
+        runs: &'a Runs,
+        output: &'a Output,
+        program: &'a [OsString],
+    ) -> Self {
+        Request {
+            extent,
+            budget,
+            runs,
+            output,
+            program,
+            scan: false,
+            oracles: None,
+            many: None,
+            search: None,
+            completeness: Completeness::default(),
+        }
+    }
+
+    /// Runs the session and writes its report.
+    fn serve(&self, notices: Vec<Notice>) -> ExitCode {
+        swallowed(self.program.get(1..).unwrap_or_default());
+        match self.run() {
+            Ok((mut hunt, coverage)) => {
+                hunt.report.notices.extend(notices);
+                output::hunted(&hunt, self.output, self.completeness, coverage)
+            }
+            Err(refusal) => refusal.exit(),
+        }
+    }
+
+    fn run(&self) -> Result<(Hunted, Option<Coverage>), Refusal> {
+        let mut options = reporting(self.extent.clone(), self.budget, self.runs, self.output)?;
+        if let Some(oracles) = self.oracles {
+            options.oracle = Oracle {
+                check: oracles.check.clone(),
+                same_output: oracles.expect_output.is_some(),
+            };
+        }
+        let mut program = program(self.program, self.runs, &options)?;
+        if self.runs.input.is_none() {
+            program.stdin = stdin::capture(self.runs.stdin.as_deref()).map_err(Refusal::Failed)?;
+        }
+        if self.scan {
+            let (file, store, own) = (program.file.clone(), options.store_directory(&program), options.clone());
+            options.warnings = before_budget(move || scan::warnings(&file, &store, &own))?;
+        }
+        if let Some(search) = self.search {
+            let (hunt, coverage) = exploring::run(&program, &options, search)?;
+            return Ok((hunt, Some(coverage)));
+        }
+        let session = Session::start(&options);
+        let Some((many, list)) = self.many.and_then(|many| Some((many, many.inputs.as_ref()?))) else {
+            return Ok((session.run_one(program)?, None));
+        };
+        let measuring = (!many.no_select).then(|| selecting::measuring(&many.measuring, options.jobs));
+        let mut suite = Suite::open(&program, list, &options, measuring.as_ref(), session.budget())?;
+        Ok((session.run(&program, &mut suite)?, None))
+    }
+}
+
+/// Why a hunt did not begin.
+#[derive(Debug, thiserror::Error)]
+pub enum Refusal {
+    /// The command was used wrongly.
+    #[error("{0}")]
+    Usage(String),
+    /// It could not be done.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl Refusal {
+    /// Prints it and gives the exit status.
+    pub fn exit(&self) -> ExitCode {
+        match self {
+            Refusal::Usage(text) => misused(text),
+            Refusal::Failed(text) => failed(text),
+        }
+    }
+}
+
+impl From<HuntError> for Refusal {
+    fn from(error: HuntError) -> Refusal {
+        Refusal::Failed(error.to_string())
+    }
+}
+
+/// Does preparation whose time comes before the budget. The first interrupt ends the wait for it.
+pub fn before_budget<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, String> + Send + 'static,
+) -> Result<T, Refusal> {
+    match Budget::unlimited(interrupts()).run(work) {
+        Ok(Some(result)) => result.map_err(Refusal::Failed),
+        Ok(None) => Err(HuntError::Interrupted.into()),
+        Err(error) => Err(Refusal::Failed(format!("a thread cannot be started: {error}"))),
+    }
+}
+
+/// Set by the first interrupt; a second one ends deadheat at once. All sessions of a process share it.
 pub fn interrupts() -> Arc<AtomicBool> {
+    static FLAG: OnceLock<Arc<AtomicBool>> = OnceLock::new();
+    FLAG.get_or_init(catch_interrupts).clone()
+}
+
+fn catch_interrupts() -> Arc<AtomicBool> {
     let flag = Arc::new(AtomicBool::new(false));
     for signal in [SIGINT, SIGTERM] {
         let again = signal_hook::flag::register_conditional_shutdown(signal, 3, flag.clone());
@@ -117,84 +229,27 @@ fn swallowed(arguments: &[OsString]) {
     }
 }
 
-fn go(extent: Extent, budget: Option<Duration>, runs: Runs, output: &Output, program: Vec<OsString>) -> ExitCode {
-    swallowed(program.get(1..).unwrap_or_default());
-    finish(started(extent, budget, &runs, output, program), output)
-}
-
-fn finish(hunted: Result<Hunted, Refusal>, output: &Output) -> ExitCode {
-    match hunted {
-        Ok(hunt) => output::finish(
-            &hunt.report,
-            output,
-            hunt.store.as_deref(),
-            hunt.interrupted,
-            hunt.trouble.as_ref(),
-        ),
-        Err(Refusal::Usage(text)) => misused(&text),
-        Err(Refusal::Failed(text)) => failed(&text),
-    }
-}
-
-/// Why a hunt did not begin.
-pub enum Refusal {
-    /// The command was used wrongly.
-    Usage(String),
-    /// It could not be done.
-    Failed(String),
-}
-
-/// A hunt whose outcome the caller tells; the error says why there was none.
-pub fn hunted(
-    budget: Option<Duration>,
-    runs: &Runs,
-    output: &Output,
-    program: Vec<OsString>,
-) -> Result<Hunted, String> {
-    started(Extent::Hunt, budget, runs, output, program).map_err(|refusal| match refusal {
-        Refusal::Usage(text) | Refusal::Failed(text) => text,
-    })
-}
-
-fn started(
-    extent: Extent,
-    budget: Option<Duration>,
-    runs: &Runs,
-    output: &Output,
-    program: Vec<OsString>,
-) -> Result<Hunted, Refusal> {
-    let (program, options) = prepare(extent, budget, runs, output, program)?;
-    begin(program, &options)
-}
-
-fn begin(program: Program, options: &Options) -> Result<Hunted, Refusal> {
-    deadheat_campaign::hunt::hunt(program, options).map_err(|e| Refusal::Failed(e.to_string()))
-}
-
-/// The program as it is to be run, and how.
-pub fn prepare(
-    extent: Extent,
-    budget: Option<Duration>,
-    runs: &Runs,
-    output: &Output,
-    program: Vec<OsString>,
-) -> Result<(Program, Options), Refusal> {
+/// The options of a session whose report goes where `output` says.
+pub fn reporting(extent: Extent, budget: Option<Duration>, runs: &Runs, output: &Output) -> Result<Options, Refusal> {
     let options = Options {
         enough: runs.fail_fast.then_some(output.fail_on.0),
-        announce: output::may_announce(output),
+        announce: output::may_announce(output.quiet, output.format != Format::Human && output.output.is_none()),
         ..options(extent, budget, runs, output.quiet)?
     };
     output::check(output).map_err(Refusal::Usage)?;
-    let failed = |error: &dyn std::fmt::Display| Refusal::Failed(error.to_string());
-    let Some((name, arguments)) = program.split_first() else {
+    Ok(options)
+}
+
+/// The program that a command line names, with the stored input of `--input` if there is one.
+pub fn program(words: &[OsString], runs: &Runs, options: &Options) -> Result<Program, Refusal> {
+    let Some((name, arguments)) = words.split_first() else {
         return Err(Refusal::Usage("name the program to run".into()));
     };
-    let mut program = Program::find(name, arguments.to_vec()).map_err(|e| failed(&e))?;
+    let program = Program::find(name, arguments.to_vec()).map_err(HuntError::from)?;
     match &runs.input {
-        Some(id) => program = stored(&program, runs.store.as_deref(), id).map_err(Refusal::Failed)?,
-        None => program.stdin = stdin::capture(runs.stdin.as_deref()).map_err(|e| failed(&e))?,
+        Some(id) => stored(&program, &options.store_directory(&program), id).map_err(Refusal::Failed),
+        None => Ok(program),
     }
-    Ok((program, options))
 }
 
 /// How programs are to be run.
@@ -243,16 +298,9 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
     })
 }
 
-/// The store of a program.
-pub fn store_of(program: &Program, named: Option<&Path>) -> PathBuf {
-    let beside = || program.file.parent().unwrap_or(&program.directory).join(DIRECTORY);
-    named.map_or_else(beside, Path::to_path_buf)
-}
-
 /// The program with an input that an exploration stored.
-fn stored(program: &Program, store: Option<&Path>, id: &str) -> Result<Program, String> {
-    let directory = store_of(program, store);
-    let store = Store::read(&directory).map_err(|e| e.to_string())?;
+fn stored(program: &Program, store: &Path, id: &str) -> Result<Program, String> {
+    let store = Store::read(store).map_err(|e| e.to_string())?;
     let all = store.inputs().map_err(|e| e.to_string())?;
     let mut of_program = all.iter().filter(|i| i.program().file == program.file);
     let found = of_program.find(|i| i.id() == id.to_lowercase());

@@ -4,6 +4,7 @@
 
 mod arguments;
 pub mod cargo;
+mod combinations;
 mod doctor;
 mod duration;
 mod each_test;
@@ -20,7 +21,7 @@ mod tsan_options;
 
 use crate::driver;
 use arguments::{Command, Deadheat};
-use clap::Parser;
+use clap::{CommandFactory, FromArgMatches};
 use deadheat_campaign::report::exit;
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -32,15 +33,24 @@ pub fn main() -> ExitCode {
     if arguments.get(1).is_some_and(|a| a == "build") && !arguments.get(2).is_some_and(|a| a == "--help" || a == "-h") {
         return driver::build(&arguments[2..]);
     }
-    match Deadheat::parse_from(arguments).command {
-        Command::Hunt(hunt) => hunting::hunt(hunt),
-        Command::Explore(explore) => exploring::explore(explore),
-        Command::Detect(detect) => hunting::detect(detect),
+    let matches = Deadheat::command().get_matches_from(arguments);
+    let checked = matches
+        .subcommand()
+        .map(|(name, options)| combinations::check(name, options));
+    let notices = match checked.transpose() {
+        Ok(notices) => notices.unwrap_or_default(),
+        Err(refusal) => return misused(&refusal),
+    };
+    let parsed = Deadheat::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    match parsed.command {
+        Command::Hunt(hunt) => hunting::hunt(hunt, notices),
+        Command::Explore(explore) => hunting::explore(explore, notices),
+        Command::Detect(detect) => hunting::detect(detect, notices),
         Command::Select(select) => selecting::select(select),
-        Command::Confirm(confirm) => hunting::confirm(confirm),
+        Command::Confirm(confirm) => hunting::confirm(confirm, notices),
         Command::Replay(replay) => replay::replay(replay),
         Command::Report(report) => report::report(report),
-        Command::Table(table) => table::table(table),
+        Command::Table(table) => table::table(table, &notices),
         Command::Scan(scan) => scan::scan(scan),
         Command::Doctor => doctor::doctor(),
         Command::Cc { arguments } => driver::compile(driver::Language::C, &arguments),

@@ -1,23 +1,13 @@
 //! Writes a report where the user wants it.
 
-use super::arguments::Output;
+use super::arguments::{Completeness, Output};
+use deadheat_campaign::Hunt;
 use deadheat_campaign::report::coverage::Coverage;
 use deadheat_campaign::report::format::{self, Format};
-use deadheat_campaign::report::{Report, Trouble, exit};
+use deadheat_campaign::report::{Report, exit};
 use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
-
-/// Writes the report and gives the exit status. `trouble` is what kept the work from being whole.
-pub fn finish(
-    report: &Report,
-    output: &Output,
-    store: Option<&Path>,
-    interrupted: bool,
-    trouble: Option<&Trouble>,
-) -> ExitCode {
-    finish_covered(report, output, store, interrupted, trouble, None)
-}
 
 /// Refuses a file that could not be written later, before any work is done.
 pub fn check(output: &Output) -> Result<(), String> {
@@ -33,31 +23,36 @@ pub fn check(output: &Output) -> Result<(), String> {
 
 /// Whether the first proof is printed on standard error. If a machine-readable report goes to standard output, it is
 /// printed only on a terminal, since a script may read both streams as one.
-pub fn may_announce(output: &Output) -> bool {
-    let machine_reads = output.format != Format::Human && output.output.is_none();
-    !output.quiet && (!machine_reads || std::io::stderr().is_terminal())
+pub fn may_announce(quiet: bool, machine_reads_stdout: bool) -> bool {
+    !quiet && (!machine_reads_stdout || std::io::stderr().is_terminal())
 }
 
-/// The same with what an exploration covered.
-pub fn finish_covered(
-    report: &Report,
-    output: &Output,
-    store: Option<&Path>,
-    interrupted: bool,
-    trouble: Option<&Trouble>,
-    coverage: Option<Coverage>,
-) -> ExitCode {
+/// Writes the report of a session and gives the exit status.
+pub fn hunted(hunt: &Hunt, output: &Output, completeness: Completeness, coverage: Option<Coverage>) -> ExitCode {
     let options = format::Options {
         coverage,
-        ..options(output, store)
+        ..options(output, hunt.store.as_deref())
     };
-    let write = |to: &mut dyn Write| format::write_to(report, output.format, &options, to);
-    let written = deliver(&write, output);
-    if let Some(why) = trouble {
+    let written = deliver(
+        &|to| format::write_to(&hunt.report, output.format, &options, to),
+        output,
+    );
+    if let Some(why) = &hunt.trouble {
         anstream::eprintln!("deadheat: error: {why}");
     }
-    match written {
-        Ok(()) if trouble.is_none() => ExitCode::from(status(report, output, interrupted)),
+    if written.is_err() || hunt.trouble.is_some() {
+        return failed(written);
+    }
+    let status = exit::status(&hunt.report, output.fail_on.0, hunt.interrupted);
+    let status = exit::if_complete(status, hunt.report.stats.complete, completeness.require_complete);
+    ExitCode::from(exit::with_code(status, output.exit_code))
+}
+
+/// Writes the report of a scan and gives the exit status.
+pub fn scanned(report: &Report, output: &Output) -> ExitCode {
+    let options = options(output, None);
+    match deliver(&|to| format::write_to(report, output.format, &options, to), output) {
+        Ok(()) => ExitCode::from(status(report, output)),
         written => failed(written),
     }
 }
@@ -73,7 +68,7 @@ pub fn several(reports: &[(String, Report)], output: &Output, store: &Path) -> E
         }
     };
     let text = reports.iter().map(one).collect::<Vec<_>>().join("\n");
-    let statuses = reports.iter().map(|(_, r)| status(r, output, false));
+    let statuses = reports.iter().map(|(_, r)| status(r, output));
     match deliver(&|to| to.write_all(text.as_bytes()), output) {
         Ok(()) => ExitCode::from(statuses.max().unwrap_or(exit::NOTHING)),
         written => failed(written),
@@ -81,11 +76,8 @@ pub fn several(reports: &[(String, Report)], output: &Output, store: &Path) -> E
 }
 
 /// The exit status, with the user's own for what was found.
-fn status(report: &Report, output: &Output, interrupted: bool) -> u8 {
-    match exit::status(report, output.fail_on.0, interrupted) {
-        exit::FOUND => output.exit_code,
-        other => other,
-    }
+fn status(report: &Report, output: &Output) -> u8 {
+    exit::with_code(exit::status(report, output.fail_on.0, false), output.exit_code)
 }
 
 fn failed(written: Result<(), String>) -> ExitCode {

@@ -5,11 +5,12 @@
 use super::arguments::Report as Arguments;
 use super::{failed, output};
 use deadheat_campaign::explored_input::{beside_arguments, told};
+use deadheat_campaign::findings::merge;
 use deadheat_campaign::input::Input;
 use deadheat_campaign::report::finding::{Program, Report, Stats, VERSION};
 use deadheat_campaign::report::{Format, Notice, Verdict};
 use deadheat_campaign::store::StoreError;
-use deadheat_campaign::{Store, confirm, guided};
+use deadheat_campaign::{Store, confirm};
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
@@ -85,7 +86,7 @@ fn of_all(store: &Store, inputs: &[Input]) -> Result<Report, StoreError> {
             finding
         }));
     }
-    all.findings = guided::united(findings);
+    all.findings = merge::united(findings);
     all.sort();
     Ok(all)
 }

@@ -170,7 +170,7 @@ fn analyse(
     }
     match &reports[..] {
         [] => failed(&"no module could be read"),
-        [(_, report)] => super::output::finish(report, output, None, false, None),
+        [(_, report)] => super::output::scanned(report, output),
         several => super::output::several(several, output, Path::new(".deadheat")),
     }
 }

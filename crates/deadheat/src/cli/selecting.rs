@@ -1,20 +1,19 @@
-//! `select`, and `hunt` and `detect` over many inputs.
+//! `select`.
 
-use super::arguments::{Many, Measuring, Output, Runs, Select};
-use super::hunting::{Refusal, interrupts, prepare};
-use super::{failed, misused, output};
+use super::arguments::{Measuring, Select};
+use super::hunting::interrupts;
+use super::{failed, misused};
 use crate::driver::installation;
+use deadheat_campaign::budget::Budget;
 use deadheat_campaign::confirm::{Oracle, Program};
 use deadheat_campaign::left_out::{Assumptions, Reading};
 use deadheat_campaign::report::selection::SelectionReport;
 use deadheat_campaign::scan::worker_in;
 use deadheat_campaign::selecting::Granularity;
 use deadheat_campaign::{Extent, Options, guided};
-use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// `deadheat select`.
 pub fn select(select: Select) -> ExitCode {
@@ -61,6 +60,7 @@ pub fn select(select: Select) -> ExitCode {
         &select.inputs,
         &options,
         &measuring(&select.measuring, options.jobs),
+        &Budget::start(&options),
     ) {
         Ok((_, _, report)) => report,
         Err(error) => return failed(&error),
@@ -87,7 +87,8 @@ pub fn select(select: Select) -> ExitCode {
     }
 }
 
-fn measuring(chosen: &Measuring, jobs: usize) -> guided::Measuring {
+/// How the options say that inputs are measured.
+pub fn measuring(chosen: &Measuring, jobs: usize) -> guided::Measuring {
     let reading = Reading {
         worker: worker_in(&installation::directory()),
         jobs,
@@ -110,34 +111,4 @@ fn earlier(path: &std::path::Path) -> Result<SelectionReport, String> {
     let told = |e: String| format!("{}: {e}", path.display());
     let text = std::fs::read_to_string(path).map_err(|e| told(e.to_string()))?;
     SelectionReport::from_json(&text).map_err(told)
-}
-
-/// `hunt --inputs` and `detect --inputs`.
-pub fn over_inputs(
-    extent: Extent,
-    budget: Option<Duration>,
-    many: &Many,
-    runs: &Runs,
-    output: &Output,
-    program: Vec<OsString>,
-) -> ExitCode {
-    let (program, options) = match prepare(extent, budget, runs, output, program) {
-        Ok(ready) => ready,
-        Err(Refusal::Usage(text)) => return misused(&text),
-        Err(Refusal::Failed(text)) => return failed(&text),
-    };
-    let Some(inputs) = &many.inputs else {
-        return misused(&"name the inputs: --inputs FILE");
-    };
-    let measuring = (!many.no_select).then(|| measuring(&many.measuring, options.jobs));
-    match guided::over_inputs(&program, inputs, &options, measuring.as_ref()) {
-        Ok(hunt) => output::finish(
-            &hunt.report,
-            output,
-            hunt.store.as_deref(),
-            hunt.interrupted,
-            hunt.trouble.as_ref(),
-        ),
-        Err(error) => failed(&error),
-    }
 }

@@ -1,35 +1,50 @@
 //! `table`: hunts in each program of a list, told in a line each.
 
-use super::{arguments, failed, hunting, misused};
+use super::{arguments, failed, hunting, misused, output};
 use deadheat_campaign::confirm::Program;
 use deadheat_campaign::input::Input;
-use deadheat_campaign::report::exit;
 use deadheat_campaign::report::table::{Row, Table, VERSION};
-use deadheat_campaign::{Extent, Hunt, inputs};
+use deadheat_campaign::report::{Notice, exit};
+use deadheat_campaign::{Extent, Session, inputs};
 use std::io::Write;
 use std::process::ExitCode;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// `deadheat table`.
-pub fn table(arguments: arguments::Table) -> ExitCode {
+pub fn table(arguments: arguments::Table, notices: &[Notice]) -> ExitCode {
     if arguments.runs.input.is_some() || arguments.runs.stdin.is_some() {
-        return misused(&"a list names each program's own input: stdin=FILE before its name");
+        return misused(
+            &"--input and --stdin cannot be used with `table`: a list names each program's own input: stdin=FILE before its name",
+        );
     }
     let programs = match inputs::programs(&arguments.list) {
         Ok(programs) => programs,
         Err(error) => return misused(&error),
     };
+    let mut options = match hunting::options(Extent::Hunt, Some(arguments.budget), &arguments.runs, arguments.quiet) {
+        Ok(options) => options,
+        Err(refusal) => return refusal.exit(),
+    };
+    options.plain = arguments.plain;
+    options.announce = output::may_announce(
+        arguments.quiet,
+        arguments.format != "human" && arguments.output.is_none(),
+    );
+    for notice in notices {
+        anstream::eprintln!("deadheat: note: {notice}");
+    }
     let mut table = Table {
         version: VERSION,
         rows: Vec::new(),
     };
-    let (mut status, mut interrupted) = (exit::NOTHING, false);
+    let mut status = exit::NOTHING;
     let all = programs.len();
     for (n, program) in programs.into_iter().enumerate() {
         let (name, program) = match program {
             Ok(program) => (words(&program), Ok(program)),
             Err(missing) => (missing.name, Err(missing.why)),
         };
-        if interrupted {
+        if options.interrupted.load(Relaxed) {
             table.rows.push(refused(name, "interrupted before it".into()));
             status = exit::FAILED;
             continue;
@@ -37,21 +52,22 @@ pub fn table(arguments: arguments::Table) -> ExitCode {
         if !arguments.quiet {
             anstream::eprintln!("deadheat: {} of {all}: {name}", n + 1);
         }
-        let row = match program.and_then(|program| one(&arguments, program)) {
-            Ok(hunt) => {
-                interrupted = hunt.interrupted;
-                Row::of(name, &hunt.report, hunt.trouble)
-            }
+        let hunt = |program| Session::start(&options).run_one(program).map_err(|e| e.to_string());
+        let row = match program.and_then(hunt) {
+            Ok(hunt) => Row::of(name, &hunt.report, hunt.trouble),
             Err(why) => refused(name, why),
         };
         let now = match &row {
             row if row.runs == 0 => exit::FAILED,
             row if row.real > 0 => exit::FOUND,
+            _ if options.interrupted.load(Relaxed) => exit::FAILED,
             _ => exit::NOTHING,
         };
         status = status.max(now);
         table.rows.push(row);
     }
+    let complete = table.rows.iter().all(|row| row.complete);
+    let status = exit::if_complete(status, complete, arguments.completeness.require_complete);
     let text = match arguments.format.as_str() {
         "json" => table.json(),
         "markdown" => table.markdown(),
@@ -68,15 +84,6 @@ pub fn table(arguments: arguments::Table) -> ExitCode {
         Ok(()) => ExitCode::from(status),
         Err(error) => failed(&error),
     }
-}
-
-fn one(arguments: &arguments::Table, program: Program) -> Result<Hunt, String> {
-    let options = hunting::options(Extent::Hunt, Some(arguments.budget), &arguments.runs, arguments.quiet);
-    let mut options = options.map_err(|refusal| match refusal {
-        hunting::Refusal::Usage(text) | hunting::Refusal::Failed(text) => text,
-    })?;
-    options.plain = arguments.plain;
-    deadheat_campaign::hunt::hunt(program, &options).map_err(|e| e.to_string())
 }
 
 fn refused(program: String, why: String) -> Row {

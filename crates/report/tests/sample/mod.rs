@@ -98,6 +98,8 @@ pub fn report() -> Report {
         before: Some("0".into()),
         after: Some("1".into()),
         outcome: "the program exits with status 0".into(),
+        fails: false,
+        torn: false,
     }];
     race.harm = Some(Harm {
         kind: HarmKind::Assertion,

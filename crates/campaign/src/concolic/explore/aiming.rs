@@ -7,19 +7,16 @@
 use super::Explorer;
 use crate::concolic::coverage::Coverage;
 use deadheat_explore::{Flow, Side};
-use deadheat_model::{FindingKind, Verdict};
+use deadheat_model::FindingKind;
 use deadheat_report::Finding;
-use deadheat_report::words::count;
+use deadheat_report::notice::{AimedWarnings, InputsNotice, Notice};
 use deadheat_wire::flow::{Edge, Node, SECTION};
 use object::{Object, ObjectSection};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 
 /// The best warnings, which are aimed at. The others are tried with the given input.
 const MOST: usize = 256;
-/// Warnings without an input whose places are told.
-const NAMED: usize = 4;
-
 /// Which warnings wait for an input, and which have one.
 #[derive(Default)]
 pub(super) struct Aims {
@@ -118,23 +115,18 @@ impl Aims {
     }
 
     /// What became of them, if there were any.
-    pub(super) fn told(&self) -> Option<String> {
+    pub(super) fn told(&self) -> Option<Notice> {
         let reached = self.reached.values().map(Vec::len).sum::<usize>() - self.left_out;
         let by_given = self.of(0).len() - self.left_out;
         let all = reached + self.waiting.len();
-        let mut told = format!(
-            "the search was aimed at {}: {by_given} reached by the given input, {} by others, {} by none that was seen",
-            count(all as u64, "static warning"),
-            reached - by_given,
-            self.waiting.len()
-        );
-        for (warning, _) in self.waiting.iter().take(NAMED) {
-            told += &format!("; {}:{}", warning.accesses[0].file, warning.accesses[0].line);
-        }
-        if self.left_out > 0 {
-            told += &format!("; {} more are left to the given input", self.left_out);
-        }
-        (all > 0).then_some(told)
+        let place = |(warning, _): &(Finding, _)| (warning.accesses[0].file.clone(), warning.accesses[0].line);
+        let warnings = AimedWarnings {
+            by_given,
+            by_others: reached - by_given,
+            unreached: self.waiting.iter().map(place).collect(),
+            beyond_limit: self.left_out,
+        };
+        (all > 0).then(|| InputsNotice::Aimed(warnings).into())
     }
 }
 
@@ -147,7 +139,7 @@ impl Explorer<'_> {
         }
         let waiting = self.aims.waiting.drain(..).map(|(warning, _)| warning);
         self.aims.reached.entry(0).or_default().extend(waiting);
-        if !self.hunted[self.judged.hunted..].contains(&0) {
+        if !self.hunted[self.queue.yielded..].contains(&0) {
             self.hunted.push(0);
         }
     }
@@ -164,15 +156,4 @@ impl Explorer<'_> {
         let near = sides(&self.coverage).filter_map(|(side, node)| Some((side, *distances.get(&node)?)));
         self.search.aim(near);
     }
-}
-
-/// Takes out the warnings that one input left suspected, and whose lines another has shown to race.
-pub(super) fn leave_out_proven(findings: &mut Vec<Finding>) {
-    let lines =
-        |f: &Finding| -> BTreeSet<(String, u32)> { f.accesses.iter().map(|a| (a.file.clone(), a.line)).collect() };
-    let shown = findings
-        .iter()
-        .filter(|f| f.verdict > Verdict::Suspected && !f.accesses.is_empty());
-    let shown: BTreeSet<_> = shown.map(lines).collect();
-    findings.retain(|f| f.verdict > Verdict::Suspected || !shown.contains(&lines(f)));
 }

@@ -9,30 +9,45 @@ use crate::store::token::Token;
 use crate::store::{Execution, Store};
 use deadheat_confirm::candidate::{BadRun, Rules};
 use deadheat_confirm::{Outcome, Program, Stage};
+use deadheat_report::notice::InputsNotice;
 use deadheat_wire::plan::Plan;
+use std::time::{Duration, Instant};
 
 /// The usual bound of a hang is many seconds of looping; so many times less to call it one.
 const HANG: u64 = 4;
+/// After the budget or an interrupt, further failures are examined for this long.
+const GRACE: Duration = Duration::from_millis(400);
 
 impl Explorer<'_> {
-    /// Makes findings of the new bad ends that repeat. The end of the budget, or an interrupt, does not lose them: each takes a run, or two.
+    /// Makes findings of the new bad ends that repeat. The end of the budget, or an interrupt, leaves a short time for them.
     pub(super) fn judge_bad_ends(&mut self, store: &Store, given: &Program) {
-        let mut unrepeated = 0;
-        while let Some((number, ending, phase)) = self.bad.get(self.judged.bad) {
+        let mut stopped = None;
+        while let Some((number, ending, phase)) = self.bad.get(self.queue.examined) {
+            if self.plain.stopped() && stopped.get_or_insert_with(Instant::now).elapsed() > GRACE {
+                break;
+            }
             let (number, ending, sites) = (*number, ending.clone(), phase.sites.clone());
-            self.judged.bad += 1;
+            self.queue.examined += 1;
             let program = &self.inputs[number].program.clone();
             let (Ok(mut stage), Ok(input)) = (self.plain.with(program.clone()), self.options.input(program)) else {
-                unrepeated += 1;
+                self.queue.unrepeated += 1;
+                continue;
+            };
+            // A hang takes long to repeat, so the budget and an interrupt do stop it.
+            if ending.outcome != Outcome::Hang {
+                stage.set_undisturbed();
+            }
+            let Some(ending) = self.patient(&stage, ending) else {
+                if stage.stopped() {
+                    self.queue.examined -= 1;
+                    break;
+                }
+                self.queue.unrepeated += 1;
                 continue;
             };
             stage.set_undisturbed();
-            let Some(ending) = self.patient(&stage, ending) else {
-                unrepeated += 1;
-                continue;
-            };
             let Ok(again) = stage.repeat(&ending.plan) else {
-                unrepeated += 1;
+                self.queue.unrepeated += 1;
                 continue;
             };
             self.runs += 1;
@@ -40,7 +55,7 @@ impl Explorer<'_> {
                 continue;
             };
             if again.records.schedule_hash() != Some(hash) || !Outcome::of(&again).alike(&ending.outcome) {
-                unrepeated += 1;
+                self.queue.unrepeated += 1;
                 continue;
             }
             let shown = deadheat_confirm::candidate::Shown {
@@ -76,13 +91,10 @@ impl Explorer<'_> {
                 store.save(&finding, input.program, input.hash(), Some(&execution))
             });
             if let Err(error) = kept {
-                self.notices.push(format!("a finding could not be stored: {error}"));
+                self.notices
+                    .push(InputsNotice::FindingNotStored(error.to_string()).into());
             }
-            self.judged.findings.push(finding);
-        }
-        if unrepeated > 0 {
-            self.notices
-                .push(format!("{unrepeated} bad ends did not repeat, and are no findings"));
+            self.queue.findings.push(finding);
         }
     }
 

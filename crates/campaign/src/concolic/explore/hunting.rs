@@ -1,146 +1,162 @@
-//! The hunts with the inputs that brought something: after the exploration, or, if the first finding is enough, as they come.
+//! The exploration as a source for a session.
+//!
+//! Failures of explored inputs are yielded as findings when they appear. Inputs with new candidates are yielded after the
+//! exploration or, with `--fail-fast`, as they appear. A hunt always gets the given input too, so it finds no less than
+//! a hunt without exploration.
 
 use super::Explorer;
-use crate::options::{Extent, HuntError, Options};
+use crate::options::{Extent, HuntError};
 use crate::program::explored_input::told;
-use deadheat_confirm::Program;
-use deadheat_report::finding::{Finding, Stats};
-use deadheat_report::{Stop, Trouble};
+use crate::source::{Item, Source, Summary, Task};
+use crate::store::Store;
+use deadheat_report::notice::{InputsNotice, Loss};
+use deadheat_report::{Finding, Remaining, Stop};
 
-/// Inputs that are hunted with; what is beyond is counted.
-const MOST: usize = 64;
-/// Undirected runs with an input, unless a number is asked for or its run woke a waiting thread: what loses a signal may
-/// be rare.
+/// Maximum inputs with new candidates that one session hunts with.
+const MAX_INPUTS: usize = 64;
+/// Random schedules for an explored input whose run woke no waiting thread. Others get the usual number, because a lost
+/// wakeup may be rare.
 const WALKS: u32 = 40;
-/// A hunt while the exploration goes on has the so-manieth part of what is left of the budget.
-const MEANWHILE: u32 = 8;
+/// A hunt during the exploration gets 1/N of the remaining budget.
+const EARLY_HUNT_DIVISOR: u32 = 8;
 
-/// What the judge has made of inputs so far.
+/// How far the explorer's lists of inputs and failures have been handed to the session.
 #[derive(Default)]
-pub(super) struct Judged {
+pub(super) struct Queue {
+    /// Whether the exploration itself has ended.
+    is_explored: bool,
+    /// Entries of `Explorer::hunted` that were yielded.
+    pub yielded: usize,
+    /// Inputs with new candidates beyond [`MAX_INPUTS`].
+    dropped: usize,
+    /// Entries of `Explorer::bad` that were run again.
+    pub examined: usize,
+    /// Those that did not fail again.
+    pub unrepeated: u64,
+    /// Those that did, until they are yielded.
     pub findings: Vec<Finding>,
-    pub stats: Stats,
-    pub trouble: Option<Trouble>,
-    /// How many of the inputs with suspicions had their turn.
-    pub hunted: usize,
-    /// The same of those that end badly.
-    pub bad: usize,
 }
 
 impl Explorer<'_> {
-    fn is_enough(&self) -> bool {
-        self.judged.findings.iter().any(|f| self.options.is_enough(f.verdict))
-    }
-
-    /// Whether something is proven that ends the exploration. What is new is judged for that.
-    pub(super) fn has_enough(&mut self, given: &Program) -> bool {
-        if self.options.enough.is_none() {
-            return false;
+    /// Stores the exploration, and fixes the list of inputs that are still to be hunted with.
+    fn end_exploration(&mut self) -> Result<(), HuntError> {
+        if std::mem::replace(&mut self.queue.is_explored, true) {
+            return Ok(());
         }
-        // What fails here is tried again at the end, and told.
-        if self.judged.bad < self.bad.len() {
-            let _ = self.at_store(given, |explorer, store| {
-                explorer.judge_bad_ends(store, given);
-                Ok(())
-            });
+        let given = self.given.clone();
+        self.save(&given);
+        let store = Store::open(&self.options.store_directory(&given))?;
+        self.judge_bad_ends(&store, &given);
+        self.keep(&store, &given)?;
+        self.progress.finish();
+        self.notices.extend(self.aims.told());
+        let (inputs, limit) = (self.hunted.len(), MAX_INPUTS);
+        if inputs > limit {
+            self.notices.push(InputsNotice::TooManyToHunt { inputs, limit }.into());
+            self.queue.dropped = inputs - limit;
+            self.hunted.truncate(limit);
         }
-        while self.how.confirm && self.judged.hunted < self.hunted.len().min(MOST) && !self.is_enough() && !self.stop()
-        {
-            if !matches!(self.hunt_with_next(given, MEANWHILE), Ok(true)) {
-                break;
-            }
+        if self.options.extent != Extent::Hunt && inputs > 0 {
+            self.notices.push(InputsNotice::NotProven.into());
         }
-        self.is_enough()
-    }
-
-    /// Hunts with the inputs that have not had their turn; they share what is left of the budget.
-    pub(super) fn hunt_with_the_rest(&mut self, given: &Program) -> Result<(), HuntError> {
-        if self.hunted.len() > MOST {
-            self.notices.push(format!(
-                "{} inputs brought suspicions; {MOST} of them were hunted with",
-                self.hunted.len()
-            ));
+        // If the budget ended during the first run, there is not even the given input.
+        if self.inputs.is_empty() {
+            self.queue.dropped += 1;
+            return Ok(());
         }
-        while let left @ 1.. = self.hunted.len().min(MOST) - self.judged.hunted
-            && !self.is_enough()
-        {
-            if !self.hunt_with_next(given, left as u32)? {
-                let (left, interrupted) = (left as u32, self.plain.interrupted());
-                self.judged.stats.stopped = Some(Stop::ExploredInputsLeftOut { left, interrupted });
-                self.notices
-                    .push("the next exploration goes on with those suspicions".into());
-                break;
-            }
-        }
-        if !self.how.confirm && !self.hunted.is_empty() {
-            let told =
-                "suspicions are proven by `deadheat hunt --explore`, those of one input by `deadheat hunt --input ID`";
-            self.notices.push(told.into());
-        }
-        if self.how.confirm && self.hunted.is_empty() {
-            let told = "no input made anything suspicious under one schedule; `deadheat hunt` tries many, with the given input";
-            self.notices.push(told.into());
-        }
-        if self.is_enough() {
-            self.judged.stats.stopped = Some(Stop::FailFast);
+        self.leave_warnings_to_the_given();
+        if self.options.extent == Extent::Hunt && !self.hunted.contains(&0) {
+            self.hunted.push(0);
         }
         Ok(())
     }
 
-    /// Hunts with the next input, for one of so many parts of what is left of the budget; whether there was time.
-    fn hunt_with_next(&mut self, given: &Program, parts: u32) -> Result<bool, HuntError> {
-        let budget = self.options.budget;
-        let budget = budget.map(|b| b.saturating_sub(self.begun.elapsed()) / parts);
-        if budget.is_some_and(|b| b.is_zero()) && self.options.runs.is_none() || self.plain.interrupted() {
-            return Ok(false);
-        }
-        let number = self.hunted[self.judged.hunted];
+    fn next_task(&mut self, shares: u32) -> Result<Item, HuntError> {
+        let number = self.hunted[self.queue.yielded];
+        self.queue.yielded += 1;
         let program = self.inputs[number].program.clone();
-        let options = Options {
-            extent: if self.how.confirm { Extent::Hunt } else { Extent::Detect },
-            budget,
-            walks: self.options.walks.or(self.wakeless.contains(&number).then_some(WALKS)),
-            warnings: self.aims.of(number).into(),
-            ..self.options.clone()
-        };
-        let input = options.input(&program)?;
-        let input_told = (number > 0).then(|| told(input.id(), given, &program));
-        match (self.hunt)(program, &options) {
-            Ok(hunt) => {
-                self.judged.trouble = self.judged.trouble.take().or(hunt.trouble);
-                add(&mut self.judged.stats, &hunt.report.stats);
-                for notice in hunt.report.notices.iter().map(ToString::to_string) {
-                    if !self.notices.contains(&notice) {
-                        self.notices.push(notice);
-                    }
-                }
-                for mut finding in hunt.report.findings {
-                    finding.input = finding.input.or(input_told.clone());
-                    merge(&mut self.judged.findings, finding);
-                }
-            }
-            Err(HuntError::Interrupted) => return Ok(false),
-            Err(error) => self.notices.push(format!("input {}: {error}", input.id())),
-        }
-        self.judged.hunted += 1;
-        Ok(true)
+        let id = self.options.input(&program)?.id();
+        Ok(Item::Hunt(Box::new(Task {
+            input: (number > 0).then(|| told(id, &self.given, &program)),
+            shares,
+            walks: (number > 0 && self.wakeless.contains(&number)).then_some(WALKS),
+            warnings: Some(self.aims.of(number).into()),
+            ..Task::new(program)
+        })))
+    }
+
+    fn take_findings(&mut self) -> Option<Item> {
+        let findings = std::mem::take(&mut self.queue.findings);
+        (!findings.is_empty()).then_some(Item::Proven(findings))
+    }
+
+    fn left(&self) -> u32 {
+        (self.hunted.len() - self.queue.yielded) as u32
     }
 }
 
-fn add(total: &mut Stats, one: &Stats) {
-    total.runs += one.runs;
-    total.schedules += one.schedules;
-    total.candidates += one.candidates;
-    total.settled += one.settled;
-    total.inconclusive += one.inconclusive;
-    total.stopped = total.stopped.take().or_else(|| one.stopped.clone());
-}
+impl Source for Explorer<'_> {
+    fn next(&mut self) -> Result<Option<Item>, HuntError> {
+        let given = self.given.clone();
+        let hunts_early = self.options.enough.is_some() && self.options.extent == Extent::Hunt;
+        while !self.queue.is_explored {
+            if self.queue.examined < self.bad.len() && !self.stop() {
+                // If the store cannot be opened now, the end of the exploration tries again and reports the error.
+                let _ = self.at_store(&given, |explorer, store| {
+                    explorer.judge_bad_ends(store, &given);
+                    Ok(())
+                });
+            }
+            if let Some(findings) = self.take_findings() {
+                return Ok(Some(findings));
+            }
+            if hunts_early && self.queue.yielded < self.hunted.len().min(MAX_INPUTS) && !self.stop() {
+                return self.next_task(EARLY_HUNT_DIVISOR).map(Some);
+            }
+            if self.stop() || !self.step(&given) {
+                self.end_exploration()?;
+            }
+        }
+        match (self.take_findings(), self.left()) {
+            (None, left @ 1..) => self.next_task(left).map(Some),
+            (findings, _) => Ok(findings),
+        }
+    }
 
-/// The stronger verdict stands.
-fn merge(all: &mut Vec<Finding>, finding: Finding) {
-    match all.iter_mut().find(|f| f.fingerprint == finding.fingerprint) {
-        Some(known) if known.verdict >= finding.verdict => {}
-        Some(known) => *known = finding,
-        None => all.push(finding),
+    fn finish(&mut self) -> Result<Summary, HuntError> {
+        self.end_exploration()?;
+        let unexamined = self.bad.len() - self.queue.examined;
+        let mut notices = self.told();
+        for (loss, count) in [
+            (Loss::NotRepeated, self.queue.unrepeated),
+            (Loss::NotExamined, unexamined as u64),
+        ] {
+            notices.extend((count > 0).then(|| InputsNotice::Lost(loss, count).into()));
+        }
+        notices.append(&mut self.notices);
+        let pending = if self.search.only_repeats() {
+            0
+        } else {
+            self.search.waiting()
+        };
+        let flips = (pending + self.given_up.len()) as u32;
+        let missed = (self.queue.dropped + self.undetected.len() + unexamined) as u32 + self.failures as u32;
+        let remaining = [
+            (flips > 0).then_some(Remaining::UnexploredBranches { count: flips }),
+            (missed > 0).then_some(Remaining::InputsNotHunted { count: missed }),
+        ];
+        Ok(Summary {
+            known: (self.search.tally.runs as u32).max(self.hunted.len() as u32),
+            left: self.left(),
+            runs: self.runs,
+            findings: std::mem::take(&mut self.queue.findings),
+            notices,
+            remaining: remaining.into_iter().flatten().collect(),
+            exploration: Some(self.figures()),
+        })
+    }
+
+    fn stopped(&self, left: u32, interrupted: bool) -> Stop {
+        Stop::ExploredInputsLeftOut { left, interrupted }
     }
 }

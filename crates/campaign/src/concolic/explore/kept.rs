@@ -7,6 +7,7 @@ use crate::program::explored_input::with_variables;
 use crate::store::{Store, StoreError};
 use deadheat_confirm::{Chosen, Program, RunError};
 use deadheat_explore::search::State;
+use deadheat_report::notice::{InputsNotice, Loss};
 use serde::{Deserialize, Serialize};
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -139,15 +140,17 @@ impl Explorer<'_> {
         let looked_at: Vec<usize> = kept.looked_at.iter().map(|n| *n as usize).collect();
         let (_, errors) = self.look_at(&looked_at);
         self.failures += errors.len() as u64;
-        self.notices.push(format!(
-            "went on from an earlier exploration of {} inputs, {} of which had to run again first (--anew begins anew)",
-            self.before,
-            (0..kept.inputs.len().min(MOST + 1)).filter(|n| is_open(*n)).count()
-        ));
+        let rerun = (0..kept.inputs.len().min(MOST + 1)).filter(|n| is_open(*n)).count();
+        self.notices.push(
+            InputsNotice::Resumed {
+                inputs: self.before,
+                rerun,
+            }
+            .into(),
+        );
         if left_out > 0 {
-            self.notices.push(format!(
-                "what {left_out} earlier inputs had left to turn was not taken over"
-            ));
+            self.notices
+                .push(InputsNotice::Lost(Loss::NotResumed, left_out as u64).into());
         }
         Ok(())
     }

@@ -17,6 +17,7 @@ use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::records::Records;
 use deadheat_confirm::{BadEnd, End, Isolation, Outcome, Program, Run, RunError, Stage};
 use deadheat_explore::{Next, Path, Prune};
+use deadheat_report::notice::InputsNotice;
 use deadheat_wire::plan::{Mode, Plan, Policy, Symbolic};
 use deadheat_wire::trace::Trace;
 use std::sync::Arc;
@@ -137,45 +138,44 @@ impl Explorer<'_> {
         }
     }
 
-    /// Explores until nothing is left, or it is to stop.
-    pub(super) fn go(&mut self, given: &Program) {
-        let mut saved = Instant::now();
-        while !self.has_enough(given) && !self.stop() {
-            let (programs, made_for) = self.batch();
-            let left = !programs.is_empty();
-            self.run_all(programs, made_for);
-            let found = self.mutate(given, left);
-            match self.let_grow(left) {
-                Ok(grown) if left || grown || found => {}
-                Ok(_) => break,
-                Err(error) => {
-                    self.notices.push(format!("inputs were not let grow further: {error}"));
-                    break;
-                }
-            }
-            let text = format!(
-                "exploring: {} inputs and {} by chance, {} paths, {} branch sides, {} waiting, {} suspicions",
-                self.search.tally.runs,
-                self.mutating.made,
-                self.search.tally.paths,
-                self.search.sides(),
-                self.search.waiting(),
-                self.suspected.len(),
-            );
-            self.progress.phase(&text, self.runs);
-            if saved.elapsed() > KEPT_EVERY {
-                // Somebody else may be at work in the store: then a later time.
-                let _ = self.at_store(given, |explorer, store| explorer.keep_exploration(store, given));
-                saved = Instant::now();
+    /// Runs one batch of inputs. Returns false if nothing is left to explore.
+    pub(super) fn step(&mut self, given: &Program) -> bool {
+        let (programs, made_for) = self.batch();
+        let left = !programs.is_empty();
+        self.run_all(programs, made_for);
+        let found = self.mutate(given, left);
+        match self.let_grow(left) {
+            Ok(grown) if left || grown || found => {}
+            Ok(_) => return false,
+            Err(error) => {
+                self.notices.push(InputsNotice::GrowthFailed(error.to_string()).into());
+                return false;
             }
         }
+        let text = format!(
+            "exploring: {} inputs and {} by mutation, {} paths, {} branch edges, {} pending, {} candidates",
+            self.search.tally.runs,
+            self.mutating.made,
+            self.search.tally.paths,
+            self.search.sides(),
+            self.search.waiting(),
+            self.suspected.len(),
+        );
+        self.progress.phase(&text, self.runs);
+        if self.saved.elapsed() > KEPT_EVERY {
+            // Somebody else may be at work in the store: then a later time.
+            let _ = self.at_store(given, |explorer, store| explorer.keep_exploration(store, given));
+            self.saved = Instant::now();
+        }
+        true
+    }
+
+    /// Stores the exploration, so that the next one can continue it.
+    pub(super) fn save(&mut self, given: &Program) {
         match self.at_store(given, |explorer, store| explorer.keep_exploration(store, given)) {
             Ok(true) => {}
-            Ok(false) => {
-                let told = "the exploration is too large to be kept: the next one begins anew";
-                self.notices.push(told.into());
-            }
-            Err(error) => self.notices.push(format!("the exploration could not be kept: {error}")),
+            Ok(false) => self.notices.push(InputsNotice::TooLargeToStore.into()),
+            Err(error) => self.notices.push(InputsNotice::NotStored(error.to_string()).into()),
         }
     }
 

@@ -1,14 +1,14 @@
-//! What an exploration came to, in words.
+//! What an exploration came to, as notices and figures.
 
 use super::{Explorer, Prune};
 use crate::concolic::coverage::Branch;
-use crate::program::input::Input;
-use deadheat_explore::search::{BARREN, Side, Tally};
+use deadheat_explore::search::{Side, Tally};
 use deadheat_report::finding;
+use deadheat_report::notice::{InputsNotice, Loss, Notice};
 
 impl Explorer<'_> {
-    /// What the exploration came to, in words.
-    pub(super) fn told(&self) -> Vec<String> {
+    /// What the exploration came to.
+    pub(super) fn told(&self) -> Vec<Notice> {
         let Tally {
             runs,
             paths,
@@ -20,93 +20,65 @@ impl Explorer<'_> {
         } = self.search.tally;
         let asked = self.search.prover.asked;
         let (covered, sides) = self.coverage.sides();
-        let waiting = match (self.search.waiting(), self.search.only_repeats()) {
-            (0, _) => "nothing waits".into(),
-            (n, true) => {
-                format!("{n} wait, which repeat what is known: the last {BARREN} of their kind brought nothing")
-            }
-            (n, false) => format!("{n} waiting"),
-        };
         let by_input = |branch: &Branch| {
             let (site, seen) = (branch.site, [false, true].into_iter().zip(branch.seen));
             seen.filter(|&(taken, seen)| seen && self.search.took(Side { site, taken }))
                 .count()
         };
-        let mut told = vec![format!(
-            "explored {runs} inputs on {paths} paths: {covered} of {} branch sides taken, {} of them decided by input; {infeasible} turns infeasible, {} undecided, {waiting}",
-            sides,
-            self.coverage.branches.iter().map(by_input).sum::<usize>(),
-            asked.unknown,
-        )];
+        let mut told = vec![InputsNotice::Explored {
+            inputs: runs,
+            paths,
+            taken: covered,
+            edges: sides,
+            by_input: self.coverage.branches.iter().map(by_input).sum(),
+            infeasible,
+            undecided: asked.unknown,
+            pending: self.search.waiting(),
+            only_repeats: self.search.only_repeats(),
+        }];
         if self.room > self.how.room {
-            let (room, at_first) = (self.room, self.how.room);
-            told.push(format!(
-                "inputs may become {room} bytes longer by now ({at_first} at first): lengthening had paid"
-            ));
+            told.push(InputsNotice::Grew {
+                from: self.how.room,
+                to: self.room,
+            });
         }
         if self.mutating.made > 0 {
-            let (made, kept) = (self.mutating.made, self.mutating.kept);
-            told.push(format!(
-                "{made} inputs were made by changing others by chance; {kept} of them showed something new"
-            ));
+            told.push(InputsNotice::Mutated {
+                made: self.mutating.made,
+                kept: self.mutating.kept,
+            });
         }
         told.extend(self.pruning_told());
-        let mut count = |n: u64, what: &str| {
-            if n > 0 {
-                told.push(format!("{n} {what}"));
-            }
-        };
-        count(diverged, "runs left the path that they were made for");
-        count(cut, "turns left out: their branch side or path had its share");
-        count(losses.pinned, "symbolic addresses or lengths were fixed to their value");
-        count(
-            losses.concretised,
-            "values became concrete in operations that are not modelled (floating point, assembly, …)",
-        );
-        count(
-            losses.foreign,
-            "calls handed input to code without bitcode: their results are concrete",
-        );
-        count(
-            losses.stale,
-            "expressions were dropped: code without instrumentation had changed the value",
-        );
-        count(
-            losses.cut_nodes + losses.cut_constraints,
-            "expressions and constraints did not fit the trace",
-        );
-        count(
-            losses.files,
-            "times a run read a file that is no input: it lies elsewhere, is too large, or runs share their files",
-        );
-        count(losses.wrong, "expressions did not have the value that they claimed");
-        count(asked.wrong_models, "models of the solver did not hold");
-        count(self.mutating.stopped, "inputs made by chance took too long");
-        count(self.failures, "inputs could not be run");
-        told
+        let lost = [
+            (Loss::Diverged, diverged),
+            (Loss::FlipLimit, cut),
+            (Loss::Pinned, losses.pinned),
+            (Loss::Concretised, losses.concretised),
+            (Loss::ForeignCall, losses.foreign),
+            (Loss::Stale, losses.stale),
+            (Loss::TraceFull, losses.cut_nodes + losses.cut_constraints),
+            (Loss::FixedFile, losses.files),
+            (Loss::WrongExpression, losses.wrong),
+            (Loss::WrongModel, asked.wrong_models),
+            (Loss::SlowMutant, self.mutating.stopped),
+            (Loss::NotRun, self.failures),
+        ];
+        let lost = lost.into_iter().filter(|(_, times)| *times > 0);
+        told.extend(lost.map(|(loss, times)| InputsNotice::Lost(loss, times)));
+        told.into_iter().map(Notice::Inputs).collect()
     }
 
-    /// What was pruned, in words.
-    fn pruning_told(&self) -> Option<String> {
+    /// What was pruned.
+    fn pruning_told(&self) -> Option<InputsNotice> {
         let pruned = self.search.pruned;
-        let loss = match self.how.prune {
-            Prune::Off => return None,
-            Prune::Branch => "; races behind them may be missed (--prune race-safe)",
-            Prune::RaceSafe => "",
-        };
-        let mut told = format!(
-            "pruned: {} turns of {} paths were not asked for, since other paths stand for them; that took {} questions to the solver{loss}",
-            pruned.turns,
-            pruned.paths,
-            self.spent_on_pruning(),
-        );
-        if pruned.taken_back > 0 {
-            told += &format!("; {} paths that had been pruned were taken up again", pruned.taken_back);
-        }
-        if pruned.too_large > 0 {
-            told += &format!("; {} runs accessed too much to take part", pruned.too_large);
-        }
-        Some(told)
+        (self.how.prune != Prune::Off).then(|| InputsNotice::Pruned {
+            flips: pruned.turns,
+            paths: pruned.paths,
+            queries: self.spent_on_pruning(),
+            lossy: self.how.prune == Prune::Branch,
+            resumed: pruned.taken_back,
+            too_large: pruned.too_large,
+        })
     }
 
     fn spent_on_pruning(&self) -> u64 {
@@ -140,14 +112,4 @@ impl Explorer<'_> {
             },
         }
     }
-}
-
-/// Names of inputs, cut.
-pub(super) fn ids(inputs: &[Input]) -> String {
-    const MOST: usize = 12;
-    let mut names: Vec<String> = inputs.iter().take(MOST).map(Input::id).collect();
-    if inputs.len() > MOST {
-        names.push("…".into());
-    }
-    names.join(" ")
 }

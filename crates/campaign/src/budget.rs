@@ -1,0 +1,113 @@
+//! The time that a session has, and the user's interrupt.
+
+use crate::options::Options;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::{Duration, Instant};
+
+/// How often [`Budget::run`] checks whether to stop waiting.
+const POLL: Duration = Duration::from_millis(50);
+
+/// A period that began at some moment and may have an end.
+#[derive(Clone, Debug)]
+pub struct Budget {
+    begun: Instant,
+    total: Option<Duration>,
+    interrupted: Arc<AtomicBool>,
+}
+
+impl Budget {
+    /// Starts the budget of these options. With `--runs` it has no end, so that results do not depend on the clock.
+    pub fn start(options: &Options) -> Budget {
+        Budget {
+            total: options.budget.filter(|_| options.runs.is_none()),
+            ..Budget::unlimited(options.interrupted.clone())
+        }
+    }
+
+    /// A budget that only an interrupt ends.
+    pub fn unlimited(interrupted: Arc<AtomicBool>) -> Budget {
+        Budget {
+            begun: Instant::now(),
+            total: None,
+            interrupted,
+        }
+    }
+
+    /// The first `numerator / denominator` of this budget.
+    pub fn first_part(&self, numerator: u32, denominator: u32) -> Budget {
+        Budget {
+            total: self.total.map(|total| total / denominator * numerator),
+            ..self.clone()
+        }
+    }
+
+    /// Time since the start.
+    pub fn elapsed(&self) -> Duration {
+        self.begun.elapsed()
+    }
+
+    /// When it ends.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.total.and_then(|total| self.begun.checked_add(total))
+    }
+
+    /// One of `parts` equal shares of the time that is left.
+    pub fn share(&self, parts: u32) -> Option<Duration> {
+        self.total
+            .map(|total| total.saturating_sub(self.elapsed()) / parts.max(1))
+    }
+
+    /// Whether the user has interrupted.
+    pub fn is_interrupted(&self) -> bool {
+        self.interrupted.load(Relaxed)
+    }
+
+    /// Whether work must stop: no time is left, or the user has interrupted.
+    pub fn is_over(&self) -> bool {
+        self.is_interrupted() || self.total.is_some_and(|total| self.elapsed() >= total)
+    }
+
+    /// Does work that never checks the budget itself, and stops waiting for it when the budget is over. The abandoned
+    /// thread goes on until the process exits, so the work must be safe to kill.
+    pub fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> std::io::Result<Option<T>> {
+        // As large as a main thread's stack, which such work is written for.
+        const STACK: usize = 8 << 20;
+        let (sender, receiver) = channel();
+        let thread = std::thread::Builder::new()
+            .stack_size(STACK)
+            .spawn(move || drop(sender.send(work())))?;
+        loop {
+            match receiver.recv_timeout(POLL) {
+                Ok(result) => return Ok(Some(result)),
+                Err(RecvTimeoutError::Timeout) if !self.is_over() => {}
+                Err(RecvTimeoutError::Timeout) => return Ok(None),
+                Err(RecvTimeoutError::Disconnected) => {
+                    return thread
+                        .join()
+                        .map(|()| None)
+                        .map_err(|panic| std::panic::resume_unwind(panic));
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_interrupt_ends_the_wait_for_work_that_never_returns() {
+        let interrupted = Arc::new(AtomicBool::new(false));
+        let budget = Budget::unlimited(interrupted.clone());
+        assert_eq!(budget.run(|| 7).unwrap(), Some(7));
+        let (_keep_open, never) = channel::<()>();
+        let blocked = move || {
+            interrupted.store(true, Relaxed);
+            never.recv()
+        };
+        assert!(budget.run(blocked).unwrap().is_none());
+    }
+}

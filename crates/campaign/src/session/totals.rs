@@ -1,0 +1,92 @@
+//! The results of a session's hunts so far.
+
+use crate::findings::merge;
+use crate::options::Hunt;
+use crate::predict::earlier::Earlier;
+use deadheat_model::Verdict;
+use deadheat_report::finding::{ChosenInput, Stats};
+use deadheat_report::{Finding, Notice, Remaining, Trouble};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+#[derive(Debug, Default)]
+pub(super) struct Totals {
+    /// Whether the command gives a verdict. `detect`, `confirm` and `explore` do not.
+    has_verdict: bool,
+    /// By fingerprint.
+    pub findings: BTreeMap<String, Finding>,
+    pub stats: Stats,
+    pub notices: Vec<Notice>,
+    pub trouble: Option<Trouble>,
+    pub store: Option<PathBuf>,
+}
+
+impl Totals {
+    pub fn new(has_verdict: bool) -> Totals {
+        let stats = Stats {
+            complete: has_verdict,
+            ..Stats::default()
+        };
+        Totals {
+            has_verdict,
+            stats,
+            ..Totals::default()
+        }
+    }
+
+    /// Adds the results of a hunt with this input.
+    pub fn take_in(&mut self, hunt: Hunt, input: Option<&ChosenInput>) {
+        self.trouble = self.trouble.take().or(hunt.trouble);
+        self.store = hunt.store;
+        self.stats.take_in(hunt.report.stats);
+        self.note(hunt.report.notices);
+        for mut finding in hunt.report.findings {
+            finding.input = finding.input.or_else(|| input.cloned());
+            merge::add(&mut self.findings, finding);
+        }
+        for fingerprint in &hunt.handed_on.left_out {
+            if let Some(known) = self.findings.get_mut(fingerprint) {
+                known.inputs.extend(input.map(|input| input.id.clone()));
+            }
+        }
+    }
+
+    /// Puts notices before those collected so far.
+    pub fn put_first(&mut self, notices: Vec<Notice>) {
+        let later = std::mem::replace(&mut self.notices, notices);
+        self.note(later);
+    }
+
+    fn note(&mut self, notices: Vec<Notice>) {
+        for notice in notices {
+            if !self.notices.contains(&notice) {
+                self.notices.push(notice);
+            }
+        }
+    }
+
+    /// Records a reason why the session is incomplete.
+    pub fn leave(&mut self, reason: Remaining) {
+        if self.has_verdict {
+            self.stats.complete = false;
+            reason.add_to(&mut self.stats.remaining);
+        }
+    }
+}
+
+/// Records for later inputs what a hunt proved and, if they share its work, what it tried.
+pub(super) fn hand_on(earlier: &mut Earlier, hunt: &Hunt, shares_work: bool) {
+    earlier.sites = hunt.handed_on.sites.clone();
+    for finding in hunt.report.findings.iter().filter(|f| f.verdict > Verdict::Suspected) {
+        let known = earlier
+            .shown
+            .entry(finding.fingerprint.clone())
+            .or_insert(finding.verdict);
+        *known = finding.verdict.max(*known);
+    }
+    if shares_work {
+        earlier.assigned.extend(hunt.handed_on.assigned.iter().cloned());
+        earlier.barren = hunt.handed_on.barren;
+        earlier.places.extend(&hunt.handed_on.places);
+    }
+}

@@ -1,0 +1,183 @@
+//! Detection and hunting over many inputs: under the chosen inputs only, and in their chosen functions only.
+//!
+//! The cheapest input comes first, and a candidate belongs to the first input that predicts it: so what several reach has
+//! its own tries under the cheapest, and shared ones under the others. What is found names its input, and the others that reach it.
+
+use crate::budget::Budget;
+use crate::options::{HuntError, Options};
+use crate::program::explored_input::told;
+use crate::source::{Item, Source, Summary, Task};
+use crate::store::Store;
+use crate::suite::inputs;
+use crate::suite::left_out::{self, LeftOut, Reading};
+use crate::suite::measuring::{Inputs, measure};
+use crate::suite::selecting::{self, Granularity};
+use deadheat_confirm::Program;
+use deadheat_pairs::Chosen;
+use deadheat_report::notice::InputsNotice;
+use deadheat_report::selection::SelectionReport;
+use deadheat_report::{Notice, Stop};
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// Measuring may take so many of ten parts of a budget.
+const MEASURING: u32 = 3;
+
+/// How inputs are measured.
+#[derive(Clone, Debug)]
+pub struct Measuring {
+    /// How the program's bitcode is read to leave functions out; none: every function is measured.
+    pub leaving_out: Option<Reading>,
+    /// What the chosen inputs must cover.
+    pub granularity: Granularity,
+}
+
+/// Measures the inputs and chooses among them.
+pub fn select(
+    program: &Program,
+    from: &Path,
+    options: &Options,
+    measuring: &Measuring,
+    budget: &Budget,
+) -> Result<(Inputs, Vec<Chosen>, SelectionReport), HuntError> {
+    let list = inputs::read(from, program).map_err(|e| HuntError::Label(e.to_string()))?;
+    let directory = options.store_directory(program);
+    let store = Store::open(&directory)?;
+    let mut left_out = LeftOut::default();
+    if let Some(reading) = &measuring.leaving_out {
+        let cache = reading.cache.clone().or(Some(directory.join("modules")));
+        let (file, reading) = (
+            program.file.clone(),
+            Reading {
+                cache,
+                ..reading.clone()
+            },
+        );
+        let decided = budget.run(move || left_out::decide(&file, &reading))?;
+        left_out = decided.unwrap_or_else(LeftOut::undecided);
+    }
+    let inputs = measure(list.programs, program, options, budget, &store, left_out)?;
+    let selection = selecting::select(&inputs, measuring.granularity);
+    let mut report = selecting::report(program, &inputs, &selection);
+    report.notices.extend(list.notices);
+    report.notices.extend(store.warnings.iter().cloned());
+    Ok((inputs, selection.chosen, report))
+}
+
+/// The inputs to hunt with, the cheapest first, each with the functions to look into; all of them where an input is in doubt.
+fn in_order(inputs: &Inputs, chosen: Vec<Chosen>) -> Vec<(usize, Option<Vec<u32>>)> {
+    let mut all: BTreeMap<_, _> = chosen.into_iter().map(|c| (c.input, Some(c.functions))).collect();
+    let in_doubt = (0..inputs.inputs.len()).filter(|input| inputs.inputs[*input].is_in_doubt());
+    all.extend(in_doubt.map(|input| (input, None)));
+    let mut all: Vec<_> = all.into_iter().collect();
+    all.sort_by_key(|(input, _)| inputs.inputs[*input].measured.as_ref().map_or(u64::MAX, |m| m.steps));
+    all
+}
+
+/// The inputs of a list, a directory, a store or a test suite, as a source for a session.
+#[derive(Debug)]
+pub struct Suite {
+    given: Program,
+    inputs: Inputs,
+    chosen: Vec<(usize, Option<Vec<u32>>)>,
+    /// How many of the chosen inputs were yielded.
+    yielded: usize,
+    is_selected: bool,
+    notices: Vec<Notice>,
+}
+
+impl Suite {
+    /// Reads the inputs that `from` names. Without `measuring` all of them are used, with detection in all functions.
+    pub fn open(
+        given: &Program,
+        from: &Path,
+        options: &Options,
+        measuring: Option<&Measuring>,
+        budget: &Budget,
+    ) -> Result<Suite, HuntError> {
+        let (inputs, chosen, selection) = match measuring {
+            Some(measuring) => select(given, from, options, measuring, &budget.first_part(MEASURING, 10))?,
+            None => {
+                let list = inputs::read(from, given).map_err(|e| HuntError::Label(e.to_string()))?;
+                let report = SelectionReport {
+                    notices: list.notices,
+                    ..SelectionReport::default()
+                };
+                (Inputs::unmeasured(list.programs, options)?, Vec::new(), report)
+            }
+        };
+        let mut chosen = in_order(&inputs, chosen);
+        if chosen.is_empty() && !options.warnings.is_empty() {
+            // Static warnings are tried even if no input ran two functions at the same time.
+            chosen.push((0, None));
+        }
+        let mut notices: Vec<Notice> = Vec::new();
+        if measuring.is_some() {
+            let (functions, functions_chosen) = selection.functions_in_all();
+            let (pairs, chosen, listed) = (selection.pairs.len(), chosen.len(), inputs.inputs.len());
+            notices.push(
+                InputsNotice::Selected {
+                    pairs,
+                    chosen,
+                    listed,
+                    functions_chosen,
+                    functions,
+                }
+                .into(),
+            );
+            notices.extend((chosen < listed).then_some(InputsNotice::OthersSkipped.into()));
+        }
+        notices.extend(selection.notices.into_iter().map(Notice::Text));
+        Ok(Suite {
+            given: given.clone(),
+            inputs,
+            chosen,
+            yielded: 0,
+            is_selected: measuring.is_some(),
+            notices,
+        })
+    }
+
+    fn left(&self) -> u32 {
+        (self.chosen.len() - self.yielded) as u32
+    }
+}
+
+impl Source for Suite {
+    fn next(&mut self) -> Result<Option<Item>, HuntError> {
+        let Some((input, functions)) = self.chosen.get(self.yielded) else {
+            return Ok(None);
+        };
+        let input = &self.inputs.inputs[*input];
+        let task = Task {
+            input: Some(told(input.input.id(), &self.given, &input.program)),
+            shares: self.left(),
+            functions: functions
+                .as_ref()
+                .map(|chosen| self.inputs.watched(input, chosen).into()),
+            shares_work: self.is_selected,
+            ..Task::new(input.program.clone())
+        };
+        self.yielded += 1;
+        Ok(Some(Item::Hunt(Box::new(task))))
+    }
+
+    fn finish(&mut self) -> Result<Summary, HuntError> {
+        Ok(Summary {
+            known: self.inputs.inputs.len() as u32,
+            left: self.left(),
+            runs: self.inputs.runs,
+            notices: std::mem::take(&mut self.notices),
+            ..Summary::default()
+        })
+    }
+
+    fn stopped(&self, left: u32, interrupted: bool) -> Stop {
+        let all = self.chosen.len() as u32;
+        if interrupted {
+            Stop::Interrupted
+        } else {
+            Stop::InputsLeftOut { left, all }
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Options that have no effect in some command or combination. None of them is ignored silently.
+//!
+//! Conflicts that clap can express are declared in `arguments`. An option of the concolic search without `--explore` is
+//! refused here. An option that a command has always accepted without using it gets a notice in the report.
+
+use super::arguments::Searching;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, Command};
+use deadheat_campaign::report::Notice;
+
+/// Options that a command accepts and does not use, by their ids.
+const UNUSED: [(&str, &[&str]); 3] = [
+    ("detect", &["runs", "tries", "walks", "fail_fast", "seed", "switch"]),
+    ("explore", &["tries", "walks", "switch"]),
+    ("confirm", &["walks"]),
+];
+
+fn is_given(matches: &ArgMatches, id: &str) -> bool {
+    matches.ids().any(|known| known == id) && matches.value_source(id) == Some(ValueSource::CommandLine)
+}
+
+fn option(id: &str) -> String {
+    format!("--{}", id.replace('_', "-"))
+}
+
+/// Checks the options of a command. Returns the notices for its report, or the message that refuses it.
+pub fn check(command: &str, matches: &ArgMatches) -> Result<Vec<Notice>, String> {
+    if command == "hunt" && !is_given(matches, "explore") {
+        let search = Searching::augment_args(Command::new("search"));
+        let mut ids = search.get_arguments().map(|argument| argument.get_id().as_str());
+        if let Some(id) = ids.find(|id| is_given(matches, id)) {
+            return Err(format!(
+                "{} is an option of the search for inputs, so it needs --explore",
+                option(id)
+            ));
+        }
+    }
+    let unused = |id: &str, with: String| Notice::UnusedOption {
+        option: option(id),
+        with,
+    };
+    let ids = UNUSED
+        .iter()
+        .filter(|(name, _)| *name == command)
+        .flat_map(|(_, ids)| *ids);
+    let given = ids.filter(|id| is_given(matches, id));
+    let mut notices: Vec<Notice> = given.map(|id| unused(id, format!("`deadheat {command}`"))).collect();
+    if is_given(matches, "runs") && is_given(matches, "budget") {
+        notices.push(unused("budget", option("runs")));
+    }
+    Ok(notices)
+}

@@ -1,0 +1,128 @@
+//! The statistics of several hunts as one.
+
+use crate::completeness::{Remaining, Search};
+use crate::finding::Stats;
+
+impl Stats {
+    /// Adds the statistics of a hunt that ran after those counted so far. The sum is complete only if both are.
+    pub fn take_in(&mut self, later: Stats) {
+        // No `..` here, so that a new field cannot be forgotten.
+        let Stats {
+            runs,
+            seconds,
+            schedules,
+            candidates,
+            causes,
+            settled,
+            untried,
+            inconclusive,
+            suppressed,
+            stopped,
+            complete,
+            remaining,
+            search,
+            inputs,
+            plain_seconds,
+            detecting_seconds,
+            confirming_seconds,
+            exploring_seconds,
+            plain_runs,
+            plain_failures,
+            first_failure,
+            harmless,
+            exploration,
+        } = later;
+        self.first_failure = self.first_failure.or(first_failure.map(|run| self.runs + run));
+        self.runs += runs;
+        self.seconds += seconds;
+        self.schedules += schedules;
+        self.candidates += candidates;
+        self.causes += causes;
+        self.settled += settled;
+        self.untried += untried;
+        self.inconclusive += inconclusive;
+        self.suppressed += suppressed;
+        self.plain_seconds += plain_seconds;
+        self.detecting_seconds += detecting_seconds;
+        self.confirming_seconds += confirming_seconds;
+        self.exploring_seconds += exploring_seconds;
+        self.plain_runs += plain_runs;
+        self.plain_failures += plain_failures;
+        self.harmless.extend(harmless);
+        self.stopped = self.stopped.take().or(stopped);
+        self.inputs = self.inputs.or(inputs);
+        self.exploration = self.exploration.take().or(exploration);
+        self.complete &= complete;
+        for reason in remaining {
+            reason.add_to(&mut self.remaining);
+        }
+        self.search.take_in(search);
+        for reason in &self.remaining {
+            if let Remaining::NotQuiet { quiet } = reason {
+                self.search.quiet_schedules = *quiet;
+            }
+        }
+    }
+}
+
+impl Search {
+    fn take_in(&mut self, later: Search) {
+        let Search {
+            edges,
+            edges_reversed,
+            edges_forced,
+            occurrences,
+            occurrences_tested,
+            hand_offs,
+            quiet_schedules,
+        } = later;
+        self.edges += edges;
+        self.edges_reversed += edges_reversed;
+        self.edges_forced += edges_forced;
+        self.occurrences += occurrences;
+        self.occurrences_tested += occurrences_tested;
+        self.hand_offs += hand_offs;
+        // An input with one thread needs no quiet schedules, so the minimum would mislead.
+        self.quiet_schedules = self.quiet_schedules.max(quiet_schedules);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn part(remaining: Vec<Remaining>, quiet_schedules: u32) -> Stats {
+        let search = Search {
+            edges: 3,
+            quiet_schedules,
+            ..Search::default()
+        };
+        let mut stats = Stats {
+            runs: 10,
+            search,
+            ..Stats::default()
+        };
+        stats.conclude(remaining);
+        stats
+    }
+
+    #[test]
+    fn a_sum_is_complete_only_if_every_part_is() {
+        let untried = |count| Remaining::UntriedCandidates { count };
+        let mut sum = part(vec![], 20);
+        sum.take_in(part(vec![], 0));
+        assert!(sum.complete && sum.search.quiet_schedules == 20);
+        sum.take_in(part(vec![untried(2), Remaining::NotQuiet { quiet: 7 }], 7));
+        sum.take_in(Stats {
+            first_failure: Some(4),
+            ..part(vec![untried(3)], 20)
+        });
+        sum.take_in(part(vec![], 20));
+        assert!(!sum.complete);
+        assert_eq!(sum.remaining, [untried(5), Remaining::NotQuiet { quiet: 7 }]);
+        assert_eq!(
+            (sum.search.edges, sum.search.quiet_schedules, sum.first_failure),
+            (15, 7, Some(34))
+        );
+    }
+}

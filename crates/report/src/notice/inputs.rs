@@ -1,0 +1,321 @@
+//! Notices about lists of inputs and about explorations.
+
+use super::Notice;
+use crate::words::count;
+use std::fmt;
+
+/// Stored inputs that a notice names.
+const MAX_IDS: usize = 12;
+
+/// A notice about a list of inputs or an exploration.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum InputsNotice {
+    /// What a selection chose.
+    Selected {
+        /// Concurrent function pairs.
+        pairs: usize,
+        /// Inputs that were chosen.
+        chosen: usize,
+        /// Inputs of the list.
+        listed: usize,
+        /// Functions that detection looks into, summed over the inputs.
+        functions_chosen: u64,
+        /// Functions that ran, summed over the inputs.
+        functions: u64,
+    },
+    /// A selection skipped some inputs.
+    OthersSkipped,
+    /// The hunt with one input could not start.
+    Failed {
+        /// Its name in the store.
+        input: String,
+        /// The error's message.
+        error: String,
+    },
+    /// The summary of an exploration.
+    Explored {
+        /// Inputs that ran.
+        inputs: u64,
+        /// Distinct paths.
+        paths: u64,
+        /// Branch edges that were taken.
+        taken: usize,
+        /// Branch edges of the program.
+        edges: usize,
+        /// Taken edges whose condition depends on input.
+        by_input: usize,
+        /// Flips that no input takes.
+        infeasible: u64,
+        /// Queries that the solver gave up.
+        undecided: u64,
+        /// Flips that were not tried yet.
+        pending: usize,
+        /// Whether those only repeat flips that brought nothing.
+        only_repeats: bool,
+    },
+    /// The limit on the growth of inputs was raised.
+    Grew {
+        /// Bytes at first.
+        from: u32,
+        /// Bytes now.
+        to: u32,
+    },
+    /// Raising that limit failed with this error.
+    GrowthFailed(String),
+    /// Inputs were made by mutation.
+    Mutated {
+        /// How many.
+        made: u64,
+        /// Those that showed something new.
+        kept: u64,
+    },
+    /// Paths were pruned.
+    Pruned {
+        /// Branch flips that were skipped.
+        flips: u64,
+        /// Their paths.
+        paths: u64,
+        /// Solver queries that pruning took.
+        queries: u64,
+        /// Whether races behind them may be missed.
+        lossy: bool,
+        /// Pruned paths that were resumed.
+        resumed: u64,
+        /// Runs with too many accesses to take part.
+        too_large: u64,
+    },
+    /// The exploration lost precision or coverage this many times.
+    Lost(Loss, u64),
+    /// An earlier exploration was continued.
+    Resumed {
+        /// Its inputs.
+        inputs: u64,
+        /// Those that ran again.
+        rerun: usize,
+    },
+    /// The exploration is too large for the store.
+    TooLargeToStore,
+    /// Storing the exploration failed with this error.
+    NotStored(String),
+    /// Storing a finding failed with this error.
+    FindingNotStored(String),
+    /// These inputs took new branch edges and are stored.
+    Stored(Vec<String>),
+    /// More inputs had new candidates than one session hunts.
+    TooManyToHunt {
+        /// How many had.
+        inputs: usize,
+        /// The limit.
+        limit: usize,
+    },
+    /// `explore` found candidates, which it does not prove.
+    NotProven,
+    /// The search was aimed at static warnings.
+    Aimed(AimedWarnings),
+}
+
+/// How an exploration lost precision or coverage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// A run left the path that its input was made for.
+    Diverged,
+    /// A flip exceeded the limit of its branch edge or path.
+    FlipLimit,
+    /// A symbolic address or length was fixed.
+    Pinned,
+    /// An operation is not modelled.
+    Concretised,
+    /// Input went to code without bitcode.
+    ForeignCall,
+    /// Uninstrumented code changed a symbolic value.
+    Stale,
+    /// The trace was full.
+    TraceFull,
+    /// A run read a file that cannot be input.
+    FixedFile,
+    /// An expression disagreed with the concrete value.
+    WrongExpression,
+    /// A model of the solver did not satisfy its query.
+    WrongModel,
+    /// A mutated input ran too long.
+    SlowMutant,
+    /// An input could not be run.
+    NotRun,
+    /// An input of the earlier exploration had pending flips that were dropped.
+    NotResumed,
+    /// A failure did not repeat.
+    NotRepeated,
+    /// The session ended before a failure was repeated.
+    NotExamined,
+}
+
+/// The static warnings at which an exploration was aimed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AimedWarnings {
+    /// Reached by the given input.
+    pub by_given: usize,
+    /// Reached by other inputs.
+    pub by_others: usize,
+    /// File and line of those that no input reached.
+    pub unreached: Vec<(String, u32)>,
+    /// Warnings beyond the limit, which are tried with the given input.
+    pub beyond_limit: usize,
+}
+
+impl From<InputsNotice> for Notice {
+    fn from(notice: InputsNotice) -> Notice {
+        Notice::Inputs(notice)
+    }
+}
+
+impl fmt::Display for InputsNotice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Selected {
+                pairs,
+                chosen,
+                listed,
+                functions_chosen,
+                functions,
+            } => write!(
+                f,
+                "{pairs} concurrent function pairs: detection under {chosen} of {listed} inputs, in {functions_chosen} of \
+                 {functions} functions of all inputs together"
+            ),
+            Self::OthersSkipped => {
+                f.write_str("the other inputs run the same code on other data; --no-select uses them too")
+            }
+            Self::Failed { input, error } => write!(f, "input {input}: {error}"),
+            Self::Explored {
+                inputs,
+                paths,
+                taken,
+                edges,
+                by_input,
+                infeasible,
+                undecided,
+                pending,
+                only_repeats,
+            } => {
+                write!(
+                    f,
+                    "explored {inputs} inputs on {paths} paths: {taken} of {edges} branch edges taken, {by_input} of them \
+                     decided by input; {infeasible} branch flips infeasible, {undecided} undecided, {pending} pending"
+                )?;
+                if *only_repeats {
+                    f.write_str(", which repeat what is known")?;
+                }
+                Ok(())
+            }
+            Self::Grew { from, to } => write!(
+                f,
+                "inputs may now grow by {to} bytes ({from} at first), because longer inputs reached new code"
+            ),
+            Self::GrowthFailed(error) => write!(f, "inputs could not be made longer: {error}"),
+            Self::Mutated { made, kept } => {
+                write!(
+                    f,
+                    "{made} inputs were made by mutation; {kept} of them showed something new"
+                )
+            }
+            Self::Pruned {
+                flips,
+                paths,
+                queries,
+                lossy,
+                resumed,
+                too_large,
+            } => {
+                write!(
+                    f,
+                    "pruned: {flips} branch flips of {paths} paths were skipped because other paths cover them; that took \
+                     {queries} solver queries"
+                )?;
+                if *lossy {
+                    f.write_str("; races behind them may be missed (--prune race-safe)")?;
+                }
+                if *resumed > 0 {
+                    write!(f, "; {resumed} pruned paths were resumed")?;
+                }
+                if *too_large > 0 {
+                    write!(f, "; {too_large} runs made too many accesses to take part")?;
+                }
+                Ok(())
+            }
+            Self::Lost(loss, times) => write!(f, "{times} {}", loss.after_count()),
+            Self::Resumed { inputs, rerun } => write!(
+                f,
+                "went on from an earlier exploration of {inputs} inputs, {rerun} of which had to run again first (--anew \
+                 starts from scratch)"
+            ),
+            Self::TooLargeToStore => {
+                f.write_str("the exploration is too large to be stored, so the next one starts from scratch")
+            }
+            Self::NotStored(error) => write!(f, "the exploration could not be stored: {error}"),
+            Self::FindingNotStored(error) => write!(f, "a finding could not be stored: {error}"),
+            Self::Stored(ids) => {
+                let named = ids[..ids.len().min(MAX_IDS)].join(" ");
+                let more = if ids.len() > MAX_IDS { " …" } else { "" };
+                write!(
+                    f,
+                    "{} inputs that took new branch edges are stored: {named}{more}",
+                    ids.len()
+                )
+            }
+            Self::TooManyToHunt { inputs, limit } => {
+                write!(
+                    f,
+                    "{inputs} inputs had new candidates; at most {limit} of them are used"
+                )
+            }
+            Self::NotProven => f.write_str(
+                "`deadheat hunt --explore` proves candidates; `deadheat hunt --input ID` proves those of one input",
+            ),
+            Self::Aimed(warnings) => warnings.fmt(f),
+        }
+    }
+}
+
+impl Loss {
+    fn after_count(self) -> &'static str {
+        match self {
+            Loss::Diverged => "runs left the path that they were made for",
+            Loss::FlipLimit => "branch flips were skipped at the limit for their branch edge or path",
+            Loss::Pinned => "symbolic addresses or lengths were fixed to their value",
+            Loss::Concretised => {
+                "values became concrete in operations that are not modelled (floating point, assembly, …)"
+            }
+            Loss::ForeignCall => "calls passed input to code without bitcode, so their results are concrete",
+            Loss::Stale => "expressions were dropped because uninstrumented code had changed the value",
+            Loss::TraceFull => "expressions and constraints did not fit the trace",
+            Loss::FixedFile => {
+                "times a run read a file that is no input: it lies elsewhere, is too large, or runs share their files"
+            }
+            Loss::WrongExpression => "expressions did not have the value that they claimed",
+            Loss::WrongModel => "models of the solver did not hold",
+            Loss::SlowMutant => "mutated inputs took too long",
+            Loss::NotRun => "inputs could not be run",
+            Loss::NotResumed => "inputs of the earlier exploration had pending branch flips that were dropped",
+            Loss::NotRepeated => "failures did not repeat and are not reported",
+            Loss::NotExamined => "failures were not examined before the end; the next exploration does that",
+        }
+    }
+}
+
+impl fmt::Display for AimedWarnings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (by_given, by_others, unreached) = (self.by_given, self.by_others, self.unreached.len());
+        write!(
+            f,
+            "the search was aimed at {}: {by_given} reached by the given input, {by_others} by others, {unreached} by none",
+            count((by_given + by_others + unreached) as u64, "static warning")
+        )?;
+        for (file, line) in self.unreached.iter().take(super::MAX_NAMES) {
+            write!(f, "; {file}:{line}")?;
+        }
+        if self.beyond_limit > 0 {
+            write!(f, "; {} more are tried with the given input", self.beyond_limit)?;
+        }
+        Ok(())
+    }
+}

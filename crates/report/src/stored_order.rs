@@ -1,0 +1,65 @@
+//! Reads an [`Order`] from JSON. Older stores and reports lack `fails` and `torn`, so these are recovered here, once, from
+//! the sentences that those versions wrote.
+
+use crate::finding::Order;
+use crate::words::TORN;
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+/// How the sentences began for runs that did not fail.
+const NO_FAILURE: [&str; 3] = ["the program exits", "the program is ended", "the run was stopped"];
+
+/// What one order of the accesses does.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct StoredOrder {
+    /// Role of the access that goes first.
+    first: String,
+    /// The bytes before both, as a little-endian number.
+    before: Option<String>,
+    /// The bytes after both.
+    after: Option<String>,
+    /// How the run ended.
+    outcome: String,
+    /// Whether that end is a failure other than an exit status.
+    fails: Option<bool>,
+    /// Whether the first access came between the read and the write of the other statement.
+    torn: Option<bool>,
+}
+
+impl From<StoredOrder> for Order {
+    fn from(stored: StoredOrder) -> Order {
+        let after_torn = stored.outcome.strip_prefix(TORN);
+        let end = after_torn.unwrap_or(&stored.outcome);
+        Order {
+            fails: stored
+                .fails
+                .unwrap_or_else(|| !NO_FAILURE.iter().any(|start| end.starts_with(start))),
+            torn: stored.torn.unwrap_or(after_torn.is_some()),
+            first: stored.first,
+            before: stored.before,
+            after: stored.after,
+            outcome: stored.outcome,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn flags(stored: serde_json::Value) -> (bool, bool) {
+        let order: Order = serde_json::from_value(stored).unwrap();
+        (order.fails, order.torn)
+    }
+
+    #[test]
+    fn flags_are_recovered_only_where_they_are_missing() {
+        let old = |outcome: &str| flags(json!({ "first": "first", "outcome": outcome }));
+        assert_eq!(old("the program exits with status 0"), (false, false));
+        assert_eq!(old("crash: SIGSEGV"), (true, false));
+        assert_eq!(old(&format!("{TORN}the program exits with status 1")), (false, true));
+        let new = json!({ "first": "first", "outcome": "any words", "fails": false, "torn": true });
+        assert_eq!(flags(new), (false, true));
+    }
+}

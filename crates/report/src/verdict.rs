@@ -1,0 +1,181 @@
+//! The last line of a hunt's report: complete or incomplete, the coverage reached, what is left and how to go on.
+
+use crate::completeness::{QUIET_SCHEDULES, Remaining};
+use crate::finding::Stats;
+use crate::stop::Stop;
+use crate::words::count;
+
+/// The verdict line. Commands that do not hunt have none.
+pub fn line(stats: &Stats) -> Option<String> {
+    if stats.complete {
+        return Some(format!("complete: {}", coverage(stats)));
+    }
+    if stats.remaining.is_empty() {
+        return None;
+    }
+    let mut advice: Vec<&str> = Vec::new();
+    for reason in &stats.remaining {
+        let step = next_step(*reason, stats);
+        if !advice.contains(&step) {
+            advice.push(step);
+        }
+    }
+    let (coverage, left) = (coverage(stats), left(&stats.remaining));
+    Some(format!(
+        "incomplete: {coverage}. Left: {left}. To go on: {}.",
+        advice.join("; ")
+    ))
+}
+
+/// The verdict without coverage and advice, for one row of a list of programs or tests.
+pub fn short(complete: bool, remaining: &[Remaining]) -> String {
+    match (complete, remaining) {
+        (true, _) => "complete".into(),
+        (false, []) => "incomplete".into(),
+        (false, remaining) => format!("incomplete: {}", left(remaining)),
+    }
+}
+
+/// The verdict line of several hunts, each in one `unit` such as a program or a test.
+pub fn of_several(complete: usize, all: usize, unit: &str) -> String {
+    let hunts = count(all as u64, unit);
+    if complete == all {
+        return format!("complete: {all} of {hunts}");
+    }
+    format!(
+        "incomplete: {complete} of {hunts} complete. Left: what is listed above for the others. To go on: hunt in those \
+         with a larger --budget."
+    )
+}
+
+fn coverage(stats: &Stats) -> String {
+    let search = &stats.search;
+    let mut parts = Vec::new();
+    if let Some(inputs) = stats.inputs {
+        parts.push(format!(
+            "{} of {} hunted",
+            inputs.hunted,
+            count(inputs.known.into(), "input")
+        ));
+    }
+    let open = stats.remaining.iter().find_map(|reason| match reason {
+        Remaining::UntriedCandidates { count } => Some(*count),
+        _ => None,
+    });
+    let resolved = stats.candidates.saturating_sub(open.unwrap_or(0));
+    let candidates = count(stats.candidates.into(), "candidate");
+    parts.push(match (stats.candidates, search.hand_offs) {
+        (0, _) => "no candidates".into(),
+        (_, 0) => format!("{resolved} of {candidates} resolved"),
+        (_, hand_offs) => format!("{resolved} of {candidates} resolved ({hand_offs} by tested hand-offs)"),
+    });
+    if search.edges > 0 {
+        parts.push(format!(
+            "{} of {} tested ({} reversed, {} forced, at {} of {})",
+            search.edges_reversed + search.edges_forced,
+            count(search.edges.into(), "edge"),
+            search.edges_reversed,
+            search.edges_forced,
+            search.occurrences_tested,
+            count(search.occurrences, "occurrence")
+        ));
+    }
+    let schedules = count(stats.schedules.into(), "schedule");
+    parts.push(match search.quiet_schedules {
+        0 => schedules,
+        quiet => format!("{schedules} (nothing new in the last {quiet})"),
+    });
+    parts.join(", ")
+}
+
+fn left(remaining: &[Remaining]) -> String {
+    let describe = |reason: &Remaining| match *reason {
+        Remaining::UntriedCandidates { count: n } => {
+            format!("{} without all directed tries", count(n.into(), "candidate"))
+        }
+        Remaining::UntestedEdges { count: n } => format!("{} not tested", count(n.into(), "edge")),
+        Remaining::StoppedRuns { count: n } => format!("{} stopped by a limit", count(n.into(), "run")),
+        Remaining::NotQuiet { quiet } => {
+            format!("only {quiet} of {QUIET_SCHEDULES} schedules in a row with nothing new")
+        }
+        Remaining::InputsNotHunted { count: n } => format!("{} not hunted", count(n.into(), "input")),
+        Remaining::UnexploredBranches { count: n } => format!("{} not tried", count(n.into(), "branch flip")),
+        Remaining::DetectionLimit => "what detection dropped at an internal limit".into(),
+        Remaining::Interrupted => "what the interrupt cut off".into(),
+        Remaining::FailFast => "what --fail-fast cut off".into(),
+        Remaining::Error => "what an error cut off".into(),
+    };
+    remaining.iter().map(describe).collect::<Vec<_>>().join(", ")
+}
+
+fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
+    let has = |reason| stats.remaining.contains(&reason);
+    match reason {
+        Remaining::DetectionLimit => "use a smaller input (the notes name the limit)",
+        Remaining::Error => "correct the error",
+        // Whatever else is left then may well be a consequence.
+        _ if has(Remaining::Interrupted) => "run the command again",
+        _ if has(Remaining::FailFast) => "hunt without --fail-fast",
+        Remaining::StoppedRuns { .. } => "raise --timeout and --budget",
+        Remaining::UnexploredBranches { .. } => "run the command again, which continues the exploration",
+        _ if stats.stopped == Some(Stop::Tries) => "raise --runs, or use --budget instead",
+        _ => "hunt again with a larger --budget",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::completeness::Search;
+
+    fn hunt(remaining: Vec<Remaining>) -> Stats {
+        let mut stats = Stats {
+            candidates: 12,
+            schedules: 31,
+            search: Search {
+                edges: 5,
+                edges_reversed: 3,
+                edges_forced: 2,
+                occurrences: 90,
+                occurrences_tested: 14,
+                hand_offs: 9,
+                quiet_schedules: 20,
+            },
+            ..Stats::default()
+        };
+        stats.conclude(remaining);
+        stats
+    }
+
+    #[test]
+    fn a_complete_hunt_states_its_coverage() {
+        assert_eq!(
+            line(&hunt(vec![])).unwrap(),
+            "complete: 12 of 12 candidates resolved (9 by tested hand-offs), 5 of 5 edges tested (3 reversed, 2 forced, at \
+             14 of 90 occurrences), 31 schedules (nothing new in the last 20)"
+        );
+    }
+
+    #[test]
+    fn an_incomplete_hunt_says_what_is_left_and_how_to_go_on() {
+        let mut remaining = vec![
+            Remaining::UntriedCandidates { count: 2 },
+            Remaining::InputsNotHunted { count: 1 },
+        ];
+        let text = line(&hunt(remaining.clone())).unwrap();
+        assert!(text.starts_with("incomplete: 10 of 12 candidates resolved"), "{text}");
+        let end = "Left: 2 candidates without all directed tries, 1 input not hunted. To go on: hunt again with a larger --budget.";
+        assert!(text.ends_with(end), "{text}");
+        remaining.push(Remaining::FailFast);
+        assert!(
+            line(&hunt(remaining))
+                .unwrap()
+                .ends_with("To go on: hunt without --fail-fast.")
+        );
+    }
+
+    #[test]
+    fn a_command_that_does_not_hunt_claims_nothing() {
+        assert_eq!(line(&Stats::default()), None);
+    }
+}
