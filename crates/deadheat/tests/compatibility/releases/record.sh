@@ -1,0 +1,55 @@
+#!/bin/sh
+# Records the fixtures of a release: record.sh INSTALLATION NAME, where INSTALLATION is the dist directory in
+# a checkout of that release.
+# Needs zstd and python3. Add cargo.txt by hand: one line of expected exit status and arguments for each call of
+# `cargo deadheat`, covering all its commands and options. The files of a release are never changed afterwards.
+set -eu
+here=$(cd "$(dirname "$0")" && pwd)
+installation=$(cd "$1" && pwd)
+out=$here/$2
+# Stores and reports name this directory, so it is the same everywhere.
+work=/tmp/deadheat-fixture
+mkdir "$out" "$work"
+trap 'rm -rf "$work"' EXIT
+cp -a "$installation" "$work/dist"
+cp "$here/subject.c" "$work"
+cd "$work"
+
+# The store keeps the environment. Exit status 1 means that something was found.
+deadheat() {
+    env -i PATH=/usr/bin:/bin HOME="$work" dist/bin/deadheat "$@" </dev/null || [ $? -eq 1 ]
+}
+
+deadheat cc -g -O1 -pthread -fdebug-compilation-dir=. -Wl,--gc-sections subject.c -o subject
+# Replay does not need the runtime's internal symbols. Its panic messages name the home directory of whoever built it.
+llvm-objcopy-22 --wildcard --strip-symbol='_ZN*' --strip-symbol='_R*' --strip-symbol='.L*' subject
+python3 - <<'PYTHON'
+import os
+home = os.environb[b"HOME"] + b"/"
+program = open("subject", "rb").read()
+open("subject", "wb").write(program.replace(home, b"/" + b"_" * (len(home) - 2) + b"/"))
+PYTHON
+
+for bug in races deadlock atomicity free misuse; do
+    deadheat hunt -j 1 --suspected --format json -o "$out/hunt-$bug.json" -- ./subject $bug
+done
+deadheat detect -j 1 --format json -o "$out/detect.json" -- ./subject races suspected
+deadheat explore -j 1 --most-inputs 6 --fixed environment --suspected --format json -o "$out/explore.json" -- ./subject x
+printf '%s\n' races deadlock >inputs.txt
+deadheat select --inputs inputs.txt --all --format json -o "$out/selection.json" -- ./subject
+printf '%s\n' './subject races' >programs.txt
+deadheat table --plain 2 --store table --format json -o "$out/table.json" programs.txt
+deadheat scan --no-cache --format json -o "$out/scan.json" subject
+deadheat report --suspected --format json -o "$out/report.json"
+zstd -q -19 subject -o "$out/subject.zst"
+zstd -q -19 .deadheat/store.sqlite -o "$out/store.sqlite.zst"
+chmod 644 "$out"/*.zst
+mkdir "$out/schema"
+cp "$installation"/../docs/schema/*.json "$out/schema"
+
+for command in $(deadheat --help | sed -n '/^Commands:/,/^$/s/^  \([a-z+]\+\) .*/\1/p'); do
+    echo "$command"
+    case $command in cc | c++ | rustc | cargo | build | help) continue ;; esac
+    deadheat "$command" --help | sed -nE "s/^ +(-[a-z], )?(--[a-z-]+)( <[^>]+>)?( .*)?$/$command \1\2\3/p" |
+        sed -E 's/^([a-z]+) (-[a-z]), (--[a-z-]+)(.*)/\1 \2\4\n\1 \3\4/'
+done >"$out/options.txt"
