@@ -230,7 +230,10 @@ fn link_command(
     let words: Vec<OsString> = record.arguments.iter().map(OsString::from).collect();
     let line = CommandLine::parse(language, &words);
     let mut command = Command::new(installation::clang()?);
-    command.current_dir(&record.directory);
+    // A program that was copied elsewhere still links, unless it named libraries by relative paths.
+    if Path::new(&record.directory).is_dir() {
+        command.current_dir(&record.directory);
+    }
     if language == Language::Cxx {
         command.arg("--driver-mode=g++");
     }
