@@ -10,6 +10,8 @@ use deadheat_campaign::confirm::{Baseline, Outcome, Program, Stage, StageOptions
 use deadheat_campaign::exploration::watched;
 use deadheat_campaign::phase_one::PhaseOne;
 use deadheat_campaign::policies::Policies;
+use deadheat_campaign::search::detecting::{Bounds, Detecting};
+use deadheat_confirm::judge::Judge;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 
 const USAGE: &str = "usage: baselines TRIALS SCHEDULES PROGRAM [ARGUMENT...]";
@@ -37,9 +39,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let rules = Rules::new(0);
     let hang_yields = baseline.hang_yields(&rules.plan);
     let mut phase = PhaseOne::default();
-    while !phase.done(false) {
-        let policy = deadheat_campaign::policies::next_detecting(&phase, rules.seed, rules.switch);
-        phase.look(&stage, policy, hang_yields)?;
+    let judge = Judge {
+        stage: &stage,
+        baseline: &baseline,
+        rules: &rules,
+    };
+    let mut search = Detecting::new(judge, Bounds::default(), Default::default());
+    while !search.is_finished(&phase) {
+        search.advance(judge, &mut phase, 1)?;
     }
     let mode = Mode::Confirm(watched(phase.candidates.in_order().iter().map(|c| &c.targets)));
     let run = |policy| {

@@ -9,7 +9,9 @@ use deadheat_campaign::confirm::candidate::Rules;
 use deadheat_campaign::confirm::replay::by_policy;
 use deadheat_campaign::confirm::{Program, RunError, Stage, StageOptions};
 use deadheat_campaign::phase_one::PhaseOne;
+use deadheat_campaign::search::detecting::{Bounds, Detecting};
 use deadheat_campaign::statement::Statement;
+use deadheat_confirm::judge::Judge;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::process::ExitCode;
@@ -94,9 +96,14 @@ fn measure(name: &std::ffi::OsStr) -> Result<Vec<Row>, Box<dyn std::error::Error
     let stage = Stage::new(Program::find(name, Vec::new())?, StageOptions::default())?;
     let rules = Rules::new(0);
     let mut phase = PhaseOne::default();
-    while !phase.done(false) {
-        let policy = deadheat_campaign::policies::next_detecting(&phase, rules.seed, rules.switch);
-        phase.look(&stage, policy, rules.plan.hang_yields)?;
+    let judge = Judge {
+        stage: &stage,
+        baseline: &baseline,
+        rules: &rules,
+    };
+    let mut search = Detecting::new(judge, Bounds::default(), Default::default());
+    while !search.is_finished(&phase) {
+        search.advance(judge, &mut phase, 1)?;
     }
     let shown = Path::new(name)
         .file_name()

@@ -2,6 +2,7 @@
 
 pub mod candidate;
 pub mod cause;
+pub mod detection;
 pub mod earlier;
 pub mod limits;
 pub mod phase_one;

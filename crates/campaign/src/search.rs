@@ -1,4 +1,8 @@
 //! Which schedule to run next, and when to stop.
 
+pub mod detecting;
+pub mod effort;
 pub mod exploration;
+pub mod frontier;
 pub mod policies;
+pub mod schedules;

@@ -9,6 +9,7 @@ pub mod judge;
 pub(crate) mod moved;
 pub(crate) mod orders;
 pub(crate) mod ordinary_use;
+mod recorded;
 pub mod replay;
 pub(crate) mod seen_misuse;
 pub mod together;

@@ -36,6 +36,8 @@ pub enum Notice {
     NoStoredCandidates,
     /// The budget ended during minimisation.
     MinimisationCut,
+    /// This many proven races were not run in both orders, because runs are long.
+    FailuresNotSought(usize),
     /// A call that is legal but often a mistake.
     Hazard(Box<Misuse>),
     /// Stored findings that fail only by an oracle that this hunt does not have.
@@ -211,6 +213,11 @@ impl fmt::Display for Notice {
             }
             Notice::MinimisationCut => f.write_str(
                 "time ran out during minimisation, so traces may be missing or have more preemptions than needed",
+            ),
+            Notice::FailuresNotSought(races) => write!(
+                f,
+                "proven races that were not run in both orders to look for a failure, because the runs are long: \
+                 {races}; a budget over a minute runs all of them"
             ),
             Notice::Hazard(misuse) => {
                 write!(f, "a thread {}", misuse.what)?;

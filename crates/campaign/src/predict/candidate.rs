@@ -1,16 +1,17 @@
 //! Candidates: suspicious pairs of statements, all copies merged.
 
+use crate::predict::detection::Listing;
 use crate::predict::earlier::Earlier;
 pub use crate::program::context::Context;
 use crate::program::hash::Fnv;
 use crate::program::site_index::SiteIndex;
 use crate::program::statement::Statement;
+use deadheat_confirm::Case;
 use deadheat_confirm::candidate::meetings;
-use deadheat_confirm::{Case, Records};
 use deadheat_model::{FindingKind, ObjectKind, SiteId};
 use deadheat_wire::object::FLAG_STREAM;
-use deadheat_wire::plan::{Plan, Side, Targets};
-use deadheat_wire::record::{Pair, Witness};
+use deadheat_wire::plan::{Scheduling, Side, Targets};
+use deadheat_wire::record::{Pair, Stack, Witness};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -24,6 +25,10 @@ pub struct Candidate {
     pub second: Statement,
     /// Whether some run left the two unordered even with lock edges: the judge's easiest work.
     pub precise: bool,
+    /// Whether reads-from edges ordered the two in every run, so that they race only if such an edge can be reversed.
+    pub is_ordered: bool,
+    /// The stacks of the release and the acquire that order `pair`, if they are known.
+    pub hand_off: Option<(Stack, Stack)>,
     /// One such pair of accesses, and its run.
     pub pair: Pair,
     /// That run's modules and threads.
@@ -38,22 +43,30 @@ pub struct Candidate {
 #[derive(Clone, Debug, Default)]
 pub struct Candidates {
     by_statements: BTreeMap<(Statement, Statement), Candidate>,
+    has_ordered: bool,
 }
 
 impl Candidates {
-    /// Adds the pairs of one run; says how many candidates are new, to the earlier inputs too.
-    pub fn add(&mut self, records: &Records, plan: &Plan, sites: &SiteIndex, earlier: &Earlier) -> usize {
-        // Of each process once.
-        let mut contexts: HashMap<usize, Arc<Context>> = HashMap::new();
-        let mut context = |process| {
+    /// Adds the pairs of a run with this schedule. Returns how many candidates are new, to the earlier inputs too, or
+    /// have moved up in rank.
+    pub fn add(&mut self, listing: &Listing, schedule: &Scheduling, sites: &SiteIndex, earlier: &Earlier) -> usize {
+        let records = &listing.run.records;
+        // Of each process once. Only precise pairs are tried under their schedule, which may be long to store.
+        let mut contexts: HashMap<(usize, bool), Arc<Context>> = HashMap::new();
+        let mut context = |process, precise: bool| {
             let of_process = || {
                 Arc::new(Context {
-                    schedule: Some(plan.scheduling()),
+                    schedule: precise.then(|| schedule.clone()),
                     ..Context::of(records, process)
                 })
             };
-            contexts.entry(process).or_insert_with(of_process).clone()
+            contexts.entry((process, precise)).or_insert_with(of_process).clone()
         };
+        let mut hand_offs = HashMap::new();
+        for of in &records.hand_offs {
+            let stacks = |(a, b, n): &(SiteId, SiteId, u32)| ((of.process, *a, *b), of.stacks.get(*n as usize));
+            hand_offs.extend(of.pairs.iter().map(stacks));
+        }
         let mut new = 0;
         // Inlining makes thousands of copies of a pair: each is named once, and once more if it is precise.
         let mut named = HashMap::new();
@@ -71,19 +84,41 @@ impl Candidates {
                 continue;
             };
             let key = (first.clone(), second.clone());
+            let is_ordered = !pair.precise && !listing.follows_reads;
+            self.has_ordered |= !pair.precise;
             if let Some(candidate) = self.by_statements.get_mut(&key) {
                 candidate.seen += u32::from(known.is_none());
+                let moves_up = pair.precise && !candidate.precise || candidate.is_ordered && !is_ordered;
+                candidate.is_ordered &= is_ordered;
                 if pair.precise && !candidate.precise {
                     (candidate.precise, candidate.pair, candidate.context) =
-                        (true, pair.record.clone(), context(pair.process));
+                        (true, pair.record.clone(), context(pair.process, true));
+                    candidate.hand_off = None;
                 }
+                new += usize::from(moves_up && !earlier.has(candidate));
                 continue;
             }
-            let candidate = Candidate::new(first, second, pair.record.clone(), context(pair.process), sites);
+            let hand_off = hand_offs.get(&(pair.process, pair.first.access.site, pair.second.access.site));
+            let context = context(pair.process, pair.precise);
+            let candidate = Candidate {
+                is_ordered,
+                hand_off: hand_off.copied().flatten().cloned(),
+                ..Candidate::new(first, second, pair.record.clone(), context, sites)
+            };
             new += usize::from(!earlier.has(&candidate));
             self.by_statements.insert(key, candidate);
         }
         new
+    }
+
+    /// Whether some run had a pair that locks ordered.
+    pub fn has_ordered(&self) -> bool {
+        self.has_ordered
+    }
+
+    /// All of them, by source.
+    pub fn iter(&self) -> impl Iterator<Item = &Candidate> {
+        self.by_statements.values()
     }
 
     /// Number of candidates.
@@ -96,10 +131,10 @@ impl Candidates {
         self.by_statements.is_empty()
     }
 
-    /// Candidate order: precise ones first, then by source.
+    /// Candidate order: precise ones first, ordered ones last, and by source.
     pub fn in_order(self) -> Vec<Candidate> {
         let mut all: Vec<Candidate> = self.by_statements.into_values().collect();
-        all.sort_by_key(|c| !c.precise);
+        all.sort_by_key(|c| (!c.precise, c.is_ordered));
         all
     }
 }
@@ -158,6 +193,8 @@ impl Candidate {
             first,
             second,
             precise: pair.precise,
+            is_ordered: false,
+            hand_off: None,
             pair,
             context,
             targets,

@@ -4,7 +4,8 @@
 //! a candidate for every two statements that touch it. One hypothesis is *these two functions race for this
 //! object*; an object is the variable, or all heap blocks that one stack allocated. The order asks each
 //! hypothesis once before it asks any twice: pairs that some schedule left unordered, locks counted, come
-//! first; then those that locks ordered in every schedule so far. In each class first come one candidate of each
+//! first; then those that reads-from edges left unordered; then those that a hand-off ordered in every schedule so far.
+//! In each class first come one candidate of each
 //! object, then one of each further pair of functions (round the objects), then the others (round the
 //! causes). Of an object those come first in which somebody reads: two stores alone decide nothing until someone looks.
 //! Among equals come first those that fewer schedules have shown to be ordered.
@@ -73,6 +74,8 @@ pub struct Order {
     pub together: Vec<Vec<usize>>,
     /// The number of each candidate's cause.
     pub causes: Vec<usize>,
+    /// The number of each candidate's object.
+    pub objects: Vec<usize>,
     /// How many different causes there are.
     pub different: usize,
 }
@@ -80,6 +83,8 @@ pub struct Order {
 /// What one candidate is ordered by.
 struct Rank {
     precise: bool,
+    /// See [`Candidate::is_ordered`].
+    is_ordered: bool,
     seen: u32,
     object: usize,
     cause: usize,
@@ -99,6 +104,7 @@ pub fn order(candidates: &[Candidate], sites: &SiteIndex) -> Order {
         let cause = *causes.entry((object, a.min(b), a.max(b))).or_insert(next);
         ranks.push(Rank {
             precise: candidate.precise,
+            is_ordered: candidate.is_ordered,
             seen: candidate.seen,
             object,
             cause,
@@ -118,6 +124,7 @@ impl Order {
         for (candidate, index) in candidates.iter().zip(self.causes.len()..) {
             of_objects.entry(Object::of(candidate, sites)).or_default().push(index);
             self.causes.push(index);
+            self.objects.push(index);
         }
         let groups = of_objects.values().flat_map(|all| all.chunks(MOST_TOGETHER));
         self.together.extend(groups.map(<[usize]>::to_vec));
@@ -128,11 +135,13 @@ fn arranged(ranks: &[Rank]) -> Order {
     let all = turns(ranks);
     let ordered = all.iter().filter(|i| !ranks[**i].precise).count();
     let causes = ranks.iter().map(|r| r.cause).collect();
+    let objects = ranks.iter().map(|r| r.object).collect();
     let different = ranks.iter().map(|r| r.cause + 1).max().unwrap_or(0);
     if ordered <= MANY {
         return Order {
             alone: all,
             causes,
+            objects,
             different,
             ..Order::default()
         };
@@ -160,19 +169,20 @@ fn arranged(ranks: &[Rank]) -> Order {
         alone,
         together: groups.into_iter().map(|(_, _, group)| group).collect(),
         causes,
+        objects,
         different,
     }
 }
 
 /// All candidates by turns.
 fn turns(ranks: &[Rank]) -> Vec<usize> {
-    let mut by_cause: BTreeMap<(bool, usize, bool, usize), Vec<usize>> = BTreeMap::new();
+    let mut by_cause: BTreeMap<((bool, bool), usize, bool, usize), Vec<usize>> = BTreeMap::new();
     for (index, r) in ranks.iter().enumerate() {
-        let key = (!r.precise, r.object, r.stores, r.cause);
+        let key = ((!r.precise, r.is_ordered), r.object, r.stores, r.cause);
         by_cause.entry(key).or_default().push(index);
     }
     let mut keyed = Vec::new();
-    let mut causes_of: HashMap<(bool, usize), usize> = HashMap::new();
+    let mut causes_of: HashMap<((bool, bool), usize), usize> = HashMap::new();
     for ((ordered, object, ..), mut members) in by_cause {
         members.sort_by_key(|i| (ranks[*i].seen, *i));
         let nth_cause = causes_of.entry((ordered, object)).or_insert(0);
@@ -192,6 +202,7 @@ mod tests {
     fn rank(precise: bool, object: usize, cause: usize) -> Rank {
         Rank {
             precise,
+            is_ordered: false,
             seen: 1,
             object,
             cause,

@@ -18,6 +18,7 @@ pub struct Earlier {
     /// Schedules in a row that added nothing, see [`crate::predict::phase_one`].
     pub barren: u32,
     /// Places of the atomicity candidates that have had their turn, see [`crate::search::exploration`].
+    /// Also the locations of the edges that are tested.
     pub places: BTreeSet<u64>,
 }
 

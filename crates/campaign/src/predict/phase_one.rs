@@ -1,47 +1,29 @@
-//! Phase 1: candidates from detection, under `fifo`, under `newest` (threads in the reverse order), under `fifo` with short
-//! turns, under `abreast`, and then under other schedules while they add any.
-//!
-//! Each schedule takes one run to find the granules with a suspicious pair, and a second, the same
-//! execution again, only if there are any, to record the statements.
+//! Phase 1: the candidates, lock cycles and failures that detection has found under all schedules so far.
 //!
 //! The inputs of a suite share their synchronisation, and with it the paths that only some schedule opens. So where they
-//! are hunted one after the other, schedules that add nothing are counted across them, and an input that adds nothing
-//! after its first schedule gets the four named ones alone.
+//! are hunted one after the other, schedules that add nothing are counted across them.
 
 use crate::predict::candidate::Candidates;
+use crate::predict::detection::{self, Detection, Passes};
 use crate::predict::earlier::Earlier;
 use crate::predict::limits::Limits;
 use crate::predict::waiting_cycle::{Seen, WaitingCycles};
 use crate::program::site_index::SiteIndex;
 use deadheat_confirm::outcome::Outcome;
-use deadheat_confirm::{Run, RunError, Stage};
+use deadheat_confirm::{BadEnd, Run, RunError, Stage};
 use deadheat_model::SiteId;
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
-
-/// Flagged granules per signature.
-const PER_SIGNATURE: u32 = 256;
-/// Schedules in a row that add nothing before phase 1 ends. A schedule can open paths that few others take (a
-/// failed trylock, a time-out), and a short program's cost next to nothing.
-const BARREN: u32 = 17;
-/// Most schedules.
-const SCHEDULES: u32 = 48;
-/// Schedules that are looked at whatever they cost.
-const LEAST: u32 = 3;
-/// Those that are not by chance.
-const NAMED: u32 = 4;
-/// Scheduling points of a short turn: enough for the two parts of a compare-exchange loop, so that threads get into
-/// critical sections together where they may.
-const SHORT_TURN: u64 = 2;
-/// Most short turns that a run should have: each is a change of thread.
-const SHORT_TURNS: u64 = 10_000;
 
 /// A run of phase 1 that ended in some way, for the judge of bad ends.
 #[derive(Clone, Debug)]
 pub struct Ending {
     /// Its plan.
     pub plan: Plan,
+    /// The plan of the same schedule in a form that other modes can follow.
+    pub portable: Plan,
     /// The run.
     pub run: Run,
     /// How it ended.
@@ -69,7 +51,7 @@ pub struct PhaseOne {
     pub unseen_ends: u32,
     /// How the run under `fifo` ended.
     pub ordinary: Option<Ending>,
-    /// How the runs under other schedules than `fifo` ended.
+    /// The different failures of the runs under other schedules than `fifo`.
     pub endings: Vec<Ending>,
     /// What limits the result.
     pub limits: Limits,
@@ -101,54 +83,51 @@ impl PhaseOne {
         }
     }
 
-    /// Whether further schedules are worth while. `late`: phase 1 had its share of the budget.
-    pub fn done(&self, late: bool) -> bool {
-        let barren = self.barren >= BARREN && self.schedules >= NAMED;
-        self.schedules >= SCHEDULES || barren || late && self.schedules >= LEAST
-    }
-
-    /// Looks at the next schedule, which has this policy. `hang_yields` is the bound of a hang.
-    pub fn look(&mut self, stage: &Stage, policy: Policy, hang_yields: u64) -> Result<(), RunError> {
-        let first = self.schedules == 0;
-        let short = self.schedules == 2;
-        self.schedules += 1;
-        let mode = Mode::Granules {
-            per_signature: PER_SIGNATURE,
-        };
-        let mut plan = Plan {
+    /// The plan of a run of detection under `fifo`. `hang_yields` is the bound of a hang.
+    pub fn plan(&self, hang_yields: u64) -> Plan {
+        Plan {
             hang_yields,
             functions: self.functions.as_ref().map(|f| f.to_vec()),
-            ..Plan::new(mode, policy)
-        };
-        if short {
-            plan.quantum = self.short_turn();
+            ..detection::plan(Policy::Fifo)
         }
-        let run = stage.run(&plan)?;
-        let found = run.records.granules.clone().unwrap_or_default();
-        self.limits.add(&run);
-        let mut added = self.waits(stage, &plan, &run)?;
-        self.keep(&plan, run, first);
-        if !found.addresses.is_empty() {
-            let mode = Mode::Statements {
-                granules: found.addresses,
-                lock_words: found.lock_words,
-            };
-            let plan = Plan { mode, ..plan };
-            let run = stage.run(&plan)?;
-            self.limits.add(&run);
-            self.know(&run);
-            added += self.candidates.add(&run.records, &plan, &self.sites, &self.earlier);
+    }
+
+    /// Detects under `fifo` alone.
+    pub fn look(&mut self, stage: &Stage, hang_yields: u64) -> Result<(), RunError> {
+        let detection = Detection::run(stage, self.plan(hang_yields), Passes::Hybrid, &HashSet::new())?;
+        self.take_in(stage, detection, 0)
+    }
+
+    /// Adds the results of one schedule, which showed `new_edges` edges for the first time.
+    pub fn take_in(&mut self, stage: &Stage, detection: Detection, new_edges: usize) -> Result<(), RunError> {
+        let first = self.schedules == 0;
+        self.schedules += 1;
+        let mut stopped = 0;
+        for run in detection.runs() {
+            self.limits.add(run);
+            self.know(run);
+            stopped += u32::from(Outcome::of(run).inconclusive());
         }
-        if !first {
-            self.barren = if added > 0 { 0 } else { self.barren + 1 };
+        self.inconclusive += stopped;
+        let mut added = new_edges + self.waits(stage, &detection)?;
+        for listing in &detection.listings {
+            added += self
+                .candidates
+                .add(listing, &detection.schedule, &self.sites, &self.earlier);
+        }
+        added += usize::from(self.keep(detection, first));
+        if added > 0 && (!first || new_edges > 0) {
+            self.barren = 0;
+        } else if !first && stopped == 0 {
+            self.barren += 1;
         }
         Ok(())
     }
 
     /// Adds the cycles of waiting of a run. The code of detecting bodies lies elsewhere than that of a directed run, so
     /// the cycles are taken from a run in plain bodies under the same schedule; says how many are new.
-    fn waits(&mut self, stage: &Stage, plan: &Plan, run: &Run) -> Result<usize, RunError> {
-        if !self.seen.add(&run.records) {
+    fn waits(&mut self, stage: &Stage, detection: &Detection) -> Result<usize, RunError> {
+        if !self.seen.add(&detection.first.records) {
             return Ok(0);
         }
         let watched = Targets {
@@ -156,21 +135,10 @@ impl PhaseOne {
             lock_order: true,
             ..Targets::default()
         };
-        let mode = Mode::Confirm(watched);
-        let run = stage.run(&Plan { mode, ..plan.clone() })?;
+        let run = stage.run(&detection.plan_in(Mode::Confirm(watched)))?;
         self.limits.add(&run);
         self.know(&run);
         Ok(self.cycles.add(&run.records))
-    }
-
-    /// Points of a short turn, by the length of the run under `fifo`.
-    fn short_turn(&self) -> u32 {
-        let ended = self
-            .ordinary
-            .as_ref()
-            .and_then(|ending| ending.run.records.ended.as_ref());
-        let points = ended.map_or(0, |ended| ended.steps);
-        u32::try_from((points / SHORT_TURNS).max(SHORT_TURN)).unwrap_or(u32::MAX)
     }
 
     fn know(&mut self, run: &Run) {
@@ -183,24 +151,29 @@ impl PhaseOne {
         }
     }
 
-    fn keep(&mut self, plan: &Plan, run: Run, first: bool) {
+    /// Notes how a schedule ended; returns whether that is a new failure.
+    fn keep(&mut self, detection: Detection, first: bool) -> bool {
+        let portable = detection.plan_in(detection.plan.mode.clone());
+        let Detection { plan, first: run, .. } = detection;
         let outcome = Outcome::of(&run);
-        self.know(&run);
-        self.inconclusive += u32::from(outcome.inconclusive());
         let unseen = matches!(outcome, Outcome::Exit(_)) && run.records.ended.is_none();
         self.unseen_ends += u32::from(unseen);
         self.whole += u32::from(!outcome.inconclusive() && !unseen);
         self.longest = self.longest.max(run.elapsed);
-        let harms = outcome.as_harm().is_some();
+        let end = BadEnd::of(&run);
+        let is_known = |known: &Ending| BadEnd::of(&known.run).same(&end);
+        let is_new = !first && outcome.as_harm().is_some() && !self.endings.iter().any(is_known);
         let ending = Ending {
-            plan: plan.clone(),
+            plan,
+            portable,
             run,
             outcome,
         };
         if first {
             self.ordinary = Some(ending);
-        } else if harms {
+        } else if is_new {
             self.endings.push(ending);
         }
+        is_new
     }
 }

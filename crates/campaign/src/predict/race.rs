@@ -4,10 +4,10 @@ use crate::findings::bad_end;
 use crate::findings::describe::{Described, Names, ending, verdict};
 use crate::predict::candidate::Candidate;
 use crate::program::context::Context;
-use deadheat_confirm::candidate::Shown;
+use deadheat_confirm::candidate::{Settled, Shown};
 use deadheat_confirm::{Case, Outcome, Run};
 use deadheat_model::FindingKind;
-use deadheat_report::finding::{Access, Finding, Order, value};
+use deadheat_report::finding::{Access, Finding, HandOff, Order, value};
 use deadheat_report::words;
 use deadheat_wire::record::{Meeting, Witness};
 
@@ -55,6 +55,11 @@ impl Names<'_> {
                 let mut described = self.of(&candidate.context);
                 finding.accesses = described.accesses(candidate, &pair.first, &pair.second);
                 finding.object = Some(described.object(&pair.memory, &pair.first, &pair.second));
+                finding.hand_off = candidate.hand_off.as_ref().map(|(release, acquire)| HandOff {
+                    release: described.stack(release, false),
+                    acquire: described.stack(acquire, false),
+                    tested: case.settled == Some(Settled::HandOff),
+                });
             }
         }
         finding

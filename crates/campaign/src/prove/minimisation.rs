@@ -3,7 +3,7 @@
 //! With a budget, for at most half of what is left of it; what is not minimised keeps its execution as it was found.
 
 use crate::prove::confirmation::in_parallel;
-use deadheat_confirm::candidate::{BadRun, Shown};
+use deadheat_confirm::candidate::{BadRun, Settled, Shown};
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::minimise::{self, Minimiser, Showing, Story};
 use deadheat_confirm::outcome::Outcome;
@@ -20,13 +20,13 @@ struct Task<'a> {
     harms: bool,
 }
 
-/// Minimises what the cases and bad runs have shown.
+/// Minimises what the cases and bad runs have shown, each in at most `most_runs` runs.
 pub fn minimise(
     minimiser: Minimiser<'_>,
     cases: &mut [Case],
     rings: &mut [CycleCase],
     bad: &mut [BadRun],
-    jobs: usize,
+    (most_runs, jobs): (u32, usize),
 ) -> Result<(), RunError> {
     let mut tasks: Vec<Task<'_>> = Vec::new();
     for ring in rings {
@@ -41,7 +41,7 @@ pub fn minimise(
     }
     tasks.extend(bad.iter_mut().map(of_bad));
     for case in cases {
-        if let Some(shown) = &mut case.shown {
+        if let Some(shown) = case.shown.as_mut().filter(|_| case.settled != Some(Settled::Proven)) {
             let harms = case.harm.is_some();
             let pair = case.targets.clone();
             let showing = match (harms, shown.evidence) {
@@ -57,7 +57,7 @@ pub fn minimise(
     tasks.sort_by_key(|task| !task.harms);
     in_parallel(tasks.iter_mut().collect(), jobs, minimiser.stop, &|task, _| {
         let minimiser = Minimiser {
-            runs: RUNS[usize::from(!task.harms)],
+            runs: RUNS[usize::from(!task.harms)].min(most_runs),
             ..minimiser
         };
         let Some(minimal) = minimiser.minimise(&task.shown.plan, &task.shown.run, &task.showing)? else {

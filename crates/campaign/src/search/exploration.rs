@@ -19,6 +19,8 @@
 //! Then, in a small program that frees memory, [`FOR_FREED`] runs stop at all statements: only a statement that is
 //! watched is seen to use a freed block, and one that holds the same lock as the `free` is no candidate.
 //!
+//! Where races are known, the edge search over their [`accesses`] comes first. Each kind of run is limited by the [`Effort`].
+//!
 //! A few such runs come [`early`].
 //!
 //! The statements of all candidates are scheduling points too: a failure may need an order of accesses that race, and
@@ -26,10 +28,12 @@
 //! changes come late: where an algorithm without locks gives one thing to two threads, their accesses race in that rare schedule
 //! alone, so phase 1 predicts nothing of them.
 
+mod accesses;
 pub mod early;
 
 use crate::program::site_index::SiteIndex;
 use crate::prove::confirmation::in_parallel;
+use crate::search::effort::Effort;
 use crate::search::policies::Policies;
 use deadheat_confirm::RunError;
 use deadheat_confirm::candidate::{BadRun, Shown};
@@ -81,6 +85,8 @@ struct Walk {
     bad: Option<BadRun>,
     /// Where the ordinary runs always fail: this one if it ended well.
     good: Option<Shown>,
+    /// Its records, if it belongs to an edge search.
+    records: Option<Records>,
 }
 
 impl Walk {
@@ -93,6 +99,7 @@ impl Walk {
             inconclusive: false,
             bad: None,
             good: None,
+            records: None,
         }
     }
 }
@@ -202,6 +209,17 @@ impl Orders {
     }
 }
 
+/// The runs that an exploration may make.
+#[derive(Clone, Copy, Debug)]
+pub struct Allowed {
+    /// Undirected runs.
+    pub undirected: u32,
+    /// Runs of the edge search over racing accesses.
+    pub at_accesses: u32,
+    /// Limits the undirected runs and those at groups of objects further.
+    pub effort: Effort,
+}
+
 /// Makes at most so many undirected runs, and those that are directed at groups of objects. `earlier`: see
 /// [`Explored::tried`], of other inputs.
 pub fn explore(
@@ -209,17 +227,19 @@ pub fn explore(
     watched: &Targets,
     sites: &SiteIndex,
     earlier: &BTreeSet<u64>,
-    runs: u32,
+    allowed: Allowed,
     jobs: usize,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Result<Explored, RunError> {
     let ordinary = ordinary(&judge, watched)?;
     let mut explorer = Explorer::new(judge, watched, &ordinary, jobs, stop);
     explorer.all = sites.plain_accesses(ALL_STATEMENTS).map(stops_at);
+    let runs = allowed.effort.at_most(allowed.undirected);
     let first = runs.min(BATCH as u32);
     let for_freed = if sites.frees() { first.min(FOR_FREED) } else { 0 };
-    if !explorer.undirected(0..first)?
-        && !explorer.directed(first, earlier)?
+    if !explorer.search_accesses(&ordinary, allowed.at_accesses)?
+        && !explorer.undirected(0..first)?
+        && !explorer.directed(first, allowed.effort, earlier)?
         && !explorer.at_all_statements(for_freed)?
     {
         explorer.undirected(first..runs)?;
@@ -320,13 +340,14 @@ impl<'a> Explorer<'a> {
     }
 
     /// The same of runs that are directed at groups of objects.
-    fn directed(&mut self, undirected: u32, earlier: &BTreeSet<u64>) -> Result<bool, RunError> {
+    fn directed(&mut self, undirected: u32, effort: Effort, earlier: &BTreeSet<u64>) -> Result<bool, RunError> {
         let again = self.places.iter().filter(|visited| visited.again.is_some());
         let mut groups = groups(again.map(|visited| visited.places.as_slice()));
         let known = groups.extract_if(.., |places| places.iter().all(|place| earlier.contains(place)));
         let mut shared: Vec<u64> = known.flatten().collect();
         shared.sort_unstable();
         let room = (DIRECTED_POINTS / self.policies.steps.max(1)).clamp(LEAST_DIRECTED, MOST_DIRECTED);
+        let room = u64::from(effort.at_most(room as u32));
         let tried = groups.len().min(room as usize / 2);
         let tries = TRIES.min(room as u32 / tried.max(1) as u32).min(undirected);
         self.explored.left_out = groups.len() - tried;
@@ -375,11 +396,18 @@ impl<'a> Explorer<'a> {
 
     /// Whether that was enough: after a bad end, as soon as a batch shows no other.
     fn batch(&mut self, mut walks: Vec<Walk>) -> Result<bool, RunError> {
-        let mut new = false;
-        let this = &*self;
+        self.run_all(&mut walks)?;
+        Ok(self.take_in(walks))
+    }
+
+    fn run_all(&self, walks: &mut [Walk]) -> Result<(), RunError> {
         in_parallel(walks.iter_mut().collect(), self.jobs, self.stop, &|walk, _| {
-            this.walk(walk)
-        })?;
+            self.walk(walk)
+        })
+    }
+
+    fn take_in(&mut self, walks: Vec<Walk>) -> bool {
+        let mut new = false;
         for walk in walks {
             let explored = &mut self.explored;
             explored.inconclusive += u32::from(walk.inconclusive);
@@ -395,7 +423,7 @@ impl<'a> Explorer<'a> {
             self.places.extend(walk.places);
             self.policies.busy.extend(walk.busy);
         }
-        Ok(!self.explored.bad.is_empty() && !new || self.explored.good.is_some() || (self.stop)())
+        !self.explored.bad.is_empty() && !new || self.explored.good.is_some() || (self.stop)()
     }
 
     fn plan(&self, policy: Policy) -> Plan {
@@ -431,6 +459,7 @@ impl<'a> Explorer<'a> {
                 met: false,
             });
         }
+        walk.records = matches!(walk.plan.policy, Policy::Search(_)).then_some(run.records);
         Ok(())
     }
 }
@@ -439,7 +468,7 @@ impl<'a> Explorer<'a> {
 fn is_directed(policy: &Policy) -> bool {
     match policy {
         Policy::Overtaken { places, .. } => !places.is_empty(),
-        Policy::RaceDirected { .. } | Policy::CycleDirected { .. } | Policy::Delayed { .. } => true,
+        Policy::RaceDirected { .. } | Policy::CycleDirected { .. } | Policy::Delayed { .. } | Policy::Search(_) => true,
         _ => false,
     }
 }

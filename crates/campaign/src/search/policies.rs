@@ -4,7 +4,6 @@
 //! `docs/small-programs.md`: SURW shows most failures soonest, overtaking those that no other
 //! shows, late changes those of algorithms without locks.
 
-use crate::predict::phase_one::PhaseOne;
 use deadheat_confirm::Records;
 use deadheat_wire::plan::{Policy, ProcessName, Switch};
 use deadheat_wire::record::Busy;
@@ -13,18 +12,6 @@ use deadheat_wire::record::Busy;
 const DEPTH: u32 = 3;
 /// Probability of a switch in a plain walk, in 1/1024.
 const EVEN: u32 = 512;
-/// Random schedules of phase 1 differ in how often they switch: by turns so many tenths as often as asked.
-const SWITCHES: [u32; 4] = [10, 50, 25, 5];
-
-/// The policy of phase 1's next schedule: `fifo` first, `newest`, `fifo` with short turns, `abreast`, then others by turns.
-pub fn next_detecting(phase: &PhaseOne, seed: u64, switch: u32) -> Policy {
-    match (phase.schedules, &phase.ordinary) {
-        (1, _) => Policy::Newest,
-        (3, _) => Policy::Abreast,
-        (n @ 4.., Some(ordinary)) => Policies::new(seed, switch, &ordinary.run.records).detecting(n - 4),
-        _ => Policy::Fifo,
-    }
-}
 
 /// What policies are made of.
 #[derive(Clone, Debug)]
@@ -34,7 +21,7 @@ pub struct Policies {
     /// Scheduling points of an ordinary run.
     pub steps: u64,
     /// The same of each thread.
-    counts: Vec<u64>,
+    pub counts: Vec<u64>,
     /// Objects of synchronisation that threads come to most often, once a run told.
     pub busy: Vec<Busy>,
 }
@@ -69,20 +56,6 @@ impl Policies {
     /// Of one of many short runs: SURW, with a number, and so a seed, that no other run has.
     pub fn apart(&self, number: u32) -> Policy {
         self.surw(!number)
-    }
-
-    /// Of the run of phase 1 with this number, from 0, after those under `fifo`. None that goes by places in the code:
-    /// those of a detecting body are others, and a bad end is looked at again in plain bodies.
-    pub fn detecting(&self, number: u32) -> Policy {
-        let turn = number / 2;
-        match (number % 2, turn % 2) {
-            (0, _) => {
-                let tenths = SWITCHES[turn as usize % SWITCHES.len()];
-                self.random(number, (self.switch * tenths / 10).clamp(1, 1024))
-            }
-            (_, 0) => self.surw(number),
-            _ => self.pos(number),
-        }
     }
 
     /// Operations at these places, or at some if there are none, are overtaken.

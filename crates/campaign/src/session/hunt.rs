@@ -1,14 +1,15 @@
-//! The pipeline: ordinary runs, phase 1, confirmation, report; within a budget, with a store.
+//! The pipeline: baseline runs, search, directed runs, report; within a budget, with a store.
 //!
-//! It ends when every candidate is settled and no further schedule adds any; the budget is a maximum.
+//! It ends when the search is finished and every candidate is settled; the budget is a maximum.
 //! With `runs` set there is no clock in it: the same program and seed give the same findings at any
 //! number of jobs. Whatever stops it (budget, interrupt, a full disk), what was found is reported.
 
 mod always;
 mod early;
-mod first_proof;
 mod ordinary;
+mod proving;
 mod results;
+mod searching;
 mod stored;
 mod suppressed;
 mod suspects;
@@ -18,18 +19,16 @@ pub use crate::predict::earlier::{Earlier, HandedOn};
 
 use crate::findings::describe::{self, Names};
 use crate::predict::candidate::Candidate;
-use crate::predict::cause;
 use crate::predict::phase_one::{Ending, PhaseOne};
 use crate::predict::waiting_cycle::WaitingCycle;
 use crate::program::input::Input;
 use crate::program::known_code;
 use crate::progress::Progress;
-use crate::prove::confirmation;
 use crate::prove::minimisation;
-use crate::search::exploration::{self, Explored};
-use crate::search::policies;
+use crate::search::detecting::Detecting;
+use crate::search::exploration::{self, Allowed, Explored};
 use crate::session::collector::Collector;
-use crate::store::{self, Store, Tried};
+use crate::store::{self, Store};
 use always::AlwaysBad;
 use deadheat_confirm::baseline::FIFO_RUNS;
 use deadheat_confirm::candidate::{BadRun, Rules};
@@ -38,12 +37,13 @@ use deadheat_confirm::judge::Judge;
 use deadheat_confirm::minimise::Minimiser;
 use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{BadEnd, Baseline, Case, Isolation, Outcome, Program, Stage, StageOptions};
-use deadheat_model::{SiteId, Verdict};
+use deadheat_model::Verdict;
 use deadheat_report::Notice;
 use deadheat_report::Trouble;
 use deadheat_report::notice::Limit;
-use std::collections::HashSet;
-use std::sync::Arc;
+use proving::Trials;
+use std::collections::{HashMap, HashSet};
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -53,8 +53,8 @@ const FIRST_LIMIT: Duration = Duration::from_secs(60);
 const PATIENCE: u32 = 20;
 /// A run may take at most the so-manieth part of the budget.
 const ORDINARY: u32 = 4;
-/// Phase 1 looks for further schedules in the first so-manieth part of the budget.
-const PHASE_ONE: u32 = 5;
+/// An unfinished search is resumed until 1/N of the budget is left.
+const RESERVE_DIVISOR: u32 = 8;
 /// But no less than this.
 const LEAST_LIMIT: Duration = Duration::from_secs(10);
 struct Work<'a> {
@@ -84,7 +84,19 @@ struct Work<'a> {
     left_out: Vec<String>,
     /// What was tried before phase 1 was done.
     early: early::Early,
-    first_proof: first_proof::FirstProof,
+    search: Detecting,
+    /// The rules of the judge once the price of a run is known.
+    scaled_rules: &'a OnceLock<Rules>,
+    /// Candidates that were tried during the search, with whether they were precise then.
+    proof_attempts: HashSet<(String, bool)>,
+    /// The cases that have had tries, by fingerprint, while the search goes on.
+    cases: HashMap<String, Case>,
+    /// The same for lock cycles.
+    rings: HashMap<String, CycleCase>,
+    /// The repeated failures of the search's runs.
+    failures_found: Vec<BadRun>,
+    /// How many of [`PhaseOne::endings`] are judged.
+    endings_judged: usize,
     /// What the user does not want to hear of.
     suppressed: suppressed::Suppressed,
 }
@@ -161,6 +173,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
         notices.push(Notice::NoDebugInformation);
     }
     let (stage, store, input, baseline, rules) = (&stage, &store, &input, &baseline, &rules);
+    let (judge, scaled_rules) = (Judge { stage, baseline, rules }, OnceLock::new());
     let work = Work {
         options,
         collector,
@@ -169,7 +182,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
         store,
         input,
         baseline,
-        judge: Judge { stage, baseline, rules },
+        judge,
         progress,
         notices,
         trouble: None,
@@ -180,7 +193,13 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
         causes: 0,
         left_out: Vec::new(),
         early: early::Early::default(),
-        first_proof: first_proof::FirstProof::default(),
+        search: searching::new(judge, options),
+        scaled_rules: &scaled_rules,
+        proof_attempts: HashSet::new(),
+        cases: HashMap::new(),
+        rings: HashMap::new(),
+        failures_found: Vec::new(),
+        endings_judged: 0,
         suppressed: suppressed::Suppressed::default(),
     };
     Ok(work.go())
@@ -220,18 +239,58 @@ impl<'a> Work<'a> {
         move || stage.stopped() || collector.has_enough() || until.is_some_and(|until| Instant::now() >= until)
     }
 
+    /// The moment at which this share of the remaining budget is used.
+    fn after_share(&self, numerator: u32, denominator: u32) -> Option<Instant> {
+        let budget = self.options.budget.filter(|_| self.options.runs.is_none())?;
+        Some(Instant::now() + budget.saturating_sub(self.begun.elapsed()) * numerator / denominator)
+    }
+
+    /// Alternates between the search and the directed runs, each with half of the remaining budget, so that neither
+    /// starves the other.
+    fn search_and_confirm(&mut self, phase: &mut PhaseOne, ordinary_uses: &mut Vec<Option<BadRun>>) -> Trials {
+        loop {
+            let (mut candidates, mut cycles) = match &self.options.extent {
+                Extent::Confirm(labels) => self.stored_candidates(labels, phase),
+                _ => self.predict(phase),
+            };
+            self.suppress(&mut candidates, &mut cycles, phase);
+            self.progress.candidates(candidates.len());
+            self.scale_tries();
+            let mut trials = self.trials(candidates, cycles, phase);
+            // Those of the ordinary runs and of phase 1, before the budget is used up.
+            self.judge_misuses();
+            self.judge_ordinary_uses(ordinary_uses);
+            if self.options.extent == Extent::Detect {
+                return trials;
+            }
+            self.judge_failures(phase);
+            self.confirm_cycles(&mut trials, phase, self.after_share(1, 3));
+            self.confirm(&mut trials, phase, self.after_share(1, 2));
+            let is_late = |budget: Duration| self.begun.elapsed() > budget - budget / RESERVE_DIVISOR;
+            if self.has_searched(phase)
+                || self.stop()
+                || self.trouble.is_some()
+                || self.options.budget.is_none_or(is_late)
+            {
+                return trials;
+            }
+            self.set_aside(trials);
+        }
+    }
+
     fn go(mut self) -> Hunt {
         let mut phase = PhaseOne::after(self.options.earlier.clone());
         phase.functions.clone_from(&self.options.functions);
         let started = Instant::now();
-        let (mut candidates, mut cycles) = match &self.options.extent {
-            Extent::Confirm(labels) => self.stored_candidates(labels, &mut phase),
-            _ => self.predict(&mut phase),
-        };
-        self.suppress(&mut candidates, &mut cycles, &phase);
-        // Early runs are none of detection.
-        self.detecting = started.elapsed().saturating_sub(self.confirming);
-        let started = Instant::now();
+        let mut ordinary_uses = Vec::new();
+        if self.options.extent != Extent::Detect {
+            // A deadlock is one though the ordinary runs show it too.
+            match self.judge.ordinary_deadlock() {
+                Ok(ordinary) => self.failures_found.extend(ordinary),
+                Err(error) => self.trouble = Some(Trouble::of(error)),
+            }
+        }
+        let mut trials = self.search_and_confirm(&mut phase, &mut ordinary_uses);
         self.notices.extend(phase.limits.told());
         let foreign: std::collections::BTreeSet<&str> = phase.sites.foreign().collect();
         if !foreign.is_empty() {
@@ -241,49 +300,43 @@ impl<'a> Work<'a> {
         if phase.sites.has_calls() {
             self.notices.push(Limit::SanitizerCode.into());
         }
-        self.progress.candidates(candidates.len());
-        let earlier = &self.options.earlier;
-        candidates.sort_by_cached_key(|c| earlier.has(c));
-        let own = candidates.partition_point(|c| !earlier.has(c));
-        let mut order = cause::order(&candidates[..own], &phase.sites);
-        self.causes = order.different;
-        if self.options.runs.is_some() {
-            // Exactly so many tries for each: none is shared.
-            order.alone.extend(order.together.drain(..).flatten());
-        }
-        order.add_shared(&candidates[own..], &phase.sites);
-        let shared = own..candidates.len();
-        let suspicious: Arc<[SiteId]> = exploration::watched(candidates.iter().map(|c| &c.targets)).first.into();
-        let mut cases: Vec<Case> = candidates.iter().map(|c| self.case(c, &phase)).collect();
-        let mut rings: Vec<CycleCase> = cycles.iter().map(|c| self.cycle_case(c)).collect();
-        let mut bad: Vec<BadRun> = Vec::new();
-        // Those of the ordinary runs and of phase 1, before the budget is used up.
-        self.judge_misuses();
-        let mut ordinary_uses = Vec::new();
-        self.judge_ordinary_uses(&mut ordinary_uses);
+        let shared = trials.own..trials.candidates.len();
+        let mut bad = std::mem::take(&mut self.failures_found);
         let mut explored = std::mem::take(&mut self.early.explored);
-        let mut suspects = self.suspects(&candidates, &phase);
-        suspects
-            .cases
-            .iter_mut()
-            .chain(&mut cases)
-            .for_each(|c| c.suspicious = suspicious.clone());
+        let mut suspects = self.suspects(&trials.candidates, &phase);
+        for case in &mut suspects.cases {
+            case.suspicious = trials.suspicious.clone();
+        }
         if self.options.extent != Extent::Detect {
-            bad = self.bad_endings(&phase);
-            self.found_ends(&bad, &phase);
-            self.confirm_cycles(&cycles, &mut rings, &phase);
-            self.confirm(&candidates, &mut cases, &order, &phase, !suspects.cases.is_empty());
-            self.confirm_suspects(&mut suspects, &mut candidates, &mut cases, &mut bad, &phase);
             let begun = Instant::now();
-            explored.take_in(self.explore(&cases, &phase));
+            explored.take_in(self.explore(&trials, &phase));
             self.exploring = begun.elapsed();
+            // What the budget's shares cut short goes on now.
+            self.confirm_cycles(&mut trials, &phase, self.after_share(1, 3));
+            let share = if suspects.cases.is_empty() { 7 } else { 4 };
+            self.confirm(&mut trials, &phase, self.after_share(share, 8));
+            self.conclude(&mut trials, &phase);
+            self.confirm_suspects(
+                &mut suspects,
+                &mut trials.candidates,
+                &mut trials.cases,
+                &mut bad,
+                &phase,
+            );
             explored.bad.retain(|e| !e.is_among(&bad));
             self.found_ends(&explored.bad, &phase);
             bad.append(&mut explored.bad);
-            if !self.first_proof.is_early() {
-                self.minimise(&mut cases, &mut rings, &mut bad);
+            if !(self.has_enough() && self.options.is_enough(Verdict::Real)) || !bad.is_empty() {
+                self.minimise(&mut trials.cases, &mut trials.rings, &mut bad);
             }
         }
+        let Trials {
+            mut candidates,
+            mut cases,
+            cycles,
+            rings,
+            ..
+        } = trials;
         // What shows no more here stays the other input's.
         for index in shared.rev() {
             if describe::verdict(&cases[index]) <= self.options.earlier.verdict(&candidates[index]) {
@@ -302,7 +355,7 @@ impl<'a> Work<'a> {
             Some(AlwaysBad::Crash(always)) => crash = Some(always),
             None => {}
         }
-        self.confirming += started.elapsed();
+        self.confirming = started.elapsed().saturating_sub(self.detecting);
         self.progress.finish();
         let judged = results::Judged {
             candidates,
@@ -323,31 +376,7 @@ impl<'a> Work<'a> {
 
     /// Phase 1.
     fn predict(&mut self, phase: &mut PhaseOne) -> (Vec<Candidate>, Vec<WaitingCycle>) {
-        let share = self
-            .options
-            .budget
-            .filter(|_| self.options.runs.is_none())
-            .map(|b| b / PHASE_ONE);
-        let begun = self.begun;
-        while !phase.done(share.is_some_and(|share| begun.elapsed() > share)) && !self.stop() {
-            self.progress.phase("detecting", self.stage.runs());
-            let policy = policies::next_detecting(phase, self.options.seed, self.options.switch);
-            if let Err(error) = phase.look(self.stage, policy, self.judge.rules.plan.hang_yields) {
-                self.trouble = Some(Trouble::of(error));
-                break;
-            }
-            self.progress.candidates(phase.candidates.len());
-            if self.options.extent == Extent::Detect || self.baseline.has_one_schedule() {
-                break;
-            }
-            let started = Instant::now();
-            self.prove_early(phase);
-            if !self.has_enough() {
-                self.try_early(phase);
-            }
-            self.found_ends(&self.early.explored.bad, phase);
-            self.confirming += started.elapsed();
-        }
+        self.search(phase, self.after_share(1, 2));
         if phase.whole == 0 && self.trouble.is_none() && !self.interrupted() {
             self.trouble = Some(match phase.schedules {
                 0 => Trouble::BudgetBeforeDetection,
@@ -355,33 +384,29 @@ impl<'a> Work<'a> {
                 _ => Trouble::NoDetectionRunEnded { longest: phase.longest },
             });
         }
-        let cycles = std::mem::take(&mut phase.cycles);
+        let cycles = phase.cycles.clone();
         let (mut cycles, left_out) = cycles.in_order(&mut Names::new(&phase.sites));
         if left_out > 0 {
             phase.limits.say(Limit::DeadlocksNotTried(left_out));
         }
         let earlier = &self.options.earlier;
-        let mut candidates = std::mem::take(&mut phase.candidates).in_order();
+        let mut candidates = phase.candidates.clone().in_order();
         let others = candidates.extract_if(.., |c| earlier.verdict(c) == Verdict::Harmful);
         self.left_out = others.map(|c| c.fingerprint()).collect();
         cycles.retain(|c| !earlier.shown.contains_key(&c.fingerprint));
         (candidates, cycles)
     }
 
-    /// Bad ends of phase 1's runs, repeated.
-    fn bad_endings(&mut self, phase: &PhaseOne) -> Vec<BadRun> {
+    /// Repeats the failures of the search's runs that are new.
+    fn judge_failures(&mut self, phase: &PhaseOne) {
         let judge = self.judge;
-        let mut found: Vec<BadRun> = Vec::new();
-        // A deadlock is one though the ordinary runs show it too.
-        match judge.ordinary_deadlock() {
-            Ok(ordinary) => found.extend(ordinary),
-            Err(error) => self.trouble = self.trouble.take().or(Some(Trouble::of(error))),
-        }
+        let mut found = std::mem::take(&mut self.failures_found);
+        let new = &phase.endings[std::mem::replace(&mut self.endings_judged, phase.endings.len())..];
         // Detecting bodies have frames and addresses of their own: what they come to under `fifo` too is no schedule's doing.
         let anyway = phase.ordinary.as_ref().map(|ending| &ending.outcome);
         let schedules =
             |ending: &&Ending| anyway.is_none_or(|end| *end == Outcome::Deadlock || !end.alike(&ending.outcome));
-        for ending in phase.endings.iter().filter(schedules) {
+        for ending in new.iter().filter(schedules) {
             let Some(harm) = self.baseline.harm(&ending.outcome) else {
                 continue;
             };
@@ -389,7 +414,7 @@ impl<'a> Work<'a> {
             if self.stop() || found.iter().any(|b| b.end().same(&end)) {
                 continue;
             }
-            match judge.as_freed_use(&ending.plan, &harm) {
+            match judge.as_freed_use(&ending.portable, &harm) {
                 Ok(Some(bad)) => {
                     if !bad.is_among(&found) {
                         found.push(bad);
@@ -408,7 +433,8 @@ impl<'a> Work<'a> {
                 });
             }
         }
-        found
+        self.found_ends(&found, phase);
+        self.failures_found = found;
     }
 
     /// The misuses of synchronisation that all runs so far showed, each repeated.
@@ -434,62 +460,6 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// Phase 2 for cycles of waiting; with a budget, for at most a third of what is left of it.
-    fn confirm_cycles(&mut self, cycles: &[WaitingCycle], cases: &mut [CycleCase], phase: &PhaseOne) {
-        let judge = self.judge;
-        let budget = self.options.budget.filter(|_| self.options.runs.is_none());
-        let until = budget.map(|b| self.begun + (self.begun.elapsed() + b.saturating_sub(self.begun.elapsed()) / 3));
-        let stop = self.until(until);
-        let result = confirmation::settle_cycles(judge, cases, self.jobs(), &stop);
-        let tried = |case: &CycleCase| Tried {
-            tries: case.tries,
-            met: case.hits,
-            hits: case.hits,
-            settled: case.settled.is_some(),
-            allowed: self.judge.rules.tries,
-        };
-        let saved = self.store.together(|| {
-            for (cycle, case) in cycles.iter().zip(cases.iter()) {
-                let (program, input) = (self.input.program, self.input.hash());
-                self.store
-                    .save_tried(&cycle.fingerprint, program, input, &tried(case))?;
-            }
-            let shown = self.shown_cycles(cycles, cases, phase);
-            self.found(shown.iter().map(|(finding, _)| finding));
-            self.save_shown(shown)
-        });
-        let trouble = result.err().map(Trouble::of).or(saved.err().map(Trouble::of));
-        self.trouble = self.trouble.take().or(trouble);
-    }
-
-    /// Phase 2. With a budget, and if warnings of the static stage wait, for at most half of what is left of it.
-    fn confirm(
-        &mut self,
-        candidates: &[Candidate],
-        cases: &mut [Case],
-        order: &cause::Order,
-        phase: &PhaseOne,
-        others: bool,
-    ) {
-        let judge = self.judge;
-        let jobs = self.jobs();
-        let budget = self.options.budget.filter(|_| others && self.options.runs.is_none());
-        let until = budget.map(|b| self.begun + (self.begun.elapsed() + b) / 2);
-        let stop = self.until(until);
-        let mut unsaved = None;
-        let mut saved = HashSet::new();
-        let mut keep = |cases: &[Case]| {
-            let mut names = Names::new(&phase.sites);
-            let real = candidates.iter().zip(cases).filter(|(_, case)| case.shown.is_some());
-            self.found(real.map(|(candidate, case)| names.race(candidate, case)));
-            let shown = self.newly_shown(candidates, cases, phase, &mut saved);
-            unsaved = self.save_round(candidates, cases, shown).err().map(Trouble::of);
-        };
-        let result = confirmation::settle(judge, cases, order, jobs, &stop, &self.progress, &mut keep);
-        let trouble = result.err().map(Trouble::of).or(unsaved);
-        self.trouble = self.trouble.take().or(trouble);
-    }
-
     /// How many undirected runs are wanted at most, if so many are usual.
     fn walks(&self, usual: u32) -> u32 {
         let asked = [self.options.runs, self.options.walks].into_iter().flatten();
@@ -497,8 +467,9 @@ impl<'a> Work<'a> {
     }
 
     /// Undirected schedules, where no race harms: what is left then is what only an order of events shows. With a
-    /// budget, for at most a third of what is left of it; of a long one only so much is kept as of a usual one.
-    fn explore(&mut self, cases: &[Case], phase: &PhaseOne) -> Explored {
+    /// budget, for at most two thirds of what is left of it; of a long one only so much is kept as of a usual one.
+    fn explore(&mut self, trials: &Trials, phase: &PhaseOne) -> Explored {
+        let cases = &trials.cases;
         if self.options.extent != Extent::Hunt || self.has_enough() {
             return Explored::default();
         }
@@ -510,17 +481,27 @@ impl<'a> Work<'a> {
         self.progress.phase("exploring", self.stage.runs());
         let judge = self.judge;
         let budget = self.options.budget.filter(|_| self.options.runs.is_none());
-        let kept = |b: Duration| b.saturating_sub(self.begun.elapsed()).min(exploration::USUAL_BUDGET) * 2 / 3;
+        let kept = |b: Duration| b.saturating_sub(self.begun.elapsed()).min(exploration::USUAL_BUDGET) / 3;
         let until = budget.map(|b| self.begun + (b - kept(b)));
         let stage = self.stage;
         let stop = || stage.stopped() || until.is_some_and(|until| Instant::now() >= until);
-        let runs = self.walks(exploration::runs(&self.baseline.run.records, budget));
+        let effort = self.search.effort();
+        let proven = cases
+            .iter()
+            .zip(&trials.order.objects)
+            .filter(|(case, _)| case.shown.is_some());
+        let racy_objects = proven.map(|(_, object)| object).collect::<HashSet<_>>().len() as u32;
+        let allowed = Allowed {
+            undirected: self.walks(exploration::runs(&self.baseline.run.records, budget)),
+            at_accesses: self.walks(2 * effort.runs().saturating_mul(racy_objects)),
+            effort,
+        };
         match exploration::explore(
             judge,
-            &exploration::watched(cases.iter().map(|c| &c.targets)),
+            &exploration::watched(trials.tried().iter().map(|index| &cases[*index].targets)),
             &phase.sites,
             &self.options.earlier.places,
-            runs,
+            allowed,
             self.jobs(),
             &stop,
         ) {
@@ -544,17 +525,11 @@ impl<'a> Work<'a> {
         cases.iter().any(|c| c.harm.is_some()) || known.unwrap_or_default().iter().any(harms)
     }
 
-    /// With a budget, half of what is left.
-    fn minimising_until(&self) -> Option<Instant> {
-        let budget = self.options.budget.filter(|_| self.options.runs.is_none());
-        budget.map(|b| self.begun + (self.begun.elapsed() + b) / 2)
-    }
-
     /// Shrinks the schedules that show something.
     fn minimise(&mut self, cases: &mut [Case], rings: &mut [CycleCase], bad: &mut [BadRun]) {
         self.progress.phase("minimising", self.stage.runs());
         let (stage, baseline) = (self.stage, self.baseline);
-        let until = self.minimising_until();
+        let until = self.after_share(1, 2);
         let minimiser = Minimiser {
             stage,
             runs: 0,
@@ -562,7 +537,13 @@ impl<'a> Work<'a> {
             harm: &|outcome| baseline.harm(outcome),
         };
         let stop = minimiser.stop;
-        let result = minimisation::minimise(minimiser, cases, rings, bad, self.jobs());
+        let result = minimisation::minimise(
+            minimiser,
+            cases,
+            rings,
+            bad,
+            (2 * self.search.effort().runs(), self.jobs()),
+        );
         if stop() && (!bad.is_empty() || cases.iter().any(|case| case.harm.is_some())) {
             self.notices.push(Notice::MinimisationCut);
         }

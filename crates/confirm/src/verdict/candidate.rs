@@ -19,6 +19,8 @@ pub struct Rules {
     /// Stop early by the stated rules: after half the tries once harm is shown; after
     /// [`UNREACHED`] tries in which no target statement was executed.
     pub early: bool,
+    /// Whether the first tries run both orders of a race to look for failures.
+    pub both_orders: bool,
     /// Seed of a candidate's first try; the others follow.
     pub seed: u64,
     /// Probability of a switch at scheduling points that are not targets, in 1/1024.
@@ -46,6 +48,7 @@ impl Rules {
         Rules {
             tries: 20,
             early: true,
+            both_orders: true,
             seed,
             switch: 205,
             postponements: 200,
@@ -55,7 +58,11 @@ impl Rules {
 
     /// The tries in which either order of a meeting is continued without directing: the first third.
     pub fn ordered(&self) -> u32 {
-        self.tries.div_ceil(3)
+        if self.both_orders {
+            self.tries.div_ceil(3).max(2)
+        } else {
+            0
+        }
     }
 
     /// The plan of a case's next try. First comes the schedule in which the pair was seen, if there is one. Every
@@ -162,6 +169,10 @@ pub enum Settled {
     Harmful,
     /// Its statements are never executed.
     Unreached,
+    /// It is proven, and no runs are left to look for a failure that it causes.
+    Proven,
+    /// A hand-off orders it, and the search has tested every edge.
+    HandOff,
 }
 
 /// The meetings of a run that are this pair's.

@@ -239,7 +239,7 @@ impl Judge<'_> {
     }
 
     /// Repeats a run and keeps it if the schedule was the same.
-    fn repeated(&self, plan: &Plan, run: &Run) -> Result<Option<u64>, RunError> {
+    pub(super) fn repeated(&self, plan: &Plan, run: &Run) -> Result<Option<u64>, RunError> {
         let Some(hash) = run.records.schedule_hash() else {
             return Ok(None);
         };

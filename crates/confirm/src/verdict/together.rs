@@ -84,7 +84,7 @@ impl Judge<'_> {
 }
 
 /// The statements of all cases, each side sorted.
-fn joined(cases: &[&mut Case]) -> Targets {
+pub(super) fn joined(cases: &[&mut Case]) -> Targets {
     let side = |of: fn(&Targets) -> &Vec<SiteId>| {
         let mut sites: Vec<SiteId> = cases.iter().flat_map(|c| of(&c.targets)).copied().collect();
         sites.sort_unstable();

@@ -110,6 +110,11 @@ impl Explorer<'_> {
         let run = stage.run(&plan).ok()?;
         self.runs += 1;
         let outcome = Outcome::of(&run);
-        (outcome == Outcome::Hang).then_some(Ending { plan, run, outcome })
+        (outcome == Outcome::Hang).then_some(Ending {
+            portable: plan.clone(),
+            plan,
+            run,
+            outcome,
+        })
     }
 }

@@ -12,7 +12,6 @@ use crate::predict::phase_one::PhaseOne;
 use crate::program::explored_input::changed;
 use crate::program::known_code;
 use crate::program::site_index::SiteIndex;
-use crate::search::policies;
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::records::Records;
 use deadheat_confirm::{BadEnd, End, Isolation, Outcome, Program, Run, RunError, Stage};
@@ -116,8 +115,7 @@ impl Runner<'_> {
         };
         let mut phase = PhaseOne::of(self.sites.clone());
         let yields = Rules::new(self.options.seed).plan.hang_yields / SUSPECTED_HANG;
-        let policy = policies::next_detecting(&phase, self.options.seed, self.options.switch);
-        let looked = phase.look(&stage, policy, yields);
+        let looked = phase.look(&stage, yields);
         (stage.runs(), looked.map(|()| phase))
     }
 }

@@ -70,7 +70,7 @@ impl Work<'_> {
             return Some(AlwaysBad::Crash(bad));
         };
         let stage = self.stage;
-        let until = self.minimising_until();
+        let until = self.after_share(1, 2);
         let minimiser = Minimiser {
             stage,
             runs: 0,

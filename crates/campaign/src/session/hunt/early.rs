@@ -2,7 +2,7 @@
 //! ones. Many failures show here, and phase 1 takes longest. After the second schedule this goes on only while no run has
 //! failed and schedules add candidates.
 
-use super::{PHASE_ONE, Work};
+use super::Work;
 use crate::findings::describe::Names;
 use crate::predict::candidate::Candidate;
 use crate::predict::cause;
@@ -17,6 +17,8 @@ use std::collections::HashSet;
 use std::ops::Range;
 use std::time::Instant;
 
+/// Early runs are made in the first 1/N of the budget.
+const BUDGET_DIVISOR: u32 = 10;
 /// Schedules after which phase 1 waits for early runs.
 const LOOKS: u32 = 2;
 /// Most directed runs after the first, the second, and each further schedule.
@@ -46,11 +48,11 @@ pub(super) struct Early {
 }
 
 impl Work<'_> {
-    /// Makes the early runs; with a budget, in half of phase 1's share of it.
+    /// Makes the early runs; with a budget, only at its beginning.
     pub(super) fn try_early(&mut self, phase: &PhaseOne) {
         let found = std::mem::replace(&mut self.early.found, phase.candidates.len());
         let begins = phase.schedules <= LOOKS;
-        if !begins && (found == phase.candidates.len() || self.first_failure().is_some()) {
+        if !self.search.is_short() || !begins && (found == phase.candidates.len() || self.first_failure().is_some()) {
             return;
         }
         // Of what an earlier hunt laid to a pair other runs would tell once more.
@@ -58,7 +60,9 @@ impl Work<'_> {
             return;
         }
         let mut candidates = phase.candidates.clone().in_order();
-        candidates.retain(|c| !self.options.earlier.has(c));
+        let ordered = candidates.iter().filter(|c| c.is_ordered).count();
+        let tries_ordered = self.search.effort().affords(ordered * DIRECTED[0]);
+        candidates.retain(|c| (tries_ordered || !c.is_ordered) && !self.options.earlier.has(c));
         self.suppress(&mut candidates, &mut Vec::new(), phase);
         if let Err(error) = self.early_runs(&candidates, phase) {
             self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
@@ -68,7 +72,7 @@ impl Work<'_> {
     fn early_runs(&mut self, candidates: &[Candidate], phase: &PhaseOne) -> Result<(), RunError> {
         let judge = self.judge;
         let budget = self.options.budget.filter(|_| self.options.runs.is_none());
-        let until = budget.map(|b| self.begun + b / PHASE_ONE / 2);
+        let until = budget.map(|b| self.begun + b / BUDGET_DIVISOR);
         let stage = self.stage;
         let stop = || stage.stopped() || until.is_some_and(|until| Instant::now() >= until);
         let order = cause::order(candidates, &phase.sites);
@@ -97,7 +101,7 @@ impl Work<'_> {
     /// The numbers of so many further early runs, as far as they are wanted.
     fn early_numbers(&mut self, many: usize) -> Range<u32> {
         let from = self.early.made;
-        self.early.made = self.walks(from + many as u32);
+        self.early.made = self.walks(self.search.effort().at_most(from + many as u32)).max(from);
         from..self.early.made
     }
 

@@ -9,12 +9,13 @@ use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
 use crate::store::token::Token;
 use crate::store::{Execution, StoreError};
-use deadheat_confirm::candidate::{BadRun, Shown};
+use deadheat_confirm::candidate::{BadRun, Settled, Shown};
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use deadheat_report::Trouble;
+use deadheat_report::completeness::QUIET_SCHEDULES;
 use deadheat_report::completeness::Search;
 use deadheat_report::finding::{self, AtomicityCandidate, Finding, Report, Stats};
 use deadheat_report::notice::{BaselineNotice, Limit};
@@ -172,7 +173,12 @@ impl Work<'_> {
             sites: phase.sites.clone(),
             assigned: tried.map(|(c, _)| (c.fingerprint(), c.precise)).collect(),
             barren: phase.barren,
-            places: judged.tried.clone(),
+            places: judged
+                .tried
+                .iter()
+                .copied()
+                .chain(self.search.frontier().tested())
+                .collect(),
             left_out: std::mem::take(&mut self.left_out),
         }
     }
@@ -301,8 +307,8 @@ impl Work<'_> {
         let settled =
             cases().filter(|c| c.settled.is_some()).count() + rings.iter().filter(|c| c.settled.is_some()).count();
         let candidates = cases().count() + rings.len();
-        let looked = phase.done(true) || self.baseline.has_one_schedule();
-        let done = settled == candidates && (looked || self.options.extent != Extent::Hunt);
+        let done = settled == candidates && self.has_searched(phase);
+        let hand_offs = cases().filter(|c| c.settled == Some(Settled::HandOff)).count();
         let stopped = match () {
             () if self.interrupted() => Some(Stop::Interrupted),
             () if self.trouble.is_some() => self.trouble.clone().map(Stop::Trouble),
@@ -318,7 +324,7 @@ impl Work<'_> {
             candidates: candidates as u32,
             causes: self.causes as u32,
             settled: settled as u32,
-            untried: cases().filter(|c| c.tries == 0).count() as u32,
+            untried: cases().filter(|c| c.tries == 0 && c.settled.is_none()).count() as u32,
             inconclusive: phase.inconclusive
                 + judged.inconclusive
                 + cases().map(|c| c.inconclusive).sum::<u32>()
@@ -335,7 +341,8 @@ impl Work<'_> {
             harmless: self.harmless(judged, phase),
             search: Search {
                 quiet_schedules: phase.barren,
-                ..Search::default()
+                hand_offs: hand_offs as u32,
+                ..self.search.frontier().coverage()
             },
             ..Stats::default()
         };
@@ -355,7 +362,8 @@ impl Work<'_> {
             .iter()
             .filter(|case| case.settled.is_none() && case.shown.is_none());
         let untried = (pairs.count() + rings.count()) as u32;
-        let quiet = phase.done(false) || self.baseline.has_one_schedule();
+        let quiet = phase.barren >= QUIET_SCHEDULES || self.baseline.has_one_schedule();
+        let untested = self.search.frontier().untested().count() as u32;
         let reasons = [
             (untried > 0, Remaining::UntriedCandidates { count: untried }),
             (
@@ -364,6 +372,7 @@ impl Work<'_> {
                     count: stats.inconclusive,
                 },
             ),
+            (untested > 0, Remaining::UntestedEdges { count: untested }),
             (!quiet, Remaining::NotQuiet { quiet: phase.barren }),
             (phase.limits.cut_detection(), Remaining::DetectionLimit),
             (self.interrupted(), Remaining::Interrupted),

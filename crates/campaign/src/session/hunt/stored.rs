@@ -86,6 +86,9 @@ impl Work<'_> {
 
     /// The case of a cycle, going on from what the store knows of it.
     pub(super) fn cycle_case(&self, cycle: &WaitingCycle) -> CycleCase {
+        if let Some(case) = self.rings.get(&cycle.fingerprint) {
+            return case.clone();
+        }
         let mut case = CycleCase::new(cycle.places.clone());
         let known = self
             .store
@@ -109,8 +112,9 @@ impl Work<'_> {
 
     /// The case of a candidate, going on from what the store knows of it.
     pub(super) fn case(&self, candidate: &Candidate, phase: &PhaseOne) -> Case {
-        if let Some(case) = self.first_proof.case_of(candidate) {
-            return case;
+        let print = candidate.fingerprint();
+        if let Some(case) = self.cases.get(&print) {
+            return case.clone();
         }
         let mut targets = candidate.targets.clone();
         targets.unordered = unordered_proves(&self.baseline.opaque_libraries, &phase.sites);
@@ -118,7 +122,6 @@ impl Work<'_> {
         if candidate.precise {
             case.seen = candidate.context.schedule.clone();
         }
-        let print = candidate.fingerprint();
         let known = self
             .store
             .tried(&print, self.input.program, self.input.hash())
@@ -147,7 +150,7 @@ impl Work<'_> {
         shown: Vec<Found>,
     ) -> Result<(), StoreError> {
         self.store.together(|| {
-            for (candidate, case) in candidates.iter().zip(cases) {
+            for (candidate, case) in candidates.iter().zip(cases).filter(|(_, case)| case.tries > 0) {
                 let tried = Tried {
                     tries: case.tries,
                     met: case.met,

@@ -270,6 +270,7 @@ fn order(count: usize, exact: bool) -> Order {
     let size = count.div_ceil(ALONE).clamp(1, MOST_TOGETHER);
     let rest: Vec<usize> = (alone..count).collect();
     Order {
+        objects: Vec::new(),
         alone: (0..alone).collect(),
         together: rest.chunks(size).map(<[usize]>::to_vec).collect(),
         causes: (0..count).collect(),

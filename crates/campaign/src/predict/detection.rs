@@ -1,0 +1,159 @@
+//! The runs of detection under one schedule.
+//!
+//! A pass takes one run to find the granules with a suspicious pair and, if there are any, a second run of the same
+//! schedule to find the statements. The hybrid pass ignores the order of critical sections, so it also lists every
+//! object that is handed from thread to thread under a lock. The reads-from pass leaves those out. It is the cheaper
+//! one for programs with such hand-offs, because it rarely needs its second run.
+
+use deadheat_confirm::{Outcome, Records, Run, RunError, Stage};
+use deadheat_model::search::{Prefix, Reversals};
+use deadheat_wire::plan::{Base, Mode, Plan, Policy, Scheduling, Search};
+use std::collections::HashSet;
+
+/// Flagged granules per signature.
+const PER_SIGNATURE: u32 = 256;
+
+/// Which passes a schedule gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Passes {
+    /// The hybrid pass alone.
+    Hybrid,
+    /// The hybrid pass, and the reads-from pass if there are pairs for it to rank.
+    Ranked,
+    /// The reads-from pass alone.
+    ReadsFrom,
+}
+
+/// A run that listed pairs of statements.
+#[derive(Debug)]
+pub struct Listing {
+    /// The run.
+    pub run: Run,
+    /// Whether it was of the reads-from pass.
+    pub follows_reads: bool,
+}
+
+/// The runs under one schedule.
+#[derive(Debug)]
+pub struct Detection {
+    /// The plan of the first run.
+    pub plan: Plan,
+    /// The first run.
+    pub first: Run,
+    /// Gives a run in any mode the schedule of the first.
+    pub schedule: Scheduling,
+    /// The runs that listed pairs.
+    pub listings: Vec<Listing>,
+    /// The first run of the reads-from pass, if that was a second pass.
+    pub ranking: Option<Run>,
+}
+
+/// The plan of a first run with this policy. [`Detection::run`] sets the mode.
+pub fn plan(policy: Policy) -> Plan {
+    Plan::new(granules_mode(false), policy)
+}
+
+fn granules_mode(follows_reads: bool) -> Mode {
+    let per_signature = PER_SIGNATURE;
+    match follows_reads {
+        true => Mode::ReadsFromGranules { per_signature },
+        false => Mode::Granules { per_signature },
+    }
+}
+
+impl Detection {
+    /// Makes the runs. A pass that flags only `examined` granules has no second run.
+    pub fn run(stage: &Stage, plan: Plan, passes: Passes, examined: &HashSet<u64>) -> Result<Detection, RunError> {
+        let follows_reads = passes == Passes::ReadsFrom;
+        let plan = Plan {
+            mode: granules_mode(follows_reads),
+            ..plan
+        };
+        let first = stage.run(&plan)?;
+        let mut detection = Detection {
+            schedule: recorded_schedule(&plan, &first.records),
+            plan,
+            first,
+            listings: Vec::new(),
+            ranking: None,
+        };
+        let listing = detection.list(stage, &detection.first, follows_reads, examined)?;
+        let has_ordered = |listing: &Listing| listing.run.records.pairs.iter().any(|pair| !pair.precise);
+        let needs_ranking = passes == Passes::Ranked && listing.as_ref().is_some_and(has_ordered);
+        detection.listings.extend(listing);
+        if needs_ranking {
+            let ranking = detection.repeat(stage, granules_mode(true))?;
+            let listing = detection.list(stage, &ranking, true, examined)?;
+            detection.listings.extend(listing);
+            detection.ranking = Some(ranking);
+        }
+        Ok(detection)
+    }
+
+    /// All runs.
+    pub fn runs(&self) -> impl Iterator<Item = &Run> {
+        let listings = self.listings.iter().map(|listing| &listing.run);
+        [&self.first].into_iter().chain(&self.ranking).chain(listings)
+    }
+
+    /// The plan of a run in another mode with the same schedule.
+    pub fn plan_in(&self, mode: Mode) -> Plan {
+        Plan {
+            mode,
+            policy: self.schedule.policy.clone(),
+            ..self.plan.clone()
+        }
+    }
+
+    fn repeat(&self, stage: &Stage, mode: Mode) -> Result<Run, RunError> {
+        let plan = self.plan_in(mode);
+        let run = stage.run(&plan)?;
+        // Another schedule may put the heap's blocks elsewhere. The first run's own policy is the second way to repeat it.
+        let same = run.records.schedule_hash() == self.first.records.schedule_hash();
+        if same || plan.policy == self.plan.policy || stage.has_client() || Outcome::of(&run).inconclusive() {
+            return Ok(run);
+        }
+        let policy = self.plan.policy.clone();
+        stage.run(&Plan { policy, ..plan })
+    }
+
+    fn list(
+        &self,
+        stage: &Stage,
+        flagging: &Run,
+        follows_reads: bool,
+        examined: &HashSet<u64>,
+    ) -> Result<Option<Listing>, RunError> {
+        let found = flagging.records.granules.clone().unwrap_or_default();
+        if found.addresses.iter().all(|granule| examined.contains(granule)) {
+            return Ok(None);
+        }
+        let (granules, lock_words) = (found.addresses, found.lock_words);
+        let mode = match follows_reads {
+            true => Mode::ReadsFromStatements { granules, lock_words },
+            false => Mode::Statements { granules, lock_words },
+        };
+        let run = self.repeat(stage, mode)?;
+        Ok(Some(Listing { run, follows_reads }))
+    }
+}
+
+/// The time slices that a run recorded, as a policy. A run that recorded none is repeated by its own policy.
+fn recorded_schedule(plan: &Plan, records: &Records) -> Scheduling {
+    if records.searches.is_empty() || records.searches.iter().any(|observed| observed.truncated) {
+        return plan.scheduling();
+    }
+    let prefixes = records.searches.iter().map(|observed| {
+        let slices = observed.slices.clone();
+        (records.name(observed.process), Prefix { slices, reverse: None })
+    });
+    let search = Search {
+        base: Base::Fifo,
+        prefixes: prefixes.collect(),
+        reversals: Reversals::default(),
+    };
+    Scheduling {
+        policy: Policy::Search(Box::new(search)),
+        ..plan.scheduling()
+    }
+}

@@ -1,0 +1,170 @@
+//! The search with detection on, and its stopping rule.
+//!
+//! The search is finished when every edge is tested and the last [`QUIET_SCHEDULES`] schedules showed no new edge,
+//! candidate, lock cycle or failure. Schedules run in batches whose size does not depend on the number of jobs, and
+//! their results are taken in in order, so the search is the same with any number of jobs.
+
+use super::effort::Effort;
+use super::frontier::Frontier;
+use super::schedules::{FIXED, Schedule, Schedules};
+use crate::predict::detection::{Detection, Passes};
+use crate::predict::phase_one::PhaseOne;
+use crate::prove::confirmation::in_parallel;
+use deadheat_confirm::RunError;
+use deadheat_confirm::judge::Judge;
+use deadheat_report::completeness::QUIET_SCHEDULES;
+use std::collections::{BTreeSet, HashSet};
+use std::time::Duration;
+
+/// Schedules of a batch, when runs are short and when they are not. A batch cannot use what its own runs show.
+const BATCH: [u32; 2] = [8, 2];
+/// Runs are short if an optional step gets this many.
+const SHORT: u32 = 32;
+/// The search gives up after this many runs that a limit stopped.
+const MAX_STOPPED: u32 = 3;
+
+/// What bounds a search.
+#[derive(Clone, Copy, Debug)]
+pub struct Bounds {
+    /// The effort does not depend on the price of a run.
+    pub full_effort: bool,
+    /// The user's maximum of runs that no verdict needs.
+    pub optional_runs: u32,
+    /// Quiet schedules after which the search ends, at least [`QUIET_SCHEDULES`].
+    pub quiet: u32,
+}
+
+impl Default for Bounds {
+    fn default() -> Bounds {
+        Bounds {
+            full_effort: true,
+            optional_runs: u32::MAX,
+            quiet: QUIET_SCHEDULES,
+        }
+    }
+}
+
+/// See the module.
+#[derive(Debug)]
+pub struct Detecting {
+    schedules: Schedules,
+    bounds: Bounds,
+    /// The shortest time of a fixed schedule's first run, and of any run.
+    price: (Duration, Duration),
+    /// Granules on which a race is proven. Long runs are not repeated to list further statements on them.
+    examined: HashSet<u64>,
+}
+
+impl Detecting {
+    /// A search that has made no run. Edges at the `tested` locations are not tested again.
+    pub fn new(judge: Judge<'_>, bounds: Bounds, tested: BTreeSet<u64>) -> Detecting {
+        let (rules, baseline) = (judge.rules, &judge.baseline.run);
+        Detecting {
+            schedules: Schedules::new(
+                Frontier::after(tested),
+                rules.seed,
+                rules.switch,
+                &baseline.records,
+                false,
+            ),
+            bounds,
+            price: (Duration::MAX, baseline.elapsed),
+            examined: HashSet::new(),
+        }
+    }
+
+    /// The edges seen so far.
+    pub fn frontier(&self) -> &Frontier {
+        &self.schedules.frontier
+    }
+
+    /// What the steps that run without detection can afford.
+    pub fn effort(&self) -> Effort {
+        self.effort_at(self.price.1)
+    }
+
+    fn effort_at(&self, price: Duration) -> Effort {
+        match self.bounds.full_effort {
+            true => Effort::Full,
+            false => Effort::at(price),
+        }
+    }
+
+    /// Whether runs of detection are cheap.
+    pub fn is_short(&self) -> bool {
+        self.effort_at(self.price.0).runs() >= SHORT
+    }
+
+    /// Runs that may test a single edge or pair.
+    fn single(&self) -> u32 {
+        self.effort_at(self.price.0).runs().min(self.bounds.optional_runs)
+    }
+
+    /// Whether further schedules can add nothing that the stopping rule asks for.
+    pub fn is_finished(&self, phase: &PhaseOne) -> bool {
+        let converged = !self.schedules.has_tests(self.single()) && phase.barren >= self.bounds.quiet;
+        converged || phase.inconclusive >= MAX_STOPPED
+    }
+
+    /// Whether every edge is tested and enough schedules in a row showed nothing new.
+    pub fn has_tested_all(&self, phase: &PhaseOne) -> bool {
+        self.frontier().untested().next().is_none() && phase.barren >= QUIET_SCHEDULES
+    }
+
+    /// A race on this granule is proven.
+    pub fn proven_at(&mut self, granule: u64) {
+        if !self.is_short() {
+            self.examined.insert(granule);
+        }
+    }
+
+    /// Runs the first schedule without ranking its candidates.
+    pub fn detect_once(&mut self, judge: Judge<'_>, phase: &mut PhaseOne) -> Result<(), RunError> {
+        self.run(judge, phase, 1, Passes::Hybrid, 1)
+    }
+
+    /// Runs the next batch of schedules.
+    pub fn advance(&mut self, judge: Judge<'_>, phase: &mut PhaseOne, jobs: usize) -> Result<(), RunError> {
+        let made = self.schedules.made();
+        let batch = BATCH[usize::from(!self.is_short())];
+        let size = match () {
+            () if made < FIXED => 1,
+            () if self.schedules.has_tests(self.single()) => batch,
+            () => self.bounds.quiet.saturating_sub(phase.barren).clamp(1, batch),
+        };
+        // Once hand-offs are listed, further lists of them are only worth their price in short runs.
+        let lists = !phase.candidates.has_ordered() || made < FIXED && self.is_short();
+        let passes = if lists { Passes::Ranked } else { Passes::ReadsFrom };
+        self.run(judge, phase, size, passes, jobs)
+    }
+
+    fn run(
+        &mut self,
+        judge: Judge<'_>,
+        phase: &mut PhaseOne,
+        size: u32,
+        passes: Passes,
+        jobs: usize,
+    ) -> Result<(), RunError> {
+        let (single, plan) = (self.single(), phase.plan(judge.rules.plan.hang_yields));
+        let mut batch: Vec<(Schedule, Option<Detection>)> =
+            (0..size).map(|_| (self.schedules.next(single), None)).collect();
+        // A batch that has begun is finished unless the hunt itself ends: the frontier waits for its tests.
+        let halt = || judge.stage.stopped();
+        let examined = &self.examined;
+        in_parallel(batch.iter_mut().collect(), jobs, &halt, &|(schedule, result), _| {
+            *result = Some(Detection::run(judge.stage, schedule.apply(&plan), passes, examined)?);
+            Ok(())
+        })?;
+        for (schedule, detection) in batch {
+            let Some(detection) = detection else { continue };
+            if self.schedules.made() <= FIXED {
+                let elapsed = detection.first.elapsed;
+                self.price = (self.price.0.min(elapsed), self.price.1.min(elapsed));
+            }
+            let new_edges = self.schedules.observe(&schedule, &detection.first.records);
+            phase.take_in(judge.stage, detection, new_edges)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,90 @@
+//! How many runs the optional steps of a hunt get, by the price of a run.
+//!
+//! A complete hunt must test every edge and try every candidate, whatever that costs. The further steps (testing edges
+//! one by one, trying candidates that a hand-off orders, random schedules, looking for the failures of a proven race,
+//! minimisation) each get the runs that fit into about [`ALLOWANCE`]. The price is the shortest time of several runs
+//! and the result is rounded to a power of two, so that timing noise rarely changes it.
+
+use std::time::Duration;
+
+/// The time that one optional step may take.
+const ALLOWANCE: Duration = Duration::from_millis(500);
+/// The runs of a step for the shortest programs.
+const MAX_RUNS: u32 = 256;
+/// Directed tries of a candidate, however long they take.
+const MIN_TRIES: u32 = 3;
+/// Runs in which one try takes both orders of a race.
+const RUNS_PER_ORDER_TRY: u32 = 8;
+
+/// What a hunt can afford.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effort {
+    /// This many runs for each optional step.
+    Limited(u32),
+    /// The user asked for a number of runs or gave a long budget: only those limit the steps.
+    Full,
+}
+
+impl Effort {
+    /// The effort for runs that take `price` each.
+    pub fn at(price: Duration) -> Effort {
+        let runs = (ALLOWANCE.as_micros() / price.as_micros().max(1)).clamp(1, MAX_RUNS.into());
+        Effort::Limited(1 << runs.ilog2())
+    }
+
+    /// Whether the price of a run limits nothing.
+    pub fn is_full(self) -> bool {
+        self == Effort::Full
+    }
+
+    /// The runs of one optional step.
+    pub fn runs(self) -> u32 {
+        match self {
+            Effort::Limited(runs) => runs,
+            Effort::Full => MAX_RUNS,
+        }
+    }
+
+    /// `wanted` runs, or as many as a step may have. The shortest programs get all.
+    pub fn at_most(self, wanted: u32) -> u32 {
+        match self {
+            Effort::Limited(runs) if runs < MAX_RUNS => wanted.min(runs),
+            _ => wanted,
+        }
+    }
+
+    /// Directed tries of a candidate, of the `usual` number.
+    pub fn tries(self, usual: u32) -> u32 {
+        (self.runs() / 2).max(MIN_TRIES).min(usual)
+    }
+
+    /// How many proven races on one object are run in both orders to look for failures; 0 if that takes too long.
+    pub fn races_per_object(self) -> usize {
+        match self {
+            Effort::Limited(runs) => (2 * runs / RUNS_PER_ORDER_TRY) as usize,
+            Effort::Full => usize::MAX,
+        }
+    }
+
+    /// Whether this many more runs fit into one step.
+    pub fn affords(self, runs: usize) -> bool {
+        self.is_full() || runs <= self.runs() as usize
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn longer_runs_are_fewer_but_every_candidate_is_tried() {
+        let at = |millis| Effort::at(Duration::from_millis(millis));
+        assert_eq!(
+            [0, 1, 10, 100, 60_000].map(|price| at(price).runs()),
+            [256, 256, 32, 4, 1]
+        );
+        assert_eq!([1, 30, 60_000].map(|price| at(price).tries(20)), [20, 8, 3]);
+        assert_eq!(at(60_000).tries(1), 1, "never more than the user asked for");
+        assert_eq!([at(1), at(10), Effort::Full].map(|e| e.at_most(800)), [800, 32, 800]);
+    }
+}

@@ -1,0 +1,249 @@
+//! The edges that runs have shown, and the run that tests the next one.
+//!
+//! Edges are counted by the location of their source. Such an edge is tested by pausing a thread there for as long as
+//! other threads can run. If one of them reaches the object first, the edge was *reversed*; if not, it is *forced*.
+//! A test follows the schedule that showed the edge up to that point, so it reaches the edge however rare that schedule
+//! is, and then pauses at later occurrences too. One run can carry the tests of all untested edges.
+//!
+//! Each pair of a source and a target location also gets a test of its own while runs are cheap: the thread is paused
+//! just until the target has executed. That interleaves the two threads as closely as possible.
+
+use deadheat_model::search::{Edge, Observed, PauseLength, Prefix, Slice};
+use deadheat_report::completeness;
+use deadheat_wire::plan::ProcessName;
+use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
+use std::sync::Arc;
+
+/// Runs that may fail to reach an edge before it is left untested.
+const MAX_ATTEMPTS: u32 = 3;
+/// Pairs of locations that wait for their own test.
+const MAX_PAIRS: usize = 4096;
+
+/// The time slices of each process of a run.
+type Schedule = Arc<[(ProcessName, Vec<Slice>)]>;
+
+/// An edge in the run that showed it.
+#[derive(Clone, Debug)]
+struct Witness {
+    schedule: Schedule,
+    process: ProcessName,
+    edge: Edge,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Status {
+    Untested,
+    Forced,
+    Reversed,
+}
+
+#[derive(Debug)]
+struct Source {
+    status: Status,
+    /// The latest sighting, while the edge is untested.
+    witness: Option<Witness>,
+    attempts: u32,
+}
+
+/// The part of a run's plan that tests edges.
+#[derive(Clone, Debug, Default)]
+pub struct Test {
+    /// The schedule up to the first pause.
+    pub prefixes: Vec<(ProcessName, Prefix)>,
+    /// Where threads are paused after that, ascending.
+    pub sources: Vec<u64>,
+    /// For how long.
+    pub length: PauseLength,
+}
+
+/// See the module.
+#[derive(Debug, Default)]
+pub struct Frontier {
+    sources: BTreeMap<u64, Source>,
+    /// Sources that have no test under way, oldest first; some may have been tested meanwhile.
+    queue: VecDeque<u64>,
+    seen_pairs: HashSet<(u64, u64)>,
+    /// By occurrences and age. Rare edges come first: frequent ones are mostly bookkeeping, and random schedules
+    /// reverse them anyway.
+    pairs: BTreeMap<(u64, usize), Witness>,
+    /// Sources that hunts with other inputs have tested.
+    tested_earlier: BTreeSet<u64>,
+    occurrences: u64,
+    occurrences_tested: u64,
+}
+
+impl Frontier {
+    /// A frontier that ignores these locations.
+    pub fn after(tested_earlier: BTreeSet<u64>) -> Frontier {
+        Frontier {
+            tested_earlier,
+            ..Frontier::default()
+        }
+    }
+
+    /// Takes in what the processes of a run observed during `test`. Returns the number of new edges.
+    pub fn observe(&mut self, test: &Test, processes: &[(ProcessName, &Observed)]) -> usize {
+        let schedule = processes
+            .iter()
+            .map(|(name, observed)| (*name, observed.slices.clone()));
+        let schedule: Schedule = schedule.collect();
+        let known = self.sources.len();
+        for (process, observed) in processes {
+            for edge in &observed.edges {
+                let witness = Witness {
+                    schedule: schedule.clone(),
+                    process: *process,
+                    edge: *edge,
+                };
+                self.add(witness, observed);
+            }
+            for source in &observed.sources {
+                self.occurrences += source.occurrences;
+                self.occurrences_tested += source.reversed + source.forced;
+                // A short pause does not show how far the other threads can go, so it is no full test.
+                let full = test.length == PauseLength::Longest;
+                if source.reversed > 0 && (full || self.status(source.location) == Some(Status::Forced)) {
+                    self.resolve(source.location, Status::Reversed);
+                } else if source.forced > 0 {
+                    self.resolve(source.location, Status::Forced);
+                }
+            }
+        }
+        let first = test.prefixes.iter().find_map(|(_, prefix)| prefix.reverse);
+        if let Some(edge) = first.filter(|_| test.length == PauseLength::Longest) {
+            match processes.iter().any(|(_, observed)| observed.reached) {
+                true => self.resolve(edge.source.location, Status::Forced),
+                false => self.queue.push_back(edge.source.location),
+            }
+        }
+        self.sources.len() - known
+    }
+
+    fn add(&mut self, witness: Witness, observed: &Observed) {
+        let location = witness.edge.source.location;
+        if self.tested_earlier.contains(&location) {
+            return;
+        }
+        let recorded = (witness.edge.source.slice as usize) < observed.slices.len();
+        let source = self.sources.entry(location).or_insert_with(|| {
+            self.queue.push_back(location);
+            Source {
+                status: Status::Untested,
+                witness: None,
+                attempts: 0,
+            }
+        });
+        if recorded && source.status == Status::Untested && source.witness.is_none() {
+            source.witness = Some(witness.clone());
+        }
+        if recorded && self.pairs.len() < MAX_PAIRS && self.seen_pairs.insert((location, witness.edge.target)) {
+            let at = observed
+                .sources
+                .binary_search_by_key(&location, |source| source.location);
+            let occurrences = at.map_or(0, |at| observed.sources[at].occurrences);
+            self.pairs.insert((occurrences, self.seen_pairs.len()), witness);
+        }
+    }
+
+    fn status(&self, location: u64) -> Option<Status> {
+        self.sources.get(&location).map(|source| source.status)
+    }
+
+    fn resolve(&mut self, location: u64, status: Status) {
+        if let Some(source) = self.sources.get_mut(&location) {
+            (source.status, source.witness) = (source.status.max(status), None);
+        }
+    }
+
+    fn is_open(&self, location: u64) -> bool {
+        let source = self.sources.get(&location);
+        source.is_some_and(|source| source.status == Status::Untested && source.attempts < MAX_ATTEMPTS)
+    }
+
+    /// The number of untested edges that further runs can test.
+    pub fn open(&self) -> usize {
+        self.queue.iter().filter(|location| self.is_open(**location)).count()
+    }
+
+    /// Whether some pair of locations has not had its own test.
+    pub fn has_pairs(&self) -> bool {
+        !self.pairs.is_empty()
+    }
+
+    /// The test of the oldest untested edge; with `all`, of the other untested ones too.
+    pub fn test_source(&mut self, all: bool) -> Option<Test> {
+        let location = loop {
+            let location = self.queue.pop_front()?;
+            if self.is_open(location) {
+                break location;
+            }
+        };
+        let source = self.sources.get_mut(&location)?;
+        source.attempts += 1;
+        let witness = source.witness.take();
+        if witness.is_none() {
+            self.queue.push_back(location);
+        }
+        Some(Test {
+            prefixes: witness.map(|witness| witness.prefixes()).unwrap_or_default(),
+            sources: if all { self.untested().collect() } else { vec![location] },
+            length: PauseLength::Longest,
+        })
+    }
+
+    /// The test of the next pair of locations.
+    pub fn test_pair(&mut self) -> Option<Test> {
+        let (_, witness) = self.pairs.pop_first()?;
+        Some(Test {
+            prefixes: witness.prefixes(),
+            sources: Vec::new(),
+            length: PauseLength::Shortest,
+        })
+    }
+
+    /// The locations of all edges, ascending.
+    pub fn locations(&self) -> impl Iterator<Item = u64> {
+        self.sources.keys().copied()
+    }
+
+    /// The locations of the edges that are neither reversed nor forced, ascending.
+    pub fn untested(&self) -> impl Iterator<Item = u64> {
+        self.with_status(|status| status == Status::Untested)
+    }
+
+    /// The locations of the others.
+    pub fn tested(&self) -> impl Iterator<Item = u64> {
+        self.with_status(|status| status != Status::Untested)
+    }
+
+    fn with_status(&self, wanted: impl Fn(Status) -> bool) -> impl Iterator<Item = u64> {
+        let sources = self.sources.iter().filter(move |(_, source)| wanted(source.status));
+        sources.map(|(location, _)| *location)
+    }
+
+    /// The figures for the report.
+    pub fn coverage(&self) -> completeness::Search {
+        let count = |status| self.with_status(|found| found == status).count() as u32;
+        completeness::Search {
+            edges: self.sources.len() as u32,
+            edges_reversed: count(Status::Reversed),
+            edges_forced: count(Status::Forced),
+            occurrences: self.occurrences,
+            occurrences_tested: self.occurrences_tested,
+            ..completeness::Search::default()
+        }
+    }
+}
+
+impl Witness {
+    /// The schedule up to the edge's source. Other processes follow theirs for as long as they can.
+    fn prefixes(&self) -> Vec<(ProcessName, Prefix)> {
+        let prefix = |(process, slices): &(ProcessName, Vec<Slice>)| {
+            let reverse = (*process == self.process).then_some(self.edge);
+            let length = reverse.map_or(slices.len(), |edge| edge.source.slice as usize + 1);
+            let slices = slices.iter().take(length).copied().collect();
+            (*process, Prefix { slices, reverse })
+        };
+        self.schedule.iter().map(prefix).collect()
+    }
+}

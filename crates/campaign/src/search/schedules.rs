@@ -1,0 +1,180 @@
+//! The sequence of schedules of one search.
+//!
+//! Four fixed schedules come first: oldest thread first, newest thread first, short time slices, and all threads at
+//! their first lock together. Then untested edges are tested, then pairs of locations while runs are cheap, and then
+//! random schedules fill the time until nothing new appears. Every second random schedule pauses at known edges, which
+//! samples further occurrences and combinations of them.
+
+use super::frontier::{Frontier, Test};
+use super::policies::Policies;
+use deadheat_confirm::Records;
+use deadheat_model::search::{Observed, PauseLength, Reversals};
+use deadheat_schedule::Rng;
+use deadheat_wire::plan::{Base, Plan, Policy, ProcessName, Search};
+
+/// The number of fixed schedules.
+pub const FIXED: u32 = 4;
+/// Scheduling points of a short time slice: enough for both parts of a compare-exchange loop.
+const SHORT_SLICE: u64 = 2;
+/// Switches that a schedule should not exceed by much. Each costs a refill of the processor's caches.
+const MAX_SWITCHES: u64 = 10_000;
+/// Stack frames that tell locations apart. Unoptimised code reaches a lock through up to five frames of wrappers.
+const FRAMES: u8 = 8;
+/// The same in runs with more than [`MAX_SWITCHES`] scheduling points, where callers are too many to test each.
+const FRAMES_IN_LONG_RUNS: u8 = 3;
+/// Random schedules switch with these multiples of the requested probability in turn, in tenths.
+const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
+/// A random schedule pauses at one in this many edges.
+const SAMPLED_EDGES: u64 = 4;
+
+/// A schedule to run.
+#[derive(Clone, Debug)]
+pub struct Schedule {
+    base: Base,
+    test: Test,
+    reversals: Reversals,
+    quantum: Option<u32>,
+}
+
+impl Schedule {
+    /// `plan` with this schedule.
+    pub fn apply(&self, plan: &Plan) -> Plan {
+        let search = Search {
+            base: self.base.clone(),
+            prefixes: self.test.prefixes.clone(),
+            reversals: self.reversals.clone(),
+        };
+        Plan {
+            policy: Policy::Search(Box::new(search)),
+            quantum: self.quantum.unwrap_or(plan.quantum),
+            ..plan.clone()
+        }
+    }
+}
+
+/// See the module.
+#[derive(Debug)]
+pub struct Schedules {
+    /// The edges seen so far.
+    pub frontier: Frontier,
+    policies: Policies,
+    switch: u32,
+    rng: Rng,
+    /// Everything of a run's reversals that does not change.
+    reversals: Reversals,
+    made: u32,
+    random: u32,
+    /// Runs that tested a single edge or pair.
+    single: u32,
+}
+
+impl Schedules {
+    /// For a program with this `baseline` run. With `accesses`, the watched accesses have edges too.
+    pub fn new(frontier: Frontier, seed: u64, switch: u32, baseline: &Records, accesses: bool) -> Schedules {
+        let policies = Policies::new(seed, switch, baseline);
+        let short = policies.steps <= MAX_SWITCHES;
+        Schedules {
+            frontier,
+            switch,
+            rng: Rng::new(seed),
+            reversals: Reversals {
+                frames: if short { FRAMES } else { FRAMES_IN_LONG_RUNS },
+                accesses,
+                patience: (policies.steps, 0),
+                ..Reversals::default()
+            },
+            policies,
+            made: 0,
+            random: 0,
+            single: 0,
+        }
+    }
+
+    /// The number of schedules made so far.
+    pub fn made(&self) -> u32 {
+        self.made
+    }
+
+    /// Whether fixed schedules or tests are left. At most `single` runs test only one edge or pair.
+    pub fn has_tests(&self, single: u32) -> bool {
+        self.made < FIXED || self.frontier.open() > 0 || self.single < single && self.frontier.has_pairs()
+    }
+
+    /// The next schedule; `single` is as in [`Schedules::has_tests`].
+    pub fn next(&mut self, single: u32) -> Schedule {
+        let number = self.made;
+        self.made += 1;
+        let (base, test) = match number {
+            0 | 2 => (Base::Fifo, Test::default()),
+            1 => (Base::Newest, Test::default()),
+            3 => (Base::Abreast, Test::default()),
+            _ => match self.next_test(single) {
+                Some(test) => (Base::Fifo, test),
+                None => self.next_random(),
+            },
+        };
+        let short_slice = (self.policies.steps / MAX_SWITCHES).max(SHORT_SLICE);
+        Schedule {
+            base,
+            reversals: Reversals {
+                seed: self.rng.bits(),
+                sources: test.sources.clone(),
+                length: test.length,
+                ..self.reversals.clone()
+            },
+            test,
+            quantum: (number == 2).then(|| u32::try_from(short_slice).unwrap_or(u32::MAX)),
+        }
+    }
+
+    fn next_test(&mut self, single: u32) -> Option<Test> {
+        // Half of the single runs are kept for pairs.
+        let left = single.saturating_sub(self.single);
+        let alone = self.frontier.open() <= left as usize / 2;
+        if let Some(test) = self.frontier.test_source(!alone) {
+            self.single += u32::from(alone);
+            return Some(test);
+        }
+        let test = (left > 0).then(|| self.frontier.test_pair())??;
+        self.single += 1;
+        Some(test)
+    }
+
+    fn next_random(&mut self) -> (Base, Test) {
+        let number = self.random;
+        self.random += 1;
+        let (seed, steps) = (self.rng.bits(), self.policies.steps.max(1));
+        let tenths = SWITCH_TENTHS[(number / 4) as usize % SWITCH_TENTHS.len()];
+        let most = (1024 * MAX_SWITCHES / steps).clamp(1, 1024) as u32;
+        let random = |switch: u32| Base::Random {
+            seed,
+            switch: switch.clamp(1, most),
+        };
+        let base = match number % 8 {
+            1 | 3 | 5 | 7 => random(self.switch / 8),
+            2 if steps <= MAX_SWITCHES => Base::Surw {
+                seed,
+                counts: self.policies.counts.clone(),
+            },
+            6 if steps <= MAX_SWITCHES => Base::Pos { seed },
+            _ => random(self.switch * tenths / 10),
+        };
+        let mut test = Test::default();
+        if number % 2 == 1 {
+            let sampled = self.frontier.locations().filter(|_| self.rng.chance(1, SAMPLED_EDGES));
+            test.sources = sampled.collect();
+            test.length = [PauseLength::Longest, PauseLength::Shortest][(number / 2 % 2) as usize];
+        }
+        (base, test)
+    }
+
+    /// Takes in the run of a schedule. Returns the number of new edges.
+    pub fn observe(&mut self, schedule: &Schedule, records: &Records) -> usize {
+        let processes = records.searches.iter().map(|of| (records.name(of.process), &of.record));
+        let processes: Vec<(ProcessName, &Observed)> = processes.collect();
+        if self.made == 1 {
+            self.reversals.patience.1 = processes.iter().map(|(_, observed)| observed.yields).sum();
+        }
+        self.frontier.observe(&schedule.test, &processes)
+    }
+}
