@@ -19,7 +19,7 @@ struct Figures {
     seconds: f64,
     candidates: u64,
     #[serde(default)]
-    stopped: u64,
+    inconclusive: u64,
     complete: Option<bool>,
 }
 
@@ -114,8 +114,8 @@ impl Report {
     }
 
     /// The number of runs that were stopped at a limit.
-    pub fn stopped(&self) -> u64 {
-        self.stats.stopped
+    pub fn inconclusive(&self) -> u64 {
+        self.stats.inconclusive
     }
 }
 
@@ -124,7 +124,7 @@ mod tests {
     use super::*;
     use crate::real::programs::PROGRAMS;
 
-    const REPORT: &str = r#"{"stats": {"runs": 7, "seconds": 1.5, "candidates": 2}, "findings": [
+    const REPORT: &str = r#"{"stats": {"runs": 7, "seconds": 1.5, "candidates": 2, "stopped": "the budget"}, "findings": [
         {"id": "F1", "kind": "data-race", "verdict": "real",
          "accesses": [{"function": "worker_decoder"}, {"function": "stream_decode_mt"}]},
         {"id": "F2", "kind": "data-race", "verdict": "suspected",

@@ -149,7 +149,7 @@ impl<'a> Workspace<'a> {
             ("CASES", layout::root().join("cases/real")),
             ("VERDICT_CC", toolchain.program(Driver::C)),
             ("VERDICT_CXX", toolchain.program(Driver::Cxx)),
-            ("VERDICT_OPTION", toolchain.option().unwrap_or_default().into()),
+            ("VERDICT_OPTION", toolchain.options().join(" ").into()),
             ("VERDICT_PROGRAM", self.file_name().into()),
         ]);
         steps::run(tree, &environment, self.subject.program.build, "build")?;

@@ -46,9 +46,21 @@ impl Toolchain<'_> {
         }
     }
 
-    /// The option that every call of a driver gets.
-    pub fn option(self) -> Option<&'static str> {
-        matches!(self, Toolchain::ThreadSanitizer).then_some("-fsanitize=thread")
+    /// The options that every call of a driver gets. Like deadheat's drivers, clang is to accept code that gcc accepts.
+    pub fn options(self) -> &'static [&'static str] {
+        match self {
+            Toolchain::Deadheat(_) => &[],
+            Toolchain::ThreadSanitizer => &[
+                "-fsanitize=thread",
+                "-Wno-c++11-narrowing",
+                "-Wno-implicit-function-declaration",
+                "-Wno-implicit-int",
+                "-Wno-incompatible-function-pointer-types",
+                "-Wno-int-conversion",
+                "-Wno-register",
+                "-Wno-reserved-user-defined-literal",
+            ],
+        }
     }
 }
 
@@ -103,7 +115,7 @@ impl Link {
     pub fn repeat(saved: &Path, toolchain: Toolchain, output: &Path) -> Fallible<()> {
         let link: Link = serde_json::from_slice(&fs::read(saved.join(MANIFEST))?)?;
         let mut command = Command::new(toolchain.program(link.driver));
-        command.args(toolchain.option()).args(&link.arguments);
+        command.args(toolchain.options()).args(&link.arguments);
         run_quietly(command.arg("-o").arg(output).current_dir(&link.directory))
     }
 }

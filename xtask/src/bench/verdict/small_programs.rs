@@ -84,7 +84,7 @@ impl Program<'_> {
             let seed = (options.first_seed + index * SEED_DISTANCE).to_string();
             let hunt = workload.hunt(options, &program, &format!("seed-{seed}"), &["--seed", &seed])?;
             let findings: Vec<(&str, &str)> = hunt.report.real().collect();
-            let unsettled = expectation.settled && hunt.report.stopped() > 0;
+            let unsettled = expectation.settled && hunt.report.inconclusive() > 0;
             expected += u64::from(expectation.accepts(&findings) && !unsettled);
             let within = |bound| hunt.ended_by_itself() && hunt.usage.cpu <= bound;
             in_bound += u64::from(expectation.cpu.is_none_or(within));

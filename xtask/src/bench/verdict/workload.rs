@@ -69,7 +69,7 @@ impl Workload<'_> {
         all.extend(hunt_options);
         let usage = logged(&mut self.hunt_command(options, program, &all), &log)?;
         let json = fs::read_to_string(&report).unwrap_or_default();
-        let failed = |_| format!("the hunt made no report ({}), see {}", usage.status, log.display());
+        let failed = |error| format!("{error}; the hunt ended with {}, see {}", usage.status, log.display());
         let report = Report::read(&json).map_err(failed)?;
         Ok(Hunt { usage, report })
     }
