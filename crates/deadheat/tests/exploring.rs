@@ -266,7 +266,7 @@ fn an_input_that_crashes_is_a_finding_and_runs_again() {
     assert_eq!(status, 0, "{told}");
     let input = finding["input"]["id"].as_str().unwrap();
     let (_, told) = place.run(&["detect", "--input", input, "--", "./crash"]);
-    assert!(told.contains("end badly"), "{told}");
+    assert!(told.contains("already fail"), "{told}");
     let (status, told) = place.run(&["detect", "--input", "i00000000", "--", "./crash"]);
     assert!(status == 3 && told.contains("there is no input"), "{told}");
     // The exported input does it without deadheat, too.

@@ -150,5 +150,5 @@ fn a_program_sees_the_processors_that_it_was_started_with() {
     place.build("processors", PROCESSORS);
     let number = std::thread::available_parallelism().expect("a number").to_string();
     let (status, told) = place.run(&["hunt", "--runs", "2", "--", "./processors", &number]);
-    assert!(status == 0 && !told.contains("badly"), "{told}");
+    assert!(status == 0 && !told.contains("already fail"), "{told}");
 }
