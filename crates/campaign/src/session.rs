@@ -5,6 +5,7 @@
 
 pub mod collector;
 pub mod hunt;
+mod shares;
 mod totals;
 
 use crate::budget::Budget;
@@ -19,6 +20,8 @@ use deadheat_report::completeness::InputCoverage;
 use deadheat_report::finding::{self, Finding, Report};
 use deadheat_report::notice::InputsNotice;
 use deadheat_report::{Remaining, Stop, Trouble};
+use shares::Shares;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use totals::Totals;
 
@@ -27,6 +30,7 @@ use totals::Totals;
 pub struct Session<'a> {
     options: &'a Options,
     budget: Budget,
+    shares: Shares,
     collector: Collector,
     /// What the hunts so far spare the next one.
     earlier: Arc<Earlier>,
@@ -39,6 +43,7 @@ impl<'a> Session<'a> {
         Session {
             options,
             budget: Budget::start(options),
+            shares: Shares::default(),
             collector: Collector::new(options),
             earlier: Arc::default(),
             totals: Totals::new(options.extent == Extent::Hunt),
@@ -52,7 +57,9 @@ impl<'a> Session<'a> {
 
     /// Hunts with the one input that the program has. If that hunt cannot start, its error is the session's.
     pub fn run_one(mut self, program: Program) -> Result<Hunt, HuntError> {
-        let name = self.hunt(Task::new(program))?;
+        let hunt = self.hunt(Task::new(program))?;
+        let name = hunt.report.program.clone();
+        self.totals.take_in(hunt, None);
         Ok(self.conclude(name))
     }
 
@@ -61,19 +68,23 @@ impl<'a> Session<'a> {
         let input = self.options.input(given)?;
         self.totals.store = Some(self.options.store_directory(given));
         let (mut hunted, mut failed, mut skipped) = (0, 0, 0);
+        let mut inputs_by_error: BTreeMap<String, Vec<String>> = BTreeMap::new();
         while !self.collector.has_enough() && skipped == 0 {
             match source.next()? {
                 None => break,
                 Some(Item::Proven(findings)) => self.take_proven(findings),
                 Some(Item::Hunt(_)) if self.budget.is_over() => skipped += 1,
                 Some(Item::Hunt(task)) => {
-                    let input = task.input.as_ref().map_or_else(|| input.id(), |own| own.id.clone());
-                    match self.hunt(*task) {
-                        Ok(_) => hunted += 1,
+                    let chosen = task.input.clone();
+                    match self.hunt(*task).and_then(unless_too_late) {
+                        Ok(hunt) => {
+                            self.totals.take_in(hunt, chosen.as_ref());
+                            hunted += 1;
+                        }
                         Err(HuntError::Interrupted) => skipped += 1,
                         Err(error) => {
-                            let error = error.to_string();
-                            self.totals.notices.push(InputsNotice::Failed { input, error }.into());
+                            let id = chosen.map_or_else(|| input.id(), |chosen| chosen.id);
+                            inputs_by_error.entry(error.to_string()).or_default().push(id);
                             failed += 1;
                         }
                     }
@@ -84,6 +95,9 @@ impl<'a> Session<'a> {
         self.take_proven(summary.findings);
         let totals = &mut self.totals;
         totals.put_first(summary.notices);
+        for (error, inputs) in inputs_by_error {
+            totals.notices.push(InputsNotice::Failed { inputs, error }.into());
+        }
         totals.stats.runs += summary.runs;
         totals.stats.exploration = summary.exploration;
         totals.stats.inputs = Some(InputCoverage {
@@ -114,25 +128,38 @@ impl<'a> Session<'a> {
         }))
     }
 
-    /// Runs the pipeline for one input and adds its results to the totals. Returns how its report names the program.
-    fn hunt(&mut self, task: Task) -> Result<finding::Program, HuntError> {
+    /// Runs the pipeline for one input.
+    fn hunt(&mut self, task: Task) -> Result<Hunt, HuntError> {
         let options = Options {
-            budget: self.budget.share(task.shares),
+            budget: self.shares.next(&self.budget, task.shares),
             functions: task.functions,
             walks: self.options.walks.or(task.walks),
             warnings: task.warnings.unwrap_or_else(|| self.options.warnings.clone()),
             earlier: self.earlier.clone(),
             ..self.options.clone()
         };
-        let hunt = hunt::hunt_one(task.program, &options, &self.collector)?;
+        let hunt = hunt::hunt_one(task.program, &options, &self.collector);
+        if let Some(share) = options.budget {
+            match &hunt {
+                Ok(hunt) => self.shares.record(
+                    share,
+                    !matches!(
+                        hunt.trouble,
+                        Some(Trouble::BudgetBeforeDetection | Trouble::NoDetectionRunEnded { .. })
+                    ),
+                ),
+                Err(HuntError::Spent) => self.shares.record(share, false),
+                Err(HuntError::Endless(_)) if options.limit.is_none() => self.shares.record(share, false),
+                Err(_) => {}
+            }
+        }
+        let hunt = hunt?;
         // With the only other reference gone, `make_mut` does not copy.
         drop(options);
         totals::hand_on(Arc::make_mut(&mut self.earlier), &hunt, task.shares_work);
         // The report may also have findings from the store, which end a session under `--fail-fast` too.
         self.collector.known(&hunt.report.findings);
-        let name = hunt.report.program.clone();
-        self.totals.take_in(hunt, task.input.as_ref());
-        Ok(name)
+        Ok(hunt)
     }
 
     fn take_proven(&mut self, mut findings: Vec<Finding>) {
@@ -157,7 +184,11 @@ impl<'a> Session<'a> {
         if totals.stats.stopped == Some(Stop::FailFast) {
             totals.leave(Remaining::FailFast);
         }
-        if totals.trouble.is_some() {
+        if totals
+            .trouble
+            .as_ref()
+            .is_some_and(|trouble| *trouble != Trouble::NoInputHunted)
+        {
             totals.leave(Remaining::Error);
         }
         totals.stats.seconds = self.budget.elapsed().as_secs_f64();
@@ -180,5 +211,13 @@ impl<'a> Session<'a> {
             store: totals.store,
             handed_on: HandedOn::default(),
         }
+    }
+}
+
+/// Among many inputs, one whose share ended before detection began counts as not hunted. It does not fail the session.
+fn unless_too_late(hunt: Hunt) -> Result<Hunt, HuntError> {
+    match hunt.trouble {
+        Some(Trouble::BudgetBeforeDetection) if hunt.report.findings.is_empty() => Err(HuntError::Spent),
+        _ => Ok(hunt),
     }
 }

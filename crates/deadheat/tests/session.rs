@@ -210,6 +210,8 @@ fn an_exploration_reports_all_statistics_and_uses_the_oracle() {
     );
     assert!(status == 3 && remains(&cut, "unexplored-branches").is_some(), "{cut}");
     assert_eq!(cut["stats"]["inputs"]["hunted"], 1);
+    let (status, _, err) = run(&place, "hunt --explore --budget 1ms -- ./modes waits");
+    assert!(status == 3 && err.contains("the budget was used up"), "{err}");
 }
 
 #[test]

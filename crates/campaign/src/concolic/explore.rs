@@ -239,6 +239,14 @@ pub fn explore<'a>(
         Some(kept) => explorer.resume(kept, &program)?,
         None => explorer.run_first(program.clone())?,
     }
+    // The first run was stopped, so there is not even the given input.
+    if explorer.inputs.is_empty() {
+        return Err(if budget.is_interrupted() {
+            HuntError::Interrupted
+        } else {
+            HuntError::Spent
+        });
+    }
     Ok(explorer)
 }
 

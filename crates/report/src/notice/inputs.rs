@@ -25,10 +25,10 @@ pub enum InputsNotice {
     },
     /// A selection skipped some inputs.
     OthersSkipped,
-    /// The hunt with one input could not start.
+    /// The hunts with some inputs could not start.
     Failed {
-        /// Its name in the store.
-        input: String,
+        /// Their names in the store.
+        inputs: Vec<String>,
         /// The error's message.
         error: String,
     },
@@ -185,7 +185,10 @@ impl fmt::Display for InputsNotice {
             Self::OthersSkipped => {
                 f.write_str("the other inputs run the same code on other data; --no-select uses them too")
             }
-            Self::Failed { input, error } => write!(f, "input {input}: {error}"),
+            Self::Failed { inputs, error } => match &inputs[..] {
+                [input] => write!(f, "input {input}: {error}"),
+                _ => write!(f, "{} inputs ({}): {error}", inputs.len(), some_of(inputs)),
+            },
             Self::Explored {
                 inputs,
                 paths,
@@ -253,15 +256,12 @@ impl fmt::Display for InputsNotice {
             }
             Self::NotStored(error) => write!(f, "the exploration could not be stored: {error}"),
             Self::FindingNotStored(error) => write!(f, "a finding could not be stored: {error}"),
-            Self::Stored(ids) => {
-                let named = ids[..ids.len().min(MAX_IDS)].join(" ");
-                let more = if ids.len() > MAX_IDS { " …" } else { "" };
-                write!(
-                    f,
-                    "{} inputs that took new branch edges are stored: {named}{more}",
-                    ids.len()
-                )
-            }
+            Self::Stored(ids) => write!(
+                f,
+                "{} inputs that took new branch edges are stored: {}",
+                ids.len(),
+                some_of(ids)
+            ),
             Self::TooManyToHunt { inputs, limit } => {
                 write!(
                     f,
@@ -274,6 +274,11 @@ impl fmt::Display for InputsNotice {
             Self::Aimed(warnings) => warnings.fmt(f),
         }
     }
+}
+
+fn some_of(ids: &[String]) -> String {
+    let more = if ids.len() > MAX_IDS { " …" } else { "" };
+    ids[..ids.len().min(MAX_IDS)].join(" ") + more
 }
 
 impl Loss {

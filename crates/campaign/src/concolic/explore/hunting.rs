@@ -59,11 +59,6 @@ impl Explorer<'_> {
         if self.options.extent != Extent::Hunt && inputs > 0 {
             self.notices.push(InputsNotice::NotProven.into());
         }
-        // If the budget ended during the first run, there is not even the given input.
-        if self.inputs.is_empty() {
-            self.queue.dropped += 1;
-            return Ok(());
-        }
         self.leave_warnings_to_the_given();
         if self.options.extent == Extent::Hunt && !self.hunted.contains(&0) {
             self.hunted.push(0);
