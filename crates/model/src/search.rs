@@ -1,6 +1,6 @@
 //! The data of the edge search: schedules that can be followed in any mode, and the edges between threads.
 //!
-//! An *edge* joins two consecutive, conflicting operations of different threads on one object (a lock, an atomic
+//! An *edge* joins two conflicting operations of different threads on one object (a lock, an atomic
 //! variable, a condition variable): the first is its *source*, the second its *target*. A *location* is a hash of an
 //! operation's call stack.
 
@@ -51,8 +51,13 @@ pub struct Edge {
     pub source: Occurrence,
     /// The thread of the later operation.
     pub reader: ThreadId,
-    /// The location of the later operation.
+    /// The location of the later operation, or [`Edge::DISTANT`].
     pub target: u64,
+}
+
+impl Edge {
+    /// The target of an edge whose source was followed by further operations of its own thread first.
+    pub const DISTANT: u64 = 0;
 }
 
 /// The beginning of a recorded schedule.
@@ -111,7 +116,7 @@ pub struct Observed {
     pub slices: Vec<Slice>,
     /// Whether the schedule had more slices than are kept.
     pub truncated: bool,
-    /// Each pair of locations once, in order of appearance.
+    /// Each pair of locations once, in order of their sources.
     pub edges: Vec<Edge>,
     /// By location, ascending.
     pub sources: Vec<Source>,

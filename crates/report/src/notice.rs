@@ -38,6 +38,8 @@ pub enum Notice {
     MinimisationCut,
     /// This many proven races were not run in both orders, because runs are long.
     FailuresNotSought(usize),
+    /// The pairs that hand-offs order were listed for the beginning of the runs only.
+    HandOffsSampled,
     /// A call that is legal but often a mistake.
     Hazard(Box<Misuse>),
     /// Stored findings that fail only by an oracle that this hunt does not have.
@@ -218,6 +220,10 @@ impl fmt::Display for Notice {
                 f,
                 "proven races that were not run in both orders to look for a failure, because the runs are long: \
                  {races}; a budget over a minute runs all of them"
+            ),
+            Notice::HandOffsSampled => f.write_str(
+                "pairs that a hand-off orders are listed for the beginning of the runs only; `deadheat detect` lists \
+                 all. The search for races covered the whole runs",
             ),
             Notice::Hazard(misuse) => {
                 write!(f, "a thread {}", misuse.what)?;

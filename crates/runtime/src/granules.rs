@@ -293,6 +293,9 @@ unsafe fn step(
         } else {
             Verdict::Cut
         };
+        if next.suspicious {
+            crate::suspicions::note(at, site);
+        }
         (
             Step {
                 cell: found,
@@ -367,6 +370,7 @@ pub fn finish() {
     let run = RUN.get();
     let Some(detector) = &run.detector else { return };
     let flags = detector.flags();
+    crate::suspicions::finish();
     let mut addresses = flags.granules();
     if !addresses.is_empty() {
         addresses.extend(reads_from::carriers());

@@ -76,6 +76,7 @@ mod start;
 mod statements;
 mod stuck;
 mod successions;
+mod suspicions;
 mod switching;
 mod sys;
 mod targets;

@@ -85,12 +85,19 @@ pub fn start(plan: &'static Plan) {
             lock_order::start();
             granules::start(*per_signature);
         }
-        Mode::Statements { granules, lock_words } | Mode::ReadsFromStatements { granules, lock_words } => {
+        Mode::Statements { granules, lock_words }
+        | Mode::ReadsFromStatements { granules, lock_words }
+        | Mode::SampledStatements {
+            granules, lock_words, ..
+        } => {
             begin_detection(observer, Purpose::Statements, Keep::Both);
             if let Some(clocks) = &mut observer.clocks {
                 clocks.know_lock_words(lock_words);
             }
             statements::start(granules);
+            if let Mode::SampledStatements { accesses, .. } = plan.mode {
+                statements::stop_after(accesses);
+            }
             crate::hand_offs::start();
         }
         Mode::Functions => {

@@ -56,12 +56,15 @@ struct Run {
     /// Memory of each pair, as of when it was found.
     memories: Vec<Memory>,
     cache: Vec<(u64, Option<Site>)>,
+    /// Accesses that are still recorded.
+    left: u64,
 }
 
 static RUN: Held<Run> = Held::new(Run {
     detector: None,
     memories: Vec::new(),
     cache: Vec::new(),
+    left: u64::MAX,
 });
 
 /// Starts run 2 on these granules.
@@ -79,6 +82,18 @@ pub fn start(granules: &[u64]) {
             }
         }
     }
+}
+
+/// Only this many accesses are recorded.
+pub fn stop_after(accesses: u64) {
+    RUN.get().left = accesses;
+}
+
+/// Takes the flags off all granules, so that the rest of the run passes the inline checks.
+#[cold]
+fn stop_recording() {
+    shadow::clear_all();
+    crate::report::write(&Record::Sampled);
 }
 
 /// The site of a descriptor.
@@ -215,6 +230,12 @@ fn note(
     if annotations::excuse(thread, statement.flags.write, bytes) {
         return;
     }
+    match run.left {
+        0 => return,
+        1 => stop_recording(),
+        _ => {}
+    }
+    run.left -= 1;
     let (Some(detector), Some(clocks)) = (&mut run.detector, observe::clocks()) else {
         return;
     };

@@ -16,7 +16,7 @@ mod pause;
 
 use crate::{Cause, Enabled, Question};
 use alloc::vec::Vec;
-use deadheat_model::search::{Observed, Occurrence, Prefix, Reversals, Slice, SliceEnd};
+use deadheat_model::search::{Edge, Observed, Occurrence, Prefix, Reversals, Slice, SliceEnd};
 use deadheat_model::{ObjectKind, Operation, ThreadId};
 use edges::{EdgeLog, Test, Touch};
 use follow::Follower;
@@ -143,7 +143,7 @@ impl Search {
                 Some(thread) if self.ends_prefix(thread) => {
                     self.observed.reached = true;
                     let edge = self.follower.finish();
-                    self.pause(thread, q.step, edge.map(|edge| (edge.reader, edge.target)));
+                    self.pause(thread, q.step, edge);
                 }
                 Some(thread) => return thread,
                 None => {}
@@ -271,11 +271,11 @@ impl Search {
         t.is_some_and(|t| t.points == source.point && t.pending.is_some_and(|p| p.location == source.location))
     }
 
-    fn pause(&mut self, thread: ThreadId, step: u64, target: Option<(ThreadId, u64)>) {
+    fn pause(&mut self, thread: ThreadId, step: u64, edge: Option<Edge>) {
         if let Some(pending) = &mut self.progress(thread).pending {
             pending.pause = false;
             let pending = *pending;
-            self.pauses.begin(thread, pending, step, target);
+            self.pauses.begin(thread, pending, step, edge);
         }
     }
 }

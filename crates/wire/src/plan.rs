@@ -132,12 +132,24 @@ pub enum Mode {
         /// As in [`Mode::Statements`].
         lock_words: Vec<u64>,
     },
+    /// [`Mode::Statements`] that stops recording early, for a list of pairs that need not be complete.
+    SampledStatements {
+        /// As in [`Mode::Statements`].
+        granules: Vec<u64>,
+        /// As in [`Mode::Statements`].
+        lock_words: Vec<u64>,
+        /// Accesses that are recorded.
+        accesses: u64,
+    },
 }
 
 impl Mode {
     /// Whether the run executes the detecting bodies.
     pub fn detects(&self) -> bool {
-        matches!(self, Mode::Granules { .. } | Mode::Statements { .. }) || self.follows_reads()
+        matches!(
+            self,
+            Mode::Granules { .. } | Mode::Statements { .. } | Mode::SampledStatements { .. }
+        ) || self.follows_reads()
     }
 
     /// Whether the detector takes reads-from edges.

@@ -72,6 +72,11 @@ pub enum Record {
     Search(Observed),
     /// What orders pairs that are not precise.
     HandOffs(HandOffs),
+    /// Run 1: a hash of each flagged granule with each statement that was suspicious there, ascending. Missing if there
+    /// are too many.
+    Suspicions(Vec<u64>),
+    /// A run of `Mode::SampledStatements` has stopped recording.
+    Sampled,
 }
 
 /// The hand-offs that order the suspicious pairs of a process.

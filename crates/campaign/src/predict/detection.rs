@@ -8,10 +8,33 @@
 use deadheat_confirm::{Outcome, Records, Run, RunError, Stage};
 use deadheat_model::search::{Prefix, Reversals};
 use deadheat_wire::plan::{Base, Mode, Plan, Policy, Scheduling, Search};
-use std::collections::HashSet;
+use std::collections::HashMap;
 
 /// Flagged granules per signature.
 const PER_SIGNATURE: u32 = 256;
+
+/// Accesses that the hybrid pass records if the reads-from pass follows: about a tenth of a second.
+const LISTED_ACCESSES: u64 = 500_000;
+
+/// How often first runs have shown each suspicion (a statement at a granule), where second runs are too long to make
+/// every time. Some suspicions come back in every schedule: a known race, or two variables in one granule. A second run
+/// is made when a suspicion appears for the first, second, fourth, eighth time and so on.
+#[derive(Clone, Debug, Default)]
+pub struct Examined(HashMap<u64, u32>);
+
+impl Examined {
+    /// Counts the suspicions of a first run.
+    pub fn add(&mut self, records: &Records) {
+        for suspicion in records.suspicions.iter().flatten() {
+            *self.0.entry(*suspicion).or_default() += 1;
+        }
+    }
+
+    fn covers(&self, records: &Records) -> bool {
+        let is_covered = |suspicion| self.0.get(suspicion).is_some_and(|seen| !(seen + 1).is_power_of_two());
+        records.suspicions.len() == records.processes.len() && records.suspicions.iter().flatten().all(is_covered)
+    }
+}
 
 /// Which passes a schedule gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,8 +85,8 @@ fn granules_mode(follows_reads: bool) -> Mode {
 }
 
 impl Detection {
-    /// Makes the runs. A pass that flags only `examined` granules has no second run.
-    pub fn run(stage: &Stage, plan: Plan, passes: Passes, examined: &HashSet<u64>) -> Result<Detection, RunError> {
+    /// Makes the runs. A pass with only `examined` suspicions has no second run.
+    pub fn run(stage: &Stage, plan: Plan, passes: Passes, examined: &Examined) -> Result<Detection, RunError> {
         let follows_reads = passes == Passes::ReadsFrom;
         let plan = Plan {
             mode: granules_mode(follows_reads),
@@ -77,13 +100,14 @@ impl Detection {
             listings: Vec::new(),
             ranking: None,
         };
-        let listing = detection.list(stage, &detection.first, follows_reads, examined)?;
-        let has_ordered = |listing: &Listing| listing.run.records.pairs.iter().any(|pair| !pair.precise);
+        let listing = detection.list(stage, &detection.first, passes, examined)?;
+        let has_ordered =
+            |Listing { run, .. }: &Listing| run.records.sampled || run.records.pairs.iter().any(|pair| !pair.precise);
         let needs_ranking = passes == Passes::Ranked && listing.as_ref().is_some_and(has_ordered);
         detection.listings.extend(listing);
         if needs_ranking {
             let ranking = detection.repeat(stage, granules_mode(true))?;
-            let listing = detection.list(stage, &ranking, true, examined)?;
+            let listing = detection.list(stage, &ranking, Passes::ReadsFrom, examined)?;
             detection.listings.extend(listing);
             detection.ranking = Some(ranking);
         }
@@ -94,6 +118,11 @@ impl Detection {
     pub fn runs(&self) -> impl Iterator<Item = &Run> {
         let listings = self.listings.iter().map(|listing| &listing.run);
         [&self.first].into_iter().chain(&self.ranking).chain(listings)
+    }
+
+    /// The first run of the last pass.
+    pub fn decisive(&self) -> &Run {
+        self.ranking.as_ref().unwrap_or(&self.first)
     }
 
     /// The plan of a run in another mode with the same schedule.
@@ -121,18 +150,24 @@ impl Detection {
         &self,
         stage: &Stage,
         flagging: &Run,
-        follows_reads: bool,
-        examined: &HashSet<u64>,
+        passes: Passes,
+        examined: &Examined,
     ) -> Result<Option<Listing>, RunError> {
         let found = flagging.records.granules.clone().unwrap_or_default();
-        if found.addresses.iter().all(|granule| examined.contains(granule)) {
+        if found.addresses.is_empty() || examined.covers(&flagging.records) {
             return Ok(None);
         }
         let (granules, lock_words) = (found.addresses, found.lock_words);
-        let mode = match follows_reads {
-            true => Mode::ReadsFromStatements { granules, lock_words },
-            false => Mode::Statements { granules, lock_words },
+        let mode = match passes {
+            Passes::Hybrid => Mode::Statements { granules, lock_words },
+            Passes::Ranked => Mode::SampledStatements {
+                granules,
+                lock_words,
+                accesses: LISTED_ACCESSES,
+            },
+            Passes::ReadsFrom => Mode::ReadsFromStatements { granules, lock_words },
         };
+        let follows_reads = passes == Passes::ReadsFrom;
         let run = self.repeat(stage, mode)?;
         Ok(Some(Listing { run, follows_reads }))
     }

@@ -4,7 +4,7 @@
 //! are hunted one after the other, schedules that add nothing are counted across them.
 
 use crate::predict::candidate::Candidates;
-use crate::predict::detection::{self, Detection, Passes};
+use crate::predict::detection::{self, Detection, Examined, Passes};
 use crate::predict::earlier::Earlier;
 use crate::predict::limits::Limits;
 use crate::predict::waiting_cycle::{Seen, WaitingCycles};
@@ -13,7 +13,6 @@ use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::{BadEnd, Run, RunError, Stage};
 use deadheat_model::SiteId;
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
-use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -53,6 +52,8 @@ pub struct PhaseOne {
     pub ordinary: Option<Ending>,
     /// The different failures of the runs under other schedules than `fifo`.
     pub endings: Vec<Ending>,
+    /// Whether some list of hand-offs covers only the beginning of its run.
+    pub sampled: bool,
     /// What limits the result.
     pub limits: Limits,
     /// See [`crate::options::Options::functions`].
@@ -94,7 +95,7 @@ impl PhaseOne {
 
     /// Detects under `fifo` alone.
     pub fn look(&mut self, stage: &Stage, hang_yields: u64) -> Result<(), RunError> {
-        let detection = Detection::run(stage, self.plan(hang_yields), Passes::Hybrid, &HashSet::new())?;
+        let detection = Detection::run(stage, self.plan(hang_yields), Passes::Hybrid, &Examined::default())?;
         self.take_in(stage, detection, 0)
     }
 
@@ -109,6 +110,7 @@ impl PhaseOne {
             stopped += u32::from(Outcome::of(run).inconclusive());
         }
         self.inconclusive += stopped;
+        self.sampled |= detection.runs().any(|run| run.records.sampled);
         let mut added = new_edges + self.waits(stage, &detection)?;
         for listing in &detection.listings {
             added += self

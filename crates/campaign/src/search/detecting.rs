@@ -7,13 +7,13 @@
 use super::effort::Effort;
 use super::frontier::Frontier;
 use super::schedules::{FIXED, Schedule, Schedules};
-use crate::predict::detection::{Detection, Passes};
+use crate::predict::detection::{Detection, Examined, Passes};
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::confirmation::in_parallel;
 use deadheat_confirm::RunError;
 use deadheat_confirm::judge::Judge;
 use deadheat_report::completeness::QUIET_SCHEDULES;
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Schedules of a batch, when runs are short and when they are not. A batch cannot use what its own runs show.
@@ -51,8 +51,8 @@ pub struct Detecting {
     bounds: Bounds,
     /// The shortest time of a fixed schedule's first run, and of any run.
     price: (Duration, Duration),
-    /// Granules on which a race is proven. Long runs are not repeated to list further statements on them.
-    examined: HashSet<u64>,
+    /// Stays empty while runs are short.
+    examined: Examined,
 }
 
 impl Detecting {
@@ -69,7 +69,7 @@ impl Detecting {
             ),
             bounds,
             price: (Duration::MAX, baseline.elapsed),
-            examined: HashSet::new(),
+            examined: Examined::default(),
         }
     }
 
@@ -111,13 +111,6 @@ impl Detecting {
         self.frontier().untested().next().is_none() && phase.barren >= QUIET_SCHEDULES
     }
 
-    /// A race on this granule is proven.
-    pub fn proven_at(&mut self, granule: u64) {
-        if !self.is_short() {
-            self.examined.insert(granule);
-        }
-    }
-
     /// Runs the first schedule without ranking its candidates.
     pub fn detect_once(&mut self, judge: Judge<'_>, phase: &mut PhaseOne) -> Result<(), RunError> {
         self.run(judge, phase, 1, Passes::Hybrid, 1)
@@ -133,7 +126,7 @@ impl Detecting {
             () => self.bounds.quiet.saturating_sub(phase.barren).clamp(1, batch),
         };
         // Once hand-offs are listed, further lists of them are only worth their price in short runs.
-        let lists = !phase.candidates.has_ordered() || made < FIXED && self.is_short();
+        let lists = !(phase.candidates.has_ordered() || phase.sampled) || made < FIXED && self.is_short();
         let passes = if lists { Passes::Ranked } else { Passes::ReadsFrom };
         self.run(judge, phase, size, passes, jobs)
     }
@@ -161,6 +154,9 @@ impl Detecting {
             if self.schedules.made() <= FIXED {
                 let elapsed = detection.first.elapsed;
                 self.price = (self.price.0.min(elapsed), self.price.1.min(elapsed));
+            }
+            if !self.is_short() {
+                self.examined.add(&detection.decisive().records);
             }
             let new_edges = self.schedules.observe(&schedule, &detection.first.records);
             phase.take_in(judge.stage, detection, new_edges)?;

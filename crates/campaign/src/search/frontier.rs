@@ -136,7 +136,12 @@ impl Frontier {
         if recorded && source.status == Status::Untested && source.witness.is_none() {
             source.witness = Some(witness.clone());
         }
-        if recorded && self.pairs.len() < MAX_PAIRS && self.seen_pairs.insert((location, witness.edge.target)) {
+        let adjacent = witness.edge.target != Edge::DISTANT;
+        if recorded
+            && adjacent
+            && self.pairs.len() < MAX_PAIRS
+            && self.seen_pairs.insert((location, witness.edge.target))
+        {
             let at = observed
                 .sources
                 .binary_search_by_key(&location, |source| source.location);
@@ -189,6 +194,19 @@ impl Frontier {
             sources: if all { self.untested().collect() } else { vec![location] },
             length: PauseLength::Longest,
         })
+    }
+
+    /// The test of all untested edges, from the start of a run.
+    pub fn test_all(&self) -> Test {
+        Test {
+            sources: self.untested().collect(),
+            ..Test::default()
+        }
+    }
+
+    /// Forgets all edges, because their locations are made differently from now on.
+    pub fn restart(&mut self) {
+        *self = Frontier::after(std::mem::take(&mut self.tested_earlier));
     }
 
     /// The test of the next pair of locations.

@@ -20,8 +20,8 @@ const SHORT_SLICE: u64 = 2;
 const MAX_SWITCHES: u64 = 10_000;
 /// Stack frames that tell locations apart. Unoptimised code reaches a lock through up to five frames of wrappers.
 const FRAMES: u8 = 8;
-/// The same in runs with more than [`MAX_SWITCHES`] scheduling points, where callers are too many to test each.
-const FRAMES_IN_LONG_RUNS: u8 = 3;
+/// With more edges than this the search starts again with half as many frames: callers are too many to test each.
+const MAX_EDGES: usize = 256;
 /// Random schedules switch with these multiples of the requested probability in turn, in tenths.
 const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
 /// A random schedule pauses at one in this many edges.
@@ -72,13 +72,12 @@ impl Schedules {
     /// For a program with this `baseline` run. With `accesses`, the watched accesses have edges too.
     pub fn new(frontier: Frontier, seed: u64, switch: u32, baseline: &Records, accesses: bool) -> Schedules {
         let policies = Policies::new(seed, switch, baseline);
-        let short = policies.steps <= MAX_SWITCHES;
         Schedules {
             frontier,
             switch,
             rng: Rng::new(seed),
             reversals: Reversals {
-                frames: if short { FRAMES } else { FRAMES_IN_LONG_RUNS },
+                frames: FRAMES,
                 accesses,
                 patience: (policies.steps, 0),
                 ..Reversals::default()
@@ -108,10 +107,7 @@ impl Schedules {
             0 | 2 => (Base::Fifo, Test::default()),
             1 => (Base::Newest, Test::default()),
             3 => (Base::Abreast, Test::default()),
-            _ => match self.next_test(single) {
-                Some(test) => (Base::Fifo, test),
-                None => self.next_random(),
-            },
+            _ => self.next_test(single).unwrap_or_else(|| self.next_random()),
         };
         let short_slice = (self.policies.steps / MAX_SWITCHES).max(SHORT_SLICE);
         Schedule {
@@ -127,17 +123,30 @@ impl Schedules {
         }
     }
 
-    fn next_test(&mut self, single: u32) -> Option<Test> {
+    fn next_test(&mut self, single: u32) -> Option<(Base, Test)> {
         // Half of the single runs are kept for pairs.
-        let left = single.saturating_sub(self.single);
-        let alone = self.frontier.open() <= left as usize / 2;
+        let (left, open) = (single.saturating_sub(self.single), self.frontier.open());
+        let alone = open <= left as usize / 2;
+        if !alone && open > 1 && self.made.is_multiple_of(2) {
+            // Pauses are one at a time, so a test hides those that fall into it. Another base reaches those first.
+            return Some((self.walk(self.switch / 8), self.frontier.test_all()));
+        }
         if let Some(test) = self.frontier.test_source(!alone) {
             self.single += u32::from(alone);
-            return Some(test);
+            return Some((Base::Fifo, test));
         }
         let test = (left > 0).then(|| self.frontier.test_pair())??;
         self.single += 1;
-        Some(test)
+        Some((Base::Fifo, test))
+    }
+
+    /// A random walk that switches with this probability, or less in a long run.
+    fn walk(&mut self, switch: u32) -> Base {
+        let most = (1024 * MAX_SWITCHES / self.policies.steps.max(1)).clamp(1, 1024) as u32;
+        Base::Random {
+            seed: self.rng.bits(),
+            switch: switch.clamp(1, most),
+        }
     }
 
     fn next_random(&mut self) -> (Base, Test) {
@@ -145,19 +154,14 @@ impl Schedules {
         self.random += 1;
         let (seed, steps) = (self.rng.bits(), self.policies.steps.max(1));
         let tenths = SWITCH_TENTHS[(number / 4) as usize % SWITCH_TENTHS.len()];
-        let most = (1024 * MAX_SWITCHES / steps).clamp(1, 1024) as u32;
-        let random = |switch: u32| Base::Random {
-            seed,
-            switch: switch.clamp(1, most),
-        };
         let base = match number % 8 {
-            1 | 3 | 5 | 7 => random(self.switch / 8),
+            1 | 3 | 5 | 7 => self.walk(self.switch / 8),
             2 if steps <= MAX_SWITCHES => Base::Surw {
                 seed,
                 counts: self.policies.counts.clone(),
             },
             6 if steps <= MAX_SWITCHES => Base::Pos { seed },
-            _ => random(self.switch * tenths / 10),
+            _ => self.walk(self.switch * tenths / 10),
         };
         let mut test = Test::default();
         if number % 2 == 1 {
@@ -175,6 +179,14 @@ impl Schedules {
         if self.made == 1 {
             self.reversals.patience.1 = processes.iter().map(|(_, observed)| observed.yields).sum();
         }
-        self.frontier.observe(&schedule.test, &processes)
+        if schedule.reversals.frames != self.reversals.frames {
+            return 1;
+        }
+        let new = self.frontier.observe(&schedule.test, &processes);
+        if self.reversals.frames > 1 && self.frontier.locations().count() > MAX_EDGES {
+            self.reversals.frames /= 2;
+            self.frontier.restart();
+        }
+        new
     }
 }

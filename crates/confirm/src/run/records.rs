@@ -99,6 +99,10 @@ pub struct Records {
     pub searches: Vec<Of<Observed>>,
     /// What orders the pairs that are not precise, for each process.
     pub hand_offs: Vec<Of<HandOffs>>,
+    /// See [`Record::Suspicions`]; one list for each process that wrote one.
+    pub suspicions: Vec<Vec<u64>>,
+    /// Whether `pairs` are those of the beginning of the run only.
+    pub sampled: bool,
     /// The recorded schedules of all processes, each in order.
     pub switches: Vec<Switch>,
     /// Where a replay could not be followed.
@@ -236,6 +240,8 @@ impl Records {
             Record::Places(places) => self.places.extend(places),
             Record::Search(record) => self.searches.push(Of { process, record }),
             Record::HandOffs(record) => self.hand_offs.push(Of { process, record }),
+            Record::Suspicions(record) => self.suspicions.push(record),
+            Record::Sampled => self.sampled = true,
             Record::Busy(busy) => self.busy.extend(busy),
             Record::Diverged { step, wanted } => {
                 self.diverged.get_or_insert((step, wanted));

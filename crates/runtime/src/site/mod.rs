@@ -220,6 +220,7 @@ pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
         Mode::Granules { .. }
         | Mode::Statements { .. }
         | Mode::ReadsFromGranules { .. }
+        | Mode::SampledStatements { .. }
         | Mode::ReadsFromStatements { .. } => {
             let chosen = crate::start::plan()?.functions.as_ref();
             chosen
@@ -261,6 +262,7 @@ fn attach(module: &mut Module, mode: &Mode) {
         Mode::Granules { .. }
         | Mode::Statements { .. }
         | Mode::ReadsFromGranules { .. }
+        | Mode::SampledStatements { .. }
         | Mode::ReadsFromStatements { .. } => match crate::start::plan().and_then(|p| p.functions.as_ref()) {
             None => patch::variants(module, |_| true),
             Some(chosen) => functions::only(module, chosen),

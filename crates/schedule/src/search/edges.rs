@@ -1,9 +1,11 @@
-//! The edges of one run: for each object, the operation that directly precedes a conflicting one of another thread.
+//! The edges of one run.
 //!
-//! A write follows the last write and the reads since; a read follows the last write. Each pair of locations is kept
-//! once, with its first occurrence.
+//! An operation is the source of an edge if another thread later makes a conflicting operation on the same object.
+//! Sources are counted by location. Where the two operations are adjacent (a write follows the last write and the reads
+//! since; a read follows the last write), the pair of locations is recorded too, once, with its first occurrence.
 
 use alloc::vec::Vec;
+use deadheat_model::ThreadId;
 use deadheat_model::search::{Edge, Observed, Occurrence, Source};
 use hashbrown::{HashMap, HashSet};
 use rustc_hash::FxBuildHasher;
@@ -37,26 +39,61 @@ pub(super) enum Test {
     Exhausted,
 }
 
+#[derive(Clone, Debug, Default)]
+struct Object {
+    write: Option<Occurrence>,
+    reads: [Option<Occurrence>; READERS],
+    /// The thread of the last operation.
+    thread: ThreadId,
+    /// Operations whose thread differs from that of the one before.
+    changes: u32,
+    writes: u32,
+}
+
+/// The latest executions at a location, while it is not known whether another thread follows them.
 #[derive(Clone, Copy, Debug)]
-struct Executed {
+struct Latest {
     at: Occurrence,
-    test: Test,
-    /// Already counted as an occurrence of its location.
-    counted: bool,
+    touch: Touch,
+    /// The object's counters after the last of them.
+    changes: u32,
+    writes: u32,
+    /// Those that were not reversed, and those of them whose pause was exhausted.
+    executions: u64,
+    exhausted: u64,
+}
+
+impl Latest {
+    fn is_followed_at(&self, object: &Object) -> bool {
+        object.changes != self.changes && (self.touch.writes || object.writes != self.writes)
+    }
 }
 
 #[derive(Clone, Debug, Default)]
-struct Object {
-    write: Option<Executed>,
-    reads: [Option<Executed>; READERS],
+struct Location {
+    source: Source,
+    latest: Option<Latest>,
+    /// An occurrence that another thread followed, and a thread that did.
+    witness: Option<(Occurrence, ThreadId)>,
+}
+
+impl Location {
+    /// Counts the latest executions if another thread has followed them.
+    fn settle(&mut self, object: &Object) {
+        if let Some(latest) = self.latest.take_if(|latest| latest.is_followed_at(object)) {
+            self.source.occurrences += latest.executions;
+            self.source.forced += latest.exhausted;
+            self.witness.get_or_insert((latest.at, object.thread));
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct EdgeLog {
     objects: HashMap<u64, Object, FxBuildHasher>,
+    locations: HashMap<u64, Location, FxBuildHasher>,
     pairs: HashSet<(u64, u64), FxBuildHasher>,
     edges: Vec<Edge>,
-    sources: HashMap<u64, Source, FxBuildHasher>,
     dropped: u64,
 }
 
@@ -69,55 +106,89 @@ impl EdgeLog {
             self.dropped += self.objects.len() as u64;
             self.objects.clear();
         }
+        let location = self.locations.entry(at.location).or_default();
+        if let Some(latest) = location.latest.filter(|latest| latest.touch.object != touch.object) {
+            self.objects
+                .get(&latest.touch.object)
+                .inspect(|object| location.settle(object));
+            location.latest = None;
+        }
         let object = self.objects.entry(touch.object).or_default();
-        let reads = if touch.writes { &mut object.reads[..] } else { &mut [] };
-        let earlier = reads.iter_mut().chain([&mut object.write]).flatten();
-        for earlier in earlier.filter(|earlier| earlier.at.thread != at.thread) {
-            let source = self.sources.entry(earlier.at.location).or_default();
-            if !core::mem::replace(&mut earlier.counted, true) {
-                source.occurrences += 1;
-                source.forced += u64::from(earlier.test == Test::Exhausted);
-            }
-            if self.edges.len() >= MAX_EDGES {
-                self.dropped += u64::from(!self.pairs.contains(&(earlier.at.location, at.location)));
-            } else if self.pairs.insert((earlier.at.location, at.location)) {
+        let reads = if touch.writes { &object.reads[..] } else { &[] };
+        for source in reads.iter().chain([&object.write]).flatten() {
+            let pair = (source.location, at.location);
+            if source.thread == at.thread {
+            } else if self.edges.len() >= MAX_EDGES {
+                self.dropped += u64::from(!self.pairs.contains(&pair));
+            } else if self.pairs.insert(pair) {
                 self.edges.push(Edge {
-                    source: earlier.at,
+                    source: *source,
                     reader: at.thread,
                     target: at.location,
                 });
             }
         }
-        let now = Some(Executed {
+        object.record(at, touch.writes);
+        location.settle(object);
+        let (executions, exhausted) = location.latest.map_or((0, 0), |l| (l.executions, l.exhausted));
+        location.latest = Some(Latest {
             at,
-            test,
-            counted: test == Test::Reversed,
+            touch,
+            changes: object.changes,
+            writes: object.writes,
+            executions: executions + u64::from(test != Test::Reversed),
+            exhausted: exhausted + u64::from(test == Test::Exhausted),
         });
-        if touch.writes {
-            (object.write, object.reads) = (now, [None; READERS]);
-        } else {
-            if object.reads[0].is_some_and(|read| read.at.thread != at.thread) {
-                object.reads.rotate_right(1);
-            }
-            object.reads[0] = now;
-        }
     }
 
     /// The operation at this location was overtaken during a pause.
     pub fn reversed(&mut self, location: u64) {
-        let source = self.sources.entry(location).or_default();
+        let source = &mut self.locations.entry(location).or_default().source;
         source.occurrences += 1;
         source.reversed += 1;
     }
 
     /// Moves the results into `observed`.
-    pub fn report(self, observed: &mut Observed) {
-        let sources = self.sources.into_iter();
-        observed.sources = sources
-            .map(|(location, source)| Source { location, ..source })
-            .collect();
+    pub fn report(mut self, observed: &mut Observed) {
+        let adjacent: HashSet<u64, FxBuildHasher> = self.pairs.iter().map(|pair| pair.0).collect();
+        for (at, mut location) in self.locations {
+            if let Some(object) = location
+                .latest
+                .and_then(|latest| self.objects.get(&latest.touch.object))
+            {
+                location.settle(object);
+            }
+            if let Some((source, reader)) = location.witness.filter(|_| !adjacent.contains(&at)) {
+                let target = Edge::DISTANT;
+                self.edges.push(Edge { source, reader, target });
+            }
+            if location.source.occurrences > 0 {
+                observed.sources.push(Source {
+                    location: at,
+                    ..location.source
+                });
+            }
+        }
         observed.sources.sort_unstable_by_key(|source| source.location);
+        self.edges
+            .sort_by_key(|edge| (edge.source.slice, edge.source.point, edge.source.location));
         observed.edges = self.edges;
         observed.dropped = self.dropped;
+    }
+}
+
+impl Object {
+    #[inline]
+    fn record(&mut self, at: Occurrence, writes: bool) {
+        self.changes = self.changes.wrapping_add(u32::from(self.thread != at.thread));
+        self.thread = at.thread;
+        if writes {
+            (self.write, self.reads, self.writes) = (Some(at), [None; READERS], self.writes.wrapping_add(1));
+        } else {
+            if self.reads[0].is_some_and(|read| read.thread != at.thread) {
+                self.reads.rotate_right(1);
+            }
+            self.reads[0] = Some(at);
+        }
     }
 }

@@ -9,7 +9,7 @@ use super::edges::{Test, Touch};
 use crate::{Cause, Question, Rng};
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
-use deadheat_model::search::{PauseLength, Reversals};
+use deadheat_model::search::{Edge, PauseLength, Reversals};
 
 /// Pauses of a run before they thin out, shared between its sources.
 const DENSE_PAUSES: u64 = 2048;
@@ -103,12 +103,12 @@ impl Pauses {
         self.arrivals[at] <= dense || self.rng.chance(dense, self.arrivals[at])
     }
 
-    pub fn begin(&mut self, thread: ThreadId, operation: Pending, step: u64, target: Option<(ThreadId, u64)>) {
+    pub fn begin(&mut self, thread: ThreadId, operation: Pending, step: u64, edge: Option<Edge>) {
         self.current = Some(Pause {
             thread,
             operation,
-            reader: target.map(|(reader, _)| reader),
-            target: target.map(|(_, location)| location),
+            reader: edge.map(|edge| edge.reader),
+            target: edge.map(|edge| edge.target),
             since: step,
             yields: 0,
             sleeps: 0,

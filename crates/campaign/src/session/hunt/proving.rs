@@ -170,6 +170,9 @@ impl Work<'_> {
         if self.options.extent == super::Extent::Hunt && self.search.has_tested_all(phase) {
             allocation::resolve_hand_offs(&trials.candidates, &mut trials.cases);
         }
+        if phase.sampled {
+            self.notices.push(deadheat_report::Notice::HandOffsSampled);
+        }
         let proven_only = trials.cases.iter().filter(|case| case.settled == Some(Settled::Proven));
         if let count @ 1.. = proven_only.count() {
             self.notices.push(deadheat_report::Notice::FailuresNotSought(count));

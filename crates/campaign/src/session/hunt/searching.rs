@@ -130,8 +130,6 @@ impl Work<'_> {
             self.trouble = self.trouble.take().or(saved.err().map(Trouble::of));
         }
         for (candidate, case) in new.iter().zip(cases).filter(|(_, case)| case.shown.is_some()) {
-            let (first, second) = (&candidate.pair.first.access, &candidate.pair.second.access);
-            self.search.proven_at(first.bytes.start.max(second.bytes.start) & !7);
             self.cases.insert(candidate.fingerprint(), case);
         }
         Ok(())
