@@ -68,10 +68,11 @@ impl<'a> Linked<'a> {
 
     fn baseline(&self) -> Fallible<Baseline> {
         let program = self.workspace.linked(Toolchain::ThreadSanitizer)?;
-        // Rust's standard library is not instrumented, and printing the false reports would inflate the baseline.
+        // Printing reports that are not races would inflate the baseline. Those on Rust are false, since its standard
+        // library is not instrumented.
         let tsan_options = match self.subject.origin {
             Origin::Crate => "report_bugs=0",
-            Origin::Debian => "",
+            Origin::Debian => "report_thread_leaks=0",
         };
         let (mut samples, mut reports) = (Vec::new(), 0);
         for _ in 0..TSAN_REPETITIONS {
