@@ -7,7 +7,7 @@
 use crate::bytes::c_string;
 use crate::held::Held;
 use crate::sys::{exit_group, say, sys};
-use crate::{clock, concolic, ending, images, observe, report, site, switching, tls, token};
+use crate::{clock, concolic, ending, images, observe, report, site, switching, token};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -439,11 +439,12 @@ pub fn refuse(why: &str) -> ! {
     exit_group(REFUSED)
 }
 
+#[cfg(not(test))]
 #[panic_handler]
 fn panicked(info: &core::panic::PanicInfo<'_>) -> ! {
     say(&format!("deadheat: the runtime failed: {info}"));
     // SAFETY: null or our own record.
-    if unsafe { tls::thread().as_ref() }.is_some() {
+    if unsafe { crate::tls::thread().as_ref() }.is_some() {
         report::write(&Record::Notice(Notice::Text(format!("the runtime failed: {info}"))));
         ending::finish(EndKind::Refused, None);
     }
@@ -451,10 +452,12 @@ fn panicked(info: &core::panic::PanicInfo<'_>) -> ! {
 }
 
 /// The compiler's own parts name this symbol in their unwind tables; nothing of ours unwinds.
+#[cfg(not(test))]
 #[unsafe(no_mangle)]
 extern "C" fn rust_eh_personality() {}
 
 /// As above: named by the compiler's own parts, never reached.
+#[cfg(not(test))]
 #[unsafe(no_mangle)]
 extern "C" fn _Unwind_Resume() -> ! {
     exit_group(REFUSED)
