@@ -12,6 +12,7 @@ mod install;
 #[cfg(test)]
 mod layers;
 mod layout;
+mod lint;
 mod process;
 mod real;
 
@@ -31,8 +32,14 @@ const COMMANDS: &[Command] = &[
     ),
     (
         "build",
-        "[--dist DIR]: builds the tool, the pass and the runtime into ./dist",
+        "[--dist DIR [--tool FILE]]: builds the tool, the pass and the runtime into ./dist",
         build::run,
+    ),
+    (
+        "lint",
+        "[--update]: rustfmt and clippy on the files that are new since the first release; \
+         --update records moves and deletions of older files",
+        lint::run,
     ),
     (
         "install",
@@ -48,7 +55,7 @@ const COMMANDS: &[Command] = &[
     ),
     (
         "cases",
-        "[--full] [--filter S] [--level O1] [--seeds N] [-j N]: hunts the annotated programs",
+        "[--smoke|--full] [--filter S] [--level O1] [--seeds N] [-j N]: hunts the annotated programs",
         cases::run,
     ),
     (

@@ -1,0 +1,98 @@
+//! `cargo xtask lint`: rustfmt and clippy on every Rust file that is new since the first release.
+//!
+//! Both tools work on whole crates, which mix old and new files. So rustfmt gets each new file on standard input, and
+//! clippy's warnings are filtered by file: any warning in a new file is an error, as under `-D warnings`.
+
+mod clippy;
+mod exempt;
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::Command;
+
+use crate::{Outcome, layout, process};
+use exempt::Exempt;
+
+/// Lints, or updates the list of exempt files.
+pub fn run(arguments: &[String]) -> Outcome {
+    let root = layout::root();
+    let mut exempt = Exempt::read(&root)?;
+    match arguments {
+        [] => {}
+        [option] if option == "--update" => return exempt.update(&root),
+        _ => return Err("usage: cargo xtask lint [--update]".into()),
+    }
+    let mut files = BTreeSet::new();
+    collect_rust_files(&root, &root, &mut files)?;
+    let new = exempt.new_files(files)?;
+    install_components()?;
+    let mut problems = 0;
+    for file in &new {
+        if !is_formatted(&root, file)? {
+            eprintln!("error: {file} is not formatted; run: rustfmt --edition 2024 {file}");
+            problems += 1;
+        }
+    }
+    for warning in clippy::warnings(&root, &new)? {
+        eprint!("{warning}");
+        problems += 1;
+    }
+    if problems > 0 {
+        return Err(format!("{problems} problems in new files").into());
+    }
+    eprintln!("lint: {} new files pass rustfmt and clippy", new.len());
+    Ok(())
+}
+
+/// Adds the Rust files below a directory, relative to `root`. It does not ask git, so it works in an export too.
+fn collect_rust_files(root: &Path, directory: &Path, files: &mut BTreeSet<String>) -> std::io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let path = entry.path();
+        if entry.file_type()?.is_dir() {
+            let hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
+            let generated = path == layout::target() || path == layout::dist() || path.join("CACHEDIR.TAG").exists();
+            if !hidden && !generated {
+                collect_rust_files(root, &path, files)?;
+            }
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            files.insert(path.strip_prefix(root).unwrap_or(&path).display().to_string());
+        }
+    }
+    Ok(())
+}
+
+fn is_formatted(root: &Path, file: &str) -> Result<bool, Box<dyn std::error::Error>> {
+    let path = root.join(file);
+    let mut rustfmt = Command::new("rustfmt");
+    rustfmt.args(["--edition", "2024"]).current_dir(root);
+    let formatted = process::output(rustfmt.stdin(File::open(&path)?)).map_err(|error| format!("{file}: {error}"))?;
+    Ok(formatted == fs::read_to_string(&path)?)
+}
+
+/// Installs rustfmt and clippy if the toolchain lacks them, as rustup's minimal profile does.
+fn install_components() -> Result<(), String> {
+    for (component, program) in [("rustfmt", "rustfmt"), ("clippy", "cargo-clippy")] {
+        let version = Command::new(program).arg("--version").output();
+        if !version.is_ok_and(|output| output.status.success()) {
+            process::run(Command::new("rustup").args(["component", "add", component]))
+                .map_err(|error| format!("{component} is missing; install it for this Rust toolchain ({error})"))?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sources_are_found_and_build_output_is_not() {
+        let root = layout::root();
+        let mut files = BTreeSet::new();
+        collect_rust_files(&root, &root, &mut files).unwrap();
+        assert!(files.contains("xtask/src/lint.rs") && files.contains("crates/wire/tests/released_layouts.rs"));
+        assert!(!files.iter().any(|file| file.starts_with("target/")));
+    }
+}
