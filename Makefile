@@ -5,7 +5,7 @@ CARGO ?= cargo
 PREFIX ?= /usr/local
 XTASK = $(CARGO) xtask
 
-.PHONY: all demo test test-full install bench clean
+.PHONY: all demo check test test-full install bench clean
 
 all:
 	$(XTASK) deps
@@ -21,13 +21,30 @@ demo: all
 	@dist/bin/deadheat hunt -- target/bank; status=$$?; \
 	  if [ $$status -ne 1 ]; then echo "demo: expected a proven race (exit status 1), got $$status"; exit 1; fi
 
-# Everything at one optimisation level and with few seeds, a fixed third of it at the others.
+# Before a commit: lint, unit tests, compatibility, and one case of each kind. It installs the debug build of the tool
+# into target/check, since the release build takes minutes after each change.
+QUICK_TESTS = $(CARGO) test --workspace --exclude deadheat-pass --lib --bins --test released_layouts --test compatibility
+BUILD_DIR = $(abspath $(or $(CARGO_TARGET_DIR),target))
+
+check: export DEADHEAT_DIST = $(BUILD_DIR)/check
+check:
+	$(XTASK) deps
+	$(XTASK) lint
+	$(QUICK_TESTS) --no-run
+	$(XTASK) build --dist $(DEADHEAT_DIST) --tool $(BUILD_DIR)/debug/deadheat
+	$(QUICK_TESTS) --quiet
+	$(XTASK) cases --smoke
+
+# Lint, every test, and every case once.
 test: all
-	$(CARGO) test --workspace --exclude deadheat-runtime
+	$(XTASK) lint
+	$(CARGO) test --workspace
 	$(XTASK) cases
 
+# The same, with every case at every optimisation level and with nine seeds.
 test-full: all
-	$(CARGO) test --workspace --exclude deadheat-runtime
+	$(XTASK) lint
+	$(CARGO) test --workspace
 	$(XTASK) cases --full
 
 install: all

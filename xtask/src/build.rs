@@ -16,10 +16,14 @@ use crate::{Outcome, dependencies, process};
 
 /// Parses the arguments and builds.
 pub fn run(arguments: &[String]) -> Outcome {
-    let dist = match arguments {
-        [] => layout::dist(),
-        [option, directory] if option == "--dist" => std::path::absolute(directory)?,
-        _ => return Err("usage: cargo xtask build [--dist DIR]".into()),
+    let (dist, tool) = match arguments {
+        [] => (layout::dist(), None),
+        [option, directory] if option == "--dist" => (std::path::absolute(directory)?, None),
+        // An installation around a tool that is already built, such as the debug build.
+        [option, directory, tool, file] if option == "--dist" && tool == "--tool" => {
+            (std::path::absolute(directory)?, Some(PathBuf::from(file)))
+        }
+        _ => return Err("usage: cargo xtask build [--dist DIR [--tool FILE]]".into()),
     };
     // One by one: together, cargo would build the crates they share once, with the features of all, and the
     // runtime has no room for the standard library.
@@ -27,7 +31,9 @@ pub fn run(arguments: &[String]) -> Outcome {
     // Stacks are followed by frame pointers, from the runtime's own frames on.
     cargo("rustc", &["-p", "deadheat-runtime", "--", "-Cforce-frame-pointers=yes"])?;
     cargo("build", &["-p", "deadheat-lowering"])?;
-    cargo("build", &["-p", "deadheat"])?;
+    if tool.is_none() {
+        cargo("build", &["-p", "deadheat"])?;
+    }
     let release = layout::target().join("release");
     for directory in ["bin", part::LIB, part::COMPILERS] {
         fs::create_dir_all(dist.join(directory))?;
@@ -42,7 +48,10 @@ pub fn run(arguments: &[String]) -> Outcome {
         place(&layout::root().join("crates/runtime").join(header), &dist.join(header))?;
     }
     runtime(&release, &dist)?;
-    place(&release.join("deadheat"), &dist.join(part::TOOL))?;
+    place(
+        &tool.unwrap_or_else(|| release.join("deadheat")),
+        &dist.join(part::TOOL),
+    )?;
     links(&dist)?;
     eprintln!("built: {}", dist.display());
     Ok(())

@@ -1,9 +1,9 @@
 //! `cargo xtask cases`: the annotated programs of `cases/`, each built with the tool's compiler drivers, hunted,
 //! and held against its annotations.
 //!
-//! By default every case is run at -O1 with few seeds, and a third of them, fixed by the hash of the name, at -O0
-//! and -O2 too; `--full` runs everything with seeds 0 to 8. The hunts are bounded in runs and not in time, so that
-//! a slow machine sees the same as a fast one.
+//! By default every case runs once, with one seed: at -O1 or, for a third that is fixed by the hash of the name, at -O0
+//! or -O2. `--smoke` runs one case of each expectation and stage; `--full` runs every level with seeds 0 to 8.
+//! The hunts are bounded in runs and not in time, so that a slow machine sees the same as a fast one.
 
 mod annotation;
 mod comparison;

@@ -10,6 +10,8 @@ use super::stage::{Level, Stage};
 pub struct Options {
     /// Everything instead of the default choice.
     pub full: bool,
+    /// Only the first case of each expectation and set of stages.
+    pub smoke: bool,
     /// Only cases whose name contains this.
     pub filter: String,
     /// Only this level, for all cases.
@@ -25,7 +27,7 @@ pub struct Options {
 }
 
 /// Seeds of the default choice.
-const FEW_SEEDS: u64 = 2;
+const FEW_SEEDS: u64 = 1;
 /// Seeds of the full choice: 0 to 8.
 const ALL_SEEDS: u64 = 9;
 /// Most seeds of a case that is explored, by choice: an exploration is long, and the same with each.
@@ -63,6 +65,7 @@ impl Options {
     pub fn parse(arguments: &[String]) -> Result<Options, String> {
         let mut options = Options {
             full: false,
+            smoke: false,
             filter: String::new(),
             level: None,
             seeds: None,
@@ -79,6 +82,7 @@ impl Options {
             };
             match argument.as_str() {
                 "--full" => options.full = true,
+                "--smoke" => options.smoke = true,
                 "--filter" => options.filter = value()?.clone(),
                 "--level" => options.level = Some(value()?.parse()?),
                 "--seeds" => options.seeds = Some(number(value()?)?),
@@ -87,6 +91,9 @@ impl Options {
                 "--tool" => options.tool = Some(value()?.into()),
                 other => return Err(format!("unknown argument `{other}`")),
             }
+        }
+        if options.smoke && options.full {
+            return Err("--smoke and --full exclude each other".into());
         }
         Ok(options)
     }
@@ -113,18 +120,21 @@ impl Options {
 /// The jobs that the options ask for, in order of the cases' names.
 pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
     let mut jobs = Vec::new();
+    let mut kinds = Vec::new();
     for case in cases.iter().filter(|c| c.name.contains(&options.filter)) {
+        if options.smoke {
+            let kind = (&case.expect, &case.stages);
+            if kinds.contains(&kind) {
+                continue;
+            }
+            kinds.push(kind);
+        }
         for level in Level::ALL {
             let chosen = match options.level {
                 Some(only) => level == only,
-                None => {
-                    let third = in_the_third(&case.name) && !case.stages.contains(&Stage::Explore);
-                    options.full || level == Level::O1 || third
-                }
+                None => options.full || Some(level) == default_level(case),
             };
-            // A case that does not hold at -O1 is run where it does.
-            let stands_in = options.level.is_none() && !case.levels.contains(&Level::O1);
-            if (chosen || stands_in) && case.levels.contains(&level) {
+            if chosen && case.levels.contains(&level) {
                 let job = Job {
                     case,
                     level,
@@ -146,12 +156,21 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
     jobs
 }
 
-/// Whether the name belongs to the third that is run at every level: FNV-1a, which will not change.
-fn in_the_third(name: &str) -> bool {
-    let hash = name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |h, b| {
+/// The one level at which a case runs by default: -O0 for a sixth of the cases, -O2 for another sixth, else -O1. The
+/// FNV-1a hash of the name decides, so adding a case moves no other. Explorations stay at -O1. A case that does not hold
+/// at its level runs at one where it does.
+fn default_level(case: &Case) -> Option<Level> {
+    let hash = case.name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |h, b| {
         (h ^ u64::from(b)).wrapping_mul(0x100_0000_01b3)
     });
-    hash % 3 == 0
+    let preferred = match hash % 6 {
+        _ if case.stages.contains(&Stage::Explore) => Level::O1,
+        0 => Level::O0,
+        3 => Level::O2,
+        _ => Level::O1,
+    };
+    let mut levels = [preferred, Level::O1, Level::O0, Level::O2].into_iter();
+    levels.find(|level| case.levels.contains(level))
 }
 
 #[cfg(test)]
@@ -179,8 +198,13 @@ mod tests {
         let case = |name: &str, head: &str| Case::parse(Path::new(name), name, head).unwrap();
         let text = "//@ expect: none\n";
         let cases: Vec<Case> = (0..300).map(|i| case(&format!("c/t/{i}.c"), text)).collect();
-        let default = jobs(&cases, &options(&[]).unwrap()).len();
-        assert!((450..550).contains(&default), "{default}");
+        let default = jobs(&cases, &options(&[]).unwrap());
+        assert_eq!(default.len(), 300);
+        for level in [Level::O0, Level::O2] {
+            let count = default.iter().filter(|job| job.level == level).count();
+            assert!((30..70).contains(&count), "{count} at {level}");
+        }
+        assert_eq!(jobs(&cases, &options(&["--smoke"]).unwrap()).len(), 1);
         assert_eq!(jobs(&cases, &options(&["--full"]).unwrap()).len(), 900);
         assert_eq!(
             jobs(&cases, &options(&["--filter", "/17.c", "--level", "O0"]).unwrap()).len(),
