@@ -39,7 +39,7 @@ pub fn run(arguments: &[String]) -> Outcome {
         problems += 1;
     }
     if problems > 0 {
-        return Err(format!("{problems} problems in new files").into());
+        return Err(format!("{problems} problems").into());
     }
     eprintln!("lint: {} new files pass rustfmt and clippy", new.len());
     Ok(())

@@ -60,7 +60,7 @@ pub fn warnings(root: &Path, files: &BTreeSet<String>) -> Result<BTreeSet<String
     // Not `--all-targets`: within the workspace, the runtime's dependencies get `std`, so it compiles only as a test.
     cargo.args(["clippy", "--workspace", "--bins", "--tests", "--examples", "--benches"]);
     // Without the cap, a deny-by-default lint in an exempt file would stop the build.
-    cargo.args(["--message-format=json", "--", "--cap-lints=warn"]);
+    cargo.args(["--keep-going", "--message-format=json", "--", "--cap-lints=warn"]);
     let output = cargo.current_dir(root).stderr(Stdio::inherit()).output();
     let output = output.map_err(|error| format!("cargo clippy: {error}"))?;
     let found = select(&String::from_utf8_lossy(&output.stdout), files);
