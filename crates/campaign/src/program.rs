@@ -9,3 +9,4 @@ pub(crate) mod known_code;
 pub mod linked_files;
 pub mod site_index;
 pub mod statement;
+pub mod symbolisers;

@@ -39,12 +39,18 @@ pub fn verdict(case: &Case) -> Verdict {
     }
 }
 
+impl Drop for Names<'_> {
+    fn drop(&mut self) {
+        self.sites.symbolisers.put_back(std::mem::take(&mut self.symbolisers));
+    }
+}
+
 impl<'a> Names<'a> {
     /// For sites of these tables.
     pub fn new(sites: &'a SiteIndex) -> Names<'a> {
         Names {
             sites,
-            symbolisers: HashMap::new(),
+            symbolisers: sites.symbolisers.take(),
         }
     }
 

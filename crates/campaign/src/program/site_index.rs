@@ -3,6 +3,7 @@
 use crate::program::call_sites;
 use crate::program::linked_files;
 use crate::program::statement::Statement;
+use crate::program::symbolisers::SymboliserPool;
 use deadheat_model::{SiteId, SiteKind};
 use deadheat_wire::object::{DESCS, META, UNIT_OPAQUE_ASSEMBLY, UNITS};
 use deadheat_wire::record::Module;
@@ -28,6 +29,8 @@ struct File {
 /// Index over the sites of the modules of a run, in the order of [`SiteId::module`].
 #[derive(Clone, Debug, Default)]
 pub struct SiteIndex {
+    /// The symbolisers for these modules.
+    pub symbolisers: SymboliserPool,
     /// Of each module its path, and whether its sites are calls.
     paths: Vec<(String, bool)>,
     files: Vec<File>,

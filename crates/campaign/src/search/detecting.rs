@@ -83,6 +83,11 @@ impl Detecting {
         self.effort_at(self.price.1)
     }
 
+    /// The same for runs that take at least `price`.
+    pub fn effort_above(&self, price: Duration) -> Effort {
+        self.effort_at(self.price.1.max(price))
+    }
+
     fn effort_at(&self, price: Duration) -> Effort {
         match self.bounds.full_effort {
             true => Effort::Full,

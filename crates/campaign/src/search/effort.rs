@@ -58,10 +58,20 @@ impl Effort {
         (self.runs() / 2).max(MIN_TRIES).min(usual)
     }
 
-    /// How many proven races on one object are run in both orders to look for failures; 0 if that takes too long.
+    /// The runs that look for the failures of the races on one object, in each of the steps that do.
+    pub fn runs_per_object(self) -> u32 {
+        2 * self.runs()
+    }
+
+    /// Whether tries can run both orders of a race.
+    pub fn affords_both_orders(self) -> bool {
+        self.runs_per_object() >= RUNS_PER_ORDER_TRY
+    }
+
+    /// How many proven races on one object get directed tries, which look for failures.
     pub fn races_per_object(self) -> usize {
         match self {
-            Effort::Limited(runs) => (2 * runs / RUNS_PER_ORDER_TRY) as usize,
+            Effort::Limited(_) => (self.runs_per_object() / RUNS_PER_ORDER_TRY).max(1) as usize,
             Effort::Full => usize::MAX,
         }
     }

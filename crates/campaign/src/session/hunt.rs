@@ -85,6 +85,7 @@ struct Work<'a> {
     /// What was tried before phase 1 was done.
     early: early::Early,
     search: Detecting,
+    jobs: usize,
     /// The rules of the judge once the price of a run is known.
     scaled_rules: &'a OnceLock<Rules>,
     /// Candidates that were tried during the search, with whether they were precise then.
@@ -193,6 +194,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
         causes: 0,
         left_out: Vec::new(),
         early: early::Early::default(),
+        jobs: jobs(stage, options),
         search: searching::new(judge, options),
         scaled_rules: &scaled_rules,
         proof_attempts: HashSet::new(),
@@ -203,6 +205,13 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
         suppressed: suppressed::Suppressed::default(),
     };
     Ok(work.go())
+}
+
+/// How many runs can go on at the same time.
+fn jobs(stage: &Stage, options: &Options) -> usize {
+    let alone =
+        matches!(stage.isolation, Isolation::Shared(_)) || !stage.isolation.own_network() && stage.program.listens();
+    if alone { 1 } else { options.jobs.max(1) }
 }
 
 /// How many of so many runs without deadheat fail.
@@ -485,7 +494,7 @@ impl<'a> Work<'a> {
         let until = budget.map(|b| self.begun + (b - kept(b)));
         let stage = self.stage;
         let stop = || stage.stopped() || until.is_some_and(|until| Instant::now() >= until);
-        let effort = self.search.effort();
+        let effort = self.effort_beside(cases);
         let proven = cases
             .iter()
             .zip(&trials.order.objects)
@@ -493,7 +502,7 @@ impl<'a> Work<'a> {
         let racy_objects = proven.map(|(_, object)| object).collect::<HashSet<_>>().len() as u32;
         let allowed = Allowed {
             undirected: self.walks(exploration::runs(&self.baseline.run.records, budget)),
-            at_accesses: self.walks(2 * effort.runs().saturating_mul(racy_objects)),
+            at_accesses: self.walks(effort.runs_per_object().saturating_mul(racy_objects)),
             effort,
         };
         match exploration::explore(
@@ -536,14 +545,8 @@ impl<'a> Work<'a> {
             stop: &|| stage.stopped() || until.is_some_and(|until| Instant::now() >= until),
             harm: &|outcome| baseline.harm(outcome),
         };
-        let stop = minimiser.stop;
-        let result = minimisation::minimise(
-            minimiser,
-            cases,
-            rings,
-            bad,
-            (2 * self.search.effort().runs(), self.jobs()),
-        );
+        let (stop, runs) = (minimiser.stop, self.effort_beside(cases.iter()).runs_per_object());
+        let result = minimisation::minimise(minimiser, cases, rings, bad, (runs, self.jobs()));
         if stop() && (!bad.is_empty() || cases.iter().any(|case| case.harm.is_some())) {
             self.notices.push(Notice::MinimisationCut);
         }
@@ -551,9 +554,7 @@ impl<'a> Work<'a> {
     }
 
     fn jobs(&self) -> usize {
-        let alone = matches!(self.stage.isolation, Isolation::Shared(_))
-            || !self.stage.isolation.own_network() && self.stage.program.listens();
-        if alone { 1 } else { self.options.jobs.max(1) }
+        self.jobs
     }
 
     /// Whether the user stopped the work.

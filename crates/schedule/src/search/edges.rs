@@ -44,7 +44,7 @@ struct Object {
     write: Option<Occurrence>,
     reads: [Option<Occurrence>; READERS],
     /// The thread of the last operation.
-    thread: ThreadId,
+    thread: Option<ThreadId>,
     /// Operations whose thread differs from that of the one before.
     changes: u32,
     writes: u32,
@@ -83,8 +83,23 @@ impl Location {
         if let Some(latest) = self.latest.take_if(|latest| latest.is_followed_at(object)) {
             self.source.occurrences += latest.executions;
             self.source.forced += latest.exhausted;
-            self.witness.get_or_insert((latest.at, object.thread));
+            self.witness = self.witness.or(object.thread.map(|reader| (latest.at, reader)));
         }
+    }
+
+    /// No later execution is on the object of the latest ones. If other threads used that object before and none
+    /// follows, the pauses have put this location last.
+    fn close(&mut self, objects: &HashMap<u64, Object, FxBuildHasher>) {
+        if let Some(object) = self.latest.and_then(|latest| objects.get(&latest.touch.object)) {
+            self.settle(object);
+            let last = self
+                .latest
+                .filter(|_| object.changes > 0)
+                .map_or(0, |latest| latest.exhausted);
+            self.source.occurrences += last;
+            self.source.reversed += last;
+        }
+        self.latest = None;
     }
 }
 
@@ -107,11 +122,11 @@ impl EdgeLog {
             self.objects.clear();
         }
         let location = self.locations.entry(at.location).or_default();
-        if let Some(latest) = location.latest.filter(|latest| latest.touch.object != touch.object) {
-            self.objects
-                .get(&latest.touch.object)
-                .inspect(|object| location.settle(object));
-            location.latest = None;
+        if location
+            .latest
+            .is_some_and(|latest| latest.touch.object != touch.object)
+        {
+            location.close(&self.objects);
         }
         let object = self.objects.entry(touch.object).or_default();
         let reads = if touch.writes { &object.reads[..] } else { &[] };
@@ -152,12 +167,7 @@ impl EdgeLog {
     pub fn report(mut self, observed: &mut Observed) {
         let adjacent: HashSet<u64, FxBuildHasher> = self.pairs.iter().map(|pair| pair.0).collect();
         for (at, mut location) in self.locations {
-            if let Some(object) = location
-                .latest
-                .and_then(|latest| self.objects.get(&latest.touch.object))
-            {
-                location.settle(object);
-            }
+            location.close(&self.objects);
             if let Some((source, reader)) = location.witness.filter(|_| !adjacent.contains(&at)) {
                 let target = Edge::DISTANT;
                 self.edges.push(Edge { source, reader, target });
@@ -180,8 +190,10 @@ impl EdgeLog {
 impl Object {
     #[inline]
     fn record(&mut self, at: Occurrence, writes: bool) {
-        self.changes = self.changes.wrapping_add(u32::from(self.thread != at.thread));
-        self.thread = at.thread;
+        self.changes = self
+            .changes
+            .wrapping_add(u32::from(self.thread.is_some_and(|last| last != at.thread)));
+        self.thread = Some(at.thread);
         if writes {
             (self.write, self.reads, self.writes) = (Some(at), [None; READERS], self.writes.wrapping_add(1));
         } else {

@@ -16,6 +16,9 @@ impl Explorer<'_> {
     /// Tests edges in at most `runs` runs. `baseline` is a run that watches the same statements. Returns whether a
     /// failure was found or the time is over.
     pub(super) fn search_accesses(&mut self, baseline: &Records, runs: u32) -> Result<bool, RunError> {
+        if runs <= FIXED {
+            return Ok(false);
+        }
         let rules = self.judge.rules;
         let mut schedules = Schedules::new(Frontier::default(), rules.seed, rules.switch, baseline, true);
         let plan = self.plan(Policy::Fifo);

@@ -6,6 +6,7 @@ use crate::predict::cause::{self, Order};
 use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
 use crate::prove::{allocation, confirmation};
+use crate::search::effort::Effort;
 use crate::search::exploration;
 use crate::store::Tried;
 use deadheat_confirm::Case;
@@ -50,16 +51,23 @@ impl Trials {
 }
 
 impl Work<'_> {
+    /// The effort for runs that watch the statements of these cases. A statement in a hot loop makes them much longer.
+    pub(super) fn effort_beside<'c>(&self, cases: impl IntoIterator<Item = &'c Case>) -> Effort {
+        let proofs = cases.into_iter().filter_map(|case| case.shown.as_ref());
+        let shortest = proofs.map(|shown| shown.run.elapsed).min();
+        self.search.effort_above(shortest.unwrap_or_default())
+    }
+
     /// Lowers the number of tries to what the price of a run allows. Only the first call counts.
     pub(super) fn scale_tries(&mut self) {
-        let (effort, usual) = (self.search.effort(), self.judge.rules);
+        let (effort, usual) = (self.effort_beside(self.cases.values()), self.judge.rules);
         self.judge.rules = self.scaled_rules.get_or_init(|| Rules {
             tries: if effort.is_full() {
                 usual.tries
             } else {
                 effort.tries(usual.tries)
             },
-            both_orders: effort.races_per_object() > 0,
+            both_orders: effort.affords_both_orders(),
             ..usual.clone()
         });
     }
@@ -152,7 +160,8 @@ impl Work<'_> {
             ..
         } = trials;
         let proven = allocation::prove_unordered(judge, cases, &stop);
-        allocation::limit_failure_search(order, cases, self.search.effort().races_per_object());
+        let per_object = self.effort_beside(cases.iter()).races_per_object();
+        allocation::limit_failure_search(order, cases, per_object);
         let mut unsaved = None;
         let mut saved = HashSet::new();
         let mut keep = |cases: &[Case]| {

@@ -1,0 +1,35 @@
+//! The symbolisers of a program, kept between uses: making one reads and inflates debug information.
+
+use deadheat_report::Symboliser;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+
+/// Symbolisers by the paths and load addresses of their files.
+pub type Symbolisers = HashMap<Vec<(String, u64)>, Symboliser>;
+
+/// The symbolisers that nobody is using. Clones share them.
+#[derive(Clone, Default)]
+pub struct SymboliserPool(Arc<Mutex<Symbolisers>>);
+
+impl SymboliserPool {
+    /// Takes them all; another user meanwhile makes its own.
+    pub fn take(&self) -> Symbolisers {
+        self.0
+            .lock()
+            .map(|mut idle| std::mem::take(&mut *idle))
+            .unwrap_or_default()
+    }
+
+    /// Returns symbolisers to the pool.
+    pub fn put_back(&self, used: Symbolisers) {
+        if let Ok(mut idle) = self.0.lock() {
+            idle.extend(used);
+        }
+    }
+}
+
+impl std::fmt::Debug for SymboliserPool {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("SymboliserPool")
+    }
+}
