@@ -19,7 +19,7 @@ use deadheat_confirm::Program;
 use deadheat_report::completeness::InputCoverage;
 use deadheat_report::finding::{self, Finding, Report};
 use deadheat_report::notice::InputsNotice;
-use deadheat_report::{Remaining, Stop, Trouble};
+use deadheat_report::{Remaining, Stop, Trouble, Verdict};
 use shares::Shares;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -217,7 +217,7 @@ impl<'a> Session<'a> {
 /// Among many inputs, one whose share ended before detection began counts as not hunted. It does not fail the session.
 fn unless_too_late(hunt: Hunt) -> Result<Hunt, HuntError> {
     match hunt.trouble {
-        Some(Trouble::BudgetBeforeDetection) if hunt.report.findings.is_empty() => Err(HuntError::Spent),
+        Some(Trouble::BudgetBeforeDetection) if hunt.report.count(Verdict::Real) == 0 => Err(HuntError::Spent),
         _ => Ok(hunt),
     }
 }
