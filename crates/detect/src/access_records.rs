@@ -5,13 +5,16 @@
 //! Invariants: a record is in one chain or vacant; a clear bit means no such record. Cost: linear in the chain
 //! where a bit is set.
 
-use crate::lockset::Lockset;
+use crate::lockset::{Lockset, Locksets};
 use crate::vector_clock::Epoch;
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 
 /// No record.
 pub(crate) const NONE: u32 = u32::MAX;
+
+/// Records of one statement and thread at a granule whose locksets are kept apart.
+const MAX_LOCKSETS: usize = 64;
 
 /// What is compared of an access.
 #[derive(Clone, Copy)]
@@ -47,6 +50,8 @@ pub(crate) struct Chain {
     /// The latest hybrid epoch among them: who is ordered after it is ordered after all.
     pub latest: Epoch,
     kinds: [u64; 4],
+    /// Whether it may have [`MAX_LOCKSETS`] records with locks: how many were added.
+    locked: usize,
 }
 
 impl Chain {
@@ -57,6 +62,7 @@ impl Chain {
             head: NONE,
             latest: 0,
             kinds: [0; 4],
+            locked: 0,
         }
     }
 
@@ -124,6 +130,28 @@ impl<W> Records<W> {
         }
     }
 
+    /// If the chain has too many records that differ from `new` in their locks alone, makes the newest stand for it
+    /// too, with the locks that they have in common, and returns true. Pairs may be added by that, none is lost.
+    pub fn widen(&mut self, chain: &mut Chain, new: &Record, locksets: &mut Locksets) -> bool {
+        if chain.locked < MAX_LOCKSETS || new.lockset == Lockset::EMPTY {
+            return false;
+        }
+        let all = core::iter::successors(Some(chain.head), |at| self.get(*at).map(|record| record.next));
+        let is_alike = |old: &Record| (old.statement, old.mask) == (new.statement, new.mask);
+        let mut alike = all.filter(|at| self.get(*at).is_some_and(is_alike));
+        let (Some(newest), Some(_)) = (alike.next(), alike.nth(MAX_LOCKSETS - 2)) else {
+            return false;
+        };
+        let record = &mut self.list[newest as usize];
+        *record = Record {
+            lockset: locksets.intersection(record.lockset, new.lockset),
+            next: record.next,
+            ..*new
+        };
+        chain.note(record);
+        true
+    }
+
     /// A new record, the chain's newest.
     #[inline]
     pub fn add(&mut self, chain: &mut Chain, new: &Record, witness: W) {
@@ -132,6 +160,7 @@ impl<W> Records<W> {
             ..*new
         };
         chain.note(new);
+        chain.locked += usize::from(new.lockset != Lockset::EMPTY);
         chain.head = match self.vacant.pop() {
             Some(at) => {
                 self.list[at as usize] = record;

@@ -5,7 +5,7 @@
 
 use crate::atomics::{AtomicEvent, AtomicKind, Granule, Release};
 use crate::happens_before::HappensBefore;
-use crate::lock_word::{Change, Standing, TENTATIVE, Word};
+use crate::lock_word::{Change, MARKS, Standing, TENTATIVE, Word};
 use crate::vector_clock::Clocks;
 use alloc::vec::Vec;
 use deadheat_model::{LockMode, MemoryOrder, ObjectId, ObjectKind, ThreadId};
@@ -228,12 +228,13 @@ impl HappensBefore {
         if tentative {
             self.note_tentative(thread, event.address);
         }
-        Some(Change::Taken(lock))
+        let is_mark = tentative && self.threads[thread.index()].tentative.abandoned >= MARKS;
+        (!is_mark).then_some(Change::Taken(lock))
     }
 
     /// Keeps the thread's newest tentative words and gives up an older one.
     fn note_tentative(&mut self, thread: ThreadId, address: u64) {
-        let list = &mut self.threads[thread.index()].tentative;
+        let list = &mut self.threads[thread.index()].tentative.newest;
         list.push(address);
         if list.len() <= TENTATIVE {
             return;
@@ -250,6 +251,8 @@ impl HappensBefore {
             });
         }
         if let Some(lock) = dropped {
+            let abandoned = &mut self.threads[thread.index()].tentative.abandoned;
+            *abandoned = abandoned.saturating_add(1);
             self.drop_hold(thread, lock, LockMode::Write);
         }
     }

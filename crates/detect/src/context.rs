@@ -81,6 +81,12 @@ impl Contexts {
         self.table.get(context as usize).copied().unwrap_or(self.table[0])
     }
 
+    /// A number for a context that no thread enters ([`crate::widening`]).
+    pub(crate) fn add(&mut self, context: Context) -> u32 {
+        self.table.push(context);
+        self.table.len() as u32 - 1
+    }
+
     pub(crate) fn mark_used(&mut self, context: u32) {
         if let Some(c) = self.table.get_mut(context as usize) {
             c.used = true;

@@ -24,6 +24,7 @@ use crate::happens_before::HappensBefore;
 use crate::history_set::{Entry, HistorySets};
 use crate::lockset::Lockset;
 use crate::signature::Flags;
+use crate::widening;
 use alloc::{vec, vec::Vec};
 use deadheat_model::ThreadId;
 
@@ -221,6 +222,9 @@ impl Granules {
                 seen.push(entry);
             }
             at = rest;
+        }
+        if seen.len() > widening::MAX_OWN && widening::widen(hb, &mut seen, thread) {
+            (kept, tail) = (seen.len(), 0);
         }
         let mut to = tail;
         for entry in seen[..kept].iter().rev() {

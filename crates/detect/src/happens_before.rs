@@ -16,7 +16,7 @@
 
 use crate::atomics::{Atomics, Release};
 use crate::context::{Context, Contexts, ThreadContexts};
-use crate::locks::{Held, LockTable};
+use crate::locks::LockTable;
 use crate::lockset::{Lockset, Locksets};
 use crate::reads_from::Sections;
 use crate::vector_clock::{Clocks, Epoch, VectorClock};
@@ -52,7 +52,7 @@ pub(crate) struct Thread {
     pub version: u32,
     /// How often the full clock learned of others.
     pub learned: u32,
-    pub held: Vec<Held>,
+    pub held: crate::held_locks::HeldLocks,
     /// Locks taken so far, the outermost of recursive holds.
     pub takings: u64,
     pub lockset: Lockset,
@@ -62,7 +62,7 @@ pub(crate) struct Thread {
     pub unfenced: Clocks,
     pub contexts: ThreadContexts,
     /// Addresses of tentative lock words held, oldest first.
-    pub tentative: Vec<u64>,
+    pub tentative: crate::lock_word::Tentative,
 }
 
 /// The clocks, locksets and contexts of one run.

@@ -30,7 +30,9 @@
 //!
 //! What is not learned: ticket and queue locks, the read side of hand-made read-write locks, a lock whose
 //! waiter bits outlive the giving-back (demoted: it then gives edges). Words taken and never given back
-//! (publication, claims) stay tentative; a thread keeps its newest [`TENTATIVE`] of them.
+//! (publication, claims) stay tentative; a thread keeps its newest [`TENTATIVE`] of them. A thread that has
+//! abandoned [`MARKS`] words sets one-shot marks: each would give it a new lockset, so its new words stay out of its
+//! lockset until they are taken a second time. Run 1 may then flag more, and run 2 knows the locks from the start.
 
 use crate::atomics::{AtomicEvent, AtomicKind};
 use crate::lockset::LockId;
@@ -38,6 +40,18 @@ use deadheat_model::ThreadId;
 
 /// Tentative words that a thread may hold at once; older ones are given up.
 pub const TENTATIVE: usize = 4;
+
+/// Abandoned words after which a thread's new words are taken for marks.
+pub const MARKS: u32 = 16;
+
+/// The words that a thread took for the first time.
+#[derive(Default)]
+pub(crate) struct Tentative {
+    /// Addresses of the newest, oldest first.
+    pub newest: alloc::vec::Vec<u64>,
+    /// How many were given up while the thread still held them.
+    pub abandoned: u32,
+}
 
 /// Values below this look like a lock's states rather than pointers.
 const SMALL: u64 = 256;

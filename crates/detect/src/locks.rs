@@ -23,8 +23,8 @@ pub struct Held {
     pub count: u32,
     /// Which taking of a lock it was, of the thread's, from 1.
     pub taken: u64,
-    /// The thread's lockset before, as long as no lock below was given back.
-    before: Option<Lockset>,
+    /// The thread's lockset before and after it was taken.
+    locksets: [Lockset; 2],
 }
 
 struct Lock {
@@ -113,7 +113,7 @@ impl HappensBefore {
 
     /// The locks that a thread holds, in order of acquisition.
     pub fn held(&self, thread: ThreadId) -> &[Held] {
-        self.threads.get(thread.index()).map_or(&[], |t| &t.held)
+        self.threads.get(thread.index()).map_or(&[], |t| &t.held[..])
     }
 
     /// The thread has taken the lock.
@@ -203,8 +203,11 @@ impl HappensBefore {
     pub(crate) fn hold(&mut self, thread: ThreadId, lock: LockId, mode: LockMode) -> bool {
         self.ensure(thread);
         let t = &mut self.threads[thread.index()];
-        if let Some(held) = t.held.iter_mut().rev().find(|h| h.lock == lock && h.mode == mode) {
-            held.count += 1;
+        let (before, after) = (t.lockset, self.locksets.with(t.lockset, lock, mode));
+        if after == before
+            && let Some(at) = t.held.position(|h| h.lock == lock && h.mode == mode)
+        {
+            t.held[at].count += 1;
             return false;
         }
         t.takings += 1;
@@ -213,9 +216,9 @@ impl HappensBefore {
             mode,
             count: 1,
             taken: t.takings,
-            before: Some(t.lockset),
+            locksets: [before, after],
         });
-        t.lockset = self.locksets.with(t.lockset, lock, mode);
+        t.lockset = after;
         true
     }
 
@@ -223,8 +226,12 @@ impl HappensBefore {
     /// did not hold it at all. Where the caller is wrong about the mode, the hold decides.
     pub(crate) fn drop_hold(&mut self, thread: ThreadId, lock: LockId, mode: LockMode) -> Option<LockMode> {
         let t = &mut self.threads[thread.index()];
-        let exact = t.held.iter().rposition(|h| h.lock == lock && h.mode == mode);
-        let Some(at) = exact.or_else(|| t.held.iter().rposition(|h| h.lock == lock)) else {
+        let modes = [mode, LockMode::Write, LockMode::Read];
+        let is_last = t.held.last().is_some_and(|h| h.lock == lock && h.mode == mode);
+        let held_as = modes
+            .into_iter()
+            .find(|mode| is_last || self.locksets.contains(t.lockset, lock, *mode));
+        let Some(at) = held_as.and_then(|mode| t.held.position(|h| h.lock == lock && h.mode == mode)) else {
             return Some(mode);
         };
         let held = &mut t.held[at];
@@ -232,17 +239,13 @@ impl HappensBefore {
         if held.count > 0 {
             return None;
         }
-        let Held { mode, before, .. } = *held;
+        let (mode, [before, after]) = (held.mode, held.locksets);
+        t.held.remove(at);
         // Mostly the lock taken last is given back first.
-        if at + 1 == t.held.len() {
-            t.held.pop();
+        t.lockset = if t.lockset == after {
+            before
         } else {
-            t.held.remove(at);
-            t.held[at..].iter_mut().for_each(|above| above.before = None);
-        }
-        t.lockset = match before {
-            Some(before) if at == t.held.len() => before,
-            _ => self.locksets.without(t.lockset, lock, mode),
+            self.locksets.without(t.lockset, lock, mode)
         };
         self.section_ends(thread, lock);
         Some(mode)

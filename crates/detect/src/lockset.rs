@@ -1,15 +1,13 @@
 //! Locksets (Savage et al., Eraser, TOCS 1997), interned: a set of locks is a number.
 //!
 //! An element is a lock and how it is held. Two holds of one lock protect each other unless both are
-//! for reading. Elements are kept sorted in one arena; a set's number never changes and sets are never
-//! dropped (programs use few different ones, of any size). Adding, removing, and the two tests are
+//! for reading. Sets are tries that share their nodes ([`LockTries`]); a set's number never changes and sets are never
+//! dropped. Adding, removing, and the two tests are
 //! cached in direct-mapped tables, so that the common case costs one probe whatever the sizes.
 
+use crate::lock_trie::LockTries;
 use alloc::{vec, vec::Vec};
-use core::hash::Hasher;
 use deadheat_model::LockMode;
-use hashbrown::HashTable;
-use rustc_hash::FxHasher;
 
 /// A lock of one run, as numbered by [`HappensBefore::lock`](crate::HappensBefore::lock).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -34,19 +32,9 @@ fn element(lock: LockId, mode: LockMode) -> Element {
     lock.0 << 1 | (mode == LockMode::Read) as u32
 }
 
-#[derive(Clone, Copy)]
-struct Span {
-    start: u32,
-    len: u32,
-    /// Whether some lock is held for writing.
-    exclusive: bool,
-}
-
 /// All locksets of a run.
 pub struct Locksets {
-    elements: Vec<Element>,
-    sets: Vec<Span>,
-    index: HashTable<u32>,
+    sets: LockTries,
     /// (set, element << 1 | remove, result).
     changes: Vec<(u32, u64, u32)>,
     /// (a, b, kind and answer): kind 1 disjoint, 2 weaker; answer in bit 7.
@@ -63,29 +51,30 @@ impl Locksets {
     /// Knows the empty set only.
     pub fn new() -> Locksets {
         Locksets {
-            elements: Vec::new(),
-            sets: vec![Span {
-                start: 0,
-                len: 0,
-                exclusive: false,
-            }],
-            index: HashTable::new(),
+            sets: LockTries::new(),
             changes: vec![(0, 0, 0); CACHE],
             tests: vec![(0, 0, 0); CACHE],
         }
     }
 
-    /// Number of different sets seen.
+    /// Number of different sets seen, with the subsets that they are made of.
     pub fn count(&self) -> usize {
-        self.sets.len()
+        self.sets.nodes()
     }
 
     /// The locks of a set and how each is held, ascending.
     pub fn locks(&self, set: Lockset) -> impl Iterator<Item = (LockId, LockMode)> + '_ {
-        self.elements_of(set).iter().map(|e| {
-            let mode = if e & 1 == 1 { LockMode::Read } else { LockMode::Write };
-            (LockId(e >> 1), mode)
-        })
+        self.sets.locks(set.0).map(|(lock, mode)| (LockId(lock), mode))
+    }
+
+    /// Whether the set holds the lock in this mode.
+    pub fn contains(&self, set: Lockset, lock: LockId, mode: LockMode) -> bool {
+        self.sets.contains(set.0, lock.0, mode)
+    }
+
+    /// The locks that are in both sets, each in the weaker of its modes.
+    pub fn intersection(&mut self, a: Lockset, b: Lockset) -> Lockset {
+        Lockset(self.sets.intersection(a.0, b.0))
     }
 
     /// The set with one lock more.
@@ -105,10 +94,10 @@ impl Locksets {
             return true;
         }
         if a == b {
-            return !self.span(a).exclusive;
+            return !self.sets.is_exclusive(a.0);
         }
         let (a, b) = if a < b { (a, b) } else { (b, a) };
-        self.tested(a, b, 1, Self::compare_disjoint)
+        self.tested(a, b, 1, LockTries::disjoint)
     }
 
     /// Whether `a` protects against nothing that `b` does not protect against: whoever is not kept
@@ -121,61 +110,19 @@ impl Locksets {
         if b == Lockset::EMPTY {
             return false;
         }
-        self.tested(a, b, 2, Self::compare_weaker)
+        self.tested(a, b, 2, LockTries::subset)
     }
 
-    fn span(&self, set: Lockset) -> Span {
-        self.sets.get(set.0 as usize).copied().unwrap_or(self.sets[0])
-    }
-
-    fn elements_of(&self, set: Lockset) -> &[Element] {
-        let span = self.span(set);
-        &self.elements[span.start as usize..(span.start + span.len) as usize]
-    }
-
-    fn tested(&mut self, a: Lockset, b: Lockset, kind: u8, test: fn(&[Element], &[Element]) -> bool) -> bool {
+    fn tested(&mut self, a: Lockset, b: Lockset, kind: u8, test: fn(&LockTries, u32, u32) -> bool) -> bool {
         let slot = (a.0.wrapping_mul(0x9E37_79B1) ^ b.0.wrapping_mul(0x85EB_CA77) ^ kind as u32) as usize;
         let slot = (slot ^ slot >> 15) & (CACHE - 1);
         let (x, y, known) = self.tests[slot];
         if x == a.0 && y == b.0 && known & 127 == kind {
             return known >> 7 == 1;
         }
-        let answer = test(self.elements_of(a), self.elements_of(b));
+        let answer = test(&self.sets, a.0, b.0);
         self.tests[slot] = (a.0, b.0, kind | (answer as u8) << 7);
         answer
-    }
-
-    fn compare_disjoint(a: &[Element], b: &[Element]) -> bool {
-        let (mut i, mut j) = (0, 0);
-        while i < a.len() && j < b.len() {
-            match (a[i] >> 1).cmp(&(b[j] >> 1)) {
-                core::cmp::Ordering::Less => i += 1,
-                core::cmp::Ordering::Greater => j += 1,
-                core::cmp::Ordering::Equal => {
-                    // A lock held both ways sorts its write element first, so this one decides.
-                    if a[i] & b[j] & 1 == 0 {
-                        return false;
-                    }
-                    i += 1;
-                    j += 1;
-                }
-            }
-        }
-        true
-    }
-
-    fn compare_weaker(a: &[Element], b: &[Element]) -> bool {
-        let mut j = 0;
-        for x in a {
-            while j < b.len() && b[j] >> 1 < x >> 1 {
-                j += 1;
-            }
-            // The first element of this lock in `b` is its strongest.
-            if j == b.len() || b[j] >> 1 != x >> 1 || b[j] & 1 > x & 1 {
-                return false;
-            }
-        }
-        true
     }
 
     fn changed(&mut self, set: Lockset, element: Element, remove: bool) -> Lockset {
@@ -188,45 +135,13 @@ impl Locksets {
         if from == set.0 && by == !key {
             return Lockset(to);
         }
-        let mut elements = self.elements_of(set).to_vec();
-        match (elements.binary_search(&element), remove) {
-            (Ok(at), true) => drop(elements.remove(at)),
-            (Err(at), false) => elements.insert(at, element),
-            _ => {}
-        }
-        let to = self.intern(&elements);
-        self.changes[slot] = (set.0, !key, to.0);
-        to
-    }
-
-    fn intern(&mut self, elements: &[Element]) -> Lockset {
-        if elements.is_empty() {
-            return Lockset::EMPTY;
-        }
-        let hash = |elements: &[Element]| {
-            let mut hasher = FxHasher::default();
-            elements.iter().for_each(|e| hasher.write_u32(*e));
-            hasher.finish()
+        let mode = if element & 1 == 1 {
+            LockMode::Read
+        } else {
+            LockMode::Write
         };
-        let slice = |span: &Span| span.start as usize..(span.start + span.len) as usize;
-        let found = self.index.find(hash(elements), |id| {
-            self.sets
-                .get(*id as usize)
-                .is_some_and(|span| &self.elements[slice(span)] == elements)
-        });
-        if let Some(id) = found {
-            return Lockset(*id);
-        }
-        let id = self.sets.len() as u32;
-        self.sets.push(Span {
-            start: self.elements.len() as u32,
-            len: elements.len() as u32,
-            exclusive: elements.iter().any(|e| e & 1 == 0),
-        });
-        self.elements.extend_from_slice(elements);
-        let (sets, arena) = (&self.sets, &self.elements);
-        self.index
-            .insert_unique(hash(elements), id, |id| hash(&arena[slice(&sets[*id as usize])]));
-        Lockset(id)
+        let to = self.sets.set(set.0, element >> 1, mode, !remove);
+        self.changes[slot] = (set.0, !key, to);
+        Lockset(to)
     }
 }

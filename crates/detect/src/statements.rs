@@ -238,9 +238,12 @@ impl<W: Clone> Statements<W> {
                     self.compare(hb, chain, now, &mut fresh, &mut witness);
                 }
             }
-            self.keep(&mut chains, own, known, thread, new, || {
-                fresh.or_else(|| witness.map(|w| w()))
-            });
+            let widen = |own: usize| self.records.widen(&mut chains[own], &new, &mut hb.locksets);
+            if known != NONE || !own.is_some_and(widen) {
+                self.keep(&mut chains, own, known, thread, new, || {
+                    fresh.or_else(|| witness.map(|w| w()))
+                });
+            }
         }
         self.chains[at] = chains;
         &self.news

@@ -2,8 +2,9 @@
 //!
 //! A thread's own component is its current epoch; it advances after each release, so that what a
 //! thread does later is not covered by what it gave away before. Missing components are 0, and epochs
-//! start at 1. Cost: all operations but `get` are linear in the number of threads.
+//! start at 1. The first [`DENSE`] threads are an array, the others a tree whose nodes clocks share ([`ClockTree`]).
 
+use crate::clock_tree::ClockTree;
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 
@@ -11,26 +12,39 @@ use deadheat_model::ThreadId;
 /// pair may be missed) and never too little.
 pub type Epoch = u32;
 
+/// Threads whose components are kept in an array.
+const DENSE: usize = 64;
+
 /// The latest epoch of each thread that happened before.
 #[derive(Clone, Debug, Default)]
 pub struct VectorClock {
     epochs: Vec<Epoch>,
+    rest: ClockTree,
 }
 
 impl VectorClock {
     /// A clock that knows nothing.
     pub const fn new() -> VectorClock {
-        VectorClock { epochs: Vec::new() }
+        VectorClock {
+            epochs: Vec::new(),
+            rest: ClockTree::new(),
+        }
     }
 
     /// The component of one thread.
     #[inline]
     pub fn get(&self, thread: ThreadId) -> Epoch {
-        self.epochs.get(thread.index()).copied().unwrap_or(0)
+        match self.epochs.get(thread.index()) {
+            Some(epoch) => *epoch,
+            None => thread.index().checked_sub(DENSE).map_or(0, |at| self.rest.get(at)),
+        }
     }
 
     /// Sets the component of one thread.
     pub fn set(&mut self, thread: ThreadId, epoch: Epoch) {
+        if let Some(at) = thread.index().checked_sub(DENSE) {
+            return self.rest.set(at, epoch);
+        }
         if self.epochs.len() <= thread.index() {
             self.epochs.resize(thread.index() + 1, 0);
         }
@@ -47,7 +61,7 @@ impl VectorClock {
         if self.epochs.len() < other.epochs.len() {
             self.epochs.resize(other.epochs.len(), 0);
         }
-        let mut changed = false;
+        let mut changed = !other.rest.is_unused() && self.rest.join(&other.rest);
         for (mine, theirs) in self.epochs.iter_mut().zip(&other.epochs) {
             if *theirs > *mine {
                 *mine = *theirs;
@@ -64,21 +78,26 @@ impl VectorClock {
             .iter()
             .enumerate()
             .all(|(i, e)| *e <= self.epochs.get(i).copied().unwrap_or(0))
+            && self.rest.covers(&other.rest)
     }
 
     /// Becomes a copy of `other`, keeping its memory.
     pub fn copy_from(&mut self, other: &VectorClock) {
         self.epochs.clone_from(&other.epochs);
+        if !(self.rest.is_unused() && other.rest.is_unused()) {
+            self.rest.clone_from(&other.rest);
+        }
     }
 
     /// Forgets everything, keeping its memory.
     pub fn clear(&mut self) {
         self.epochs.clear();
+        self.rest.clear();
     }
 
     /// Whether nothing is known.
     pub fn is_empty(&self) -> bool {
-        self.epochs.iter().all(|e| *e == 0)
+        self.epochs.iter().all(|e| *e == 0) && (self.rest.is_unused() || ClockTree::new().covers(&self.rest))
     }
 }
 

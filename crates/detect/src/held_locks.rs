@@ -1,0 +1,54 @@
+//! The locks that one thread holds, in order of acquisition.
+//!
+//! Cost: finding and removing a lock is linear in its distance from the nearer end. So a thread that takes all locks
+//! of a table and releases them in the same or in the reverse order pays constant time for each.
+
+use crate::locks::Held;
+use alloc::vec::Vec;
+use core::ops::{Deref, DerefMut};
+
+#[derive(Default)]
+pub(crate) struct HeldLocks {
+    list: Vec<Held>,
+    /// Entries at the front that were removed.
+    gone: usize,
+}
+
+impl HeldLocks {
+    pub fn push(&mut self, held: Held) {
+        self.list.push(held);
+    }
+
+    /// The index of a hold that passes the test.
+    #[inline]
+    pub fn position(&self, test: impl Fn(&Held) -> bool) -> Option<usize> {
+        let mut from_both_ends = (0..self.len().div_ceil(2)).flat_map(|n| [self.len() - 1 - n, n]);
+        from_both_ends.find(|at| test(&self[*at]))
+    }
+
+    pub fn remove(&mut self, at: usize) {
+        if 2 * at + 1 >= self.len() {
+            self.list.remove(self.gone + at);
+        } else {
+            self.copy_within(..at, 1);
+            self.gone += 1;
+        }
+        if self.gone > self.len() {
+            self.list.drain(..core::mem::take(&mut self.gone));
+        }
+    }
+}
+
+impl Deref for HeldLocks {
+    type Target = [Held];
+
+    fn deref(&self) -> &[Held] {
+        &self.list[self.gone..]
+    }
+}
+
+impl DerefMut for HeldLocks {
+    fn deref_mut(&mut self) -> &mut [Held] {
+        &mut self.list[self.gone..]
+    }
+}
