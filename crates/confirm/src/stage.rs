@@ -4,6 +4,7 @@
 //! plan and record file have constant length), working directory, umask, limits. A run that exceeds the
 //! wall-clock limit, or is killed from outside, is *stopped*: that says nothing of the program.
 
+mod checkpoints;
 mod place;
 mod serving;
 mod switching;
@@ -11,6 +12,7 @@ mod traced;
 mod watching;
 
 pub use crate::run::{End, Run, RunError, StageError, StopReason};
+use checkpoints::Checkpoints;
 use place::Prepared;
 
 use crate::outcome::Outcome;
@@ -99,6 +101,8 @@ pub struct Stage {
     exchanges: Option<String>,
     /// Before `scratch`, so that none outlives its directory.
     servers: Arc<Servers>,
+    /// The same. They have read the standard input, so stages do not share them.
+    checkpoints: Checkpoints,
     scratch: Arc<Scratch>,
     /// The modules with sites that runs had so far: a module has one number in all of them.
     modules: Arc<Mutex<Vec<Module>>>,
@@ -110,6 +114,16 @@ pub struct Stage {
 
 /// What stages of one program share.
 type Shared = (Arc<Scratch>, Arc<Servers>, Arc<Mutex<Vec<Module>>>);
+
+/// Where a run may begin.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Begin {
+    /// At the start of the program, as a replay does.
+    FromScratch,
+    /// At the end of its single-threaded start-up, if there is a checkpoint. Uses of freed blocks at targets before
+    /// that are not recorded; every run makes them.
+    Anywhere,
+}
 
 /// Exit status of a runtime that refuses to go on.
 const REFUSED: i32 = 70;
@@ -150,6 +164,7 @@ impl Stage {
             expected: OnceLock::new(),
             exchanges: None,
             servers,
+            checkpoints: Checkpoints::default(),
             scratch,
             modules,
             misuses: Mutex::default(),
@@ -249,16 +264,16 @@ impl Stage {
     /// Runs the program under a plan, and demands that the runtime was in control. Uses of freed blocks that an ordinary
     /// run shows too are left out of its records.
     pub fn run(&self, plan: &Plan) -> Result<Run, RunError> {
-        self.run_with(plan, self.given(plan))
+        self.run_with(plan, self.given(plan), Begin::Anywhere)
     }
 
     /// The same, with nothing left out.
     pub(crate) fn run_whole(&self, plan: &Plan) -> Result<Run, RunError> {
-        self.controlled(plan, &self.given(plan))
+        self.controlled(plan, &self.given(plan), Begin::FromScratch)
     }
 
-    fn run_with(&self, plan: &Plan, given: Plan) -> Result<Run, RunError> {
-        let mut run = self.controlled(plan, &given)?;
+    fn run_with(&self, plan: &Plan, given: Plan, begin: Begin) -> Result<Run, RunError> {
+        let mut run = self.controlled(plan, &given, begin)?;
         self.ordinary_ends.set_apart(&mut run.records);
         self.freed_uses.leave_out(&mut run.records);
         if !run.records.freed_uses.is_empty()
@@ -272,8 +287,20 @@ impl Stage {
         Ok(run)
     }
 
-    fn controlled(&self, plan: &Plan, given: &Plan) -> Result<Run, RunError> {
-        let run = self.start(Some(given))?;
+    fn controlled(&self, plan: &Plan, given: &Plan, begin: Begin) -> Result<Run, RunError> {
+        let forked = match begin {
+            Begin::FromScratch => None,
+            Begin::Anywhere => self.by_checkpoint(given)?,
+        };
+        let run = match forked {
+            Some(run) => {
+                self.runs.fetch_add(1, Ordering::Relaxed);
+                run
+            }
+            None => self
+                .start(Some(given))
+                .inspect(|run| self.checkpoints.note_fresh(given, run))?,
+        };
         if let Ok(mut misuses) = self.misuses.lock() {
             misuses.note(plan, &run);
         }
@@ -430,7 +457,7 @@ impl Stage {
             (None, Some(libc::SIGTERM)) if asked => End::Exit(0),
             _ => End::of(status, stopped),
         };
-        let mut run = self.conclude(place, plan, end, elapsed, [stdout, stderr])?;
+        let mut run = self.conclude(&place, plan, end, elapsed, [stdout, stderr])?;
         run.client = client;
         Ok(run)
     }
@@ -438,7 +465,7 @@ impl Stage {
     /// What a run that ended has left.
     fn conclude(
         &self,
-        place: Prepared,
+        place: &Prepared,
         plan: Option<&Plan>,
         mut end: End,
         elapsed: Duration,

@@ -194,7 +194,7 @@ fn look_up(address: u64, code: Code, order: [MemoryOrder; 2]) -> &'static CallSi
                 failure_order: order[1],
                 size: code.size(),
                 target: on == Some(true),
-                passes: false,
+                gate: core::ptr::null_mut(),
                 covered: None,
             },
             on: on.is_some(),

@@ -211,7 +211,7 @@ pub fn finish(how: EndKind, place: Option<Place>) {
     };
     report::write(&Record::Ended(Ended {
         how,
-        pid: getpid() as u32,
+        pid: report::process_id(),
         schedule_hash: s.trail.hash(s.step),
         steps: s.step,
         order: crate::successions::hash(),

@@ -140,8 +140,19 @@ pub fn start() {
     }
 }
 
+/// This process goes on in the place of its parent, a server of runs.
+pub fn replaces(server: u32) {
+    if let Some(entry) = WAITING.get().own.and_then(process) {
+        entry.id.store(getpid() as u32, Release);
+    }
+    if let Some(parent) = report::header(PARENT_AT) {
+        parent.store(server, Relaxed);
+    }
+}
+
 /// A process is about to be made: it works, although nobody finds it if its parent ends at once.
 pub fn forks() {
+    crate::start_up::end();
     let waiting = WAITING.get();
     (waiting.stirred, waiting.nobody) = (true, false);
     entries::makes();

@@ -6,8 +6,7 @@
 //! hash, what the policy counts, locks held, happens-before) is made up for before anyone looks: every other
 //! way into the runtime goes through [`token::me`], which settles the journal first and closes it. It is opened
 //! at the end of a lock or unlock that took the long way. Only what the program's next check compares with, the
-//! running context of phase 1, changes at once: per (lock, context) the next one is known. Of a target only the
-//! count is kept, so that its stub is one subtraction: the trail's hash holds how many there were, not which.
+//! running context of phase 1, changes at once: per (lock, context) the next one is known.
 //!
 //! Besides the instructions saved this leaves the processor room to overlap the program's own waits for memory
 //! across a lock, as it does in an ordinary run: half of the cost of a program with short critical sections.
@@ -18,7 +17,6 @@
 
 use crate::held::Held;
 use crate::memo::{self, Table};
-use crate::site::stub;
 use crate::thread::{Frame, Thread};
 use crate::wait::word;
 use crate::{check, event_trace, lock_order, meeting, observe, quarantine, signals, statements, tls, token};
@@ -29,8 +27,6 @@ use core::sync::atomic::Ordering::{Relaxed, SeqCst};
 /// Words noted at once: two of a lock taken (its address and [`Passed::Taken`]'s place), one of a lock given back
 /// (the complement of its address).
 const CAPACITY: usize = 512;
-/// Bytes of the largest target access that is passed.
-pub const LARGEST: u64 = 64;
 /// Slots of the table of known changes of context.
 const CHANGES: usize = 1024;
 /// No thread's record.
@@ -95,8 +91,6 @@ impl Iterator for Locks<'_> {
 pub struct Points<'a> {
     /// Locks taken and given back.
     pub locks: Locks<'a>,
-    /// Targets.
-    pub targets: u64,
     /// Whether the policy counts them (there are other threads).
     pub counted: bool,
     /// Whether the order of locks is noted.
@@ -137,17 +131,6 @@ pub struct Journal {
     limit: AtomicU64,
     /// The same where a lock needs nothing but its words.
     plain_limit: AtomicU64,
-    /// How many targets may still be passed while nobody stands before a target; negative when there was one more.
-    alone: i64,
-    /// The same while somebody does, for accesses that meet nobody: those that start at `beyond` or after it, or at
-    /// `before` or before it.
-    beside: i64,
-    /// What these two were at first, added up.
-    allowed: i64,
-    /// See `beside`.
-    pub beyond: u64,
-    /// See `beside`.
-    pub before: u64,
     /// Whether the policy counts these points (there are other threads).
     counted: bool,
     /// Whether the order of locks is noted.
@@ -169,28 +152,9 @@ pub const NEXT_AT: usize = offset_of!(Journal, next);
 /// See [`THREAD_AT`].
 pub const PLAIN_LIMIT_AT: usize = offset_of!(Journal, plain_limit);
 /// See [`THREAD_AT`].
-pub const ALONE_AT: usize = offset_of!(Journal, alone);
-/// See [`THREAD_AT`].
-pub const BESIDE_AT: usize = offset_of!(Journal, beside);
-/// See [`THREAD_AT`].
-pub const BEYOND_AT: usize = offset_of!(Journal, beyond);
-/// See [`THREAD_AT`].
-pub const BEFORE_AT: usize = offset_of!(Journal, before);
-/// See [`THREAD_AT`].
 pub const HELD_AT: usize = offset_of!(Journal, held);
 /// See [`THREAD_AT`].
 pub const OWNER_AT: usize = offset_of!(Journal, owner);
-
-/// What a stub needs to know of the journal.
-pub fn words() -> stub::Journal {
-    let at = |offset: usize| JOURNAL.as_ptr() as u64 + offset as u64;
-    stub::Journal {
-        alone: at(ALONE_AT),
-        beside: at(BESIDE_AT),
-        beyond: at(BEYOND_AT),
-        before: at(BEFORE_AT),
-    }
-}
 
 /// The journal.
 pub static JOURNAL: Held<Journal> = Held::new(Journal {
@@ -198,11 +162,6 @@ pub static JOURNAL: Held<Journal> = Held::new(Journal {
     next: core::ptr::null_mut(),
     limit: AtomicU64::new(0),
     plain_limit: AtomicU64::new(0),
-    alone: 0,
-    beside: 0,
-    allowed: 0,
-    beyond: u64::MAX,
-    before: 0,
     counted: false,
     ordered: false,
     checks: Checks::None,
@@ -374,11 +333,7 @@ fn owner(t: &Thread) -> u64 {
 /// Opens the journal for the running thread if its next points need no decision.
 pub fn open(t: &mut Thread) {
     let journal = JOURNAL.get();
-    let [points, all] = token::scheduler().spare(t).map(i64::from);
-    // Locks take no more words than half of the points, and the rest may be targets: so together they are no more than
-    // may be passed, in whatever order they come.
-    let locks = (points / 2).min(CAPACITY as i64 - 1);
-    let targets = if locks > 0 { points - locks } else { all };
+    let locks = i64::from(token::scheduler().spare(t) / 2).min(CAPACITY as i64 - 1);
     let checks = match check::purpose() {
         check::Use::Nothing => Checks::None,
         // A thread that is alone has no context.
@@ -389,22 +344,12 @@ pub fn open(t: &mut Thread) {
     let alarm = crate::timers::signal_deadline().min(crate::timers::work_deadline());
     let quiet = alarm == crate::thread::NEVER && meeting::none();
     let quiet = quiet && !lock_order::directed() && !event_trace::on();
-    if targets == 0 || !quiet {
+    if locks == 0 || !quiet {
         return;
     }
     crate::functions::unknown();
     journal.checks = checks;
     journal.ordered = lock_order::notes();
-    if observe::passes_targets() {
-        match token::scheduler().stood(t) {
-            None => journal.alone = targets,
-            Some((low, high)) => {
-                (journal.before, journal.beyond) = (low.saturating_sub(LARGEST), high);
-                journal.beside = targets;
-            }
-        }
-        journal.allowed = targets;
-    }
     journal.counted = token::scheduler().threads.live.len() > 1;
     journal.next = journal.words.as_mut_ptr();
     let limit = journal.next.wrapping_add(locks as usize) as u64;
@@ -449,14 +394,10 @@ pub fn settle(t: &mut Thread) {
     journal.thread = NOBODY;
     // The entry code of giving back does not ask whose the journal is.
     journal.plain_limit.store(0, Relaxed);
-    let left = journal.alone.max(0) + journal.beside.max(0);
-    let targets = (core::mem::take(&mut journal.allowed) - left) as u64;
-    (journal.alone, journal.beside) = (0, 0);
     // SAFETY: both point into the words.
     let words = unsafe { journal.next.offset_from(journal.words.as_ptr()) } as usize;
     let points = Points {
         locks: Locks(journal.words[..words].iter()),
-        targets,
         counted: journal.counted,
         ordered: journal.ordered,
     };

@@ -73,6 +73,7 @@ mod spin;
 mod stack;
 mod stacks;
 mod start;
+mod start_up;
 mod statements;
 mod stuck;
 mod successions;

@@ -85,19 +85,9 @@ pub fn start(plan: &'static Plan) {
             lock_order::start();
             granules::start(*per_signature);
         }
-        Mode::Statements { granules, lock_words }
-        | Mode::ReadsFromStatements { granules, lock_words }
-        | Mode::SampledStatements {
-            granules, lock_words, ..
-        } => {
+        Mode::Statements { .. } | Mode::ReadsFromStatements { .. } | Mode::SampledStatements { .. } => {
             begin_detection(observer, Purpose::Statements, Keep::Both);
-            if let Some(clocks) = &mut observer.clocks {
-                clocks.know_lock_words(lock_words);
-            }
-            statements::start(granules);
-            if let Mode::SampledStatements { accesses, .. } = plan.mode {
-                statements::stop_after(accesses);
-            }
+            statements::start(&[]);
             crate::hand_offs::start();
         }
         Mode::Functions => {
@@ -108,7 +98,6 @@ pub fn start(plan: &'static Plan) {
         Mode::Confirm(targets) => {
             observer.purpose = Purpose::Confirm;
             quarantine::start(plan.poison);
-            targets::start(&targets.stop);
             if targets.lock_order {
                 lock_order::start();
             }
@@ -131,6 +120,27 @@ pub fn start(plan: &'static Plan) {
     crate::call_sites::start();
     site::set_budget(observer.back_edges);
     site::attach_all();
+}
+
+/// The start-up is over ([`crate::start_up`]): sets up what `start_up_plan` leaves out of the mode.
+pub fn start_up_ended(plan: &'static Plan) {
+    match &plan.mode {
+        Mode::Statements { granules, lock_words }
+        | Mode::ReadsFromStatements { granules, lock_words }
+        | Mode::SampledStatements {
+            granules, lock_words, ..
+        } => {
+            if let Some(clocks) = clocks() {
+                clocks.know_lock_words(lock_words);
+            }
+            statements::start(granules);
+            if let Mode::SampledStatements { accesses, .. } = plan.mode {
+                statements::stop_after(accesses);
+            }
+        }
+        Mode::Confirm(targets) => targets::start(&targets.stop),
+        _ => {}
+    }
 }
 
 fn begin_detection(observer: &mut Observer, purpose: Purpose, keep: Keep) {
@@ -377,12 +387,6 @@ pub fn switched(to: ThreadId) {
     OBSERVER.get().running = to;
     functions::switched(to);
     refresh(to);
-}
-
-/// Whether a target access that meets nobody leaves nothing but its count and its place in the trail.
-pub fn passes_targets() -> bool {
-    let observer = OBSERVER.get();
-    observer.purpose == Purpose::Confirm && !observer.unordered && !crate::targets::are_spent()
 }
 
 /// Whether pairs are looked for that nothing orders.

@@ -92,9 +92,12 @@ pub fn start() {
 
 /// A process that was forked runs beside its parent.
 pub fn forked() {
-    if let Some(pinned) = PINNED.get().take() {
-        set(0, &pinned.all);
-    }
+    unpin();
+}
+
+/// Gives a process of one thread back the processors that it was started with; returns whether it was pinned.
+pub fn unpin() -> bool {
+    PINNED.get().take().is_some_and(|pinned| set(0, &pinned.all))
 }
 
 /// All threads get back what the process was started with.

@@ -22,6 +22,23 @@ static FILE: AtomicUsize = AtomicUsize::new(0);
 static ROOM: AtomicUsize = AtomicUsize::new(0);
 static SIZE: AtomicUsize = AtomicUsize::new(0);
 
+/// The id of a process that goes on with the records of another one, and the id of that one.
+static CONTINUES: [AtomicU32; 2] = [const { AtomicU32::new(0) }; 2];
+
+/// This process goes on with the records that the process `earlier` began.
+pub fn continue_as(earlier: i32) {
+    CONTINUES[0].store(getpid() as u32, Relaxed);
+    CONTINUES[1].store(earlier as u32, Relaxed);
+}
+
+/// The id that this process has in the records.
+pub fn process_id() -> u32 {
+    match getpid() as u32 {
+        own if own == CONTINUES[0].load(Relaxed) => CONTINUES[1].load(Relaxed),
+        own => own,
+    }
+}
+
 fn word64(at: usize) -> &'static AtomicU64 {
     // SAFETY: within the mapped header.
     unsafe { &*((FILE.load(Relaxed) + at) as *const AtomicU64) }
@@ -160,7 +177,7 @@ pub fn write(record: &Record) {
     if !open() {
         return;
     }
-    let frame = channel::frame(getpid() as u32, record);
+    let frame = channel::frame(process_id(), record);
     let last = matches!(
         record,
         Record::Ended(_)

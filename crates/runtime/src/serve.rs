@@ -10,6 +10,8 @@
 //! All signals but [`TOOL_ENDED`] are blocked in the server: what the program sends to its process group is for the
 //! program. A server that is killed takes its run with it.
 
+pub mod checkpoint;
+
 use crate::real::real;
 use crate::sys::{exit_group, getpid, say, sys};
 use core::arch::asm;
@@ -49,6 +51,24 @@ pub fn asked(path: &[u8]) -> bool {
 
 /// Serves until the tool is gone. Returns in the process of a run, which goes on as if it had been started by itself.
 pub fn begin(environment: Environment) {
+    on_own_stack(&Connection {
+        socket: SOCKET,
+        note: NOTE,
+        environment,
+    });
+}
+
+/// How a server talks to the tool.
+struct Connection {
+    socket: i32,
+    /// The file that holds the process id of the present run.
+    note: i32,
+    /// Where each run's directory is put; null if the runs keep the server's files ([`checkpoint`]).
+    environment: Environment,
+}
+
+/// Serves on a stack of its own; returns in the process of a run.
+fn on_own_stack(connection: &Connection) {
     let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE | libc::MAP_FIXED_NOREPLACE;
     // SAFETY: a new mapping that replaces nothing; the stack is 16-byte aligned at the call, and the old one is not
     // touched until the call has returned, in a process that then has no use for the new one.
@@ -64,7 +84,7 @@ pub fn begin(environment: Environment) {
             "mov rsp, r12",
             top = in(reg) STACK_AT + STACK_SIZE,
             serve = sym serve,
-            in("rdi") environment,
+            in("rdi") connection,
             out("r12") _,
             clobber_abi("C"),
         );
@@ -76,9 +96,11 @@ pub fn begin(environment: Environment) {
 struct Before {
     mask: u64,
     action: libc::sigaction,
+    child_action: libc::sigaction,
 }
 
-unsafe extern "C" fn serve(environment: Environment) {
+unsafe extern "C" fn serve(connection: &Connection) {
+    let socket = connection.socket;
     // SAFETY: system calls on buffers of this frame, in a process of one thread; the functions of the C library that are
     // asked for are those of `sigaction` and `_Fork`, which ask for no memory.
     unsafe {
@@ -88,6 +110,7 @@ unsafe extern "C" fn serve(environment: Environment) {
         let mut before = Before {
             mask: 0,
             action: core::mem::zeroed(),
+            child_action: core::mem::zeroed(),
         };
         let all = !(1u64 << (TOOL_ENDED - 1));
         sys!(
@@ -99,32 +122,35 @@ unsafe extern "C" fn serve(environment: Environment) {
         );
         let set = real!(sigaction: fn(i32, *const libc::sigaction, *mut libc::sigaction) -> i32);
         let mut action: libc::sigaction = core::mem::zeroed();
+        // A program that ignores the end of children would leave no status to wait for.
+        set(libc::SIGCHLD, &action, &raw mut before.child_action);
         action.sa_sigaction = tool_ended as *const () as usize;
         set(TOOL_ENDED, &action, &raw mut before.action);
         sys!(libc::SYS_prctl, libc::PR_SET_PDEATHSIG, TOOL_ENDED, 0i32, 0i32, 0i32);
         hold_pages();
         crate::switching::Registers::can_be_exchanged();
         let fork = real!(_Fork: fn() -> i32);
-        answer(&HELLO);
+        answer(socket, &HELLO);
         let mut request = [0u8; LONGEST];
         loop {
-            let Some((directory, input)) = asked_for(&mut request) else {
+            let Some((directory, input)) = asked_for(socket, &mut request) else {
                 exit_group(0)
             };
             let pid = fork();
             if pid == 0 {
                 set(TOOL_ENDED, &before.action, core::ptr::null_mut());
-                begin_run(environment, directory, input, own, before.mask);
+                set(libc::SIGCHLD, &before.child_action, core::ptr::null_mut());
+                begin_run(connection.environment, directory, input, own, before.mask);
                 return;
             }
             if pid < 0 {
                 // The tool starts the run by itself, and says what is amiss.
                 exit_group(crate::start::REFUSED);
             }
-            note(pid);
+            note(connection.note, pid);
             let status = ended(pid);
-            note(0);
-            answer(&status.to_ne_bytes());
+            note(connection.note, 0);
+            answer(socket, &status.to_ne_bytes());
         }
     }
 }
@@ -159,12 +185,12 @@ fn hold_pages() {
 }
 
 /// Sends to the tool.
-fn answer(bytes: &[u8]) {
+fn answer(socket: i32, bytes: &[u8]) {
     // SAFETY: readable bytes. If the tool is gone, the next look for a request says so.
     unsafe {
         sys!(
             libc::SYS_sendto,
-            SOCKET,
+            socket,
             bytes.as_ptr(),
             bytes.len(),
             libc::MSG_NOSIGNAL,
@@ -175,19 +201,19 @@ fn answer(bytes: &[u8]) {
 }
 
 /// Tells which process the run's first is.
-fn note(pid: i32) {
+fn note(file: i32, pid: i32) {
     // SAFETY: four readable bytes.
-    unsafe { sys!(libc::SYS_pwrite64, NOTE, &raw const pid, 4usize, 0usize) };
+    unsafe { sys!(libc::SYS_pwrite64, file, &raw const pid, 4usize, 0usize) };
 }
 
 /// Fills a buffer from the tool; whether all of it came.
-fn receive(buffer: &mut [u8]) -> bool {
+fn receive(socket: i32, buffer: &mut [u8]) -> bool {
     let mut have = 0;
     while have < buffer.len() {
         // SAFETY: the rest of the buffer.
         let got = unsafe {
             let (to, room) = (buffer.as_mut_ptr().add(have), buffer.len() - have);
-            sys!(libc::SYS_recvfrom, SOCKET, to, room, libc::MSG_WAITALL, 0usize, 0usize)
+            sys!(libc::SYS_recvfrom, socket, to, room, libc::MSG_WAITALL, 0usize, 0usize)
         };
         match got {
             1.. => have += got as usize,
@@ -199,13 +225,13 @@ fn receive(buffer: &mut [u8]) -> bool {
 }
 
 /// The next run's directory, without its NUL, and the path of its standard input, with it; none if there is no more.
-fn asked_for(buffer: &mut [u8; LONGEST]) -> Option<(&[u8], &[u8])> {
+fn asked_for(socket: i32, buffer: &mut [u8; LONGEST]) -> Option<(&[u8], &[u8])> {
     let mut length = [0u8; 4];
-    if !receive(&mut length) {
+    if !receive(socket, &mut length) {
         return None;
     }
     let text = buffer.get_mut(..u32::from_ne_bytes(length) as usize)?;
-    if !receive(text) || text.last() != Some(&0) {
+    if !receive(socket, text) || text.last() != Some(&0) {
         return None;
     }
     let end = text.iter().position(|byte| *byte == 0)?;
@@ -239,10 +265,11 @@ unsafe fn begin_run(environment: Environment, directory: &[u8], input: &[u8], se
             exit_group(crate::start::REFUSED);
         }
         let both = libc::O_RDWR;
-        let made = open_as(0, input, b"", libc::O_RDONLY)
-            && open_as(1, directory, b"/stdout\0", both)
-            && open_as(2, directory, b"/stderr\0", both)
-            && name(environment, directory);
+        let made = environment.is_null()
+            || open_as(0, input, b"", libc::O_RDONLY)
+                && open_as(1, directory, b"/stdout\0", both)
+                && open_as(2, directory, b"/stderr\0", both)
+                && name(environment, directory);
         if !made {
             say("deadheat: the files of the run cannot be opened");
             exit_group(crate::start::REFUSED);

@@ -45,15 +45,7 @@ unsafe extern "C" fn before_all(_count: c_int, _arguments: *const *const c_char,
     if crate::serve::asked(path) {
         crate::serve::begin(environment);
     }
-    let plan = match read(path).as_deref().map(Plan::decode) {
-        Some(Ok(plan)) => plan,
-        Some(Err(PlanError::Version(tools))) => refuse(&format!(
-            "the program was built by another version of deadheat (layout {}, the tool's is {tools}): build it again",
-            deadheat_wire::VERSION
-        )),
-        Some(Err(error)) => refuse(&format!("the plan is unusable: {error}")),
-        None => refuse("the plan cannot be read"),
-    };
+    let plan = read_plan(path);
     // SAFETY: as above.
     let record = unsafe { variable(environment, plan::RECORD_VARIABLE) };
     if !record.is_some_and(report::start) {
@@ -62,6 +54,31 @@ unsafe extern "C" fn before_all(_count: c_int, _arguments: *const *const c_char,
     // SAFETY: the loader's environment.
     unsafe { crate::intercept::exec::start(environment) };
     take_control(plan);
+}
+
+/// The plan in the file at `path`, which ends in NUL.
+fn read_plan(path: &[u8]) -> Plan {
+    let Some(bytes) = read(path) else {
+        refuse("the plan cannot be read")
+    };
+    let served = bytes.strip_prefix(&deadheat_wire::server::CHECKPOINT_MAGIC);
+    if served.is_some() {
+        crate::serve::checkpoint::prepare(path);
+    }
+    match Plan::decode(served.unwrap_or(&bytes)) {
+        Ok(plan) => plan,
+        Err(PlanError::Version(tools)) => refuse(&format!(
+            "the program was built by another version of deadheat (layout {}, the tool's is {tools}): build it again",
+            deadheat_wire::VERSION
+        )),
+        Err(error) => refuse(&format!("the plan is unusable: {error}")),
+    }
+}
+
+/// A run that was forked at the end of the start-up goes on with the plan at `path`.
+pub fn replace_plan(path: &[u8]) {
+    // The lists of the old plan may still be borrowed.
+    core::mem::forget(PLAN.get().replace(read_plan(path)));
 }
 
 /// Whether a process that begins with this environment is controlled.
@@ -127,13 +144,9 @@ fn take_control(plan: Plan) {
     clock::inherit_timer();
     crate::intercept::random::start(plan.input_seed);
     crate::family::begin();
-    let policy = policy(&plan, ThreadId::MAIN);
-    let replayed = is_recorded(&plan);
-    let (hang, switches) = (plan.hang_yields, plan.record_schedule);
     *PLAN.get() = Some(plan);
     let Some(plan) = PLAN.get().as_ref() else { return };
-    let main = token::start(policy, hang, replayed, plan.places);
-    token::scheduler().trail.record_switches(switches);
+    let main = token::start(plan.hang_yields);
     crate::intercept::threads::adopt_main(main);
     ending::start();
     crate::intercept::fork::start();
@@ -156,6 +169,9 @@ fn take_control(plan: Plan) {
             .is_some_and(|program| *program == crate::memory::executable())
     {
         switching::start(main);
+    }
+    if token::scheduler().others || crate::peer::present() {
+        crate::start_up::end();
     }
     if let Some(symbolic) = &plan.symbolic {
         concolic::files::start();
@@ -206,7 +222,7 @@ pub fn libraries(images: &[images::Image]) {
 }
 
 /// Whether each process follows a schedule of its own.
-fn is_recorded(plan: &Plan) -> bool {
+pub fn is_recorded(plan: &Plan) -> bool {
     match &plan.policy {
         Policy::Replay { .. } | Policy::Deviations { .. } => true,
         Policy::Search(search) => !search.prefixes.is_empty(),
@@ -221,7 +237,7 @@ pub fn recorded_of_child(first: ThreadId) -> Option<AnyPolicy> {
 }
 
 /// The plan's policy for this process, in which this thread has the turn.
-fn policy(plan: &Plan, first: ThreadId) -> AnyPolicy {
+pub fn policy(plan: &Plan, first: ThreadId) -> AnyPolicy {
     policy_of(plan, &plan.policy, first)
 }
 

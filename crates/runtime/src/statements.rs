@@ -321,7 +321,8 @@ pub fn try_refresh() -> bool {
 /// The program got a block of `size` bytes, `whole` with rounding: what its granules held before is another
 /// object's.
 pub fn allocated(t: ThreadId, at: Frame, start: u64, size: u64, whole: u64) {
-    let mut any = false;
+    // During the start-up it is not known yet which granules are flagged.
+    let mut any = crate::start_up::is_running();
     range::flagged(start, whole, |_| any = true);
     if any {
         heap::allocated(t, at, start, size);

@@ -198,7 +198,9 @@ fn needs(t: &Thread) -> Vec<ThreadId> {
 
 /// Whether a thread waits, by way of others, for itself: whatever the others do, none of them goes on.
 pub fn in_cycle(t: &Thread) -> bool {
-    leads_to(t, t.id)
+    // Nobody waits for a thread that holds no lock, is not joined, and keeps no reader from a lock.
+    let awaited = !t.locks.is_empty() || t.joining || matches!(t.wait, Wait::WriteLock(_));
+    awaited && leads_to(t, t.id)
 }
 
 /// Whether the wait of a thread depends on the thread `to`.

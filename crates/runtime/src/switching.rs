@@ -126,6 +126,20 @@ pub fn make_room(t: &mut Thread) {
     }
 }
 
+/// So many threads are alive. All but one wait on a futex, and a kernel with a hash table of futexes for each process
+/// (6.17) sizes it by the processors, so that each wake-up would walk a list of hundreds.
+pub fn make_room_for_waiters(threads: usize) {
+    const PR_FUTEX_HASH: i32 = 78;
+    const SET_SLOTS: i32 = 1;
+    const FEWEST: usize = 256;
+    static SLOTS: Held<usize> = Held::new(FEWEST);
+    if threads > *SLOTS.get() {
+        *SLOTS.get() *= 16;
+        // SAFETY: plain values. Other kernels refuse, and need nothing.
+        unsafe { sys!(libc::SYS_prctl, PR_FUTEX_HASH, SET_SLOTS, *SLOTS.get(), 0usize, 0usize) };
+    }
+}
+
 /// A thread that is at home for good, or never began, needs it no more.
 pub fn give_room_back(t: &mut Thread) {
     let own = core::mem::replace(&mut t.switching, Own::new());

@@ -12,7 +12,7 @@ use crate::held::Held;
 use crate::site::{self, Site};
 use crate::spin::{Locals, Lost, Spin};
 use crate::thread::Frame;
-use crate::{journal, meeting, observe, quarantine, tls, token, unordered};
+use crate::{meeting, observe, quarantine, tls, token, unordered};
 use alloc::vec::Vec;
 use deadheat_model::{Access, ByteRange, Operation, SiteKind, ThreadId};
 use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC, FLAG_INEXACT, FLAG_SENT};
@@ -104,9 +104,9 @@ pub fn met(met: &deadheat_schedule::Met, step: u64) {
     TARGETS.get().spent = matches!(crate::start::mode(), Some(Mode::Confirm(targets)) if targets.once);
 }
 
-/// The running thread passed this many plain targets without a decision.
-pub fn passed(targets: u64) {
-    TARGETS.get().hits += targets;
+/// Target accesses so far do not count.
+pub fn forget_hits() {
+    TARGETS.get().hits = 0;
 }
 
 /// The running thread comes to a site that is switched on.
@@ -138,8 +138,14 @@ pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
             if site.target && are_spent() && !kind.is_atomic() {
                 return site.switch_off();
             }
-            if site.target && sure > 0 {
+            let is_target = site.target && sure > 0;
+            TARGETS.get().hits += u64::from(is_target);
+            if is_target && site::hot::skips(site, site.access(thread, address, len), frame) {
+                return;
+            }
+            if is_target && !crate::start_up::is_running() {
                 target(thread, site, address, len, frame);
+                site::hot::left(thread);
             } else if kind.is_atomic() {
                 atomic(thread, site, address, len, frame);
                 quarantine::accessed(
@@ -201,7 +207,6 @@ pub fn note_frame(frame: Frame) {
 }
 
 fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
-    TARGETS.get().hits += 1;
     // Written field by field into its place: a copy would wait for the stores that it reads.
     state(thread).place = Some(Place {
         access: site.access(thread, address, len),
@@ -229,12 +234,6 @@ fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
         && let Some(place) = &state(thread).place
     {
         quarantine::accessed(&place.access, place.frame, place.bounds);
-    }
-    if site.passes
-        && observe::passes_targets()
-        && let Some(t) = token::me()
-    {
-        journal::open(t);
     }
 }
 

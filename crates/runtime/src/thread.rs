@@ -6,6 +6,7 @@
 
 use crate::wait::{Outcome, Wait};
 use alloc::boxed::Box;
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::ffi::c_void;
 use core::sync::atomic::AtomicU32;
@@ -137,10 +138,19 @@ pub struct Thread {
     /// What a shared condition variable's count was when it began to wait ([`crate::intercept::shared::signals`]).
     pub signals_seen: i32,
     /// Locks that it holds, in order of acquisition, and where it took them.
-    pub locks: Vec<(ObjectKind, u64, LockMode, Spot)>,
+    pub locks: VecDeque<(ObjectKind, u64, LockMode, Spot)>,
 }
 
 impl Thread {
+    /// Removes a hold of a lock and returns the mode; `None` if it does not hold the lock. Locks that are
+    /// released in the order of acquisition or in the reverse order cost constant time.
+    pub fn release(&mut self, kind: ObjectKind, address: u64) -> Option<LockMode> {
+        let len = self.locks.len();
+        let mut from_both_ends = (0..len.div_ceil(2)).flat_map(|n| [len - 1 - n, n]);
+        let at = from_both_ends.find(|at| (self.locks[*at].0, self.locks[*at].1) == (kind, address))?;
+        self.locks.remove(at).map(|lock| lock.2)
+    }
+
     /// Where it called the runtime, as a number that differs between places of a page and is the same wherever the
     /// module lies.
     pub fn place(&self) -> u64 {
@@ -222,10 +232,11 @@ impl Threads {
             once: Vec::new(),
             robust: Vec::new(),
             signals_seen: 0,
-            locks: Vec::new(),
+            locks: VecDeque::new(),
         }));
         self.all.push(thread);
         self.live.push(thread);
+        crate::switching::make_room_for_waiters(self.live.len());
         thread
     }
 
@@ -250,6 +261,16 @@ impl Threads {
     pub fn iter(&self) -> impl Iterator<Item = &'static mut Thread> + '_ {
         // SAFETY: as in `get`.
         self.live.iter().map(|t| unsafe { &mut **t })
+    }
+
+    /// Live threads, beginning with the first after this one and going round once.
+    pub fn after(&self, id: ThreadId) -> impl Iterator<Item = &'static mut Thread> + '_ {
+        // SAFETY: as in `get`.
+        let (earlier, later) = self
+            .live
+            .split_at(self.live.partition_point(|t| unsafe { (**t).id } <= id));
+        // SAFETY: as in `get`.
+        later.iter().chain(earlier).map(|t| unsafe { &mut **t })
     }
 
     /// Names a thread by its `pthread_t`.

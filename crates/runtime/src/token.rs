@@ -7,6 +7,7 @@
 //! look at the others (most points of most schedules), one pass over the live threads otherwise.
 
 mod account;
+mod crowd;
 mod pick;
 
 pub use account::forget as forget_passed;
@@ -123,9 +124,25 @@ pub fn scheduler() -> &'static mut Scheduler {
 }
 
 /// Takes control: from now on interposers are at work. Returns the main thread's record.
+/// The schedule is `fifo` until [`follow`] is called.
+pub fn start(hang_yields: u64) -> &'static mut Thread {
+    let s = scheduler();
+    s.policy = Some(AnyPolicy::from_plan(
+        deadheat_schedule::Kind::Fifo { quantum: 0 },
+        Default::default(),
+    ));
+    s.hang = hang_yields.saturating_mul(YIELDS);
+    let main = s.threads.add(0);
+    tls::set_thread(main);
+    ACTIVE.store(true, Relaxed);
+    // SAFETY: just made.
+    unsafe { &mut *main }
+}
+
+/// This policy decides from now on.
 /// `replayed`: a recorded schedule is followed, so descriptors are looked at whenever it is asked. `places`: see
 /// [`successions::start`].
-pub fn start(policy: AnyPolicy, hang_yields: u64, replayed: bool, places: bool) -> &'static mut Thread {
+pub fn follow(policy: AnyPolicy, replayed: bool, places: bool) {
     let s = scheduler();
     s.restless = policy.wants_timeouts() && !replayed;
     if s.restless && !policy.searches() {
@@ -133,12 +150,6 @@ pub fn start(policy: AnyPolicy, hang_yields: u64, replayed: bool, places: bool) 
     }
     s.policy = Some(policy);
     s.poll_every = if replayed { 1 } else { POLL_EVERY };
-    s.hang = hang_yields.saturating_mul(YIELDS);
-    let main = s.threads.add(0);
-    tls::set_thread(main);
-    ACTIVE.store(true, Relaxed);
-    // SAFETY: just made.
-    unsafe { &mut *main }
 }
 
 /// Lets go of all control (a child process that is not followed).
@@ -218,6 +229,7 @@ pub fn point(next: Operation) {
 fn offer(t: &mut Thread, next: Operation) {
     let s = scheduler();
     s.comes(t, &next);
+    crate::site::hot::synchronises();
     if matches!(next, Operation::Atomic(access) if access.kind == SiteKind::AtomicStore) {
         progress();
     }
@@ -290,7 +302,7 @@ fn yield_as(t: &mut Thread, cause: Cause) {
     }
     clock::tick();
     t.stamp = next_stamp();
-    if t.locks.last().is_some_and(|lock| waits_for(lock.0, lock.1).is_some()) {
+    if t.locks.back().is_some_and(|lock| waits_for(lock.0, lock.1).is_some()) {
         t.kept_waiting = t.kept_waiting.saturating_add(1);
     }
     s.idles(Some(t), cause);
@@ -350,6 +362,17 @@ pub fn first_waiting(test: impl Fn(&Thread) -> bool) -> Option<&'static mut Thre
         .min_by_key(|t| t.stamp)
 }
 
+/// The first `count` in that queue, in one pass.
+pub fn waiting(count: usize, test: impl Fn(&Thread) -> bool) -> Vec<&'static mut Thread> {
+    if count == 1 {
+        return first_waiting(test).into_iter().collect();
+    }
+    let mut all: Vec<_> = scheduler().threads.iter().filter(|t| !t.woken && test(t)).collect();
+    all.sort_unstable_by_key(|t| (t.stamp, t.id));
+    all.truncate(count);
+    all
+}
+
 /// The first that waits for this lock.
 fn waits_for(kind: ObjectKind, addr: u64) -> Option<&'static mut Thread> {
     first_waiting(|w| w.wait == Wait::Lock(kind, addr))
@@ -359,7 +382,7 @@ fn waits_for(kind: ObjectKind, addr: u64) -> Option<&'static mut Thread> {
 pub fn acquired(t: &mut Thread, kind: ObjectKind, addr: u64, mode: LockMode) {
     progress();
     t.idle_calls = 0;
-    t.locks.push((kind, addr, mode, lock_order::spot(t)));
+    t.locks.push_back((kind, addr, mode, lock_order::spot(t)));
     lock_order::took(t, kind, addr, mode);
     successions::took(t, kind, addr);
     observe::acquired(t.id, kind, addr, mode);
@@ -367,17 +390,10 @@ pub fn acquired(t: &mut Thread, kind: ObjectKind, addr: u64, mode: LockMode) {
 
 /// `t` is about to give a lock back.
 pub fn released(t: &mut Thread, kind: ObjectKind, addr: u64) {
-    let mut mode = LockMode::Write;
-    if let Some(at) = t.locks.iter().rposition(|l| l.0 == kind && l.1 == addr) {
-        mode = t.locks[at].2;
-        if at + 1 == t.locks.len() {
-            t.locks.pop();
-        } else {
-            t.locks.remove(at);
-        }
-    } else {
+    let mode = t.release(kind, addr).unwrap_or_else(|| {
         given_for_another(kind, addr);
-    }
+        LockMode::Write
+    });
     if t.kept_waiting >= UNFAIR {
         t.kept_waiting = 0;
         scheduler().starved = waits_for(kind, addr).map(|w| w.id);

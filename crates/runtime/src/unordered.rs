@@ -26,6 +26,8 @@ struct Moment {
 struct History {
     detector: Option<Exact<Moment>>,
     reported: HashSet<(SiteId, SiteId), FixedState>,
+    /// The sites of those pairs.
+    sites: HashSet<SiteId, FixedState>,
     /// In a child process: the thread that forked, and how many threads had been created by then.
     forked: (ThreadId, u32),
 }
@@ -33,6 +35,7 @@ struct History {
 static HISTORY: Held<History> = Held::new(History {
     detector: None,
     reported: HashSet::with_hasher(FixedState),
+    sites: HashSet::with_hasher(FixedState),
     forked: (ThreadId::MAIN, 0),
 });
 
@@ -61,7 +64,13 @@ pub fn forked(thread: ThreadId) {
 
 /// Accesses not kept for want of room.
 pub fn dropped() -> u64 {
-    HISTORY.get().detector.as_ref().map_or(0, |d| d.cut)
+    HISTORY.get().detector.as_ref().map_or(0, |d| d.cut) + crate::site::hot::not_recorded()
+}
+
+/// Whether pairs are looked for and none with this site was reported yet.
+pub fn wants(site: SiteId) -> bool {
+    let history = HISTORY.get();
+    history.detector.is_some() && !history.sites.contains(&site)
 }
 
 /// The bytes belong to another object from now on.
@@ -76,6 +85,7 @@ pub fn executed(place: &Place, kind: SiteKind) {
     let History {
         detector,
         reported,
+        sites,
         forked,
     } = HISTORY.get();
     let (Some(detector), Some(clocks)) = (detector, observe::clocks()) else {
@@ -104,6 +114,7 @@ pub fn executed(place: &Place, kind: SiteKind) {
         let behind = past.access.thread != forked.0 && past.access.thread.0 < forked.1;
         let apart = behind && (!past.access.kind.writes() || matches!(kind, SiteKind::Write | SiteKind::Free));
         if !apart && reported.insert((past.access.site, access.site)) {
+            sites.extend([past.access.site, access.site]);
             let low = past.access.bytes.start.max(access.bytes.start);
             crate::report::write(&Record::Unordered(Unordered {
                 first: Witness {

@@ -197,6 +197,17 @@ impl AnyPolicy {
         self.search.is_some()
     }
 
+    /// The threads that the next question must list if they can run, where it lists only some of very many threads.
+    /// `None` if it must list all.
+    pub fn needs(&self) -> Option<Vec<ThreadId>> {
+        match (&self.search, &self.one) {
+            (Some(search), _) => search.needs(),
+            (_, One::Replay(replay)) => Some(replay.next_thread().into_iter().collect()),
+            (_, One::Deviations(_)) => None,
+            _ => Some(Vec::new()),
+        }
+    }
+
     /// Who was held back and let go since nobody else worked, under a race-directed policy.
     pub fn let_go(&self) -> Option<ThreadId> {
         match &self.one {

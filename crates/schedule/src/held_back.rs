@@ -29,6 +29,8 @@ const UNBOUNDED: u64 = 200;
 struct Postponed {
     thread: ThreadId,
     since: u64,
+    /// It came to a hot statement at a new address.
+    rare: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -36,6 +38,10 @@ struct Arrivals {
     count: u64,
     /// So many of the next ones pass.
     pass: u64,
+    /// The lowest and the highest address that they were at, with some slack.
+    addresses: Option<(u64, u64)>,
+    /// The next one that does not pass is at a new address.
+    is_new: bool,
 }
 
 /// See the module.
@@ -125,6 +131,22 @@ impl HeldBack {
         passes
     }
 
+    /// An arrival outside the range of the statement's addresses so far does not pass: a helper that is hot on one
+    /// object may be used once on another. The range at least doubles each time, so there are few such arrivals.
+    pub fn note_address(&mut self, thread: ThreadId, statement: u64, address: u64) {
+        let Some(arrivals) = self.arrivals.get_mut(&(thread, statement)) else {
+            return;
+        };
+        let (low, high) = arrivals.addresses.get_or_insert((address, address));
+        let width = *high - *low;
+        arrivals.is_new |= !(*low..=*high).contains(&address);
+        if address < *low {
+            (*low, arrivals.pass) = (address.min(low.saturating_sub(width)), 0);
+        } else if address > *high {
+            (*high, arrivals.pass) = (address.max(high.saturating_add(width)), 0);
+        }
+    }
+
     /// Postpones the thread unless the arrival passes, and thins out what comes past the bound of its statement.
     pub fn postpone(&mut self, step: u64, thread: ThreadId, statement: u64) {
         if self.passes(thread, statement) {
@@ -140,8 +162,13 @@ impl HeldBack {
         if arrivals.count > bound {
             arrivals.pass = self.walk.rng().below(1 + 2 * arrivals.count / bound);
         }
+        let rare = core::mem::take(&mut arrivals.is_new) && arrivals.count > bound;
         if self.postponements > 0 {
-            self.postponed.push(Postponed { thread, since: step });
+            self.postponed.push(Postponed {
+                thread,
+                since: step,
+                rare,
+            });
         }
     }
 
@@ -158,10 +185,11 @@ impl HeldBack {
     /// Takes a random thread out of the postponed set (algorithm 1, line 27).
     fn release(&mut self) -> Option<ThreadId> {
         let several = self.postponed.len() > 1;
-        let others = self
-            .postponed
-            .iter()
-            .filter(|p| !several || Some(p.thread) != self.last);
+        // A hot statement comes again soon; its rare use does not.
+        let only_rare = self.postponed.iter().all(|p| p.rare);
+        let pool = self.postponed.iter().filter(|p| only_rare || !p.rare);
+        let has_choice = pool.clone().count() > 1;
+        let others = pool.filter(|p| !has_choice || Some(p.thread) != self.last);
         let others: Vec<ThreadId> = others.map(|p| p.thread).collect();
         if others.is_empty() {
             return None;

@@ -139,6 +139,8 @@ impl RaceDirected {
 
     /// Whether the thread goes on past the statement without being asked for.
     fn passes(&mut self, access: &Access) -> bool {
+        self.held
+            .note_address(access.thread, statement(access.site), access.bytes.start);
         let passes = self.held.passes(access.thread, statement(access.site));
         if passes {
             self.held.passed();

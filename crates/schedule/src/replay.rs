@@ -42,6 +42,11 @@ impl Replay {
         }
     }
 
+    /// The thread of the next recorded switch.
+    pub(crate) fn next_thread(&self) -> Option<ThreadId> {
+        self.turns.get(self.next).map(|turn| turn.thread)
+    }
+
     /// The recorded turn of this step, and whether earlier ones were never asked for.
     fn turn(&mut self, step: u64) -> (Option<Turn>, bool) {
         let mut skipped = false;

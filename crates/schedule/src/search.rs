@@ -80,6 +80,17 @@ impl Search {
         self.follower.has_prefix() || self.pauses.has_sources()
     }
 
+    /// See [`crate::AnyPolicy::needs`]. A pause is over when nobody else can run, so it needs to see all threads.
+    pub(crate) fn needs(&self) -> Option<Vec<ThreadId>> {
+        let next = self.follower.next_threads();
+        let may_pause = |thread: ThreadId| self.ends_prefix(thread);
+        let pending = |t: &Progress| t.pending.is_some_and(|pending| pending.pause);
+        let pauses = self.pauses.paused().is_some()
+            || next.iter().copied().any(may_pause)
+            || self.pauses.has_sources() && self.threads.iter().any(pending);
+        (!pauses).then_some(next)
+    }
+
     /// The running thread reaches an operation. `location` gives `None` for one that is no part of an edge.
     #[inline]
     pub fn arrives(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {

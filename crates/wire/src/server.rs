@@ -8,6 +8,14 @@
 //! directory and the path of its standard input, each with a NUL at its end; the server answers with the status of the
 //! run's first process, as `waitpid` has it (`i32`), when all its processes are gone. A directory is as long as that
 //! which the server was started in: it takes its place in the environment. When the socket is closed the server ends.
+//!
+//! A *checkpoint* is a server that first runs the program's single-threaded start-up. Its plan file holds
+//! [`CHECKPOINT_MAGIC`] and then the [`start_up_plan`]. It has the descriptors of an ordinary run, connects to
+//! [`SOCKET_FILE`] in its directory when it is about to create its first thread, and notes process ids in [`NOTE_FILE`].
+//! The messages are the same. Its runs use its own directory, whose plan the tool replaces before each of them.
+
+use crate::plan::{Mode, Plan, Policy, Targets};
+use alloc::vec::Vec;
 
 /// First bytes of the file that makes a program a server.
 pub const MAGIC: [u8; 8] = *b"DHSERVE\x01";
@@ -19,3 +27,42 @@ pub const SOCKET: i32 = 0;
 pub const NOTE: i32 = 1;
 /// Most bytes of what follows the length.
 pub const LONGEST: usize = 8000;
+/// First bytes of the plan file of a checkpoint.
+pub const CHECKPOINT_MAGIC: [u8; 8] = *b"DHCHECK\x01";
+/// Name of the socket that a checkpoint connects to.
+pub const SOCKET_FILE: &str = "socket";
+/// Name of a checkpoint's file with the process id.
+pub const NOTE_FILE: &str = "note";
+
+/// The plan without what only matters once the program has a second thread. Runs whose plans agree in this can be forked
+/// from one checkpoint. The runtime must apply what is cleared here at the end of the start-up and no earlier
+/// (`runtime::start_up`). `None` for a symbolic run, which writes a trace file from its start.
+pub fn start_up_plan(plan: &Plan) -> Option<Plan> {
+    let mode = match &plan.mode {
+        Mode::Statements { .. } | Mode::SampledStatements { .. } => Mode::Statements {
+            granules: Vec::new(),
+            lock_words: Vec::new(),
+        },
+        Mode::ReadsFromStatements { .. } => Mode::ReadsFromStatements {
+            granules: Vec::new(),
+            lock_words: Vec::new(),
+        },
+        Mode::Confirm(targets) => Mode::Confirm(Targets {
+            first: Vec::new(),
+            second: Vec::new(),
+            torn: false,
+            stop: None,
+            once: false,
+            ..targets.clone()
+        }),
+        other => other.clone(),
+    };
+    plan.symbolic.is_none().then(|| Plan {
+        mode,
+        policy: Policy::Fifo,
+        quantum: 0,
+        record_schedule: false,
+        places: false,
+        ..plan.clone()
+    })
+}

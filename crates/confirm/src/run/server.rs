@@ -13,7 +13,7 @@ use crate::run::scratch::RunDirectory;
 use deadheat_wire::server::{HELLO, LONGEST};
 use std::fs::File;
 use std::io::{self, Read, Write};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::os::unix::net::UnixStream;
@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 /// Most time until a server is ready.
 const READY: Duration = Duration::from_secs(10);
 /// Time between looks at a run that goes on.
-const LONGEST_WAIT: Duration = Duration::from_millis(25);
+pub(crate) const LONGEST_WAIT: Duration = Duration::from_millis(25);
 /// Time for what a program's first process has left behind, and for a server to tell of the end of a run.
 const LEFT_BEHIND: Duration = Duration::from_secs(2);
 /// And then to do as it is asked.
@@ -46,8 +46,8 @@ pub(crate) struct Server {
     note: File,
     /// What takes the place of the overlaid directories' contents, and how it was before the first run.
     uppers: Vec<(File, Stamp)>,
-    /// Holds the mount point of its file system, and the names in its environment.
-    _directory: RunDirectory,
+    /// Holds the mount point of its file system, and the names in its environment, unless somebody else does.
+    directory: Option<RunDirectory>,
 }
 
 /// When and how a directory was changed last.
@@ -74,7 +74,7 @@ impl Server {
         child: Child,
         socket: UnixStream,
         note: File,
-        directory: RunDirectory,
+        directory: &RunDirectory,
         overlays: usize,
     ) -> io::Result<Server> {
         // Whatever fails from here on ends the process.
@@ -83,7 +83,7 @@ impl Server {
             socket,
             note,
             uppers: Vec::new(),
-            _directory: directory,
+            directory: None,
         };
         let mut said = [0; HELLO.len()];
         server.socket.set_read_timeout(Some(READY))?;
@@ -92,7 +92,7 @@ impl Server {
         if said != HELLO {
             return Err(io::Error::from(io::ErrorKind::InvalidData));
         }
-        let inside = server._directory.join("fs");
+        let inside = directory.join("fs");
         let inside = Path::new("/proc")
             .join(server.child.id().to_string())
             .join("root")
@@ -103,6 +103,27 @@ impl Server {
             server.uppers.push((upper, stamp));
         }
         Ok(server)
+    }
+
+    /// The server, which removes this directory when it ends.
+    pub(crate) fn owning(mut self, directory: RunDirectory) -> Server {
+        self.directory = Some(directory);
+        self
+    }
+
+    /// The processor time that the server's own process has used, if the kernel tells.
+    pub(crate) fn processor_time(&self) -> Option<Duration> {
+        let counts = std::fs::read_to_string(format!("/proc/{}/schedstat", self.child.id())).ok()?;
+        let nanoseconds = counts.split(' ').next()?.parse().ok().filter(|time| *time > 0)?;
+        Some(Duration::from_nanos(nanoseconds))
+    }
+
+    /// Whether no file below the overlaid directories was created, changed or removed so far.
+    pub(crate) fn has_written_nothing(&self) -> bool {
+        self.uppers.iter().all(|(upper, _)| {
+            let entries = std::fs::read_dir(format!("/proc/self/fd/{}", upper.as_raw_fd()));
+            entries.is_ok_and(|mut entries| entries.next().is_none())
+        })
     }
 
     /// Has a run made in this directory. `stop` says why it should be stopped, if it should; `tick` is called while the
@@ -182,7 +203,7 @@ impl Server {
     }
 
     /// Whether a further run would find the files that the first one found.
-    fn unchanged(&self) -> bool {
+    pub(crate) fn unchanged(&self) -> bool {
         let same = |(upper, before): &(File, Stamp)| stamp(upper).is_ok_and(|now| now == *before);
         self.uppers.iter().all(same)
     }
@@ -190,13 +211,18 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        processes::end(self.child.id(), libc::SIGKILL);
-        // What is left if it was killed itself.
-        let group = rustix::process::Pid::from_child(&self.child);
-        let _ = rustix::process::kill_process_group(group, rustix::process::Signal::KILL);
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        end(&mut self.child);
     }
+}
+
+/// Ends a server and all that it has started.
+pub(crate) fn end(server: &mut Child) {
+    processes::end(server.id(), libc::SIGKILL);
+    // What is left if it was killed itself.
+    let group = rustix::process::Pid::from_child(server);
+    let _ = rustix::process::kill_process_group(group, rustix::process::Signal::KILL);
+    let _ = server.kill();
+    let _ = server.wait();
 }
 
 fn stamp(directory: &File) -> io::Result<Stamp> {
@@ -206,7 +232,7 @@ fn stamp(directory: &File) -> io::Result<Stamp> {
 }
 
 /// Whether something came, or the other side is gone, within this time.
-fn readable(socket: &UnixStream, most: Duration) -> bool {
+pub(crate) fn readable(socket: &impl AsFd, most: Duration) -> bool {
     let mut polled = [rustix::event::PollFd::new(socket, rustix::event::PollFlags::IN)];
     let timeout = rustix::event::Timespec {
         tv_sec: 0,

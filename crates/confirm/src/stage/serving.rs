@@ -28,6 +28,9 @@ impl Stage {
         let prepared = self.options.client.is_some() || self.options.setup.is_some();
         if own_files && fixed && !prepared && !network::is_wanted(&self.program.file, ordinary) {
             self.servers.open();
+            if ordinary.ended.as_ref().is_some_and(|ended| ended.threads > 1) {
+                self.checkpoints.open();
+            }
         }
     }
 
@@ -39,11 +42,23 @@ impl Stage {
     /// Further runs are started one by one.
     pub fn end_serving(&self) {
         self.servers.close();
+        self.checkpoints.close();
     }
 
     /// Runs that a server forked.
     pub fn served(&self) -> u64 {
-        self.servers.served()
+        self.servers.served() + self.forked_after_start_up()
+    }
+
+    /// Why a forked run that began at this moment is to be stopped now, if it is.
+    pub(super) fn reason_to_stop(&self, begun: Instant) -> Option<StopReason> {
+        if self.interrupted() {
+            Some(StopReason::Interrupted)
+        } else if begun.elapsed() > self.limit() || self.past_deadline() {
+            Some(StopReason::TimeLimit)
+        } else {
+            None
+        }
     }
 
     /// Has a server make a run; none if that did not work and the run is to be started by itself.
@@ -55,15 +70,7 @@ impl Stage {
             Growing::new(duplicate(&place.stderr)?),
         );
         let begun = Instant::now();
-        let stop = || {
-            if self.interrupted() {
-                Some(StopReason::Interrupted)
-            } else if begun.elapsed() > self.limit() || self.past_deadline() {
-                Some(StopReason::TimeLimit)
-            } else {
-                None
-            }
-        };
+        let stop = || self.reason_to_stop(begun);
         let served = server.run(&place.directory, self.stdin.path(), stop, || {
             stdout.trim();
             stderr.trim();
@@ -73,7 +80,7 @@ impl Stage {
             return Ok(None);
         };
         self.servers.give_back(server);
-        let run = self.conclude(place, Some(plan), End::of(status, stopped), elapsed, [stdout, stderr])?;
+        let run = self.conclude(&place, Some(plan), End::of(status, stopped), elapsed, [stdout, stderr])?;
         if run.records.started.is_none() && stopped.is_none() {
             self.servers.close();
             return Ok(None);
@@ -106,6 +113,6 @@ impl Stage {
             _ => 0,
         };
         let child = child.map_err(|e| io::Error::other(e.to_string()))?;
-        Server::new(child, ours, note, place.directory, overlays)
+        Ok(Server::new(child, ours, note, &place.directory, overlays)?.owning(place.directory))
     }
 }

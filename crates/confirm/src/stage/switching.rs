@@ -1,6 +1,6 @@
 //! How runs switch between threads: in user space, where that is safe, or by the kernel.
 
-use super::{Run, RunError, Stage};
+use super::{Begin, Run, RunError, Stage};
 use deadheat_wire::plan::Plan;
 
 /// Environment variable: how runs switch between threads.
@@ -15,7 +15,7 @@ impl Stage {
         }
     }
 
-    /// Runs the program as [`Stage::run`] does, with switches by the kernel, whatever other runs do: what was found does
+    /// Runs the program as [`Stage::run`] does, from scratch and with switches by the kernel, whatever other runs do: what was found does
     /// not come from how they switch.
     pub fn repeat(&self, plan: &Plan) -> Result<Run, RunError> {
         let exchanges = None;
@@ -25,6 +25,7 @@ impl Stage {
                 exchanges,
                 ..self.given(plan)
             },
+            Begin::FromScratch,
         )
     }
 }

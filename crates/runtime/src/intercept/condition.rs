@@ -9,7 +9,7 @@ use crate::lock_order;
 use crate::misuse;
 use crate::observe;
 use crate::thread::{NEVER, Thread};
-use crate::token::{first_waiting, point, scheduler, wait, wake};
+use crate::token::{point, scheduler, wait, waiting, wake};
 use crate::wait::{Outcome, Wait, word};
 use core::ffi::c_void;
 use core::sync::atomic::AtomicI32;
@@ -142,15 +142,12 @@ pub fn signal(t: &mut Thread, c: u64, all: bool) {
         must_be_live(t, c);
         is_shared(c)
     };
-    while let Some(waiter) = first_waiting(|w| w.wait == Wait::Condition(c)) {
+    for waiter in waiting(if all { usize::MAX } else { 1 }, |w| w.wait == Wait::Condition(c)) {
         if !edge {
             observe::release_edge(t.id, ObjectKind::Condition, c);
             edge = true;
         }
         wake(waiter);
-        if !all {
-            break;
-        }
     }
     // A thread of ours that was woken is enough for one signal.
     if is_shared && (all || !edge) {

@@ -82,8 +82,7 @@ fn futex_wake(address: u64, count: u32, mask: u32) -> c_int {
         Wait::Futex(a, bits) => a == address && bits & mask != 0,
         _ => false,
     };
-    while woken < count {
-        let Some(waiter) = first_waiting(meets) else { break };
+    for waiter in crate::token::waiting(count as usize, meets) {
         waiter.woken_by = Some(address);
         wake(waiter);
         woken += 1;

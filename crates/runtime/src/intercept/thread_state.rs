@@ -21,7 +21,6 @@ macro_rules! at_home {
 at_home! { go_home:
     fn getpriority(which: c_int, who: id_t) -> c_int;
     fn getrusage(who: c_int, usage: *mut c_void) -> c_int;
-    fn gettid() -> pid_t;
     fn nice(by: c_int) -> c_int;
     fn pthread_getname_np(thread: pthread_t, name: *mut c_char, size: size_t) -> c_int;
     fn pthread_setname_np(thread: pthread_t, name: *const c_char) -> c_int;
@@ -53,6 +52,15 @@ at_home! { bind:
 }
 
 interpose! {
+    fn getpid(_t;) -> pid_t {
+        crate::serve::checkpoint::system_call(libc::SYS_getpid);
+        real!(getpid: fn() -> pid_t)()
+    }
+    fn gettid(t;) -> pid_t {
+        go_home(t);
+        crate::serve::checkpoint::system_call(libc::SYS_gettid);
+        real!(gettid: fn() -> pid_t)()
+    }
     fn unshare(t; flags: c_int) -> c_int {
         bind(t);
         if flags & libc::CLONE_FILES != 0 {
@@ -142,7 +150,12 @@ pub fn comes(t: &mut Thread, number: c_long, first: c_int) {
     ) {
         stop();
     }
-    if own { bind(t) } else { go_home(t) }
+    if own {
+        bind(t)
+    } else {
+        go_home(t)
+    }
+    crate::serve::checkpoint::system_call(number);
 }
 
 /// A thread is about to open a file: the kernel has some that tell of who opens them.

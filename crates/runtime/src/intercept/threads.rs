@@ -195,6 +195,7 @@ pub unsafe fn create(
     start: StartRoutine,
     argument: *mut c_void,
 ) -> c_int {
+    crate::start_up::before_thread(t);
     point(Operation::Create);
     switching::go_home(t);
     crate::functions::creates();

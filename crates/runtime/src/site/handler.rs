@@ -12,7 +12,6 @@
 //! debuggers look at the byte before a return address.
 
 use super::Site;
-use crate::journal;
 use crate::thread::Frame;
 use core::arch::global_asm;
 use core::mem::offset_of;
@@ -27,21 +26,6 @@ global_asm!(
     "dh_site_entry:",
     ".cfi_startproc",
     ".cfi_def_cfa rsp, 160",
-    // A target that may be passed without a decision, whose stub does not reach the journal.
-    "cmp byte ptr [rdx + {passes}], 0",
-    "je 2f",
-    "sub qword ptr [rip + {journal} + {alone}], 1",
-    "jns 3f",
-    "cmp rdi, [rip + {journal} + {beyond}]",
-    "jae 4f",
-    "cmp rdi, [rip + {journal} + {before}]",
-    "ja 2f",
-    "4:",
-    "sub qword ptr [rip + {journal} + {beside}], 1",
-    "js 2f",
-    "3:",
-    "ret",
-    "2:",
     // Where other fast ways come to when they are not enough: registers and stack as at the start.
     ".globl dh_site_slow",
     ".hidden dh_site_slow",
@@ -137,12 +121,6 @@ global_asm!(
     ".popsection",
     handler = sym dispatch,
     nop = const offset_of!(Site, nop),
-    passes = const offset_of!(Site, passes),
-    journal = sym journal::JOURNAL,
-    beyond = const journal::BEYOND_AT,
-    before = const journal::BEFORE_AT,
-    alone = const journal::ALONE_AT,
-    beside = const journal::BESIDE_AT,
 );
 
 unsafe extern "C" {

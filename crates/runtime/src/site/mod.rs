@@ -9,6 +9,7 @@ mod decode;
 mod functions;
 mod group;
 mod handler;
+pub mod hot;
 mod layout_version;
 mod near;
 mod patch;
@@ -63,8 +64,8 @@ pub struct Site {
     pub size: u32,
     /// Whether the plan names it.
     pub target: bool,
-    /// Whether it is a target that a thread may pass without a decision: a plain access of fixed size.
-    pub passes: bool,
+    /// The gate in its stub; null unless it is a target whose executions are sampled ([`hot`]).
+    pub gate: *mut hot::Gate,
     /// The bytes of its NOP that the jump to its stub covers; none where it is a call.
     pub covered: Option<[u8; 5]>,
 }
@@ -107,6 +108,8 @@ pub struct Module {
     attached: bool,
     /// Patch rows as (descriptor's index, NOP), ascending; made when first asked for.
     nops: Vec<(u32, u64)>,
+    /// The sites that have stubs, in a run that confirms.
+    stubs: Vec<*mut Site>,
     /// Whether its sites are calls ([`crate::call_sites`]).
     calls: bool,
 }
@@ -272,14 +275,15 @@ fn attach(module: &mut Module, mode: &Mode) {
             reached::attached(module);
             outcome
         }
-        Mode::Confirm(targets) => {
-            let number = module.number;
-            patch::sites(module, |index, kind| {
-                wanted(targets, SiteId { module: number, index }, kind)
-            })
-        }
+        Mode::Confirm(targets) => patch_targets(module, targets),
         Mode::Schedule => patch::sites(module, |_, kind| synchronises(kind).then_some(false)),
     };
+    report_failures(&outcome);
+    module.refill(REGISTRY.get().budget);
+    crate::check::module_added(module.context);
+}
+
+fn report_failures(outcome: &patch::Outcome) {
     for site in &outcome.failed {
         crate::report::write(&Record::Notice(Notice::NotPatched { site: site.id }));
     }
@@ -289,8 +293,43 @@ fn attach(module: &mut Module, mode: &Mode) {
             count: outcome.skipped as u64,
         }));
     }
-    module.refill(REGISTRY.get().budget);
-    crate::check::module_added(module.context);
+}
+
+/// Whether the sites of some module are calls.
+pub fn has_calls() -> bool {
+    REGISTRY.get().modules.iter().any(|module| module.calls)
+}
+
+/// Switches on the targets of a plan that replaced one without targets.
+pub fn attach_targets() {
+    if let Some(Mode::Confirm(targets)) = crate::start::mode() {
+        for module in &mut REGISTRY.get().modules {
+            report_failures(&patch_targets(module, targets));
+        }
+    }
+}
+
+/// Switches on the sites of a module that these targets want and that are not on yet.
+fn patch_targets(module: &mut Module, targets: &Targets) -> patch::Outcome {
+    let number = module.number;
+    let named = targets.first.iter().chain(&targets.second);
+    let mut named: Vec<u32> = named.filter(|id| id.module == number).map(|id| id.index).collect();
+    named.sort_unstable();
+    let mut on = Vec::new();
+    for site in &module.stubs {
+        // SAFETY: leaked rows; no stub is running.
+        let site = unsafe { &mut **site };
+        site.target = named.binary_search(&site.id.index).is_ok();
+        on.push(site.id.index);
+    }
+    on.sort_unstable();
+    let mut outcome = patch::sites(module, |index, kind| {
+        let target = named.binary_search(&index).is_ok();
+        let wanted = target || is_auxiliary(targets, SiteId { module: number, index }, kind);
+        (wanted && on.binary_search(&index).is_err()).then_some(target)
+    });
+    module.stubs.append(&mut outcome.stubs);
+    outcome
 }
 
 /// Whether a site is switched on under these targets, and whether as a target.
@@ -298,8 +337,13 @@ fn wanted(targets: &Targets, id: SiteId, kind: SiteKind) -> Option<bool> {
     if targets.first.contains(&id) || targets.second.contains(&id) {
         return Some(true);
     }
+    is_auxiliary(targets, id, kind).then_some(false)
+}
+
+/// Whether a site is switched on under these targets although it is not one of them.
+fn is_auxiliary(targets: &Targets, id: SiteId, kind: SiteKind) -> bool {
     let stops = |stop: &Stop| kind.is_access() && !kind.is_atomic() && stop.at.binary_search(&id).is_ok();
-    (targets.atomics && synchronises(kind) || targets.stop.as_ref().is_some_and(stops)).then_some(false)
+    targets.atomics && synchronises(kind) || targets.stop.as_ref().is_some_and(stops)
 }
 
 /// Kinds that happens-before or the scheduler's liveness needs.
@@ -335,6 +379,7 @@ impl Module {
             own,
             attached: false,
             nops: Vec::new(),
+            stubs: Vec::new(),
             calls,
         })
     }
@@ -360,7 +405,7 @@ impl Module {
             failure_order: d.failure_order,
             size: d.size,
             target: false,
-            passes: false,
+            gate: core::ptr::null_mut(),
             covered: None,
         })
     }

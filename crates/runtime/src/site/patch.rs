@@ -5,13 +5,13 @@
 //! while this runs. What cannot be decoded or reached is counted and reported, never guessed.
 
 use super::decode::{self, MAX_LEN};
+use super::hot::{self, Gate};
 use super::near::{self, Pages};
 use super::{Module, Site, handler, stub};
-use crate::journal::{self, LARGEST};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use deadheat_model::SiteKind;
-use deadheat_wire::object::{BACK_EDGE, FLAG_CSTRING, FLAG_DYNAMIC, PATCH_SIZE, VARIANT_SIZE};
+use deadheat_wire::object::{BACK_EDGE, FLAG_DYNAMIC, PATCH_SIZE, VARIANT_SIZE};
 
 /// What a function's plain body starts with.
 const ENTRY_NOP: [u8; 5] = [0x0f, 0x1f, 0x44, 0, 0];
@@ -25,6 +25,8 @@ pub struct Outcome {
     pub failed: Vec<Site>,
     /// Function entries or other sites that could not be patched.
     pub skipped: usize,
+    /// The rows that stubs were made for.
+    pub stubs: Vec<*mut Site>,
 }
 
 /// One jump to write.
@@ -92,7 +94,7 @@ pub fn variants(module: &Module, wanted: impl Fn(u64) -> bool) -> Outcome {
 /// (`Some(true)`: a target).
 pub fn sites(module: &Module, wanted: impl Fn(u32, SiteKind) -> Option<bool>) -> Outcome {
     let mut outcome = Outcome::default();
-    let mut chosen: Vec<&'static Site> = Vec::new();
+    let mut chosen: Vec<Site> = Vec::new();
     for row in module.sites.clone().step_by(PATCH_SIZE) {
         let Some(mut site) = module.site(relative(row + 4)) else {
             continue;
@@ -101,11 +103,7 @@ pub fn sites(module: &Module, wanted: impl Fn(u32, SiteKind) -> Option<bool>) ->
         if let Some(target) = wanted(site.id.index, site.kind) {
             site.target = target;
             site.covered = Some(bytes(site.nop));
-            let fixed =
-                (1..=LARGEST).contains(&u64::from(site.size)) && site.flags & (FLAG_CSTRING | FLAG_DYNAMIC) == 0;
-            site.passes =
-                target && fixed && matches!(site.kind, SiteKind::Read | SiteKind::Write | SiteKind::ReadWrite);
-            chosen.push(Box::leak(Box::new(site)));
+            chosen.push(site);
         }
     }
     let low = chosen.iter().map(|s| s.nop).min().unwrap_or(0);
@@ -118,8 +116,21 @@ pub fn sites(module: &Module, wanted: impl Fn(u32, SiteKind) -> Option<bool>) ->
     let Some(entry) = pages.put(&handler::entry().to_le_bytes()) else {
         return outcome;
     };
+    // Gates are written while the program runs, so they have pages of their own.
+    let is_gated = |site: &Site| site.target && hot::is_sampled(site);
+    let gated = chosen.iter().filter(|site| is_gated(site)).count();
+    let mut gates = (gated > 0)
+        .then(|| Pages::reserve(low, high, (gated * size_of::<Gate>()) as u64))
+        .flatten();
     let mut jumps = Vec::new();
-    for site in chosen {
+    for mut site in chosen {
+        if let Some(gates) = gates.as_mut().filter(|_| is_gated(&site)) {
+            site.gate = gates.put(&[0; size_of::<Gate>()]).unwrap_or(0) as *mut Gate;
+        }
+        let row = Box::into_raw(Box::new(site));
+        outcome.stubs.push(row);
+        // SAFETY: just made, and never freed.
+        let site: &'static Site = unsafe { &*row };
         let jump = match site.kind {
             SiteKind::BackEdge => back_edge(module, site, entry, &mut pages),
             _ => code(site, entry, pages.next())
@@ -164,11 +175,9 @@ fn code(site: &'static Site, entry: u64, at: u64) -> Option<Vec<u8>> {
     } else {
         None
     };
-    let journal = site.passes.then(journal::words);
-    // A journal out of reach (a library's code) is the handler's business.
-    journal
-        .and_then(|journal| stub::access(at, site.nop, &nop, length.as_ref(), &call, Some(&journal)))
-        .or_else(|| stub::access(at, site.nop, &nop, length.as_ref(), &call, None))
+    // With its gate out of reach, every execution enters the runtime.
+    let stub = |gate| stub::access(at, site.nop, &nop, length.as_ref(), &call, gate);
+    stub((!site.gate.is_null()).then_some(site.gate as u64)).or_else(|| stub(None))
 }
 
 /// Writes jumps, all within one module's text.

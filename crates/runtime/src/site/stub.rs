@@ -3,30 +3,20 @@
 //! A stub computes the operand's address with the registers of the program still in place, skips the
 //! red zone, and calls a register-preserving handler with (address, length, row). The compiler was
 //! told that the NOP clobbers the flags, so they are free. A back edge only counts down, in place, and comes
-//! here when the count is below zero. A target that may be passed without a decision is noted in the journal
-//! ([`crate::journal`]) right here where the journal is within reach; that takes some twenty instructions.
+//! here when the count is below zero. An execution of a hot target that passes its gate ([`Gate`]) goes
+//! back from here; that takes some twenty instructions.
 //! Invariant: the stub leaves every register and the stack as it found them.
 
 use super::decode::{Nop, Operand, RDI, RSI, RSP};
+use super::hot::Gate;
 use alloc::vec::Vec;
+use core::mem::offset_of;
 use deadheat_wire::object::BACK_EDGE;
 
 /// Bytes below the stack pointer that belong to the function.
 const RED_ZONE: i32 = 128;
 /// Most bytes that a stub takes.
 pub const MAX_SIZE: usize = 192;
-
-/// Addresses of the journal's words.
-pub struct Journal {
-    /// See [`crate::journal::Journal`].
-    pub alone: u64,
-    /// The same.
-    pub beside: u64,
-    /// The same.
-    pub beyond: u64,
-    /// The same.
-    pub before: u64,
-}
 
 /// What a stub hands to its handler.
 pub struct Call {
@@ -98,28 +88,15 @@ impl Code {
 }
 
 /// The stub at address `at` for the NOP at `site` (and the length's NOP right after it), which calls
-/// the handler and goes on behind the NOPs; with a journal, only if the target cannot be passed. `None` if
+/// the handler and goes on behind the NOPs; with the address of a gate, only if the access does not pass it. `None` if
 /// something is out of reach.
-pub fn access(
-    at: u64,
-    site: u64,
-    nop: &Nop,
-    length: Option<&Nop>,
-    call: &Call,
-    journal: Option<&Journal>,
-) -> Option<Vec<u8>> {
+pub fn access(at: u64, site: u64, nop: &Nop, length: Option<&Nop>, call: &Call, gate: Option<u64>) -> Option<Vec<u8>> {
     let mut code = Code {
         at,
         bytes: Vec::with_capacity(MAX_SIZE),
     };
     let next = site + nop.len as u64;
     let back = next + length.map_or(0, |n| n.len as u64);
-    if let Some(journal) = journal {
-        code.count_down(journal.alone)?;
-        let taken = code.branch(0x78); // js
-        code.jump(back)?;
-        code.land(taken)?;
-    }
     code.put(&[0x48, 0x8d, 0x64, 0x24, 0x80]); // lea rsp, [rsp - 128]
     code.put(&[0x57]); // push rdi
     code.lea(RDI, &nop.operand, next, RED_ZONE + 8)?;
@@ -132,8 +109,8 @@ pub fn access(
         Some(n) => code.lea(RSI, &n.operand, back, RED_ZONE + 16)?,
         None => {}
     }
-    if let Some(journal) = journal {
-        code.pass(journal, back)?;
+    if let Some(gate) = gate {
+        code.pass(gate, back)?;
     }
     code.put(&[0x52]); // push rdx
     code.call(call)?;
@@ -153,21 +130,29 @@ impl Code {
         Some(())
     }
 
-    /// Counts the access at `rdi` and goes on at `back`, if it meets nobody.
-    fn pass(&mut self, journal: &Journal, back: u64) -> Option<()> {
-        self.put(&[0x48, 0x3b, 0x3d]); // cmp rdi, [rip + beyond]
-        self.relative(journal.beyond, 0)?;
-        let meets_nobody = self.branch(0x73); // jae
-        self.put(&[0x48, 0x3b, 0x3d]); // cmp rdi, [rip + before]
-        self.relative(journal.before, 0)?;
-        let meets = self.branch(0x77); // ja
-        self.land(meets_nobody)?;
-        self.count_down(journal.beside)?;
+    /// Compares the distance of `rdi` from the word `start` with the word `len`. Overwrites `rsi`.
+    fn compare_offset(&mut self, start: u64, len: u64) -> Option<()> {
+        self.put(&[0x48, 0x89, 0xfe]); // mov rsi, rdi
+        self.put(&[0x48, 0x2b, 0x35]); // sub rsi, [rip + start]
+        self.relative(start, 0)?;
+        self.put(&[0x48, 0x3b, 0x35]); // cmp rsi, [rip + len]
+        self.relative(len, 0)
+    }
+
+    /// Goes on at `back` if the access at `rdi` passes the gate at this address.
+    fn pass(&mut self, gate: u64, back: u64) -> Option<()> {
+        let field = |offset: usize| gate + offset as u64;
+        self.compare_offset(field(offset_of!(Gate, low)), field(offset_of!(Gate, span)))?;
+        let outside = self.branch(0x73); // jae
+        self.compare_offset(field(offset_of!(Gate, hole)), field(offset_of!(Gate, hole_len)))?;
+        let meets = self.branch(0x72); // jb
+        self.count_down(field(offset_of!(Gate, skip)))?;
         let no_more = self.branch(0x78); // js
         self.put(&[0x5e, 0x5f]); // pop rsi, rdi
         self.put(&[0x48, 0x8d, 0xa4, 0x24]); // lea rsp, [rsp + 128]
         self.put(&RED_ZONE.to_le_bytes());
         self.jump(back)?;
+        self.land(outside)?;
         self.land(meets)?;
         self.land(no_more)
     }

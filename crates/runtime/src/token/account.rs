@@ -5,9 +5,9 @@ use crate::held::Held;
 use crate::journal::{Passed as Point, Points};
 use crate::thread::Thread;
 use crate::trail::{Event, Trail};
-use crate::{clock, lock_order, observe, targets};
+use crate::{clock, lock_order, observe};
 use deadheat_detect::LockId;
-use deadheat_model::{Access, LockMode, ObjectKind, Operation, ThreadId};
+use deadheat_model::{LockMode, ObjectKind, ThreadId};
 use deadheat_schedule::{AnyPolicy, Policy};
 use deadheat_wire::plan::Spot;
 
@@ -48,34 +48,18 @@ impl Scheduler {
         self.policy.as_ref().and_then(AnyPolicy::let_go)
     }
 
-    /// How many points the thread may pass without a decision: of any kind, and if the last of them is a target.
-    pub fn spare(&self, t: &Thread) -> [u32; 2] {
+    /// How many points the thread may pass without a decision.
+    pub fn spare(&self, t: &Thread) -> u32 {
         let unfair = t.kept_waiting >= super::UNFAIR || self.starved.is_some();
         // The search and reads-from edges need to see each lock when it is taken.
         let observed = self.policy.as_ref().is_some_and(AnyPolicy::searches) || crate::reads_from::enabled();
         if t.keep > 0 || t.pending & !t.mask != 0 || self.restless || unfair || observed {
-            [0; 2]
+            0
         } else if self.threads.live.len() == 1 {
-            [u32::MAX; 2]
+            u32::MAX
         } else {
-            self.policy.as_ref().map_or([0; 2], |policy| policy.spare())
+            self.policy.as_ref().map_or(0, |policy| policy.spare()[0])
         }
-    }
-
-    /// Addresses between which lie all bytes before whose access another thread lost the turn: the lowest, and one
-    /// past the highest; `None` if nobody did.
-    pub fn stood(&self, own: &Thread) -> Option<(u64, u64)> {
-        if self.standing == 0 {
-            return None;
-        }
-        let (mut low, mut high) = (u64::MAX, 0);
-        for t in self.threads.iter().filter(|t| t.id != own.id) {
-            if let Operation::Access(Access { bytes, .. }) = t.next {
-                low = low.min(bytes.start);
-                high = high.max(bytes.start.saturating_add(bytes.len));
-            }
-        }
-        Some((low, high))
     }
 
     /// Makes up for points passed, in their order.
@@ -83,9 +67,8 @@ impl Scheduler {
         const MUTEX: ObjectKind = ObjectKind::Mutex;
         let first = self.step;
         let ordered = passed.ordered;
-        targets::passed(passed.targets);
         // A lock given back goes on from a point of its own.
-        let (mut entries, mut given_back) = (passed.targets, 0);
+        let (mut entries, mut given_back) = (0, 0);
         let mut locks = passed.locks;
         let bare = !ordered && !observe::has_lock_edges();
         loop {
@@ -107,10 +90,7 @@ impl Scheduler {
             let Point::Taken(_, place) = point else {
                 given_back += 1;
                 self.gives(t);
-                let held = t.locks.iter().rposition(|l| (l.0, l.1) == (MUTEX, address));
-                if let Some(at) = held {
-                    t.locks.remove(at);
-                }
+                t.release(MUTEX, address);
                 lock_order::gave(t.id, MUTEX, address);
                 observe::gave(t.id, MUTEX, address);
                 continue;
@@ -138,7 +118,7 @@ impl Scheduler {
                 let call = place;
                 Spot { call, caller: 0 }
             };
-            t.locks.push((MUTEX, address, LockMode::Write, spot));
+            t.locks.push_back((MUTEX, address, LockMode::Write, spot));
             observe::took(t.id, MUTEX, address);
         }
         self.step += entries + given_back;

@@ -1,7 +1,7 @@
 //! Who runs next: lists who could, waits for the world outside as long as nobody can, asks the policy, and
 //! hands the token over.
 
-use super::Scheduler;
+use super::{Scheduler, crowd};
 use crate::inside::{self, Reach};
 use crate::intercept::unmodelled;
 use crate::peer::{self, Idle};
@@ -64,6 +64,14 @@ impl Scheduler {
 
     /// Finds who runs next, gives it the token, returns with it.
     pub(super) fn hand_over(&mut self, t: &mut Thread, cause: Cause) {
+        let outside = u32::from(t.waits_outside());
+        *crowd::WAITING_OUTSIDE.get() += outside;
+        self.decide(t, cause);
+        *crowd::WAITING_OUTSIDE.get() -= outside;
+    }
+
+    #[inline]
+    fn decide(&mut self, t: &mut Thread, cause: Cause) {
         let (to, met) = self.ask(t, cause);
         if let Some(met) = met {
             crate::targets::met(&met, self.step);
@@ -88,6 +96,7 @@ impl Scheduler {
         if let Some(gone) = self.leaving.take().and_then(|id| self.threads.get(id)) {
             switching::await_gone(gone);
         }
+        crate::site::hot::open_gates();
         observe::switched(t.id);
         crate::processor::look();
     }
@@ -113,15 +122,15 @@ impl Scheduler {
 
     /// Lists who could run, and, if asked, those too who only could by letting their time run out, which is not far.
     fn list(&mut self, timeouts: bool) -> bool {
-        self.list_from(clock::now(), timeouts)
+        self.list_from(None, clock::now(), timeouts)
     }
 
-    /// The same at a moment to come, where time goes if one of those is picked.
-    fn list_from(&mut self, moment: u64, timeouts: bool) -> bool {
+    /// The same at a moment to come, where time goes if one of those is picked; of all threads, or of a window.
+    fn list_from(&mut self, window: Option<&[*mut Thread]>, moment: u64, timeouts: bool) -> bool {
         let now = clock::now();
         self.enabled.clear();
         let mut any = false;
-        for &t in &self.threads.live {
+        for &t in window.unwrap_or(&self.threads.live) {
             // SAFETY: records live as long as the process; the holder alone uses them.
             let t = unsafe { &mut *t };
             if t.enabled(now) {
@@ -178,14 +187,18 @@ impl Scheduler {
         self.polled = told || due;
         if self.polled || self.others && cause != Cause::Point {
             peer::stirred();
-            descriptors::poll(0);
+            if *crowd::WAITING_OUTSIDE.get() > 0 {
+                descriptors::poll(0);
+            }
         }
-        if due {
+        if due && *crowd::WAITING_OUTSIDE.get() > 0 {
             descriptors::retry();
         }
         let wants = self.policy.as_ref().is_some_and(AnyPolicy::wants_timeouts);
         signals::collect();
-        let mut any = self.list(wants);
+        let needed = || Some(self.policy.as_ref()?.needs()?.into_iter().chain(self.starved).collect());
+        let window = crowd::window(&self.threads, t.id, cause, needed);
+        let mut any = self.list_from(window.as_deref(), clock::now(), wants);
         while !any {
             any = self.nobody(wants);
         }
@@ -333,7 +346,7 @@ impl Scheduler {
             return self.list(wants);
         }
         // Nobody's time runs out long before its turn.
-        self.list_from(deadline, true);
+        self.list_from(None, deadline, true);
         true
     }
 

@@ -5,6 +5,7 @@
 //! skipped. After [`MAX_MISSES`] such slices in a row the run has diverged, and the base policy takes over.
 
 use crate::{Cause, Question};
+use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 use deadheat_model::search::{Edge, Occurrence, Prefix, Slice, SliceEnd};
 
@@ -35,6 +36,12 @@ impl Follower {
     #[inline]
     pub fn source(&self) -> Option<Occurrence> {
         self.prefix.reverse.map(|edge| edge.source)
+    }
+
+    /// The threads of the current slice and of those that may come next.
+    pub fn next_threads(&self) -> Vec<ThreadId> {
+        let slices = self.prefix.slices.iter().skip(self.at).take(1 + MAX_MISSES as usize);
+        slices.map(|slice| slice.thread).collect()
     }
 
     /// Ends the prefix; returns the edge to reverse.

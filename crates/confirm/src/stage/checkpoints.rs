@@ -1,0 +1,297 @@
+//! Runs that are forked at the end of the program's single-threaded start-up, so that a long start-up is paid for once.
+//!
+//! A checkpoint is a server ([`Server`]) that has run the start-up under one [`start_up_plan`], so there is one for each
+//! kind of mode in use. Its runs use its own directory, which is reset before each. The other side is
+//! `runtime::serve::checkpoint`.
+//!
+//! Checkpoints are given up, and runs start from scratch again, when the start-up is short, writes files or leaves state
+//! that cannot be forked, when runs keep changing files, and when a repetition from scratch differs from its forked run.
+
+use super::{End, Prepared, Run, RunError, Stage};
+use crate::run::isolation::Isolation;
+use crate::run::output::Growing;
+use crate::run::server::{self, Served, Server};
+use deadheat_wire::channel::HEADER_SIZE;
+use deadheat_wire::plan::Plan;
+use deadheat_wire::server::{CHECKPOINT_MAGIC, NOTE_FILE, SOCKET_FILE, start_up_plan};
+use std::collections::VecDeque;
+use std::fs::File;
+use std::hash::{DefaultHasher, Hasher};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::process::Child;
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// A start-up that takes less processor time than this is not worth a checkpoint.
+const SHORTEST_START_UP: Duration = Duration::from_millis(10);
+/// Maximum of idle checkpoints, each of which holds the memory of its start-up.
+const MAX_IDLE: usize = 8;
+/// Maximum of bytes that a start-up may have written to one output.
+const MAX_OUTPUT: u64 = 1 << 20;
+/// Checkpoints may be lost to changed files this much more often than they are reused.
+const MAX_LOSSES: u64 = 2;
+/// Forked runs that are remembered for comparison with their repetitions.
+const REMEMBERED: usize = 256;
+
+/// What the runs of one checkpoint have in common: the start-up's plan, and how many modules have their numbers.
+type Key = (Plan, usize);
+
+/// A program that is stopped before its first thread, and what its files held then.
+struct Checkpoint {
+    /// Before `place`, so that it ends before its directory is removed.
+    server: Server,
+    place: Prepared,
+    key: Key,
+    header: Vec<u8>,
+    outputs: [Vec<u8>; 2],
+    start_up: Duration,
+}
+
+#[derive(Default)]
+struct Pool {
+    open: bool,
+    /// The shortest controlled run from scratch, which no start-up is longer than.
+    shortest_run: Option<Duration>,
+    /// The least recently used first.
+    idle: Vec<Checkpoint>,
+    /// The keys of those that are starting or have a run going on.
+    busy: Vec<Key>,
+    /// Whether the last run took longer than a start-up: then another checkpoint is better than waiting for one.
+    runs_are_long: bool,
+    forked: u64,
+    reused: u64,
+    lost: u64,
+    /// Digests of the plans of the last forked runs, with their ends and schedule hashes.
+    recent: VecDeque<(u64, End, Option<u64>)>,
+}
+
+/// The checkpoints of a stage.
+#[derive(Default)]
+pub(super) struct Checkpoints {
+    pool: Mutex<Pool>,
+    returned: Condvar,
+}
+
+impl std::fmt::Debug for Checkpoints {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.debug_struct("Checkpoints").finish_non_exhaustive()
+    }
+}
+
+impl Checkpoints {
+    fn pool(&self) -> MutexGuard<'_, Pool> {
+        self.pool.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Allows checkpoints from now on.
+    pub(super) fn open(&self) {
+        self.pool().open = true;
+    }
+
+    /// Ends all checkpoints and starts no more.
+    pub(super) fn close(&self) {
+        let mut pool = self.pool();
+        pool.open = false;
+        pool.idle.clear();
+        self.returned.notify_all();
+    }
+
+    /// A run was made from scratch. If the same plan was forked lately with another result, checkpoints are given up.
+    pub(super) fn note_fresh(&self, plan: &Plan, run: &Run) {
+        if matches!(run.end, End::Stopped(_)) {
+            return;
+        }
+        let mut pool = self.pool();
+        pool.shortest_run = Some(pool.shortest_run.map_or(run.elapsed, |known| known.min(run.elapsed)));
+        if pool.open && !pool.recent.is_empty() {
+            let fresh = summary(plan, run);
+            let differs = pool.recent.iter().any(|forked| forked.0 == fresh.0 && *forked != fresh);
+            drop(pool);
+            if differs {
+                self.close();
+            }
+        }
+    }
+
+    /// Reserves a checkpoint for a run: an idle one, or `Some(None)` if the caller is to start one.
+    fn reserve(&self, key: &Key) -> Option<Option<Checkpoint>> {
+        let waits = |pool: &mut Pool| {
+            pool.open && !pool.runs_are_long && pool.busy.contains(key) && pool.idle.iter().all(|c| c.key != *key)
+        };
+        let pool = self.returned.wait_while(self.pool(), waits);
+        let mut pool = pool.unwrap_or_else(PoisonError::into_inner);
+        if !pool.open {
+            return None;
+        }
+        pool.busy.push(key.clone());
+        let idle = pool.idle.iter().position(|checkpoint| checkpoint.key == *key);
+        pool.reused += u64::from(idle.is_some());
+        Some(idle.map(|at| pool.idle.remove(at)))
+    }
+
+    /// Ends a reservation, with the checkpoint if it can serve another run.
+    fn release(&self, key: &Key, checkpoint: Option<Checkpoint>) {
+        let mut pool = self.pool();
+        if let Some(at) = pool.busy.iter().position(|busy| busy == key) {
+            pool.busy.swap_remove(at);
+        }
+        pool.lost += u64::from(checkpoint.is_none());
+        pool.idle.extend(checkpoint);
+        pool.open &= pool.lost <= pool.reused + MAX_LOSSES;
+        let kept = if pool.open { MAX_IDLE } else { 0 };
+        let excess = pool.idle.len().saturating_sub(kept);
+        pool.idle.drain(..excess);
+        self.returned.notify_all();
+    }
+}
+
+/// What a forked run and its repetition from scratch must agree in. They may differ in how they switch threads.
+fn summary(plan: &Plan, run: &Run) -> (u64, End, Option<u64>) {
+    let mut digest = DefaultHasher::new();
+    let plan = Plan {
+        exchanges: None,
+        ..plan.clone()
+    };
+    digest.write(&plan.encode());
+    (digest.finish(), run.end, run.records.schedule_hash())
+}
+
+impl Stage {
+    /// Runs that were forked after the program's start-up.
+    pub fn forked_after_start_up(&self) -> u64 {
+        self.checkpoints.pool().forked
+    }
+
+    /// Makes the run from a checkpoint; `None` if it is to be started in another way.
+    pub(super) fn by_checkpoint(&self, plan: &Plan) -> Result<Option<Run>, RunError> {
+        let pool = self.checkpoints.pool();
+        let may_pay = pool.open && pool.shortest_run.is_none_or(|run| run >= SHORTEST_START_UP);
+        drop(pool);
+        let modules = self.modules.lock().map_or(0, |modules| modules.len());
+        let Some(key) = may_pay.then(|| start_up_plan(plan)).flatten().zip(Some(modules)) else {
+            return Ok(None);
+        };
+        let Some(idle) = self.checkpoints.reserve(&key) else {
+            return Ok(None);
+        };
+        let mut checkpoint = idle.or_else(|| self.checkpoint(&key).ok());
+        let run = checkpoint.as_mut().map_or(Ok(None), |from| self.fork(from, plan));
+        match (&run, &checkpoint) {
+            (Ok(Some(run)), Some(checkpoint)) => {
+                let mut pool = self.checkpoints.pool();
+                pool.forked += 1;
+                pool.runs_are_long = run.elapsed > checkpoint.start_up;
+                if !matches!(run.end, End::Stopped(_)) {
+                    pool.recent.push_front(summary(plan, run));
+                    pool.recent.truncate(REMEMBERED);
+                }
+            }
+            _ => self.checkpoints.close(),
+        }
+        self.checkpoints.release(&key, checkpoint.filter(Checkpoint::is_clean));
+        run
+    }
+
+    /// Starts the program and waits until it has come to the end of its start-up.
+    fn checkpoint(&self, key: &Key) -> io::Result<Checkpoint> {
+        let Isolation::Overlay { directories, .. } = &self.isolation else {
+            // Nobody would notice that the start-up prepares files for its run.
+            return Err(io::ErrorKind::Unsupported.into());
+        };
+        let place = self.place(Some(&key.0)).map_err(io::Error::other)?;
+        let plan = place.directory.join("plan");
+        std::fs::write(&plan, [&CHECKPOINT_MAGIC[..], &std::fs::read(&plan)?].concat())?;
+        let note = Self::output(&place.directory, NOTE_FILE).map_err(io::Error::other)?;
+        let listener = UnixListener::bind(place.directory.join(SOCKET_FILE))?;
+        let stdin = self.stdin_file().map_err(io::Error::other)?.into();
+        let begun = Instant::now();
+        let mut child = self.spawn(&place, true, &stdin, false).map_err(io::Error::other)?;
+        let socket = self
+            .accept(&listener, &mut child)
+            .inspect_err(|_| server::end(&mut child))?;
+        let server = Server::new(child, socket, note, &place.directory, directories.len())?;
+        let start_up = server.processor_time().unwrap_or_else(|| begun.elapsed());
+        let mut header = vec![0; HEADER_SIZE];
+        record(&place)?.read_exact_at(&mut header, 0)?;
+        let checkpoint = Checkpoint {
+            outputs: [contents(&place.stdout)?, contents(&place.stderr)?],
+            server,
+            place,
+            key: key.clone(),
+            header,
+            start_up,
+        };
+        if start_up < SHORTEST_START_UP || !checkpoint.server.has_written_nothing() || !checkpoint.is_clean() {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
+        Ok(checkpoint)
+    }
+
+    /// Waits until the program connects; fails if it ends first or has to be stopped.
+    fn accept(&self, listener: &UnixListener, child: &mut Child) -> io::Result<UnixStream> {
+        let begun = Instant::now();
+        while !server::readable(listener, server::LONGEST_WAIT) {
+            if child.try_wait()?.is_some() || self.reason_to_stop(begun).is_some() {
+                return Err(io::ErrorKind::NotConnected.into());
+            }
+        }
+        Ok(listener.accept()?.0)
+    }
+
+    /// Has the checkpoint fork a run; `None` if it died.
+    fn fork(&self, checkpoint: &mut Checkpoint, plan: &Plan) -> Result<Option<Run>, RunError> {
+        let mut outputs = checkpoint.reset(plan).map_err(RunError::Files)?;
+        let Checkpoint { server, place, .. } = checkpoint;
+        let begun = Instant::now();
+        let trim = || outputs.iter_mut().for_each(Growing::trim);
+        match server.run(&place.directory, self.stdin.path(), || self.reason_to_stop(begun), trim) {
+            Served::Ended(status, stopped) => {
+                let end = End::of(status, stopped);
+                self.conclude(place, Some(plan), end, begun.elapsed(), outputs)
+                    .map(Some)
+            }
+            Served::Lost => Ok(None),
+        }
+    }
+}
+
+impl Checkpoint {
+    /// Makes the directory what it was at the end of the start-up, with the plan of the next run.
+    fn reset(&self, plan: &Plan) -> io::Result<[Growing; 2]> {
+        let place = &self.place;
+        std::fs::write(place.directory.join("plan"), plan.encode())?;
+        record(place)?.write_all_at(&self.header, 0)?;
+        let restore = |file: &File, contents: &[u8]| {
+            file.set_len(0)?;
+            file.write_all_at(contents, 0)?;
+            file.try_clone().map(Growing::new)
+        };
+        Ok([
+            restore(&place.stdout, &self.outputs[0])?,
+            restore(&place.stderr, &self.outputs[1])?,
+        ])
+    }
+
+    /// Whether the next run would find the files that the start-up found.
+    fn is_clean(&self) -> bool {
+        let temporary = std::fs::read_dir(self.place.directory.join("tmp"));
+        self.server.unchanged() && temporary.is_ok_and(|mut files| files.next().is_none())
+    }
+}
+
+fn record(place: &Prepared) -> io::Result<&File> {
+    place.record.as_ref().ok_or_else(|| io::ErrorKind::NotFound.into())
+}
+
+/// What the start-up wrote to an output.
+fn contents(output: &File) -> io::Result<Vec<u8>> {
+    let len = output.metadata()?.len();
+    if len > MAX_OUTPUT {
+        return Err(io::ErrorKind::FileTooLarge.into());
+    }
+    let mut bytes = vec![0; len as usize];
+    output.read_exact_at(&mut bytes, 0)?;
+    Ok(bytes)
+}

@@ -1,0 +1,315 @@
+//! Hot targets: which executions of a target statement are scheduling points.
+//!
+//! A trap costs about a hundred times the access, and a pair in a hot loop needs only a few meetings. For each thread
+//! and plain target these executions are scheduling points:
+//! - the first [`COLD`];
+//! - those at a new address, so a helper that is hot on a counter is still seen when it is used once on something else;
+//! - a sample of the others, whose gaps grow with the count, so n executions cost O(log n) traps;
+//! - one that conflicts with an access at which another thread is paused, once for each pause.
+//!
+//! The choice depends only on what the threads executed, never on the policy, so recorded switches replay it. The
+//! other executions pass a [`Gate`] in the stub without entering the runtime. A gate only saves time: opening it at any
+//! moment changes no schedule. Gates hold the state of the running thread and are opened at each switch.
+//!
+//! A run that looks for unordered pairs also records the accesses that are not scheduling points, up to [`RECORDED`].
+//! It leaves out repetitions of one address between two synchronisations, and statements that were reported already.
+
+use super::Site;
+use crate::held::Held;
+use crate::targets::Place;
+use crate::thread::{FixedState, Frame};
+use crate::{meeting, observe, quarantine, stack, start, start_up, unordered};
+use alloc::vec::Vec;
+use core::ops::Range;
+use deadheat_model::{Access, SiteKind, ThreadId};
+use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC};
+use deadheat_wire::plan::Mode;
+use hashbrown::HashMap;
+
+/// Executions of a statement by one thread that are all scheduling points.
+const COLD: u64 = 512;
+/// After n executions, the mean gap between two sampled ones is n divided by this.
+const SAMPLE_DIVISOR: u64 = 64;
+/// Addresses of a hot statement that are told apart. Beyond that, only the range that holds them is kept.
+const ADDRESSES: usize = 128;
+/// The same happens when the address has changed this often, since each change is a trap.
+const ADDRESS_CHANGES: u32 = 1 << 13;
+/// Accesses of hot statements, other than scheduling points, that one run records for unordered pairs.
+const RECORDED: u64 = 1 << 19;
+/// Bytes of the largest access that is sampled.
+const LARGEST: u32 = 64;
+
+/// Lets an access pass if `address - low < span`, `address - hole >= hole_len` and `skip`, counted down, is not
+/// negative. The subtractions wrap. All zeroes is an open gate: every access enters the runtime.
+#[repr(C)]
+pub struct Gate {
+    pub(super) low: u64,
+    pub(super) span: u64,
+    pub(super) hole: u64,
+    pub(super) hole_len: u64,
+    pub(super) skip: i64,
+    /// One more than the index of the [`Heat`] that it was last closed for, 0 if it is not in `State::closed`.
+    heat: usize,
+}
+
+/// What one thread did at one statement.
+#[derive(Default)]
+struct Heat {
+    /// Executions up to the next sampled one.
+    count: u64,
+    /// Executions that are left out before that.
+    skip: i64,
+    last: u64,
+    changes: u32,
+    /// The addresses since the statement became hot, ascending. Unused once `range` is set.
+    addresses: Vec<u64>,
+    range: Option<Range<u64>>,
+}
+
+/// An access at which a thread may be paused.
+struct Paused {
+    access: Access,
+    /// The heats that had their scheduling point for it.
+    met: Vec<usize>,
+}
+
+struct State {
+    /// By thread and address of the site.
+    index: HashMap<(u64, u64), usize, FixedState>,
+    heats: Vec<Heat>,
+    closed: Vec<*mut Gate>,
+    paused: Vec<Paused>,
+    /// Accesses that were offered for recording although they are not scheduling points.
+    recorded: u64,
+}
+
+impl State {
+    const fn new() -> State {
+        State {
+            index: HashMap::with_hasher(FixedState),
+            heats: Vec::new(),
+            closed: Vec::new(),
+            paused: Vec::new(),
+            recorded: 0,
+        }
+    }
+}
+
+static STATE: Held<State> = Held::new(State::new());
+
+/// Whether executions of this target may be left out.
+pub fn is_sampled(site: &Site) -> bool {
+    matches!(site.kind, SiteKind::Read | SiteKind::Write | SiteKind::ReadWrite)
+        && (1..=LARGEST).contains(&site.size)
+        && site.flags & (FLAG_CSTRING | FLAG_DYNAMIC) == 0
+}
+
+/// The running thread is about to make a target access. Returns true if it is done with, because it is no scheduling
+/// point of a target. Otherwise the caller calls [`left`] once the thread may go on.
+pub fn skips(site: &Site, access: Access, frame: Frame) -> bool {
+    // Without back edges, the targets are what takes the turn from a loop that polls.
+    let synchronises = matches!(start::mode(), Some(Mode::Confirm(targets)) if targets.atomics);
+    let starting = start_up::is_running();
+    if starting && site.kind.is_atomic() {
+        return !synchronises;
+    }
+    let state = STATE.get();
+    if is_sampled(site) && (synchronises || starting) {
+        let number = state.heat_of(site, access.thread);
+        if !state.heats[number].is_point(access.bytes.start) {
+            if state.meets_paused(number, &access) {
+                return false;
+            }
+            state.pass(site, number, access, frame);
+            return true;
+        }
+    }
+    if !starting {
+        let met = Vec::new();
+        state.paused.push(Paused { access, met });
+    } else if site.kind != SiteKind::Free {
+        quarantine::accessed(&access, frame, stack::bounds(frame.stack));
+    }
+    starting
+}
+
+/// The thread goes on from its target access.
+pub fn left(thread: ThreadId) {
+    let paused = &mut STATE.get().paused;
+    if let Some(at) = paused.iter().rposition(|p| p.access.thread == thread) {
+        paused.swap_remove(at);
+    }
+    // A meeting reads the memory at the thread's next trap.
+    if !meeting::none() {
+        open_gates();
+    }
+}
+
+/// The running thread comes to a synchronisation: its next accesses are no repetitions.
+#[inline]
+pub fn synchronises() {
+    if !STATE.get().closed.is_empty() && observe::looks_for_unordered() && STATE.get().recorded < RECORDED {
+        open_gates();
+    }
+}
+
+/// The next execution of every target enters the runtime.
+#[inline]
+pub fn open_gates() {
+    let state = STATE.get();
+    while let Some(gate) = state.closed.pop() {
+        // SAFETY: gates are never unmapped, and only the thread that runs uses them.
+        let gate = unsafe { &mut *gate };
+        gate.open(&mut state.heats);
+        gate.heat = 0;
+    }
+}
+
+/// Forgets all executions so far.
+pub fn reset() {
+    open_gates();
+    *STATE.get() = State::new();
+}
+
+/// A lower bound of the accesses that a run for unordered pairs did not record.
+pub fn not_recorded() -> u64 {
+    STATE.get().recorded.saturating_sub(RECORDED)
+}
+
+impl Gate {
+    fn open(&mut self, heats: &mut [Heat]) {
+        if core::mem::take(&mut self.span) != 0 {
+            heats[self.heat - 1].skip = self.skip.max(0);
+        }
+    }
+}
+
+impl State {
+    /// The number of the thread's heat at this site, brought up to date.
+    fn heat_of(&mut self, site: &Site, thread: ThreadId) -> usize {
+        // SAFETY: as in `open_gates`.
+        if let Some(gate) = unsafe { site.gate.as_mut() }
+            && gate.heat != 0
+        {
+            gate.open(&mut self.heats);
+            return gate.heat - 1;
+        }
+        *self.index.entry((thread.0.into(), site.nop)).or_insert_with(|| {
+            self.heats.push(Heat::default());
+            self.heats.len() - 1
+        })
+    }
+
+    /// Whether the access conflicts with a paused one that this heat has not met yet.
+    fn meets_paused(&mut self, heat: usize, access: &Access) -> bool {
+        let mut meets = false;
+        for paused in &mut self.paused {
+            if paused.access.conflicts(access) && !paused.met.contains(&heat) {
+                paused.met.push(heat);
+                meets = true;
+            }
+        }
+        meets
+    }
+
+    /// An access that is no scheduling point entered the runtime. Closes the gate for those that follow.
+    fn pass(&mut self, site: &Site, number: usize, access: Access, frame: Frame) {
+        let (address, bounds) = (access.bytes.start, stack::bounds(frame.stack));
+        quarantine::accessed(&access, frame, bounds);
+        let mut range = self.heats[number].range.clone().unwrap_or(address..address + 1);
+        if !start_up::is_running() && unordered::wants(site.id) {
+            self.recorded += 1;
+            if self.recorded <= RECORDED {
+                unordered::executed(&Place { access, frame, bounds }, site.kind);
+                range = address..address + 1;
+            }
+        }
+        // SAFETY: as in `open_gates`.
+        let Some(gate) = (unsafe { site.gate.as_mut() }) else {
+            return;
+        };
+        let hole = self.exclude_paused(number, &access, &mut range);
+        (gate.low, gate.span) = (range.start, range.end - range.start);
+        (gate.hole, gate.hole_len) = (hole.start, hole.end - hole.start);
+        gate.skip = self.heats[number].skip;
+        if core::mem::replace(&mut gate.heat, number + 1) == 0 {
+            self.closed.push(gate);
+        }
+    }
+
+    /// Keeps the addresses that would meet a paused access from passing: returns a hole that holds them all, or, if
+    /// that would hold this access too, narrows `range` to the gap between them.
+    fn exclude_paused(&self, heat: usize, access: &Access, range: &mut Range<u64>) -> Range<u64> {
+        let address = access.bytes.start;
+        let conflicting = self.paused.iter().filter_map(|paused| {
+            let bytes = paused.access.bytes;
+            let conflicts = paused.access.conflicts(&Access { bytes, ..*access }) && !paused.met.contains(&heat);
+            conflicts.then(|| bytes.start.saturating_sub(access.bytes.len - 1)..bytes.start.saturating_add(bytes.len))
+        });
+        let hull = conflicting
+            .clone()
+            .reduce(|a, b| a.start.min(b.start)..a.end.max(b.end));
+        let hull = hull.unwrap_or(0..0);
+        if !hull.contains(&address) {
+            return hull;
+        }
+        for other in conflicting {
+            if other.end <= address {
+                range.start = range.start.max(other.end);
+            } else {
+                range.end = range.end.min(other.start.max(address + 1));
+            }
+        }
+        0..0
+    }
+}
+
+impl Heat {
+    /// Counts an execution; returns whether it is a scheduling point whatever other threads do.
+    fn is_point(&mut self, address: u64) -> bool {
+        if self.count < COLD {
+            self.count += 1;
+            return true;
+        }
+        if self.is_new(address) {
+            return true;
+        }
+        self.skip -= 1;
+        if self.skip >= 0 {
+            return false;
+        }
+        // Irregular gaps, so that the sample does not follow a period of the program.
+        let mixed = self.count.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 16;
+        let gap = mixed % (2 * self.count / SAMPLE_DIVISOR);
+        (self.skip, self.count) = (gap as i64, self.count + gap + 1);
+        true
+    }
+
+    /// Notes an address; returns whether it was not known.
+    fn is_new(&mut self, address: u64) -> bool {
+        if let Some(range) = &mut self.range {
+            // The range at least doubles, so that a walk over memory leaves it only a few times.
+            let width = range.end - range.start;
+            let known = range.contains(&address);
+            if address < range.start {
+                range.start = address.min(range.start.saturating_sub(width));
+            } else if !known {
+                range.end = address.saturating_add(1).max(range.end.saturating_add(width));
+            }
+            return !known;
+        }
+        if core::mem::replace(&mut self.last, address) == address {
+            return false;
+        }
+        self.changes += 1;
+        let vacant = self.addresses.binary_search(&address).err();
+        if let Some(at) = vacant {
+            self.addresses.insert(at, address);
+        }
+        if self.addresses.len() > ADDRESSES || self.changes > ADDRESS_CHANGES {
+            let all = core::mem::take(&mut self.addresses);
+            self.range = Some(all[0]..all[all.len() - 1].saturating_add(1));
+        }
+        vacant.is_some()
+    }
+}
