@@ -7,7 +7,7 @@
 use deadheat_campaign::candidate::Candidate;
 use deadheat_campaign::confirm::candidate::Rules;
 use deadheat_campaign::confirm::replay::by_policy;
-use deadheat_campaign::confirm::{Program, RunError, Stage, StageOptions};
+use deadheat_campaign::confirm::{Baseline, Program, RunError, Stage, StageOptions};
 use deadheat_campaign::phase_one::PhaseOne;
 use deadheat_campaign::search::detecting::{Bounds, Detecting};
 use deadheat_campaign::statement::Statement;
@@ -95,6 +95,7 @@ fn complete(rows: &[Row]) -> bool {
 fn measure(name: &std::ffi::OsStr) -> Result<Vec<Row>, Box<dyn std::error::Error>> {
     let stage = Stage::new(Program::find(name, Vec::new())?, StageOptions::default())?;
     let rules = Rules::new(0);
+    let baseline = Baseline::take(&stage, 1)?;
     let mut phase = PhaseOne::default();
     let judge = Judge {
         stage: &stage,
