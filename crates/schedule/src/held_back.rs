@@ -22,6 +22,9 @@ const DOZE: u64 = 2_000_000_000;
 /// Turns that threads which only yield get, each, before one that is postponed is released for them.
 const COURTESY: u64 = 8;
 
+/// See [`HeldBack::loop_credit`].
+const CREDIT_PER_YIELD: u64 = 4;
+
 /// The bound of arrivals at one statement where nobody is ever postponed.
 const UNBOUNDED: u64 = 200;
 
@@ -61,6 +64,9 @@ pub(crate) struct HeldBack {
     arrivals: BTreeMap<(ThreadId, u64), Arrivals>,
     /// Scheduling points in a row at which a thread gave way.
     ways: u64,
+    /// Yields of loops that a postponed thread waits for. A loop that computes cannot be told from one that spins, so
+    /// this is earned by the yields at which nobody was postponed: a program that computes for long gets much.
+    loop_credit: u64,
     /// Turns of sleepers since the last release.
     slept: u64,
     /// Deadline of the first of them.
@@ -87,6 +93,7 @@ impl HeldBack {
             postponed: Vec::new(),
             arrivals: BTreeMap::new(),
             ways: 0,
+            loop_credit: 0,
             slept: 0,
             dozing: None,
             last: None,
@@ -212,8 +219,13 @@ impl HeldBack {
             self.lost_patience = true;
             return self.postponed.remove(at).thread;
         }
-        self.ways = if q.cause.gives_way() { self.ways + 1 } else { 0 };
-        if let Some(run) = self.idle(q) {
+        let computes = q.cause == Cause::Spin && self.spends_loop_credit();
+        self.ways = if q.cause.gives_way() && !computes {
+            self.ways + 1
+        } else {
+            0
+        };
+        if !computes && let Some(run) = self.idle(q) {
             return run;
         }
         let postponed = &self.postponed;
@@ -223,6 +235,17 @@ impl HeldBack {
         picked
             .or_else(|| self.walk.pick(q, free))
             .unwrap_or_else(|| q.oldest_or_running())
+    }
+
+    /// A loop yields: whether it is taken to compute although a thread is postponed.
+    fn spends_loop_credit(&mut self) -> bool {
+        if self.postponed.is_empty() {
+            self.loop_credit += CREDIT_PER_YIELD;
+            return false;
+        }
+        let spends = self.loop_credit > 0;
+        self.loop_credit -= u64::from(spends);
+        spends
     }
 
     /// Whom to run if nobody works: of the threads that are not postponed, all spin, yield, sleep or wait.

@@ -18,7 +18,7 @@ const LISTED_ACCESSES: u64 = 500_000;
 
 /// How often first runs have shown each suspicion (a statement at a granule), where second runs are too long to make
 /// every time. Some suspicions come back in every schedule: a known race, or two variables in one granule. A second run
-/// is made when a suspicion appears for the first, second, fourth, eighth time and so on.
+/// is made when a suspicion appears for the first, fourth, sixteenth time and so on.
 #[derive(Clone, Debug, Default)]
 pub struct Examined(HashMap<u64, u32>);
 
@@ -31,7 +31,8 @@ impl Examined {
     }
 
     fn covers(&self, records: &Records) -> bool {
-        let is_covered = |suspicion| self.0.get(suspicion).is_some_and(|seen| !(seen + 1).is_power_of_two());
+        let is_due = |n: u32| n.is_power_of_two() && n.ilog2().is_multiple_of(2);
+        let is_covered = |suspicion| self.0.get(suspicion).is_some_and(|seen| !is_due(seen + 1));
         records.suspicions.len() == records.processes.len() && records.suspicions.iter().flatten().all(is_covered)
     }
 }

@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Schedules of a batch, when runs are short and when they are not. A batch cannot use what its own runs show.
-const BATCH: [u32; 2] = [8, 2];
+const BATCH: [u32; 2] = [4, 2];
 /// Runs are short if an optional step gets this many.
 const SHORT: u32 = 32;
 /// The search gives up after this many runs that a limit stopped.
@@ -163,7 +163,9 @@ impl Detecting {
             if !self.is_short() {
                 self.examined.add(&detection.decisive().records);
             }
-            let new_edges = self.schedules.observe(&schedule, &detection.first.records);
+            let new_edges = self
+                .schedules
+                .observe(&schedule, &detection.first.records, self.single());
             phase.take_in(judge.stage, detection, new_edges)?;
         }
         Ok(())

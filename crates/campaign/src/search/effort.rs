@@ -13,6 +13,8 @@ const ALLOWANCE: Duration = Duration::from_millis(500);
 const MAX_RUNS: u32 = 256;
 /// Directed tries of a candidate, however long they take.
 const MIN_TRIES: u32 = 3;
+/// Directed tries of all unproven candidates together, however long they take.
+const MIN_RUNS_FOR_PROOFS: u32 = 64;
 /// Runs in which one try takes both orders of a race.
 const RUNS_PER_ORDER_TRY: u32 = 8;
 
@@ -32,11 +34,6 @@ impl Effort {
         Effort::Limited(1 << runs.ilog2())
     }
 
-    /// Whether the price of a run limits nothing.
-    pub fn is_full(self) -> bool {
-        self == Effort::Full
-    }
-
     /// The runs of one optional step.
     pub fn runs(self) -> u32 {
         match self {
@@ -53,9 +50,24 @@ impl Effort {
         }
     }
 
-    /// Directed tries of a candidate, of the `usual` number.
-    pub fn tries(self, usual: u32) -> u32 {
-        (self.runs() / 2).max(MIN_TRIES).min(usual)
+    /// Directed tries of each of `unproven` candidates, of the `usual` number. A few always get all: to miss a real race
+    /// costs more than the runs.
+    pub fn tries(self, usual: u32, unproven: usize) -> u32 {
+        match self {
+            Effort::Limited(runs) => {
+                let runs = (8 * runs).max(MIN_RUNS_FOR_PROOFS) as usize;
+                ((runs / unproven.max(1)) as u32).max(MIN_TRIES).min(usual)
+            }
+            Effort::Full => usual,
+        }
+    }
+
+    /// Tries after which a proven race gets no more. They only look for failures.
+    pub fn tries_if_proven(self) -> u32 {
+        match self {
+            Effort::Limited(runs) => (runs / 2).max(MIN_TRIES),
+            Effort::Full => u32::MAX,
+        }
     }
 
     /// The runs that look for the failures of the races on one object, in each of the steps that do.
@@ -78,7 +90,7 @@ impl Effort {
 
     /// Whether this many more runs fit into one step.
     pub fn affords(self, runs: usize) -> bool {
-        self.is_full() || runs <= self.runs() as usize
+        self == Effort::Full || runs <= self.runs() as usize
     }
 }
 
@@ -93,8 +105,8 @@ mod tests {
             [0, 1, 10, 100, 60_000].map(|price| at(price).runs()),
             [256, 256, 32, 4, 1]
         );
-        assert_eq!([1, 30, 60_000].map(|price| at(price).tries(20)), [20, 8, 3]);
-        assert_eq!(at(60_000).tries(1), 1, "never more than the user asked for");
+        assert_eq!([1, 8, 1000].map(|unproven| at(60_000).tries(20, unproven)), [20, 8, 3]);
+        assert_eq!(at(60_000).tries(1, 1000), 1, "never more than the user asked for");
         assert_eq!([at(1), at(10), Effort::Full].map(|e| e.at_most(800)), [800, 32, 800]);
     }
 }

@@ -17,11 +17,14 @@ pub const FIXED: u32 = 4;
 /// Scheduling points of a short time slice: enough for both parts of a compare-exchange loop.
 const SHORT_SLICE: u64 = 2;
 /// Switches that a schedule should not exceed by much. Each costs a refill of the processor's caches.
-const MAX_SWITCHES: u64 = 10_000;
-/// Stack frames that tell locations apart. Unoptimised code reaches a lock through up to five frames of wrappers.
-const FRAMES: u8 = 8;
-/// With more edges than this the search starts again with half as many frames: callers are too many to test each.
-const MAX_EDGES: usize = 256;
+const MAX_SWITCHES: u64 = 4000;
+/// Stack frames that tell locations apart. Unoptimised code reaches a lock through up to five frames of wrappers. When
+/// there are too many edges to test, the search starts again with the next smaller number.
+const FRAMES: [u8; 5] = [8, 4, 3, 2, 1];
+/// Edges are too many beyond this multiple of the runs that may test a single one, and beyond [`MIN_EDGE_LIMIT`].
+const EDGES_PER_SINGLE_RUN: usize = 4;
+const MIN_EDGE_LIMIT: usize = 128;
+const MAX_EDGE_LIMIT: usize = 256;
 /// Random schedules switch with these multiples of the requested probability in turn, in tenths.
 const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
 /// A random schedule pauses at one in this many edges.
@@ -66,6 +69,8 @@ pub struct Schedules {
     random: u32,
     /// Runs that tested a single edge or pair.
     single: u32,
+    /// Whether the last random walk with all untested edges tested several.
+    walks_pay: bool,
 }
 
 impl Schedules {
@@ -77,7 +82,7 @@ impl Schedules {
             switch,
             rng: Rng::new(seed),
             reversals: Reversals {
-                frames: FRAMES,
+                frames: FRAMES[0],
                 accesses,
                 patience: (policies.steps, 0),
                 ..Reversals::default()
@@ -86,6 +91,7 @@ impl Schedules {
             made: 0,
             random: 0,
             single: 0,
+            walks_pay: true,
         }
     }
 
@@ -127,7 +133,7 @@ impl Schedules {
         // Half of the single runs are kept for pairs.
         let (left, open) = (single.saturating_sub(self.single), self.frontier.open());
         let alone = open <= left as usize / 2;
-        if !alone && open > 1 && self.made.is_multiple_of(2) {
+        if !alone && open > 1 && self.made.is_multiple_of(if self.walks_pay { 2 } else { 8 }) {
             // Pauses are one at a time, so a test hides those that fall into it. Another base reaches those first.
             return Some((self.walk(self.switch / 8), self.frontier.test_all()));
         }
@@ -173,7 +179,7 @@ impl Schedules {
     }
 
     /// Takes in the run of a schedule. Returns the number of new edges.
-    pub fn observe(&mut self, schedule: &Schedule, records: &Records) -> usize {
+    pub fn observe(&mut self, schedule: &Schedule, records: &Records, single: u32) -> usize {
         let processes = records.searches.iter().map(|of| (records.name(of.process), &of.record));
         let processes: Vec<(ProcessName, &Observed)> = processes.collect();
         if self.made == 1 {
@@ -182,9 +188,15 @@ impl Schedules {
         if schedule.reversals.frames != self.reversals.frames {
             return 1;
         }
+        let (open, tested) = (self.frontier.open(), self.frontier.tested().count());
         let new = self.frontier.observe(&schedule.test, &processes);
-        if self.reversals.frames > 1 && self.frontier.locations().count() > MAX_EDGES {
-            self.reversals.frames /= 2;
+        if schedule.test.prefixes.is_empty() && matches!(schedule.base, Base::Random { .. }) && open > 0 {
+            self.walks_pay = tested + 1 < self.frontier.tested().count();
+        }
+        let limit = (EDGES_PER_SINGLE_RUN * single as usize).clamp(MIN_EDGE_LIMIT, MAX_EDGE_LIMIT);
+        let coarser = FRAMES.into_iter().find(|frames| *frames < self.reversals.frames);
+        if let Some(frames) = coarser.filter(|_| self.frontier.locations().count() > limit) {
+            (self.reversals.frames, self.walks_pay) = (frames, true);
             self.frontier.restart();
         }
         new

@@ -264,7 +264,7 @@ impl<'a> Work<'a> {
             };
             self.suppress(&mut candidates, &mut cycles, phase);
             self.progress.candidates(candidates.len());
-            self.scale_tries();
+            self.scale_tries(&candidates);
             let mut trials = self.trials(candidates, cycles, phase);
             // Those of the ordinary runs and of phase 1, before the budget is used up.
             self.judge_misuses();

@@ -19,6 +19,8 @@ pub struct Rules {
     /// Stop early by the stated rules: after half the tries once harm is shown; after
     /// [`UNREACHED`] tries in which no target statement was executed.
     pub early: bool,
+    /// Tries after which a candidate that is proven is settled.
+    pub tries_if_proven: u32,
     /// Whether the first tries run both orders of a race to look for failures.
     pub both_orders: bool,
     /// Seed of a candidate's first try; the others follow.
@@ -48,6 +50,7 @@ impl Rules {
         Rules {
             tries: 20,
             early: true,
+            tries_if_proven: u32::MAX,
             both_orders: true,
             seed,
             switch: 205,
@@ -59,7 +62,7 @@ impl Rules {
     /// The tries in which either order of a meeting is continued without directing: the first third.
     pub fn ordered(&self) -> u32 {
         if self.both_orders {
-            self.tries.div_ceil(3).max(2)
+            self.tries.min(self.tries_if_proven).div_ceil(3).max(2)
         } else {
             0
         }
@@ -265,7 +268,7 @@ impl Case {
     }
 
     pub(crate) fn settle(&mut self, rules: &Rules) {
-        self.settled = if self.tries >= rules.tries {
+        self.settled = if self.tries >= rules.tries || self.shown.is_some() && self.tries >= rules.tries_if_proven {
             Some(Settled::Tried)
         } else if rules.early && self.harm.is_some() && self.tries * 2 >= rules.tries {
             Some(Settled::Harmful)

@@ -12,7 +12,7 @@ use deadheat_model::ThreadId;
 use deadheat_model::search::{Edge, PauseLength, Reversals};
 
 /// Pauses of a run before they thin out, shared between its sources.
-const DENSE_PAUSES: u64 = 2048;
+const DENSE_PAUSES: u64 = 1024;
 /// The same for one source, at least.
 const MIN_DENSE_PAUSES: u64 = 4;
 /// Scheduling points and yields that every pause waits for.

@@ -33,7 +33,7 @@ impl Explorer<'_> {
             self.run_all(&mut walks)?;
             for (schedule, walk) in batch.iter().zip(&walks) {
                 if let Some(records) = &walk.records {
-                    schedules.observe(schedule, records);
+                    schedules.observe(schedule, records, runs);
                 }
             }
             if self.take_in(walks) || !self.explored.bad.is_empty() {

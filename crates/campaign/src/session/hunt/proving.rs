@@ -59,14 +59,13 @@ impl Work<'_> {
     }
 
     /// Lowers the number of tries to what the price of a run allows. Only the first call counts.
-    pub(super) fn scale_tries(&mut self) {
+    pub(super) fn scale_tries(&mut self, candidates: &[Candidate]) {
         let (effort, usual) = (self.effort_beside(self.cases.values()), self.judge.rules);
+        let unordered = candidates.iter().filter(|candidate| !candidate.is_ordered).count();
+        let unproven = unordered.saturating_sub(self.cases.len());
         self.judge.rules = self.scaled_rules.get_or_init(|| Rules {
-            tries: if effort.is_full() {
-                usual.tries
-            } else {
-                effort.tries(usual.tries)
-            },
+            tries: self.search.effort().tries(usual.tries, unproven),
+            tries_if_proven: effort.tries_if_proven(),
             both_orders: effort.affords_both_orders(),
             ..usual.clone()
         });
