@@ -13,6 +13,9 @@ use deadheat_model::{Evidence, Harm, HarmKind};
 /// Most runs for a finding that harms, and for another.
 const RUNS: [u32; 2] = [64, 16];
 
+/// The minimiser makes up to this multiple of its runs where many preemptions remain.
+const EXTENSIONS: u32 = 4;
+
 /// A finding to be minimised.
 struct Task<'a> {
     shown: &'a mut Shown,
@@ -57,7 +60,7 @@ pub fn minimise(
     tasks.sort_by_key(|task| !task.harms);
     in_parallel(tasks.iter_mut().collect(), jobs, minimiser.stop, &|task, _| {
         let minimiser = Minimiser {
-            runs: RUNS[usize::from(!task.harms)].min(most_runs),
+            runs: RUNS[usize::from(!task.harms)].min(most_runs.div_ceil(EXTENSIONS)),
             ..minimiser
         };
         let Some(minimal) = minimiser.minimise(&task.shown.plan, &task.shown.run, &task.showing)? else {

@@ -6,12 +6,16 @@
 //! is, and then pauses at later occurrences too. One run can carry the tests of all untested edges.
 //!
 //! Each pair of a source and a target location also gets a test of its own while runs are cheap: the thread is paused
-//! just until the target has executed. That interleaves the two threads as closely as possible.
+//! just until the target has executed. That interleaves the two threads as closely as possible. When every pair has had
+//! one, pairs are tested again in each run whose set of pairs is new. That combines reversals, and visits every order of
+//! a small program.
 
 use deadheat_model::search::{Edge, Observed, PauseLength, Prefix, Slice};
 use deadheat_report::completeness;
 use deadheat_wire::plan::ProcessName;
+use rustc_hash::FxHasher;
 use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 /// Runs that may fail to reach an edge before it is left untested.
@@ -66,6 +70,10 @@ pub struct Frontier {
     /// By occurrences and age. Rare edges come first: frequent ones are mostly bookkeeping, and random schedules
     /// reverse them anyway.
     pairs: BTreeMap<(u64, usize), Witness>,
+    /// Hashes of the sets of pairs that runs have shown.
+    seen_orders: HashSet<u64>,
+    /// Pairs that have had their test, in runs with a new set of pairs; oldest first.
+    combinations: VecDeque<Witness>,
     /// Sources that hunts with other inputs have tested.
     tested_earlier: BTreeSet<u64>,
     occurrences: u64,
@@ -88,6 +96,10 @@ impl Frontier {
             .map(|(name, observed)| (*name, observed.slices.clone()));
         let schedule: Schedule = schedule.collect();
         let known = self.sources.len();
+        let edges = processes.iter().flat_map(|(_, observed)| &observed.edges);
+        let is_new_order = self
+            .seen_orders
+            .insert(edges.map(hash_of_pair).fold(0, u64::wrapping_add));
         for (process, observed) in processes {
             for edge in &observed.edges {
                 let witness = Witness {
@@ -95,7 +107,7 @@ impl Frontier {
                     process: *process,
                     edge: *edge,
                 };
-                self.add(witness, observed);
+                self.add(witness, observed, is_new_order);
             }
             for source in &observed.sources {
                 self.occurrences += source.occurrences;
@@ -119,7 +131,7 @@ impl Frontier {
         self.sources.len() - known
     }
 
-    fn add(&mut self, witness: Witness, observed: &Observed) {
+    fn add(&mut self, witness: Witness, observed: &Observed, is_new_order: bool) {
         let location = witness.edge.source.location;
         if self.tested_earlier.contains(&location) {
             return;
@@ -147,6 +159,8 @@ impl Frontier {
                 .binary_search_by_key(&location, |source| source.location);
             let occurrences = at.map_or(0, |at| observed.sources[at].occurrences);
             self.pairs.insert((occurrences, self.seen_pairs.len()), witness);
+        } else if recorded && adjacent && is_new_order && self.combinations.len() < MAX_PAIRS {
+            self.combinations.push_back(witness);
         }
     }
 
@@ -170,9 +184,9 @@ impl Frontier {
         self.queue.iter().filter(|location| self.is_open(**location)).count()
     }
 
-    /// Whether some pair of locations has not had its own test.
+    /// Whether some pair of locations waits for a test.
     pub fn has_pairs(&self) -> bool {
-        !self.pairs.is_empty()
+        !self.pairs.is_empty() || !self.combinations.is_empty()
     }
 
     /// The test of the oldest untested edge; with `all`, of the other untested ones too.
@@ -211,7 +225,8 @@ impl Frontier {
 
     /// The test of the next pair of locations.
     pub fn test_pair(&mut self) -> Option<Test> {
-        let (_, witness) = self.pairs.pop_first()?;
+        let pair = self.pairs.pop_first().map(|(_, witness)| witness);
+        let witness = pair.or_else(|| self.combinations.pop_front())?;
         Some(Test {
             prefixes: witness.prefixes(),
             sources: Vec::new(),
@@ -251,6 +266,15 @@ impl Frontier {
             ..completeness::Search::default()
         }
     }
+}
+
+fn hash_of_pair(edge: &Edge) -> u64 {
+    let threads = u64::from(edge.source.thread.0) << 32 | u64::from(edge.reader.0);
+    let mut hash = FxHasher::default();
+    (edge.source.location, edge.target, threads).hash(&mut hash);
+    // Sums of such hashes are compared, so they must not be linear in their input.
+    let hash = hash.finish();
+    (hash ^ hash >> 29).wrapping_mul(hash | 1)
 }
 
 impl Witness {
