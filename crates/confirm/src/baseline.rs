@@ -40,6 +40,9 @@ pub struct Baseline {
 /// Number of ordinary runs under `fifo` where something is to be proven: they tell what differs by itself.
 pub const FIFO_RUNS: usize = 3;
 
+/// Runs that take longer are repeated only once.
+const LONG_RUN: Duration = Duration::from_millis(100);
+
 impl Baseline {
     /// Makes the ordinary runs, so many under `fifo`.
     pub fn take(stage: &Stage, fifo_runs: usize) -> Result<Baseline, RunError> {
@@ -210,6 +213,14 @@ fn fifo(stage: &Stage, plan: &Plan, number: usize) -> Result<Vec<Run>, RunError>
         stage.freed_uses.learn(plan, &mut run.records);
         stage.ordinary_ends.learn(&mut run);
         runs.push(run);
+        // Two runs that agree are enough where runs are long.
+        if let [a, b] = &runs[..]
+            && b.elapsed > LONG_RUN
+            && a.records.schedule_hash() == b.records.schedule_hash()
+            && Outcome::of(a).alike(&Outcome::of(b))
+        {
+            break;
+        }
         // A run that does not end is not waited for again.
         if stage.interrupted() || matches!(runs.last(), Some(r) if Outcome::of(r).inconclusive()) {
             break;

@@ -126,6 +126,8 @@ pub enum Limit {
         /// The runtime's reason.
         why: String,
     },
+    /// A second run of detection ended differently from the first, so its list of pairs may be incomplete.
+    DetectionNotRepeated,
     /// Some code is instrumented for ThreadSanitizer.
     SanitizerCode,
     /// A call that the scheduler does not model.
@@ -394,6 +396,9 @@ impl fmt::Display for Limit {
             Limit::DeadlocksNotTried(cycles) => {
                 write!(f, "{cycles} predicted deadlocks were not tried: there are too many")
             }
+            Limit::DetectionNotRepeated => f.write_str(
+                "a run of detection ended differently when it was repeated, so races in it may have been missed",
+            ),
             Limit::GroupsNotTried(groups) => write!(
                 f,
                 "no runs were directed at {groups} further groups of locks and atomics: there are too many for runs of \

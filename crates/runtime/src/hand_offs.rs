@@ -2,7 +2,7 @@
 
 use crate::held::Held;
 use crate::thread::FixedState;
-use crate::{observe, report, stack, stacks, token};
+use crate::{observe, report, stacks, token};
 use deadheat_detect::{HandOffs, StatementPair};
 use deadheat_model::{SiteId, ThreadId};
 use deadheat_wire::record::{self, Record};
@@ -18,9 +18,7 @@ pub fn start() {
 /// The thread may have synchronised.
 pub fn update(thread: ThreadId) {
     if let (Some(log), Some(clocks), Some(t)) = (LOG.get(), observe::clocks(), token::thread(thread)) {
-        log.update(clocks, thread, || {
-            stacks::number(t.frame, false, stack::bounds(t.frame.frame))
-        });
+        log.update(clocks, thread, || stacks::last_of(t, false));
     }
 }
 

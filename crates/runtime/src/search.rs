@@ -2,7 +2,7 @@
 
 use crate::held::Held;
 use crate::thread::Thread;
-use crate::{observe, report, stack, stacks, token};
+use crate::{observe, report, stacks, token};
 use alloc::vec::Vec;
 use deadheat_model::{ObjectKind, Operation, SiteKind};
 use deadheat_schedule::Search;
@@ -25,7 +25,7 @@ pub fn location(t: &Thread, next: &Operation) -> Option<u64> {
         return None;
     }
     let exact = matches!(next, Operation::Access(_));
-    let number = stacks::number(t.frame, exact, stack::bounds(t.frame.frame));
+    let number = stacks::last_of(t, exact);
     let locations = LOCATIONS.get();
     if locations.len() <= number as usize {
         locations.resize(number as usize + 1, 0);

@@ -1,7 +1,7 @@
 //! Interned call stacks: a moment keeps a number.
 
 use crate::held::Held;
-use crate::thread::{FixedState, Frame};
+use crate::thread::{FixedState, Frame, Thread};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use deadheat_wire::record::Stack;
@@ -81,6 +81,16 @@ pub fn number(at: Frame, exact: bool, bounds: (u64, u64)) -> u32 {
     };
     stacks.walks[slot] = Some(walk);
     number
+}
+
+/// The number of the stack with which the running thread last left the program's code.
+pub fn last_of(t: &Thread, exact: bool) -> u32 {
+    // A thread that has not called the runtime yet has no frame.
+    let bounds = match t.frame.stack {
+        0 => (0, 0),
+        pointer => crate::stack::bounds(pointer),
+    };
+    number(t.frame, exact, bounds)
 }
 
 impl Stacks {

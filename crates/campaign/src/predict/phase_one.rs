@@ -12,6 +12,7 @@ use crate::program::site_index::SiteIndex;
 use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::{BadEnd, Run, RunError, Stage};
 use deadheat_model::SiteId;
+use deadheat_report::notice::Limit;
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
 use std::sync::Arc;
 use std::time::Duration;
@@ -110,6 +111,10 @@ impl PhaseOne {
             stopped += u32::from(Outcome::of(run).inconclusive());
         }
         self.inconclusive += stopped;
+        let outcome = Outcome::of(&detection.first);
+        if stopped == 0 && !stage.has_client() && detection.runs().any(|run| !Outcome::of(run).alike(&outcome)) {
+            self.limits.say(Limit::DetectionNotRepeated);
+        }
         self.sampled |= detection.runs().any(|run| run.records.sampled);
         let mut added = new_edges + self.waits(stage, &detection)?;
         for listing in &detection.listings {
