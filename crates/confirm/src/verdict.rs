@@ -4,6 +4,7 @@ mod attribution;
 pub mod candidate;
 pub(crate) mod cause;
 pub mod deadlock;
+mod drift;
 pub mod hang;
 pub mod judge;
 pub(crate) mod moved;

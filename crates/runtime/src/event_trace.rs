@@ -2,14 +2,18 @@
 
 use crate::held::Held;
 use crate::memory;
+use crate::site::Site;
 use crate::stuck;
 use crate::thread::Thread;
 use alloc::vec::Vec;
 use deadheat_model::{Operation, WaitReason};
+use deadheat_wire::plan::Mode;
 use deadheat_wire::record::{Memory, Notice, Record, Step, StepKind};
 
 /// Most events kept.
 const MOST: u64 = 20_000;
+/// Most events kept in a run that watches further sites. Such a log is compared and never shown, so it has no stacks.
+const MOST_COMPARED: u64 = 200_000;
 /// Events are written in chunks of this many.
 const CHUNK: usize = 64;
 /// Frames kept of each event's stack: enough to get out of a standard library that was not optimised.
@@ -17,12 +21,14 @@ const FRAMES: usize = 14;
 
 struct Trace {
     on: bool,
+    compared: bool,
     steps: Vec<Step>,
     count: u64,
 }
 
 static TRACE: Held<Trace> = Held::new(Trace {
     on: false,
+    compared: false,
     steps: Vec::new(),
     count: 0,
 });
@@ -30,6 +36,7 @@ static TRACE: Held<Trace> = Held::new(Trace {
 /// Events are kept from now on.
 pub fn start() {
     TRACE.get().on = true;
+    TRACE.get().compared = matches!(crate::start::mode(), Some(Mode::Confirm(targets)) if targets.stop.is_some());
 }
 
 /// Whether events are kept.
@@ -60,6 +67,25 @@ fn note(t: &Thread, step: u64, next: &Operation) {
         Operation::Start | Operation::Continue | Operation::Yield | Operation::External | Operation::End => return,
     };
     push(t, step, kind, object, access);
+}
+
+/// The running thread makes an access at a watched site, which is no scheduling point. Once the log is full, the site is
+/// switched off.
+pub fn watched_access(site: &Site, address: u64, len: u64) {
+    let Some(t) = crate::token::me().filter(|_| TRACE.get().compared) else {
+        return;
+    };
+    if TRACE.get().count >= MOST_COMPARED {
+        return site.switch_off();
+    }
+    let access = site.access(t.id, address, len);
+    push(
+        t,
+        crate::token::scheduler().step,
+        StepKind::Accesses,
+        None,
+        Some(access),
+    );
 }
 
 /// A thread waits.
@@ -95,23 +121,27 @@ fn push(
 ) {
     let trace = TRACE.get();
     trace.count += 1;
-    if trace.count > MOST {
+    if trace.count > if trace.compared { MOST_COMPARED } else { MOST } {
         return;
     }
-    let mut stack = stuck::stack(t);
-    stack.truncate(FRAMES);
-    memory::tell(object.map(|(_, object)| object));
-    trace.steps.push(Step {
+    let mut event = Step {
         step,
         thread: t.id,
         kind,
         object,
         access,
-        memory: access
+        memory: Memory::Static,
+        stack: Default::default(),
+    };
+    if !trace.compared {
+        event.stack = stuck::stack(t);
+        event.stack.truncate(FRAMES);
+        memory::tell(object.map(|(_, object)| object));
+        event.memory = access
             .and_then(|access| memory::allocated(access.bytes.start))
-            .unwrap_or(Memory::Static),
-        stack,
-    });
+            .unwrap_or(Memory::Static);
+    }
+    trace.steps.push(event);
     if trace.steps.len() == CHUNK {
         flush();
     }
@@ -135,7 +165,7 @@ pub fn forked() {
 pub fn finish() {
     let count = TRACE.get().count.saturating_sub(MOST);
     flush();
-    if count > 0 {
+    if count > 0 && !TRACE.get().compared {
         crate::report::write(&Record::Notice(Notice::Cut {
             what: "events of a story".into(),
             count,

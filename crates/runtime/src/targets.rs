@@ -155,6 +155,7 @@ pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
                 );
             } else {
                 stop();
+                crate::event_trace::watched_access(site, address, len);
             }
         }
         _ => {}

@@ -1,4 +1,7 @@
 //! Decides whether a failure is attributed to a race.
+//!
+//! It is attributed only if a run that reverses this race and holds the rest of the schedule ends cleanly (`cause.rs`). If
+//! that run cannot be made or drifts, the race stays real and the failure is a finding of its own.
 
 use crate::outcome::Outcome;
 use crate::outcome::bad_end::BadEnd;
@@ -11,27 +14,23 @@ use deadheat_model::{Evidence, Harm};
 use deadheat_wire::plan::Plan;
 
 impl Judge<'_> {
-    /// Whether a bad run ends well if nothing but the order of this meeting's accesses is changed. What cannot be tried
-    /// speaks for it, if the run itself can be made again in that way.
+    /// Whether reversing this meeting alone removes the failure of a run. False if that could not be shown.
     pub(super) fn decides(&self, case: &Case, plan: &Plan, run: &Run, number: u32) -> Result<bool, RunError> {
         let Some(meeting) = meetings(&case.targets, run).find(|m| m.number == number) else {
-            return Ok(true);
+            return Ok(false);
         };
-        let ends_badly = |run: &Run| self.baseline.harm(&Outcome::of(run)).is_some();
+        let failure = Outcome::of(run);
+        // A failure that every baseline run has is no harm by itself, but it has not been removed if it recurs.
+        let ends_badly = |run: &Run| {
+            let outcome = Outcome::of(run);
+            outcome.inconclusive() || outcome.alike(&failure) || self.baseline.harm(&outcome).is_some()
+        };
         let asked = Asked {
             ends_badly: &ends_badly,
             suspicious: &case.suspicious,
         };
-        let other = cause::swapped(self.stage, plan, &case.targets, run, meeting, Some(&asked))?;
-        if other.as_ref().is_some_and(ends_badly) {
-            return Ok(false);
-        }
-        // A good end says nothing if it comes with the order as it was, too; nor does a swap that fails since the run drifts.
-        let same = cause::unswapped(self.stage, plan, run)?;
-        Ok(same.is_none_or(|same| match other {
-            Some(_) => ends_badly(&same) || Outcome::of(&same).alike(&Outcome::of(run)),
-            None => same.records.switches == run.records.switches,
-        }))
+        let reversed = cause::swapped(self.stage, plan, &case.targets, run, meeting, Some(&asked))?;
+        Ok(reversed.is_some_and(|reversed| !ends_badly(&reversed)))
     }
 
     /// Decides whether a bad run is laid to the pair: the last meeting, or else the first, decided it.

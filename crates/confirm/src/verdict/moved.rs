@@ -6,7 +6,7 @@
 //! time that the thread comes to that object or makes that access.
 
 use crate::run::records::Records;
-use deadheat_model::{ObjectKind, SiteId, ThreadId};
+use deadheat_model::{Access, ObjectKind, SiteId, ThreadId};
 use deadheat_wire::plan::{Deviation, ProcessName};
 use deadheat_wire::record::StepKind;
 use std::collections::HashMap;
@@ -18,7 +18,7 @@ type Event = (StepKind, Option<(ObjectKind, u64)>, Option<SiteId>);
 type Events = HashMap<ThreadId, Vec<(u64, Event, usize)>>;
 
 /// The events of a process in a run that told them.
-fn events(records: &Records, process: ProcessName) -> Events {
+fn events(records: &Records, process: ProcessName, watched: &[SiteId]) -> Events {
     let steps = records.processes.iter().find(|p| p.name == process).map(|p| &p.steps);
     let mut switches = records.switches_of(process).peekable();
     // When the thread that has the turn got it: the process's step, and its own point.
@@ -26,7 +26,12 @@ fn events(records: &Records, process: ProcessName) -> Events {
     let mut lost: HashMap<ThreadId, u64> = HashMap::new();
     let mut seen: HashMap<(ThreadId, Event), usize> = HashMap::new();
     let mut events = Events::new();
-    for step in steps.into_iter().flatten() {
+    let is_watched = |access: Access| !access.kind.is_atomic() && watched.binary_search(&access.site).is_ok();
+    for step in steps
+        .into_iter()
+        .flatten()
+        .filter(|step| !step.access.is_some_and(is_watched))
+    {
         while let Some(switch) = switches.next_if(|s| s.step < step.step) {
             lost.insert(switch.of, switch.point);
             since = switch.step;
@@ -42,10 +47,17 @@ fn events(records: &Records, process: ProcessName) -> Events {
     events
 }
 
-/// These switches of `from`, as `to` has their events. Both runs told their events.
-pub(crate) fn moved(from: &Records, to: &Records, process: ProcessName, switches: &[Deviation]) -> Vec<Deviation> {
-    let old = events(from, process);
-    let new = events(to, process);
+/// These switches of `from`, as `to` has their events. Both runs told their events. Accesses at the `watched` sites are
+/// logged too, but are no scheduling points.
+pub(crate) fn moved(
+    from: &Records,
+    to: &Records,
+    process: ProcessName,
+    switches: &[Deviation],
+    watched: &[SiteId],
+) -> Vec<Deviation> {
+    let old = events(from, process, watched);
+    let new = events(to, process, watched);
     let there: HashMap<(ThreadId, Event, usize), u64> = new
         .iter()
         .flat_map(|(thread, all)| all.iter().map(|(point, event, n)| ((*thread, *event, *n), *point)))
@@ -133,7 +145,7 @@ mod tests {
     fn a_switch_stays_with_its_event() {
         // It looks at 7 and 8 first, which the other way leaves out; then it is interrupted as it comes to 2.
         let (long, short) = (run(&[1, 7, 8, 1, 2, 3], &[5]), run(&[1, 1, 2, 3], &[]));
-        let moved = |from, to, switches: &[Deviation]| super::moved(from, to, ProcessName::FIRST, switches);
+        let moved = |from, to, switches: &[Deviation]| super::moved(from, to, ProcessName::FIRST, switches, &[]);
         assert_eq!(moved(&long, &short, &[at(5)]), [at(3)]);
         assert_eq!(moved(&short, &long, &[at(3), at(4)]), [at(5), at(6)]);
         assert_eq!(moved(&long, &long, &[at(5)]), [at(5)]);
