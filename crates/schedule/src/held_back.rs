@@ -192,11 +192,13 @@ impl HeldBack {
     /// Takes a random thread out of the postponed set (algorithm 1, line 27).
     fn release(&mut self) -> Option<ThreadId> {
         let several = self.postponed.len() > 1;
+        let others = self
+            .postponed
+            .iter()
+            .filter(|p| !several || Some(p.thread) != self.last);
         // A hot statement comes again soon; its rare use does not.
-        let only_rare = self.postponed.iter().all(|p| p.rare);
-        let pool = self.postponed.iter().filter(|p| only_rare || !p.rare);
-        let has_choice = pool.clone().count() > 1;
-        let others = pool.filter(|p| !has_choice || Some(p.thread) != self.last);
+        let only_rare = others.clone().all(|p| p.rare);
+        let others = others.filter(|p| only_rare || !p.rare);
         let others: Vec<ThreadId> = others.map(|p| p.thread).collect();
         if others.is_empty() {
             return None;
