@@ -6,6 +6,10 @@
 use std::process::Command;
 
 fn main() {
+    // Clippy links nothing.
+    if cfg!(clippy) {
+        return;
+    }
     println!("cargo:rerun-if-changed=cpp");
     println!("cargo:rerun-if-env-changed=LLVM_CONFIG");
     let config = std::env::var("LLVM_CONFIG").unwrap_or_else(|_| "llvm-config-22".into());

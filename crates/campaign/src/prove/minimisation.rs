@@ -16,6 +16,9 @@ const RUNS: [u32; 2] = [64, 16];
 /// The minimiser makes up to this multiple of its runs where many preemptions remain.
 const EXTENSIONS: u32 = 4;
 
+/// With fewer runs than this only failures are minimised.
+const MIN_RUNS: u32 = 8;
+
 /// A finding to be minimised.
 struct Task<'a> {
     shown: &'a mut Shown,
@@ -57,6 +60,7 @@ pub fn minimise(
         tasks.extend(case.bad.iter_mut().map(of_bad));
     }
     tasks.retain(|task| task.shown.story.is_none() && !task.shown.varies);
+    tasks.retain(|task| task.harms || most_runs >= MIN_RUNS);
     tasks.sort_by_key(|task| !task.harms);
     in_parallel(tasks.iter_mut().collect(), jobs, minimiser.stop, &|task, _| {
         let minimiser = Minimiser {

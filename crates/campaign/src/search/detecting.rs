@@ -107,13 +107,25 @@ impl Detecting {
 
     /// Whether further schedules can add nothing that the stopping rule asks for.
     pub fn is_finished(&self, phase: &PhaseOne) -> bool {
-        let converged = !self.schedules.has_tests(self.single()) && phase.barren >= self.bounds.quiet;
+        let converged = !self.schedules.has_tests(self.single()) && self.has_quiet(phase, self.bounds.quiet);
         converged || phase.inconclusive >= MAX_STOPPED
     }
 
     /// Whether every edge is tested and enough schedules in a row showed nothing new.
     pub fn has_tested_all(&self, phase: &PhaseOne) -> bool {
-        self.frontier().untested().next().is_none() && phase.barren >= QUIET_SCHEDULES
+        self.frontier().untested().next().is_none() && self.is_quiet(phase)
+    }
+
+    /// Whether enough schedules in a row showed nothing new.
+    pub fn is_quiet(&self, phase: &PhaseOne) -> bool {
+        self.has_quiet(phase, QUIET_SCHEDULES)
+    }
+
+    fn has_quiet(&self, phase: &PhaseOne, wanted: u32) -> bool {
+        // Threads that share no synchronisation object are ordered by creation and join alone, so every schedule has the
+        // same happens-before order. Long runs are not repeated to confirm that.
+        let independent = self.frontier().locations().next().is_none() && self.effort_at(self.price.0).runs() == 1;
+        phase.barren >= if independent { FIXED - 1 } else { wanted }
     }
 
     /// Runs the first schedule without ranking its candidates.

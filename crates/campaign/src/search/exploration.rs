@@ -35,12 +35,12 @@ use crate::program::site_index::SiteIndex;
 use crate::prove::confirmation::in_parallel;
 use crate::search::effort::Effort;
 use crate::search::policies::Policies;
-use deadheat_confirm::RunError;
 use deadheat_confirm::candidate::{BadRun, Shown};
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::records::Records;
-use deadheat_model::SiteId;
+use deadheat_confirm::{BadEnd, Run, RunError};
+use deadheat_model::{Harm, SiteId};
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
 use deadheat_wire::record::{Busy, Visited};
 use std::borrow::Cow;
@@ -82,7 +82,8 @@ struct Walk {
     order: u64,
     /// Whether a limit stopped it.
     inconclusive: bool,
-    bad: Option<BadRun>,
+    /// Its failure, not repeated yet.
+    failed: Option<(Harm, Run)>,
     /// Where the ordinary runs always fail: this one if it ended well.
     good: Option<Shown>,
     /// Its records, if it belongs to an edge search.
@@ -97,7 +98,7 @@ impl Walk {
             busy: Vec::new(),
             order: 0,
             inconclusive: false,
-            bad: None,
+            failed: None,
             good: None,
             records: None,
         }
@@ -227,13 +228,18 @@ pub fn explore(
     watched: &Targets,
     sites: &SiteIndex,
     earlier: &BTreeSet<u64>,
-    allowed: Allowed,
+    (allowed, known): (Allowed, Vec<BadEnd>),
     jobs: usize,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Result<Explored, RunError> {
     let ordinary = ordinary(&judge, watched)?;
     let mut explorer = Explorer::new(judge, watched, &ordinary, jobs, stop);
-    explorer.all = sites.plain_accesses(ALL_STATEMENTS).map(stops_at);
+    explorer.known = known;
+    // Such runs cost many times the others.
+    let all = sites
+        .plain_accesses(ALL_STATEMENTS)
+        .filter(|_| allowed.effort.affords(FOR_FREED as usize));
+    explorer.all = all.map(stops_at);
     let runs = allowed.effort.at_most(allowed.undirected);
     let first = runs.min(BATCH as u32);
     let for_freed = if sites.frees() { first.min(FOR_FREED) } else { 0 };
@@ -282,6 +288,10 @@ pub(crate) struct Explorer<'a> {
     orders: Orders,
     places: Vec<Visited>,
     explored: Explored,
+    /// Failures that are proven and need no repetition.
+    known: Vec<BadEnd>,
+    /// Whether one of its runs had such a failure.
+    failed: bool,
 }
 
 impl<'a> Explorer<'a> {
@@ -305,6 +315,8 @@ impl<'a> Explorer<'a> {
             orders: Orders::default(),
             places: Vec::new(),
             explored: Explored::default(),
+            known: Vec::new(),
+            failed: false,
         }
     }
 
@@ -364,7 +376,7 @@ impl<'a> Explorer<'a> {
             }
         }
         self.explored.tried = groups.concat();
-        if self.explored.bad.is_empty() && !self.fails {
+        if !self.failed && !self.fails {
             let again = self
                 .places
                 .iter()
@@ -397,7 +409,7 @@ impl<'a> Explorer<'a> {
     /// Whether that was enough: after a bad end, as soon as a batch shows no other.
     fn batch(&mut self, mut walks: Vec<Walk>) -> Result<bool, RunError> {
         self.run_all(&mut walks)?;
-        Ok(self.take_in(walks))
+        self.take_in(walks)
     }
 
     fn run_all(&self, walks: &mut [Walk]) -> Result<(), RunError> {
@@ -406,24 +418,53 @@ impl<'a> Explorer<'a> {
         })
     }
 
-    fn take_in(&mut self, walks: Vec<Walk>) -> bool {
+    fn take_in(&mut self, walks: Vec<Walk>) -> Result<bool, RunError> {
         let mut new = false;
         for walk in walks {
+            if let Some((harm, run)) = walk.failed {
+                new |= self.keep_failure(&walk.plan, harm, &run)?;
+            }
             let explored = &mut self.explored;
             explored.inconclusive += u32::from(walk.inconclusive);
             explored.good = explored.good.take().or(walk.good);
-            let bad = walk.bad.filter(|bad| !bad.is_among(&explored.bad));
-            if explored.bad.len() < BAD_RUNS {
-                new |= bad.is_some();
-                explored.bad.extend(bad);
-            }
             if !is_directed(&walk.plan.policy) {
                 self.orders.add(walk.order);
             }
             self.places.extend(walk.places);
             self.policies.busy.extend(walk.busy);
         }
-        !self.explored.bad.is_empty() && !new || self.explored.good.is_some() || (self.stop)()
+        Ok(self.failed && !new || self.explored.good.is_some() || (self.stop)())
+    }
+
+    /// Repeats a run that failed in a new way, and keeps it. Returns whether it did.
+    fn keep_failure(&mut self, plan: &Plan, harm: Harm, run: &Run) -> Result<bool, RunError> {
+        let (outcome, end) = (Outcome::of(run), BadEnd::of(run));
+        let same = |known: &BadEnd| {
+            if outcome == Outcome::Deadlock {
+                known.same(&end)
+            } else {
+                known.same_cause(&end)
+            }
+        };
+        if self.known.iter().any(same) {
+            self.failed = true;
+            return Ok(false);
+        }
+        if self.explored.bad.len() >= BAD_RUNS {
+            return Ok(false);
+        }
+        let Some(shown) = self.judge.happened(plan, run)? else {
+            return Ok(false);
+        };
+        self.known.push(end);
+        self.failed = true;
+        self.explored.bad.push(BadRun {
+            outcome,
+            harm,
+            shown,
+            met: false,
+        });
+        Ok(true)
     }
 
     fn plan(&self, policy: Policy) -> Plan {
@@ -449,17 +490,8 @@ impl<'a> Explorer<'a> {
         if self.fails && outcome == Outcome::Exit(0) {
             walk.good = judge.happened(&walk.plan, &run)?;
         }
-        if let Some(harm) = judge.baseline.harm(&outcome)
-            && let Some(shown) = judge.happened(&walk.plan, &run)?
-        {
-            walk.bad = Some(BadRun {
-                outcome,
-                harm,
-                shown,
-                met: false,
-            });
-        }
-        walk.records = matches!(walk.plan.policy, Policy::Search(_)).then_some(run.records);
+        walk.records = matches!(walk.plan.policy, Policy::Search(_)).then(|| run.records.clone());
+        walk.failed = judge.baseline.harm(&outcome).map(|harm| (harm, run));
         Ok(())
     }
 }

@@ -318,7 +318,8 @@ impl<'a> Work<'a> {
         }
         if self.options.extent != Extent::Detect {
             let begun = Instant::now();
-            explored.take_in(self.explore(&trials, &phase));
+            let known = bad.iter().chain(&explored.bad).map(BadRun::end).collect();
+            explored.take_in(self.explore(&trials, known, &phase));
             self.exploring = begun.elapsed();
             // What the budget's shares cut short goes on now.
             self.confirm_cycles(&mut trials, &phase, self.after_share(1, 3));
@@ -477,7 +478,7 @@ impl<'a> Work<'a> {
 
     /// Undirected schedules, where no race harms: what is left then is what only an order of events shows. With a
     /// budget, for at most two thirds of what is left of it; of a long one only so much is kept as of a usual one.
-    fn explore(&mut self, trials: &Trials, phase: &PhaseOne) -> Explored {
+    fn explore(&mut self, trials: &Trials, known: Vec<BadEnd>, phase: &PhaseOne) -> Explored {
         let cases = &trials.cases;
         if self.options.extent != Extent::Hunt || self.has_enough() {
             return Explored::default();
@@ -487,6 +488,11 @@ impl<'a> Work<'a> {
             self.trouble = self.trouble.take().or(result.err().map(Trouble::of));
             return Explored::default();
         }
+        let effort = self.effort_beside(cases);
+        // The search has looked for failures too, and a single further run would add little.
+        if effort.runs() == 1 && self.baseline.always_fails().is_none() {
+            return Explored::default();
+        }
         self.progress.phase("exploring", self.stage.runs());
         let judge = self.judge;
         let budget = self.options.budget.filter(|_| self.options.runs.is_none());
@@ -494,7 +500,6 @@ impl<'a> Work<'a> {
         let until = budget.map(|b| self.begun + (b - kept(b)));
         let stage = self.stage;
         let stop = || stage.stopped() || until.is_some_and(|until| Instant::now() >= until);
-        let effort = self.effort_beside(cases);
         let proven = cases
             .iter()
             .zip(&trials.order.objects)
@@ -510,7 +515,7 @@ impl<'a> Work<'a> {
             &exploration::watched(trials.tried().iter().map(|index| &cases[*index].targets)),
             &phase.sites,
             &self.options.earlier.places,
-            allowed,
+            (allowed, known),
             self.jobs(),
             &stop,
         ) {

@@ -36,7 +36,7 @@ impl Explorer<'_> {
                     schedules.observe(schedule, records, runs);
                 }
             }
-            if self.take_in(walks) || !self.explored.bad.is_empty() {
+            if self.take_in(walks)? || self.failed {
                 return Ok(true);
             }
         }

@@ -15,7 +15,6 @@ use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use deadheat_report::Trouble;
-use deadheat_report::completeness::QUIET_SCHEDULES;
 use deadheat_report::completeness::Search;
 use deadheat_report::finding::{self, AtomicityCandidate, Finding, Report, Stats};
 use deadheat_report::notice::{BaselineNotice, Limit};
@@ -362,7 +361,7 @@ impl Work<'_> {
             .iter()
             .filter(|case| case.settled.is_none() && case.shown.is_none());
         let untried = (pairs.count() + rings.count()) as u32;
-        let quiet = phase.barren >= QUIET_SCHEDULES || self.baseline.has_one_schedule();
+        let quiet = self.search.is_quiet(phase) || self.baseline.has_one_schedule();
         let untested = self.search.frontier().untested().count() as u32;
         let reasons = [
             (untried > 0, Remaining::UntriedCandidates { count: untried }),
