@@ -109,6 +109,10 @@ fn surplus(case: &Case, stage: Stage, reported: &Reported) -> Option<Difference>
         let kind_is_wanted = case.expect.contains(&Expect::Kind(reported.kind.clone()));
         return (!kind_is_wanted && !harm_is_wanted).then_some(Difference::Surplus(text));
     }
+    // Rust's standard library hands objects between threads too, and such a candidate has no line to mark.
+    if stage == Stage::Hunt && !reported.real && case.name.ends_with(".rs") && reported.lines.contains(&None) {
+        return None;
+    }
     let lines = reported.lines.iter().flatten().copied().collect();
     if stage == Stage::Scan && missed(case, stage, &lines) {
         return Some(Difference::Surplus(format!("{text}, though it is marked as missed")));
