@@ -100,9 +100,10 @@ impl Detecting {
         self.effort_at(self.price.0).runs() >= SHORT
     }
 
-    /// Runs that may test a single edge or pair.
+    /// The schedules within which a run may test a single edge or pair.
     fn single(&self) -> u32 {
-        self.effort_at(self.price.0).runs().min(self.bounds.optional_runs)
+        let affordable = self.effort_at(self.price.0).search_runs();
+        affordable.min(self.bounds.optional_runs.saturating_add(FIXED))
     }
 
     /// Whether further schedules can add nothing that the stopping rule asks for.

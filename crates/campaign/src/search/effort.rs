@@ -42,6 +42,11 @@ impl Effort {
         }
     }
 
+    /// The schedules of the search up to which it goes beyond what a verdict needs.
+    pub fn search_runs(self) -> u32 {
+        (2 * self.runs()).min(MAX_RUNS)
+    }
+
     /// `wanted` runs, or as many as a step may have. The shortest programs get all.
     pub fn at_most(self, wanted: u32) -> u32 {
         match self {

@@ -41,6 +41,19 @@ enum Status {
     Reversed,
 }
 
+/// Why a pair of locations gets a test, most promising first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Priority {
+    /// No run showed the pair before.
+    NewPair,
+    /// Its run showed another new pair.
+    BesideNewPair,
+    /// Its run has a new set of pairs.
+    NewOrder,
+    /// The same, but the source lies in the part that the run shares with an earlier one.
+    InPrefix,
+}
+
 #[derive(Debug)]
 struct Source {
     status: Status,
@@ -67,13 +80,13 @@ pub struct Frontier {
     /// Sources that have no test under way, oldest first; some may have been tested meanwhile.
     queue: VecDeque<u64>,
     seen_pairs: HashSet<(u64, u64)>,
-    /// By occurrences and age. Rare edges come first: frequent ones are mostly bookkeeping, and random schedules
-    /// reverse them anyway.
-    pairs: BTreeMap<(u64, usize), Witness>,
+    /// The pairs that wait for a test: by priority, occurrences and age. Rare edges come first: frequent ones are mostly
+    /// bookkeeping, and random schedules reverse them anyway.
+    pairs: BTreeMap<(Priority, u64, usize), Witness>,
+    /// Pairs that were ever queued.
+    queued: usize,
     /// Hashes of the sets of pairs that runs have shown.
     seen_orders: HashSet<u64>,
-    /// Pairs that have had their test, in runs with a new set of pairs; oldest first.
-    combinations: VecDeque<Witness>,
     /// Sources that hunts with other inputs have tested.
     tested_earlier: BTreeSet<u64>,
     occurrences: u64,
@@ -101,13 +114,24 @@ impl Frontier {
             .seen_orders
             .insert(edges.map(hash_of_pair).fold(0, u64::wrapping_add));
         for (process, observed) in processes {
+            let is_new = |edge: &Edge| !self.seen_pairs.contains(&(edge.source.location, edge.target));
+            let has_new_pair = observed.edges.iter().any(is_new);
+            let prefix = test.prefixes.iter().find(|(name, _)| name == process);
+            let shared_slices = prefix.map_or(0, |(_, prefix)| prefix.slices.len().saturating_sub(1));
             for edge in &observed.edges {
+                let priority = match () {
+                    () if self.seen_pairs.insert((edge.source.location, edge.target)) => Some(Priority::NewPair),
+                    () if !is_new_order => None,
+                    () if (edge.source.slice as usize) < shared_slices => Some(Priority::InPrefix),
+                    () if has_new_pair => Some(Priority::BesideNewPair),
+                    () => Some(Priority::NewOrder),
+                };
                 let witness = Witness {
                     schedule: schedule.clone(),
                     process: *process,
                     edge: *edge,
                 };
-                self.add(witness, observed, is_new_order);
+                self.add(witness, observed, priority);
             }
             for source in &observed.sources {
                 self.occurrences += source.occurrences;
@@ -131,7 +155,7 @@ impl Frontier {
         self.sources.len() - known
     }
 
-    fn add(&mut self, witness: Witness, observed: &Observed, is_new_order: bool) {
+    fn add(&mut self, witness: Witness, observed: &Observed, priority: Option<Priority>) {
         let location = witness.edge.source.location;
         if self.tested_earlier.contains(&location) {
             return;
@@ -148,19 +172,16 @@ impl Frontier {
         if recorded && source.status == Status::Untested && source.witness.is_none() {
             source.witness = Some(witness.clone());
         }
-        let adjacent = witness.edge.target != Edge::DISTANT;
-        if recorded
-            && adjacent
-            && self.pairs.len() < MAX_PAIRS
-            && self.seen_pairs.insert((location, witness.edge.target))
-        {
+        if let Some(priority) = priority.filter(|_| recorded && witness.edge.target != Edge::DISTANT) {
             let at = observed
                 .sources
                 .binary_search_by_key(&location, |source| source.location);
             let occurrences = at.map_or(0, |at| observed.sources[at].occurrences);
-            self.pairs.insert((occurrences, self.seen_pairs.len()), witness);
-        } else if recorded && adjacent && is_new_order && self.combinations.len() < MAX_PAIRS {
-            self.combinations.push_back(witness);
+            self.queued += 1;
+            self.pairs.insert((priority, occurrences, self.queued), witness);
+            if self.pairs.len() > MAX_PAIRS {
+                self.pairs.pop_last();
+            }
         }
     }
 
@@ -186,7 +207,7 @@ impl Frontier {
 
     /// Whether some pair of locations waits for a test.
     pub fn has_pairs(&self) -> bool {
-        !self.pairs.is_empty() || !self.combinations.is_empty()
+        !self.pairs.is_empty()
     }
 
     /// The test of the oldest untested edge; with `all`, of the other untested ones too.
@@ -225,8 +246,7 @@ impl Frontier {
 
     /// The test of the next pair of locations.
     pub fn test_pair(&mut self) -> Option<Test> {
-        let pair = self.pairs.pop_first().map(|(_, witness)| witness);
-        let witness = pair.or_else(|| self.combinations.pop_front())?;
+        let (_, witness) = self.pairs.pop_first()?;
         Some(Test {
             prefixes: witness.prefixes(),
             sources: Vec::new(),

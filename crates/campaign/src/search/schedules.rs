@@ -22,7 +22,7 @@ const MAX_SWITCHES: u64 = 4000;
 /// there are too many edges to test, the search starts again with the next smaller number.
 const FRAMES: [u8; 5] = [8, 4, 3, 2, 1];
 /// Edges are too many beyond this multiple of the runs that may test a single one, and beyond [`MIN_EDGE_LIMIT`].
-const EDGES_PER_SINGLE_RUN: usize = 4;
+const EDGES_PER_SINGLE_RUN: usize = 2;
 const MIN_EDGE_LIMIT: usize = 128;
 const MAX_EDGE_LIMIT: usize = 256;
 /// Random schedules switch with these multiples of the requested probability in turn, in tenths.
@@ -67,8 +67,6 @@ pub struct Schedules {
     reversals: Reversals,
     made: u32,
     random: u32,
-    /// Runs that tested a single edge or pair.
-    single: u32,
     /// Whether the last random walk with all untested edges tested several.
     walks_pay: bool,
 }
@@ -90,7 +88,6 @@ impl Schedules {
             policies,
             made: 0,
             random: 0,
-            single: 0,
             walks_pay: true,
         }
     }
@@ -100,9 +97,9 @@ impl Schedules {
         self.made
     }
 
-    /// Whether fixed schedules or tests are left. At most `single` runs test only one edge or pair.
+    /// Whether fixed schedules or tests are left. Only the first `single` schedules may test a single edge or pair.
     pub fn has_tests(&self, single: u32) -> bool {
-        self.made < FIXED || self.frontier.open() > 0 || self.single < single && self.frontier.has_pairs()
+        self.made < FIXED || self.frontier.open() > 0 || self.made < single && self.frontier.has_pairs()
     }
 
     /// The next schedule; `single` is as in [`Schedules::has_tests`].
@@ -131,18 +128,16 @@ impl Schedules {
 
     fn next_test(&mut self, single: u32) -> Option<(Base, Test)> {
         // Half of the single runs are kept for pairs.
-        let (left, open) = (single.saturating_sub(self.single), self.frontier.open());
+        let (left, open) = ((single + 1).saturating_sub(self.made), self.frontier.open());
         let alone = open <= left as usize / 2;
         if !alone && open > 1 && self.made.is_multiple_of(if self.walks_pay { 2 } else { 8 }) {
             // Pauses are one at a time, so a test hides those that fall into it. Another base reaches those first.
             return Some((self.walk(self.switch / 8), self.frontier.test_all()));
         }
         if let Some(test) = self.frontier.test_source(!alone) {
-            self.single += u32::from(alone);
             return Some((Base::Fifo, test));
         }
         let test = (left > 0).then(|| self.frontier.test_pair())??;
-        self.single += 1;
         Some((Base::Fifo, test))
     }
 

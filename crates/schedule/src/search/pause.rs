@@ -32,7 +32,7 @@ const MAX_SLEEP: u64 = 500_000_000;
 struct Pause {
     thread: ThreadId,
     operation: Pending,
-    /// The thread to run first, until it has run.
+    /// The thread that followed the operation in the recorded run.
     reader: Option<ThreadId>,
     /// The location of the operation to wait for; any if `None`.
     target: Option<u64>,
@@ -172,8 +172,7 @@ impl Pauses {
             return over(Self::gave_up(self.points_left));
         }
         if q.enabled.iter().any(|e| !e.timeout) {
-            let reader = pause.reader.take().filter(|t| q.entry(*t).is_some_and(|e| !e.timeout));
-            return reader.map_or(Wait::Others, Wait::Run);
+            return self.preferred(pause, q).map_or(Wait::Others, Wait::Run);
         }
         let sleeper = q.oldest(|e| e.timeout).and_then(|thread| q.entry(thread));
         if let Some(sleeper) = sleeper.filter(|_| pause.sleeps < SLEEPS_PER_PAUSE && self.sleeps_left > 0)
@@ -187,6 +186,23 @@ impl Pauses {
             return Wait::Run(sleeper.thread);
         }
         over(Test::Exhausted)
+    }
+
+    /// A short pause runs the recorded reader first. A long one runs it last, so that third threads act in between.
+    fn preferred(&self, pause: &mut Pause, q: &Question<'_>) -> Option<ThreadId> {
+        let reader = pause.reader?;
+        if self.length == PauseLength::Shortest {
+            pause.reader = None;
+            return q.entry(reader).filter(|e| !e.timeout).map(|e| e.thread);
+        }
+        if q.cause == Cause::Point && q.can_go_on() {
+            return None;
+        }
+        let third = q
+            .oldest(|e| !e.timeout && e.thread != reader)
+            .filter(|_| !q.cause.gives_way());
+        pause.reader = third.and(pause.reader);
+        third
     }
 
     /// A pause that had an allowance and used it up was a full test; one that found it empty was none.
