@@ -136,7 +136,7 @@ const BESIDE: &str = "#define _GNU_SOURCE\n#include <dlfcn.h>\n#include <pthread
 fn locks_that_the_program_finds_behind_the_runtime_order_unseen() {
     let place = Place::new("beside");
     place.build("beside", BESIDE);
-    let (_, told) = place.run(&["hunt", "--runs", "5", "--", "./beside"]);
+    let (_, told) = place.run(&["hunt", "--runs", "5", "--timeout", "1s", "--", "./beside"]);
     assert!(!real(&told, "x") && real(&told, "y"), "{told}");
 }
 

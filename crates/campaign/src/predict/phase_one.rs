@@ -17,6 +17,9 @@ use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
 use std::sync::Arc;
 use std::time::Duration;
 
+/// Different failures that are kept. A program whose exit status varies freely would never let the search end.
+const MAX_FAILURES: usize = 32;
+
 /// A run of phase 1 that ended in some way, for the judge of bad ends.
 #[derive(Clone, Debug)]
 pub struct Ending {
@@ -169,7 +172,8 @@ impl PhaseOne {
         self.longest = self.longest.max(run.elapsed);
         let end = BadEnd::of(&run);
         let is_known = |known: &Ending| BadEnd::of(&known.run).same(&end);
-        let is_new = !first && outcome.as_harm().is_some() && !self.endings.iter().any(is_known);
+        let has_room = self.endings.len() < MAX_FAILURES;
+        let is_new = !first && has_room && outcome.as_harm().is_some() && !self.endings.iter().any(is_known);
         let ending = Ending {
             plan,
             portable,
