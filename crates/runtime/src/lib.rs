@@ -34,6 +34,7 @@ mod check;
 mod clock;
 mod concolic;
 mod descriptors;
+mod double_free;
 mod ending;
 mod event_trace;
 mod family;

@@ -472,7 +472,10 @@ pub fn allocated(t: ThreadId, at: Frame, ptr: u64, size: u64) {
     let whole = || size.max(heap::usable(ptr));
     match OBSERVER.get().purpose {
         Purpose::Schedule | Purpose::Functions => {}
-        Purpose::Granules => shadow::clear(ptr, whole()),
+        Purpose::Granules => {
+            crate::double_free::allocated(ptr);
+            shadow::clear(ptr, whole());
+        }
         Purpose::Statements => statements::allocated(t, at, ptr, size, whole()),
         Purpose::Confirm => {
             if OBSERVER.get().unordered {
@@ -494,6 +497,9 @@ pub fn before_move(t: ThreadId, at: Frame, ptr: u64) -> u64 {
 }
 
 fn leaves(t: ThreadId, at: Frame, ptr: u64, freed: bool) -> u64 {
+    if OBSERVER.get().purpose == Purpose::Granules {
+        crate::double_free::freed(ptr);
+    }
     let len = heap::usable(ptr);
     gone(ptr, len, freed);
     if let Some(clocks) = clocks() {

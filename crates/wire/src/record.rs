@@ -77,6 +77,8 @@ pub enum Record {
     Suspicions(Vec<u64>),
     /// A run of `Mode::SampledStatements` has stopped recording.
     Sampled,
+    /// Run 1: a heap block seems to have been freed twice.
+    FreedTwice,
 }
 
 /// The hand-offs that order the suspicious pairs of a process.

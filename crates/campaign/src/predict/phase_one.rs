@@ -20,6 +20,9 @@ use std::time::Duration;
 /// Different failures that are kept. A program whose exit status varies freely would never let the search end.
 const MAX_FAILURES: usize = 32;
 
+/// Schedules with a double free that are kept.
+const MAX_DOUBLE_FREES: usize = 8;
+
 /// A run of phase 1 that ended in some way, for the judge of bad ends.
 #[derive(Clone, Debug)]
 pub struct Ending {
@@ -56,6 +59,8 @@ pub struct PhaseOne {
     pub ordinary: Option<Ending>,
     /// The different failures of the runs under other schedules than `fifo`.
     pub endings: Vec<Ending>,
+    /// The first schedules in which a block seemed to be freed twice.
+    pub double_frees: Vec<Plan>,
     /// Whether some list of hand-offs covers only the beginning of its run.
     pub sampled: bool,
     /// What limits the result.
@@ -165,6 +170,9 @@ impl PhaseOne {
     fn keep(&mut self, detection: Detection, first: bool) -> bool {
         let portable = detection.plan_in(detection.plan.mode.clone());
         let Detection { plan, first: run, .. } = detection;
+        if run.records.freed_twice && self.double_frees.len() < MAX_DOUBLE_FREES {
+            self.double_frees.push(portable.clone());
+        }
         let outcome = Outcome::of(&run);
         let unseen = matches!(outcome, Outcome::Exit(_)) && run.records.ended.is_none();
         self.unseen_ends += u32::from(unseen);

@@ -16,6 +16,9 @@ use deadheat_wire::plan::{Base, Plan, Policy, ProcessName, Search};
 pub const FIXED: u32 = 4;
 /// Scheduling points of a short time slice: enough for both parts of a compare-exchange loop.
 const SHORT_SLICE: u64 = 2;
+/// A thread that polls under a lock uses up each of its time slices. If short slices make a run this many times shorter,
+/// all further schedules have them.
+const POLLING_FACTOR: u64 = 8;
 /// Switches that a schedule should not exceed by much. Each costs a refill of the processor's caches.
 const MAX_SWITCHES: u64 = 4000;
 /// Stack frames that tell locations apart. Unoptimised code reaches a lock through up to five frames of wrappers. When
@@ -65,6 +68,8 @@ pub struct Schedules {
     rng: Rng,
     /// Everything of a run's reversals that does not change.
     reversals: Reversals,
+    /// The time slice of all further schedules, if the program polls.
+    quantum: Option<u32>,
     made: u32,
     random: u32,
     /// Whether the last random walk with all untested edges tested several.
@@ -86,6 +91,7 @@ impl Schedules {
                 ..Reversals::default()
             },
             policies,
+            quantum: None,
             made: 0,
             random: 0,
             walks_pay: true,
@@ -122,7 +128,9 @@ impl Schedules {
                 ..self.reversals.clone()
             },
             test,
-            quantum: (number == 2).then(|| u32::try_from(short_slice).unwrap_or(u32::MAX)),
+            quantum: (number == 2)
+                .then(|| u32::try_from(short_slice).unwrap_or(u32::MAX))
+                .or(self.quantum),
         }
     }
 
@@ -179,6 +187,10 @@ impl Schedules {
         let processes: Vec<(ProcessName, &Observed)> = processes.collect();
         if self.made == 1 {
             self.reversals.patience.1 = processes.iter().map(|(_, observed)| observed.yields).sum();
+        }
+        let steps = records.ended.as_ref().map_or(u64::MAX, |ended| ended.steps);
+        if schedule.quantum.is_some() && self.quantum.is_none() && steps < self.policies.steps / POLLING_FACTOR {
+            (self.quantum, self.policies.steps, self.reversals.patience.0) = (schedule.quantum, steps, steps);
         }
         if schedule.reversals.frames != self.reversals.frames {
             return 1;

@@ -6,6 +6,7 @@
 
 mod always;
 mod early;
+mod failures;
 mod ordinary;
 mod proving;
 mod results;
@@ -19,7 +20,7 @@ pub use crate::predict::earlier::{Earlier, HandedOn};
 
 use crate::findings::describe::{self, Names};
 use crate::predict::candidate::Candidate;
-use crate::predict::phase_one::{Ending, PhaseOne};
+use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
 use crate::program::input::Input;
 use crate::program::known_code;
@@ -35,7 +36,6 @@ use deadheat_confirm::candidate::{BadRun, Rules};
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::minimise::Minimiser;
-use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{BadEnd, Baseline, Case, Isolation, Outcome, Program, Stage, StageOptions};
 use deadheat_model::Verdict;
 use deadheat_report::Notice;
@@ -98,6 +98,8 @@ struct Work<'a> {
     failures_found: Vec<BadRun>,
     /// How many of [`PhaseOne::endings`] are judged.
     endings_judged: usize,
+    /// The same of [`PhaseOne::double_frees`].
+    double_frees_judged: usize,
     /// What the user does not want to hear of.
     suppressed: suppressed::Suppressed,
 }
@@ -202,6 +204,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
         rings: HashMap::new(),
         failures_found: Vec::new(),
         endings_judged: 0,
+        double_frees_judged: 0,
         suppressed: suppressed::Suppressed::default(),
     };
     Ok(work.go())
@@ -405,69 +408,6 @@ impl<'a> Work<'a> {
         self.left_out = others.map(|c| c.fingerprint()).collect();
         cycles.retain(|c| !earlier.shown.contains_key(&c.fingerprint));
         (candidates, cycles)
-    }
-
-    /// Repeats the failures of the search's runs that are new.
-    fn judge_failures(&mut self, phase: &PhaseOne) {
-        let judge = self.judge;
-        let mut found = std::mem::take(&mut self.failures_found);
-        let new = &phase.endings[std::mem::replace(&mut self.endings_judged, phase.endings.len())..];
-        // Detecting bodies have frames and addresses of their own: what they come to under `fifo` too is no schedule's doing.
-        let anyway = phase.ordinary.as_ref().map(|ending| &ending.outcome);
-        let schedules =
-            |ending: &&Ending| anyway.is_none_or(|end| *end == Outcome::Deadlock || !end.alike(&ending.outcome));
-        for ending in new.iter().filter(schedules) {
-            let Some(harm) = self.baseline.harm(&ending.outcome) else {
-                continue;
-            };
-            let end = BadEnd::of(&ending.run);
-            if self.stop() || found.iter().any(|b| b.end().same(&end)) {
-                continue;
-            }
-            match judge.as_freed_use(&ending.portable, &harm) {
-                Ok(Some(bad)) => {
-                    if !bad.is_among(&found) {
-                        found.push(bad);
-                    }
-                    continue;
-                }
-                Ok(None) => {}
-                Err(error) => self.trouble = self.trouble.take().or(Some(Trouble::of(error))),
-            }
-            if let Ok(Some(shown)) = judge.happened(&ending.plan, &ending.run) {
-                found.push(BadRun {
-                    outcome: ending.outcome.clone(),
-                    harm,
-                    shown,
-                    met: false,
-                });
-            }
-        }
-        self.found_ends(&found, phase);
-        self.failures_found = found;
-    }
-
-    /// The misuses of synchronisation that all runs so far showed, each repeated.
-    fn judge_misuses(&mut self) -> Vec<SeenMisuse> {
-        let judge = self.judge;
-        let stage = self.stage;
-        judge.misuses(&|| stage.stopped()).unwrap_or_else(|error| {
-            self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
-            Vec::new()
-        })
-    }
-
-    /// Repeats the runs of those uses of freed blocks in ordinary runs that have no entry yet.
-    fn judge_ordinary_uses(&mut self, judged: &mut Vec<Option<BadRun>>) {
-        for seen in self.stage.freed_uses.told().iter().skip(judged.len()) {
-            if self.stop() || self.options.extent == Extent::Detect {
-                return;
-            }
-            judged.push(self.judge.ordinary_use(seen).unwrap_or_else(|error| {
-                self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
-                None
-            }));
-        }
     }
 
     /// How many undirected runs are wanted at most, if so many are usual.

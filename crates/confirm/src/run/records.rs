@@ -103,6 +103,8 @@ pub struct Records {
     pub suspicions: Vec<Vec<u64>>,
     /// Whether `pairs` are those of the beginning of the run only.
     pub sampled: bool,
+    /// See [`Record::FreedTwice`].
+    pub freed_twice: bool,
     /// The recorded schedules of all processes, each in order.
     pub switches: Vec<Switch>,
     /// Where a replay could not be followed.
@@ -241,6 +243,7 @@ impl Records {
             Record::Search(record) => self.searches.push(Of { process, record }),
             Record::HandOffs(record) => self.hand_offs.push(Of { process, record }),
             Record::Suspicions(record) => self.suspicions.push(record),
+            Record::FreedTwice => self.freed_twice = true,
             Record::Sampled => self.sampled = true,
             Record::Busy(busy) => self.busy.extend(busy),
             Record::Diverged { step, wanted } => {

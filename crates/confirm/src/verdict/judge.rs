@@ -366,6 +366,11 @@ impl Judge<'_> {
         ) {
             return Ok(None);
         }
+        self.freed_use_under(plan)
+    }
+
+    /// The use of a freed block in a run that has the schedule of this plan and keeps freed blocks.
+    pub fn freed_use_under(&self, plan: &Plan) -> Result<Option<BadRun>, RunError> {
         let Scheduling {
             policy,
             quantum,

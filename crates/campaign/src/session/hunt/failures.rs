@@ -1,0 +1,80 @@
+//! The failures, misuses and uses of freed blocks that a hunt's runs showed without being directed at them.
+
+use super::{Extent, Work};
+use crate::predict::phase_one::{Ending, PhaseOne};
+use deadheat_confirm::candidate::BadRun;
+use deadheat_confirm::misuse::SeenMisuse;
+use deadheat_confirm::{BadEnd, Outcome};
+use deadheat_report::Trouble;
+
+impl Work<'_> {
+    /// Repeats the failures of the search's runs that are new.
+    pub(super) fn judge_failures(&mut self, phase: &PhaseOne) {
+        let judge = self.judge;
+        let mut found = std::mem::take(&mut self.failures_found);
+        let new = &phase.endings[std::mem::replace(&mut self.endings_judged, phase.endings.len())..];
+        let judged = std::mem::replace(&mut self.double_frees_judged, phase.double_frees.len());
+        for plan in &phase.double_frees[judged..] {
+            match judge.freed_use_under(plan) {
+                Ok(bad) => found.extend(bad.filter(|bad| !bad.is_among(&found))),
+                Err(error) => self.trouble = self.trouble.take().or(Some(Trouble::of(error))),
+            }
+        }
+        // Detecting bodies have frames and addresses of their own: what they come to under `fifo` too is no schedule's doing.
+        let anyway = phase.ordinary.as_ref().map(|ending| &ending.outcome);
+        let schedules =
+            |ending: &&Ending| anyway.is_none_or(|end| *end == Outcome::Deadlock || !end.alike(&ending.outcome));
+        for ending in new.iter().filter(schedules) {
+            let Some(harm) = self.baseline.harm(&ending.outcome) else {
+                continue;
+            };
+            let end = BadEnd::of(&ending.run);
+            if self.stop() || found.iter().any(|b| b.end().same(&end)) {
+                continue;
+            }
+            match judge.as_freed_use(&ending.portable, &harm) {
+                Ok(Some(bad)) => {
+                    if !bad.is_among(&found) {
+                        found.push(bad);
+                    }
+                    continue;
+                }
+                Ok(None) => {}
+                Err(error) => self.trouble = self.trouble.take().or(Some(Trouble::of(error))),
+            }
+            if let Ok(Some(shown)) = judge.happened(&ending.plan, &ending.run) {
+                found.push(BadRun {
+                    outcome: ending.outcome.clone(),
+                    harm,
+                    shown,
+                    met: false,
+                });
+            }
+        }
+        self.found_ends(&found, phase);
+        self.failures_found = found;
+    }
+
+    /// The misuses of synchronisation that all runs so far showed, each repeated.
+    pub(super) fn judge_misuses(&mut self) -> Vec<SeenMisuse> {
+        let judge = self.judge;
+        let stage = self.stage;
+        judge.misuses(&|| stage.stopped()).unwrap_or_else(|error| {
+            self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
+            Vec::new()
+        })
+    }
+
+    /// Repeats the runs of those uses of freed blocks in ordinary runs that have no entry yet.
+    pub(super) fn judge_ordinary_uses(&mut self, judged: &mut Vec<Option<BadRun>>) {
+        for seen in self.stage.freed_uses.told().iter().skip(judged.len()) {
+            if self.stop() || self.options.extent == Extent::Detect {
+                return;
+            }
+            judged.push(self.judge.ordinary_use(seen).unwrap_or_else(|error| {
+                self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
+                None
+            }));
+        }
+    }
+}
