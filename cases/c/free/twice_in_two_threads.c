@@ -1,4 +1,4 @@
-//@ expect: order
+//@ expect: atomicity
 // Both threads free the block if one's two steps fall around the other's. Atomics order the frees, so they are no race.
 #include <pthread.h>
 #include <stdatomic.h>

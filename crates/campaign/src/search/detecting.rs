@@ -102,7 +102,8 @@ impl Detecting {
 
     /// The schedules within which a run may test a single edge or pair.
     fn single(&self) -> u32 {
-        let affordable = self.effort_at(self.price.0).search_runs();
+        let few_edges = self.is_short() && self.schedules.has_full_stacks();
+        let affordable = self.effort_at(self.price.0).search_runs(few_edges);
         affordable.min(self.bounds.optional_runs.saturating_add(FIXED))
     }
 

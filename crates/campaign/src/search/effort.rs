@@ -43,8 +43,9 @@ impl Effort {
     }
 
     /// The schedules of the search up to which it goes beyond what a verdict needs.
-    pub fn search_runs(self) -> u32 {
-        (2 * self.runs()).min(MAX_RUNS)
+    /// With `few_edges` it can visit a good part of all orders, and gets twice as many.
+    pub fn search_runs(self, few_edges: bool) -> u32 {
+        (if few_edges { 4 } else { 2 } * self.runs()).min(2 * MAX_RUNS)
     }
 
     /// `wanted` runs, or as many as a step may have. The shortest programs get all.
@@ -70,7 +71,7 @@ impl Effort {
     /// Tries after which a proven race gets no more. They only look for failures.
     pub fn tries_if_proven(self) -> u32 {
         match self {
-            Effort::Limited(runs) => (runs / 2).max(MIN_TRIES),
+            Effort::Limited(runs) => (runs / 8).max(MIN_TRIES),
             Effort::Full => u32::MAX,
         }
     }

@@ -25,7 +25,7 @@ const MAX_SWITCHES: u64 = 4000;
 /// there are too many edges to test, the search starts again with the next smaller number.
 const FRAMES: [u8; 5] = [8, 4, 3, 2, 1];
 /// Edges are too many beyond this multiple of the runs that may test a single one, and beyond [`MIN_EDGE_LIMIT`].
-const EDGES_PER_SINGLE_RUN: usize = 2;
+const EDGES_PER_SINGLE_RUN: usize = 1;
 const MIN_EDGE_LIMIT: usize = 128;
 const MAX_EDGE_LIMIT: usize = 256;
 /// Random schedules switch with these multiples of the requested probability in turn, in tenths.
@@ -101,6 +101,11 @@ impl Schedules {
     /// The number of schedules made so far.
     pub fn made(&self) -> u32 {
         self.made
+    }
+
+    /// Whether the edges are few enough to be told apart by all their frames.
+    pub fn has_full_stacks(&self) -> bool {
+        self.reversals.frames == FRAMES[0]
     }
 
     /// Whether fixed schedules or tests are left. Only the first `single` schedules may test a single edge or pair.

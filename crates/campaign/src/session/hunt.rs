@@ -440,14 +440,10 @@ impl<'a> Work<'a> {
         let until = budget.map(|b| self.begun + (b - kept(b)));
         let stage = self.stage;
         let stop = || stage.stopped() || until.is_some_and(|until| Instant::now() >= until);
-        let proven = cases
-            .iter()
-            .zip(&trials.order.objects)
-            .filter(|(case, _)| case.shown.is_some());
-        let racy_objects = proven.map(|(_, object)| object).collect::<HashSet<_>>().len() as u32;
+        let races = cases.iter().filter(|case| case.shown.is_some()).count() as u32;
         let allowed = Allowed {
             undirected: self.walks(exploration::runs(&self.baseline.run.records, budget)),
-            at_accesses: self.walks(effort.runs_per_object().saturating_mul(racy_objects)),
+            at_accesses: self.walks(effort.runs_per_object().saturating_mul(races)),
             effort,
         };
         match exploration::explore(
