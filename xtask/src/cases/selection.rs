@@ -50,7 +50,7 @@ pub struct Job<'a> {
 
 /// Most undirected runs of a hunt whose directed runs show what is expected. The time that such a run may take says
 /// nothing here: the budget of all cases is long, and who gives much of it wants as many runs as there is time for.
-const WALKS: u32 = 40;
+const WALKS: u32 = 20;
 
 impl Job<'_> {
     /// What tells it apart from other jobs of its case: `O1`, `O1-gcc`.

@@ -123,6 +123,17 @@ impl Schedules {
             3 => (Base::Abreast, Test::default()),
             _ => self.next_test(single).unwrap_or_else(|| self.next_random()),
         };
+        self.schedule(number, base, test)
+    }
+
+    /// A random schedule, whatever tests are left.
+    pub fn random(&mut self) -> Schedule {
+        let (base, test) = self.next_random();
+        self.made += 1;
+        self.schedule(self.made, base, test)
+    }
+
+    fn schedule(&mut self, number: u32, base: Base, test: Test) -> Schedule {
         let short_slice = (self.policies.steps / MAX_SWITCHES).max(SHORT_SLICE);
         Schedule {
             base,

@@ -28,7 +28,15 @@ impl Explorer<'_> {
             } else {
                 BATCH.min(runs - schedules.made())
             };
-            let batch: Vec<Schedule> = (0..size).map(|_| schedules.next(runs)).collect();
+            // What racing threads do depends on values that no edge shows, so half of the schedules are random.
+            let next = |n: u32| {
+                if n % 2 == 1 {
+                    schedules.random()
+                } else {
+                    schedules.next(runs)
+                }
+            };
+            let batch: Vec<Schedule> = (0..size).map(next).collect();
             let mut walks: Vec<Walk> = batch.iter().map(|schedule| Walk::new(schedule.apply(&plan))).collect();
             self.run_all(&mut walks)?;
             for (schedule, walk) in batch.iter().zip(&walks) {
