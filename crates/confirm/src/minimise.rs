@@ -44,6 +44,9 @@ const SHORTCUTS: usize = 4;
 /// Decisive switches that are looked for one by one, before parts of all are left out.
 const DECISIVE: usize = 8;
 
+/// Switches that are left out, one per run, to find one that the failure needs.
+const MAX_LEFT_OUT: usize = 64;
+
 /// What a run must show.
 #[derive(Clone, Debug)]
 pub enum Showing {
@@ -421,7 +424,10 @@ impl Minimiser<'_> {
         minimal: &mut Minimal,
     ) -> Result<(), RunError> {
         let mut clean = 0;
-        for (n, needed) in kept.iter().enumerate().rev() {
+        for (n, needed) in kept.iter().enumerate().rev().take(MAX_LEFT_OUT) {
+            if (self.stop)() {
+                break;
+            }
             let without = [&kept[..n], &kept[n + 1..]].concat();
             let other = self.stage.run(&with(&attempts.plan, &without))?;
             let Some(outcome) = self.clean(&other) else { continue };
@@ -432,7 +438,7 @@ impl Minimiser<'_> {
                 minimal.story = story;
             }
             clean += 1;
-            if minimal.story.is_unserialisable() || clean == DECISIVE || (self.stop)() {
+            if minimal.story.is_unserialisable() || clean == DECISIVE {
                 break;
             }
         }
