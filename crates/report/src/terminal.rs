@@ -131,7 +131,9 @@ fn write_summary(out: &mut String, report: &Report, shown: &[&Finding], options:
         write!(out, ", {} suppressed", s.suppressed)?;
     }
     out.push('\n');
-    if let Some(why) = &s.stopped {
+    if let (Some(why), true) = (&s.stopped, s.complete) {
+        writeln!(out, "{why}; only steps that the verdict does not need were cut")?;
+    } else if let Some(why) = &s.stopped {
         let untried = match s.untried {
             0 => String::new(),
             n => format!(", {n} were not tried"),

@@ -96,7 +96,8 @@ fn left(remaining: &[Remaining]) -> String {
         Remaining::UntestedEdges { count: n } => format!("{} not tested", count(n.into(), "edge")),
         Remaining::StoppedRuns { count: n } => format!("{} stopped by a limit", count(n.into(), "run")),
         Remaining::NotQuiet { quiet } => {
-            format!("only {quiet} of {QUIET_SCHEDULES} schedules in a row with nothing new")
+            let missing = QUIET_SCHEDULES.saturating_sub(quiet).max(1);
+            format!("at least {}", count(missing.into(), "more schedule"))
         }
         Remaining::InputsNotHunted { count: n } => format!("{} not hunted", count(n.into(), "input")),
         Remaining::UnexploredBranches { count: n } => format!("{} not tried", count(n.into(), "branch flip")),

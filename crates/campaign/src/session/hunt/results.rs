@@ -366,7 +366,8 @@ impl Work<'_> {
         let reasons = [
             (untried > 0, Remaining::UntriedCandidates { count: untried }),
             (
-                stats.inconclusive > 0,
+                // An interrupt stops the runs under way too; a higher limit would not help them.
+                stats.inconclusive > 0 && !self.interrupted(),
                 Remaining::StoppedRuns {
                     count: stats.inconclusive,
                 },
