@@ -100,6 +100,12 @@ impl Detecting {
         self.effort_at(self.price.0).runs() >= SHORT
     }
 
+    /// Whether directed runs are cheap enough to come between the first schedules. They run without detection, which
+    /// can cost several times as much in a program with many threads.
+    pub fn affords_early_runs(&self) -> bool {
+        self.is_short() || self.effort().runs() >= SHORT / 2
+    }
+
     /// The schedules within which a run may test a single edge or pair.
     fn single(&self) -> u32 {
         let few_edges = self.is_short() && self.schedules.has_full_stacks();

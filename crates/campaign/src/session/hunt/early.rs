@@ -52,7 +52,8 @@ impl Work<'_> {
     pub(super) fn try_early(&mut self, phase: &PhaseOne) {
         let found = std::mem::replace(&mut self.early.found, phase.candidates.len());
         let begins = phase.schedules <= LOOKS;
-        if !self.search.is_short() || !begins && (found == phase.candidates.len() || self.first_failure().is_some()) {
+        let is_over = !begins && (found == phase.candidates.len() || self.first_failure().is_some());
+        if is_over || !self.search.affords_early_runs() {
             return;
         }
         // Of what an earlier hunt laid to a pair other runs would tell once more.

@@ -88,7 +88,7 @@ impl Work<'_> {
         }
         // A short program's failure mostly shows in its first directed runs, so those come before the proofs.
         let fails_fast = self.options.is_enough(Verdict::Real);
-        let proves_first = fails_fast || !self.search.is_short() || phase.schedules > FIXED / 2;
+        let proves_first = fails_fast || !self.search.affords_early_runs() || phase.schedules > FIXED / 2;
         if proves_first {
             self.prove_new(phase, fails_fast)?;
         }
