@@ -38,7 +38,7 @@ pub(super) struct Queue {
 }
 
 impl Explorer<'_> {
-    /// Stores the exploration, and fixes the list of inputs that are still to be hunted with.
+    /// Stores the exploration and decides which inputs still need a hunt.
     fn end_exploration(&mut self) -> Result<(), HuntError> {
         if std::mem::replace(&mut self.queue.is_explored, true) {
             return Ok(());
