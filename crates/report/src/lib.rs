@@ -4,6 +4,7 @@
 //! - [`notice`], [`stop`], [`completeness`], [`verdict`]: what limits a result, why work ended, what is left of a hunt;
 //! - [`symbol`]: addresses to functions, lines and variables, from ELF and DWARF;
 //! - [`suppression`]: what a user does not want to hear of, in ThreadSanitizer's format;
+//! - [`text_file`]: the reader for files that users write;
 //! - [`interval`]: how probable it is that a run shows a finding;
 //! - [`table`]: many programs, a line each;
 //! - [`coverage`]: which ways a program's branches went;
@@ -38,6 +39,7 @@ pub mod suppression;
 pub mod symbol;
 pub mod table;
 pub mod terminal;
+pub mod text_file;
 pub mod verdict;
 pub mod words;
 

@@ -1,0 +1,245 @@
+//! The reader for text files that users write: suppressions, input lists, TOML and JSON.
+//!
+//! A file gives the same text however an editor saved it. Byte order marks are dropped, UTF-16 and UTF-32 are decoded,
+//! and CRLF and CR become LF, so line numbers match the editor's. Legacy code pages are not guessed: bytes that are not
+//! UTF-8 are an error, except in a line that starts with `#`. No more than the size limit is ever read.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+/// One mebibyte, the unit of size limits.
+pub const MIB: u64 = 1 << 20;
+/// The size limit for files that are written by hand or by a script: lists, suppressions, configuration.
+pub const LIST_LIMIT: u64 = 16 * MIB;
+/// The size limit for JSON reports.
+pub const REPORT_LIMIT: u64 = 128 * MIB;
+
+const BYTE_ORDER_MARK: char = '\u{feff}';
+/// Ctrl-Z, which `copy` on Windows appends to a file.
+const DOS_END_OF_FILE: char = '\u{1a}';
+
+/// Why a text file cannot be used. The message names the file.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {problem}", path.display())]
+pub struct TextFileError {
+    /// The file, as the user named it.
+    pub path: PathBuf,
+    /// What is wrong with it.
+    pub problem: Problem,
+}
+
+/// What is wrong with a text file.
+#[derive(Debug, thiserror::Error)]
+pub enum Problem {
+    /// It cannot be opened or read.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// It is larger than the limit.
+    #[error("the file is larger than the limit of {} MiB. Check that it is the right file, or split it", limit / MIB)]
+    TooLarge {
+        /// The limit in bytes.
+        limit: u64,
+    },
+    /// It contains NUL characters.
+    #[error("this is not a text file (line {line} contains a NUL byte). Check the path, or save it as plain text")]
+    Binary {
+        /// The first line with one, from 1.
+        line: usize,
+    },
+    /// It is not valid in its encoding.
+    #[error("line {line} is not valid {encoding}. Save the file as UTF-8")]
+    Encoding {
+        /// The first invalid line, from 1.
+        line: usize,
+        /// The encoding that the file was read in.
+        encoding: &'static str,
+    },
+}
+
+/// Reads a file of at most `limit` bytes as text with LF line endings. Pipes and devices work too.
+pub fn read(path: &Path, limit: u64) -> Result<String, TextFileError> {
+    limited(path, limit).and_then(decode).map_err(|problem| TextFileError {
+        path: path.into(),
+        problem,
+    })
+}
+
+/// Reads a file of at most `limit` bytes without decoding it.
+pub fn read_bytes(path: &Path, limit: u64) -> Result<Vec<u8>, TextFileError> {
+    limited(path, limit).map_err(|problem| TextFileError {
+        path: path.into(),
+        problem,
+    })
+}
+
+fn limited(path: &Path, limit: u64) -> Result<Vec<u8>, Problem> {
+    let file = File::open(path)?;
+    let length = file.metadata()?.len();
+    if length > limit {
+        return Err(Problem::TooLarge { limit });
+    }
+    let mut bytes = Vec::with_capacity(length as usize);
+    file.take(limit.saturating_add(1)).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > limit {
+        return Err(Problem::TooLarge { limit });
+    }
+    Ok(bytes)
+}
+
+/// Decodes the contents of a text file as [`read`] does.
+pub fn decode(bytes: Vec<u8>) -> Result<String, Problem> {
+    // Without a byte order mark, UTF-16 shows in the NUL half of its first characters, which are ASCII in all our formats.
+    let text = match bytes[..] {
+        [0xff, 0xfe, 0, 0, ..] => utf32(&bytes, u32::from_le_bytes)?,
+        [0, 0, 0xfe, 0xff, ..] => utf32(&bytes, u32::from_be_bytes)?,
+        [0xff, 0xfe, ..] | [1..0x80, 0] | [1..0x80, 0, 1..=0xff, _, ..] => utf16(&bytes, u16::from_le_bytes)?,
+        [0xfe, 0xff, ..] | [0, 1..0x80] | [0, 1..0x80, _, 1..=0xff, ..] => utf16(&bytes, u16::from_be_bytes)?,
+        _ => utf8(bytes)?,
+    };
+    let mut text = normalised(text);
+    if let Some(at) = text.find('\0') {
+        return Err(Problem::Binary {
+            line: next_line(&text[..at]),
+        });
+    }
+    text.truncate(text.trim_end_matches(DOS_END_OF_FILE).len());
+    Ok(text)
+}
+
+/// Makes line endings LF, and drops the byte order mark from the start of each line: `cat` leaves one per joined file.
+fn normalised(mut text: String) -> String {
+    if text.contains('\r') {
+        text = text.replace("\r\n", "\n").replace('\r', "\n");
+    }
+    if text.contains(BYTE_ORDER_MARK) {
+        let lines = text.split_inclusive('\n');
+        text = lines.map(|line| line.trim_start_matches(BYTE_ORDER_MARK)).collect();
+    }
+    text
+}
+
+/// The number of the line that the character after `before` is in.
+fn next_line(before: &str) -> usize {
+    1 + before.matches(['\n', '\r']).count() - before.matches("\r\n").count()
+}
+
+fn utf8(bytes: Vec<u8>) -> Result<String, Problem> {
+    let bytes = match String::from_utf8(bytes) {
+        Ok(text) => return Ok(text),
+        Err(error) => error.into_bytes(),
+    };
+    let mut text = String::new();
+    for line in bytes.split_inclusive(|byte| matches!(byte, b'\n' | b'\r')) {
+        let lossy = String::from_utf8_lossy(line);
+        let is_comment = lossy.trim_start_matches(BYTE_ORDER_MARK).trim_start().starts_with('#');
+        if !is_comment && str::from_utf8(line).is_err() {
+            let line = next_line(&text);
+            return Err(match bytes.iter().position(|byte| *byte == 0) {
+                Some(at) => Problem::Binary {
+                    line: next_line(&String::from_utf8_lossy(&bytes[..at])),
+                },
+                None => Problem::Encoding {
+                    line,
+                    encoding: "UTF-8",
+                },
+            });
+        }
+        text.push_str(&lossy);
+    }
+    Ok(text)
+}
+
+fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Problem> {
+    let (units, rest) = bytes.as_chunks();
+    let characters = char::decode_utf16(units.iter().copied().map(unit)).map(Result::ok);
+    collect(characters, rest, "UTF-16")
+}
+
+fn utf32(bytes: &[u8], unit: fn([u8; 4]) -> u32) -> Result<String, Problem> {
+    let (units, rest) = bytes.as_chunks();
+    collect(units.iter().copied().map(unit).map(char::from_u32), rest, "UTF-32")
+}
+
+/// Joins decoded characters. `None` is an invalid one, and `rest` holds the bytes of a truncated last one.
+fn collect(
+    characters: impl Iterator<Item = Option<char>>,
+    rest: &[u8],
+    encoding: &'static str,
+) -> Result<String, Problem> {
+    let mut text = String::new();
+    for character in characters.chain(rest.first().map(|_| None)) {
+        match character {
+            Some(character) => text.push(character),
+            None => {
+                let line = next_line(&text);
+                return Err(Problem::Encoding { line, encoding });
+            }
+        }
+    }
+    Ok(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CLEAN: &str = "# caf\u{e9} \u{1f980}\nrace:a\n\nrace:b\n";
+
+    fn encodings(text: &str) -> Vec<Vec<u8>> {
+        let marked = format!("{BYTE_ORDER_MARK}{text}");
+        let mut all = Vec::new();
+        for text in [text, &marked] {
+            all.push(text.as_bytes().to_vec());
+            all.push(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
+            all.push(text.encode_utf16().flat_map(u16::to_be_bytes).collect());
+        }
+        all.push(marked.chars().flat_map(|c| u32::from(c).to_le_bytes()).collect());
+        all.push(marked.chars().flat_map(|c| u32::from(c).to_be_bytes()).collect());
+        all
+    }
+
+    fn message(bytes: &[u8]) -> String {
+        decode(bytes.to_vec()).unwrap_err().to_string()
+    }
+
+    #[test]
+    fn every_encoding_and_line_ending_gives_the_clean_text() {
+        for ending in ["\n", "\r\n", "\r"] {
+            for bytes in encodings(&CLEAN.replace('\n', ending)) {
+                assert_eq!(decode(bytes.clone()).unwrap(), CLEAN, "{bytes:x?}");
+            }
+        }
+    }
+
+    #[test]
+    fn joined_files_lose_their_marks() {
+        assert_eq!(decode("\u{feff}a\r\n\u{feff}b\r\n\u{1a}".into()).unwrap(), "a\nb\n");
+    }
+
+    #[test]
+    fn a_legacy_code_page_is_accepted_only_in_comments() {
+        assert_eq!(decode(b" # caf\xe9\ra\r".into()).unwrap(), " # caf\u{fffd}\na\n");
+        assert!(message(b"a\r\nb\r\ncaf\xe9").starts_with("line 3 is not valid UTF-8"));
+    }
+
+    #[test]
+    fn damaged_and_binary_files_are_refused() {
+        assert!(message(b"\xff\xfea\0\n\0b").starts_with("line 2 is not valid UTF-16"));
+        assert!(message(b"\xff\xfe\0\xd8a\0").starts_with("line 1 is not valid UTF-16"));
+        for binary in [&b"\x7fELF\x02\x01\x01\0"[..], b"\x1f\x8b\x08\0", b"\0\0\0\0"] {
+            assert!(message(binary).starts_with("this is not a text file"));
+        }
+    }
+
+    #[test]
+    fn an_endless_file_is_refused_at_the_limit() {
+        let error = read(Path::new("/dev/zero"), MIB).unwrap_err();
+        assert!(matches!(error.problem, Problem::TooLarge { limit: MIB }));
+        assert!(
+            error
+                .to_string()
+                .starts_with("/dev/zero: the file is larger than the limit of 1 MiB")
+        );
+    }
+}
