@@ -198,6 +198,7 @@ impl<'a> Session<'a> {
         }
         let mut report = Report {
             version: finding::VERSION,
+            tests: Vec::new(),
             program,
             findings,
             stats: totals.stats,

@@ -79,6 +79,16 @@ pub enum Remaining {
     FailFast,
     /// An error ended the hunt or a part of it.
     Error,
+    /// Tests that fail without any change to their schedule.
+    FailingTests {
+        /// How many.
+        count: u32,
+    },
+    /// Tests whose executable is missing or was not built with deadheat.
+    UninstrumentedTests {
+        /// How many.
+        count: u32,
+    },
 }
 
 impl Remaining {
@@ -92,6 +102,8 @@ impl Remaining {
             | (Some(UntestedEdges { count }), UntestedEdges { count: more })
             | (Some(StoppedRuns { count }), StoppedRuns { count: more })
             | (Some(InputsNotHunted { count }), InputsNotHunted { count: more })
+            | (Some(FailingTests { count }), FailingTests { count: more })
+            | (Some(UninstrumentedTests { count }), UninstrumentedTests { count: more })
             | (Some(UnexploredBranches { count }), UnexploredBranches { count: more }) => {
                 *count = count.saturating_add(more);
             }

@@ -12,6 +12,7 @@ use crate::interval::Interval;
 use crate::notice::Notice;
 use crate::schema;
 use crate::stop::Stop;
+use crate::test_result::TestResult;
 
 /// Version of the JSON format.
 pub const VERSION: u32 = 1;
@@ -30,6 +31,9 @@ pub struct Report {
     /// What limits these results.
     #[schemars(with = "Vec<String>")]
     pub notices: Vec<Notice>,
+    /// The tests, in the report of a suite.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tests: Vec<TestResult>,
 }
 
 /// What was run.
@@ -91,6 +95,9 @@ pub struct Finding {
     /// Further inputs under which its statements are suspicious, of those that were looked at: names in the store.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub inputs: Vec<String>,
+    /// Names of the tests that show it, in the report of a suite.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tests: Vec<String>,
     /// Runs that were made for it, some of which hold nobody back.
     pub tries: u32,
     /// Those of them that showed it.

@@ -50,6 +50,8 @@ pub struct Options {
     pub unstored: bool,
     /// What an exploration covered; for the page.
     pub coverage: Option<Coverage>,
+    /// Each test's line was printed when the test finished, so only those that need attention are repeated.
+    pub tests_printed: bool,
 }
 
 /// Writes the report in a format. Text has colours as ANSI sequences; strip them where there is no terminal.

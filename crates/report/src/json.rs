@@ -26,6 +26,7 @@ pub(crate) fn write(report: &Report, to: &mut dyn Write) -> io::Result<()> {
         stats: report.stats.clone(),
         notices: report.notices.clone(),
         version: report.version,
+        tests: report.tests.clone(),
     };
     let around = serde_json::to_string_pretty(&around)? + "\n";
     let place = "\n  \"findings\": [";

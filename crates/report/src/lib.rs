@@ -6,6 +6,7 @@
 //! - [`suppression`]: what a user does not want to hear of, in ThreadSanitizer's format;
 //! - [`text_file`]: the reader for files that users write;
 //! - [`interval`]: how probable it is that a run shows a finding;
+//! - [`test_result`]: the result of each test of a suite;
 //! - [`table`]: many programs, a line each;
 //! - [`coverage`]: which ways a program's branches went;
 //! - [`terminal`], [`sarif`], [`junit`], [`html`], [`format`]: the same report for different readers.
@@ -39,6 +40,7 @@ pub mod suppression;
 pub mod symbol;
 pub mod table;
 pub mod terminal;
+pub mod test_result;
 pub mod text_file;
 pub mod verdict;
 pub mod words;

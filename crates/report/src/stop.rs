@@ -28,6 +28,16 @@ pub enum Trouble {
     },
     /// The hunt failed to start for every input.
     NoInputHunted,
+    /// A suite has no tests.
+    EmptySuite,
+    /// The filters match none of this many tests.
+    NoTestSelected(usize),
+    /// Every selected test was skipped.
+    AllTestsSkipped,
+    /// No selected test has an executable that was built with deadheat.
+    NoInstrumentedTest,
+    /// This many tests had an error, or too little time for one run with detection.
+    TestsNotExamined(usize),
 }
 
 impl Trouble {
@@ -57,6 +67,18 @@ impl fmt::Display for Trouble {
                 "the ordinary runs end badly ({detail}), and no time was left to look into it"
             ),
             Trouble::NoInputHunted => f.write_str("no input could be looked at"),
+            Trouble::EmptySuite => f.write_str("the suite has no tests; check that tests are enabled and built"),
+            Trouble::NoTestSelected(all) => write!(f, "no test matches the filter (the suite has {all})"),
+            Trouble::AllTestsSkipped => f.write_str("every selected test was skipped, so nothing was tested"),
+            Trouble::NoInstrumentedTest => f.write_str(
+                "the tests were not built with deadheat, so nothing was tested. Configure a new build directory with \
+                 CC=deadheat-cc CXX=deadheat-c++ and build it",
+            ),
+            Trouble::TestsNotExamined(tests) => write!(
+                f,
+                "{} got no detection, because of an error or lack of time; the report gives the reasons",
+                count(*tests as u64, "test")
+            ),
         }
     }
 }

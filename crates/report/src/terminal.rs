@@ -86,6 +86,7 @@ fn write_summary(out: &mut String, report: &Report, shown: &[&Finding], options:
         }
         out.push('\n');
     }
+    out.push_str(&crate::test_result::summary(&report.tests, !options.tests_printed));
     let (harmful, real) = (report.count(Verdict::Harmful), report.count(Verdict::Real));
     let suspected = report.findings.len() - real;
     let told = match (real, harmful) {
@@ -267,6 +268,10 @@ fn write_finding(out: &mut String, f: &Finding, sources: &mut Sources) -> std::f
 /// How sure it is and how it is seen again; and what else is likely to have its cause.
 pub fn again(group: &[&Finding], options: &Options) -> String {
     let mut out = String::new();
+    let tests: BTreeSet<&str> = group.iter().flat_map(|f| &f.tests).map(String::as_str).collect();
+    if !tests.is_empty() {
+        out += &format!("  {}\n", crate::test_result::named_by_finding(&Vec::from_iter(tests)));
+    }
     let _ = write_again(&mut out, group[0], options).and_then(|()| siblings(&mut out, group));
     out
 }

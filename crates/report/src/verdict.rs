@@ -88,7 +88,7 @@ fn coverage(stats: &Stats) -> String {
     parts.join(", ")
 }
 
-fn left(remaining: &[Remaining]) -> String {
+pub(crate) fn left(remaining: &[Remaining]) -> String {
     let describe = |reason: &Remaining| match *reason {
         Remaining::UntriedCandidates { count: n } => {
             format!("{} without all directed tries", count(n.into(), "candidate"))
@@ -105,6 +105,8 @@ fn left(remaining: &[Remaining]) -> String {
         Remaining::Interrupted => "what the interrupt cut off".into(),
         Remaining::FailFast => "what --fail-fast cut off".into(),
         Remaining::Error => "what an error cut off".into(),
+        Remaining::FailingTests { count: n } => count(n.into(), "failing test"),
+        Remaining::UninstrumentedTests { count: n } => count(n.into(), "uninstrumented test"),
     };
     remaining.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
@@ -114,6 +116,8 @@ fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
     match reason {
         Remaining::DetectionLimit => "use a smaller input (the notes name the limit)",
         Remaining::Error => "correct the error",
+        Remaining::FailingTests { .. } => "fix the failing tests, or skip them in deadheat.toml",
+        Remaining::UninstrumentedTests { .. } => "build those tests with deadheat, or skip them in deadheat.toml",
         // Whatever else is left then may well be a consequence.
         _ if has(Remaining::Interrupted) => "run the command again",
         _ if has(Remaining::FailFast) => "hunt without --fail-fast",

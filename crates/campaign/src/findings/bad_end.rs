@@ -233,6 +233,7 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         }),
         input: None,
         inputs: Vec::new(),
+        tests: Vec::new(),
         tries: 0,
         hits: 0,
         directed_tries: 0,

@@ -51,6 +51,7 @@ impl Names<'_> {
             harm: None,
             input: None,
             inputs: Vec::new(),
+            tests: Vec::new(),
             tries: 0,
             hits: 0,
             directed_tries: 0,

@@ -42,6 +42,7 @@ impl Names<'_> {
             varies: case.shown.as_ref().is_some_and(|s| s.varies),
             reasons: Vec::new(),
             hand_off: None,
+            tests: Vec::new(),
             fingerprint: candidate.fingerprint(),
         };
         match &case.shown {

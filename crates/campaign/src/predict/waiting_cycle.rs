@@ -211,6 +211,7 @@ impl WaitingCycle {
             harm: None,
             input: None,
             inputs: Vec::new(),
+            tests: Vec::new(),
             tries: case.tries,
             hits: case.hits,
             directed_tries: 0,

@@ -136,6 +136,7 @@ fn parts(report: &Report) -> Option<Vec<Vec<u8>>> {
         stats: report.stats.clone(),
         notices: report.notices.clone(),
         version: report.version,
+        tests: Vec::new(),
     };
     let line = |findings: &[Finding]| {
         let mut line = vec![b'\n'];

@@ -77,6 +77,7 @@ pub(crate) fn analyse_with(
     rayon::spawn(move || drop(scan));
     Ok(Report {
         version: VERSION,
+        tests: Vec::new(),
         program: Program {
             file: scanned
                 .path
@@ -333,6 +334,7 @@ fn blank(kind: FindingKind, fingerprint: String) -> Finding {
         harm: None,
         input: None,
         inputs: Vec::new(),
+        tests: Vec::new(),
         tries: 0,
         hits: 0,
         directed_tries: 0,

@@ -38,6 +38,7 @@ fn finding(fingerprint: &str, verdict: Verdict) -> Finding {
         harm: None,
         input: None,
         inputs: Vec::new(),
+        tests: Vec::new(),
         tries: 1,
         hits: 1,
         directed_tries: 0,

@@ -92,7 +92,7 @@ fn options(output: &Output, store: Option<&Path>) -> format::Options {
         suspected: output.suspected,
         store: store.map(hint).unwrap_or_default(),
         unstored: store.is_none(),
-        coverage: None,
+        ..format::Options::default()
     }
 }
 

@@ -124,6 +124,7 @@ fn of(store: &Store, input: &Input) -> Result<Report, StoreError> {
     };
     let mut report = Report {
         version: VERSION,
+        tests: Vec::new(),
         program,
         findings: store.findings(input.program, input.hash())?,
         stats: Stats {

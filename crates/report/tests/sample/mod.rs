@@ -64,6 +64,7 @@ fn finding(id: &str, kind: FindingKind, verdict: Verdict) -> Finding {
         harm: None,
         input: None,
         inputs: Vec::new(),
+        tests: Vec::new(),
         tries: 20,
         hits: 0,
         directed_tries: 0,
@@ -128,6 +129,7 @@ pub fn report() -> Report {
     suspected.accesses = vec![access("first", 50, AccessKind::Free, 1)];
     let mut report = Report {
         version: VERSION,
+        tests: Vec::new(),
         program: Program {
             file: "/bank".into(),
             args: vec!["<100>".into()],

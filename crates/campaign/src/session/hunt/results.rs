@@ -142,6 +142,7 @@ impl Work<'_> {
         self.notices.extend(self.suppressed.told());
         let mut report = Report {
             version: finding::VERSION,
+            tests: Vec::new(),
             program: self.program(),
             findings,
             stats,

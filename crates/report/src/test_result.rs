@@ -1,0 +1,234 @@
+//! The result of each test of a suite: the `tests` of a JSON report, and their lines in the text report.
+
+use crate::as_text::json_as_text;
+use crate::completeness::Remaining;
+use crate::notice::Notice;
+use crate::verdict;
+use crate::words::{self, count};
+use anstyle::{AnsiColor, Style};
+use deadheat_model::Harm;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::fmt::{self, Write};
+use std::time::Duration;
+
+/// The result of one test case.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct TestResult {
+    /// Its name, unique in the report. A name that several groups have is prefixed with `GROUP::`.
+    pub name: String,
+    /// The test executable or cargo target that it belongs to.
+    pub group: String,
+    /// The executable and its arguments.
+    pub command: Vec<String>,
+    /// Its CTest labels or Meson suites.
+    pub labels: Vec<String>,
+    /// The outcome.
+    pub status: TestStatus,
+    /// Whether it started a thread.
+    pub threaded: bool,
+    /// Why it is incomplete. Empty if nothing is left to do.
+    pub remaining: Vec<Remaining>,
+    /// Why it failed, was skipped or could not be hunted.
+    #[schemars(with = "Option<String>")]
+    pub reason: Option<Reason>,
+    /// Ids of its real findings.
+    pub findings: Vec<String>,
+    /// Runs of the test.
+    pub runs: u64,
+    /// Wall-clock seconds.
+    pub seconds: f64,
+    /// Notices that concern this test only.
+    #[schemars(with = "Vec<String>")]
+    pub notices: Vec<Notice>,
+    /// The end of its output, if it fails by itself.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub output: String,
+}
+
+/// The outcome of a test.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum TestStatus {
+    /// The hunt is complete and found nothing real.
+    Clean,
+    /// It has real findings.
+    Findings,
+    /// Nothing real was found, but the hunt did not finish or could not start.
+    #[default]
+    Incomplete,
+    /// It fails without any change to its schedule.
+    FailedByItself,
+    /// It passed and started no thread.
+    SingleThreaded,
+    /// It is disabled, skips itself, or is skipped by the configuration.
+    Skipped,
+}
+
+/// Why a test failed, was skipped or could not be hunted.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Reason {
+    /// It ends with this failure.
+    Fails(Harm),
+    /// It is expected to fail, and passes.
+    UnexpectedPass,
+    /// Its output matches a pattern for failure, or none for success.
+    WrongOutput,
+    /// It exceeds its own timeout.
+    TimedOut(Duration),
+    /// Its first run was stopped after this time.
+    Stopped(Duration),
+    /// It passes in a native run and fails under deadheat's scheduler.
+    FailsUnderControl,
+    /// The build system or the test framework disables it.
+    Disabled,
+    /// It reported that it skips itself.
+    SkipsItself,
+    /// `deadheat.toml` skips it.
+    Configured,
+    /// It is an uninstrumented setup or cleanup command.
+    Fixture,
+    /// This setup test failed.
+    SetupFailed(String),
+    /// Its executable does not exist.
+    NotBuilt,
+    /// Its executable, with this name, is a script or was not built with deadheat.
+    NotInstrumented(String),
+    /// The suite ended before this test had its turn.
+    NotStarted,
+    /// The total budget left time for detection only.
+    DetectionOnly,
+    /// It was hunted outside a suite, so the store has no verdict.
+    VerdictNotStored,
+    /// The message of an error, or a reason read from JSON.
+    Text(String),
+}
+
+json_as_text!(Reason, Reason::Text);
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Reason::Fails(harm) if harm.kind == crate::HarmKind::ExitStatus => f.write_str(&harm.detail),
+            Reason::Fails(harm) => write!(f, "{}: {}", words::harm(harm.kind), harm.detail),
+            Reason::UnexpectedPass => f.write_str("it is expected to fail, but passes"),
+            Reason::WrongOutput => f.write_str("its output does not meet its pass or fail pattern"),
+            Reason::TimedOut(limit) => write!(f, "it exceeds its timeout of {limit:.1?}"),
+            Reason::Stopped(limit) => write!(
+                f,
+                "its first run was stopped after {limit:.1?}; raise --budget or --timeout"
+            ),
+            Reason::FailsUnderControl => {
+                f.write_str("it passes natively but fails under deadheat's scheduler, and no cause was found")
+            }
+            Reason::Disabled => f.write_str("disabled"),
+            Reason::SkipsItself => f.write_str("the test skips itself"),
+            Reason::Configured => f.write_str("skipped by the configuration file"),
+            Reason::Fixture => f.write_str("an uninstrumented fixture command; it is only run"),
+            Reason::SetupFailed(name) => write!(f, "its fixture setup `{name}` failed"),
+            Reason::NotBuilt => f.write_str("its executable does not exist; build it first"),
+            Reason::NotInstrumented(name) => write!(f, "`{name}` was not built with deadheat"),
+            Reason::NotStarted => f.write_str("the suite ended before this test started"),
+            Reason::DetectionOnly => f.write_str("it had detection only; raise --total-budget"),
+            Reason::VerdictNotStored => f.write_str("it was hunted outside a suite, so no verdict is stored"),
+            Reason::Text(text) => f.write_str(text),
+        }
+    }
+}
+
+impl TestStatus {
+    const ALL: [TestStatus; 6] = [
+        TestStatus::Clean,
+        TestStatus::Findings,
+        TestStatus::Incomplete,
+        TestStatus::FailedByItself,
+        TestStatus::SingleThreaded,
+        TestStatus::Skipped,
+    ];
+
+    /// Its name in text.
+    pub fn words(self) -> &'static str {
+        match self {
+            TestStatus::Clean => "clean",
+            TestStatus::Findings => "findings",
+            TestStatus::Incomplete => "incomplete",
+            TestStatus::FailedByItself => "failed by itself",
+            TestStatus::SingleThreaded => "single-threaded",
+            TestStatus::Skipped => "skipped",
+        }
+    }
+
+    fn style(self) -> Style {
+        match self {
+            TestStatus::Clean => AnsiColor::Green.on_default().bold(),
+            TestStatus::Findings | TestStatus::FailedByItself => AnsiColor::Red.on_default().bold(),
+            TestStatus::Incomplete => AnsiColor::Yellow.on_default().bold(),
+            TestStatus::SingleThreaded | TestStatus::Skipped => Style::new().dimmed(),
+        }
+    }
+
+    fn needs_attention(self) -> bool {
+        matches!(
+            self,
+            TestStatus::Findings | TestStatus::Incomplete | TestStatus::FailedByItself
+        )
+    }
+}
+
+impl TestResult {
+    /// The reason, or else what is left of its hunt.
+    pub fn explanation(&self) -> Option<String> {
+        let left = || (!self.remaining.is_empty()).then(|| format!("left: {}", verdict::left(&self.remaining)));
+        self.reason.as_ref().map(Reason::to_string).or_else(left)
+    }
+
+    /// Its line in the text report, with colours.
+    pub fn line(&self) -> String {
+        let (style, status) = (self.status.style(), self.status.words());
+        let mut line = format!("{style}{status:>16}{style:#} [{:>7.2}s] {}", self.seconds, self.name);
+        let findings = (!self.findings.is_empty()).then(|| self.findings.join(", "));
+        let details: Vec<String> = findings.into_iter().chain(self.explanation()).collect();
+        if !details.is_empty() {
+            let _ = write!(line, " ({})", details.join("; ").replace('\n', " "));
+        }
+        line
+    }
+}
+
+/// The tests of a text report and their totals. With `all` unset, only the tests that need attention get a line.
+pub fn summary(tests: &[TestResult], all: bool) -> String {
+    let mut out = String::new();
+    if tests.is_empty() {
+        return out;
+    }
+    for test in tests.iter().filter(|test| all || test.status.needs_attention()) {
+        let _ = writeln!(out, "{}", test.line());
+        if test.status.needs_attention() {
+            for notice in &test.notices {
+                let _ = writeln!(out, "{:>16} {notice}", "note:");
+            }
+            for line in test.output.lines() {
+                let _ = writeln!(out, "{:>16} {line}", "|");
+            }
+        }
+    }
+    let totals = TestStatus::ALL.into_iter().filter_map(|status| {
+        let number = tests.iter().filter(|test| test.status == status).count();
+        let with = if status == TestStatus::Findings { "with " } else { "" };
+        (number > 0).then(|| format!("{number} {with}{}", status.words()))
+    });
+    let totals = totals.collect::<Vec<_>>().join(", ");
+    let _ = writeln!(out, "{}: {totals}", count(tests.len() as u64, "test"));
+    out
+}
+
+/// The line of a finding that names its tests.
+pub fn named_by_finding(tests: &[&str]) -> String {
+    const MAX_NAMES: usize = 5;
+    let names = tests[..tests.len().min(MAX_NAMES)].join(", ");
+    match tests.len() {
+        1 => format!("in test {names}"),
+        all if all <= MAX_NAMES => format!("in tests {names}"),
+        all => format!("in tests {names} and {} more", all - MAX_NAMES),
+    }
+}
