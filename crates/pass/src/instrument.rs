@@ -221,7 +221,7 @@ fn is_x86_64_linux(module: LLVMModuleRef) -> bool {
     triple.starts_with("x86_64") && triple.contains("linux") && !triple.ends_with("x32")
 }
 
-fn source_name(module: LLVMModuleRef) -> String {
+pub fn source_name(module: LLVMModuleRef) -> String {
     let mut length = 0;
     let bytes = llvm!({
         let start = LLVMGetSourceFileName(module, &mut length);

@@ -6,7 +6,7 @@
 //! `strip` and `ld -r`; `.llvmbc` breaks archives where a linker plugin is installed.
 
 use crate::ir::llvm;
-use crate::shim;
+use crate::{mapped_name, shim};
 use deadheat_wire::object::{BITCODE, BITCODE_MAGIC};
 use llvm_sys::bit_writer::LLVMWriteBitcodeToMemoryBuffer;
 use llvm_sys::core::*;
@@ -23,6 +23,7 @@ static KEPT: Mutex<Option<HashMap<usize, Vec<u8>>>> = Mutex::new(None);
 /// `module` is a live module, owned by this thread.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn dh_keep_bitcode(module: LLVMModuleRef) {
+    mapped_name::apply(module);
     let piece = llvm!({
         let buffer = LLVMWriteBitcodeToMemoryBuffer(module);
         let bytes = std::slice::from_raw_parts(LLVMGetBufferStart(buffer).cast::<u8>(), LLVMGetBufferSize(buffer));
@@ -53,6 +54,7 @@ pub fn write(module: LLVMModuleRef) {
     head.extend((piece.len() as u64).to_le_bytes());
     head.extend(piece);
     append_unloaded(module, BITCODE, &head);
+    mapped_name::mark(module);
 }
 
 /// Puts bytes into a section that is not loaded.

@@ -29,6 +29,7 @@ mod kept_bitcode;
 mod library_calls;
 mod lock_lifetime;
 mod made_loads;
+mod mapped_name;
 mod plain_body;
 mod range_checks;
 mod read_modify_write;

@@ -31,6 +31,10 @@ pub const UNITS: &str = "dh_units";
 pub const META: &str = "dh_meta";
 /// Name of the section of kept bitcode (not loaded).
 pub const BITCODE: &str = ".dh.bc";
+/// Section that marks an object as compiled with `-ffile-prefix-map`; not loaded.
+pub const MAPPED_SECTION: &str = ".dh.mapped";
+/// Environment variable from the driver to the pass: lines of a source's name, a tab, and its mapped name.
+pub const MAPPED_NAMES_VARIABLE: &str = "DEADHEAT_MAPPED_NAMES";
 /// Name of the section of the names of all functions that the pass has looked at, each ended by NUL. It stays in
 /// relocatable objects alone: code in an object that is none of these has no sites.
 pub const SEEN: &str = ".dh.seen";

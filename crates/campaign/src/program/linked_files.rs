@@ -3,6 +3,7 @@
 //! The compiler driver puts a block of zeros into each program and library (section [`SECTION`], not loaded) and fills it
 //! when the linker has said which files it read. A file whose block is missing or was not filled may hold anything.
 
+pub use deadheat_wire::object::{MAPPED_NAMES_VARIABLE, MAPPED_SECTION};
 use std::ops::Range;
 
 /// Name of the section.

@@ -92,6 +92,10 @@ pub fn symbolic(
     let own = |r: &&LinkRecord| Path::new(&r.output).file_name() == program.file_name();
     let record = records.iter().rev().find(own).or(records.last());
     let record = record.ok_or_else(|| FlavourError::NoRecord(program.into()))?;
+    let record = &LinkRecord {
+        directory: program.with_file_name("").join(&record.directory).display().to_string(),
+        ..record.clone()
+    };
     fs::create_dir_all(&directory).map_err(file(&directory))?;
     let work = tempfile::tempdir_in(&directory).map_err(file(&directory))?;
     announce(pieces.len());

@@ -22,7 +22,7 @@ use super::link_record::LinkRecord;
 use super::linker;
 use super::log::{self, Entry};
 use super::plan::{self, Output, Plan};
-use super::{DriverError, Language, response_file};
+use super::{DriverError, Language, prefix_map, response_file};
 
 /// Bytes of arguments from which on they are handed over in a response file. The kernel takes more, but
 /// clang's own children get as much again.
@@ -86,7 +86,7 @@ pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, Dri
     let as_written = plan.changes_nothing(&line) && words.len() == arguments.len();
     let long = if as_written { None } else { shorten(&mut all) };
     let mut command = Command::new(&compiler);
-    command.args(&all);
+    command.args(&all).envs(prefix_map::for_pass(&line));
     if let Some(real) = linker {
         command.env(linker::REAL, real);
     }
@@ -140,10 +140,9 @@ fn record(line: &CommandLine, words: &[OsString], plan: &Plan, directory: &Path)
     if !linked || line.has("-###") {
         return None;
     }
-    memory_file(
-        "deadheat-link",
-        &LinkRecord::describe(line, words, directory).to_object()?,
-    )
+    let mut record = LinkRecord::describe(line, words, directory);
+    prefix_map::make_relative(&mut record);
+    memory_file("deadheat-link", &record.to_object()?)
 }
 
 /// Has clang call us in the place of the linker, where something is linked for good; returns the linker.

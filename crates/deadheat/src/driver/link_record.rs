@@ -34,7 +34,7 @@ pub const CALLS: &str = "__tsan_";
 pub struct LinkRecord {
     /// Version of this layout.
     pub version: u32,
-    /// The working directory; the paths below start there.
+    /// The working directory; the paths below start there. With a prefix map it is relative to the output's directory.
     pub directory: String,
     /// `cc` or `c++`.
     pub driver: String,

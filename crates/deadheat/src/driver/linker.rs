@@ -19,6 +19,7 @@ use super::command_line::CommandLine;
 use super::installation::{self, Parts};
 use super::invoke::{memory_file, path_of};
 use super::link_record::{self, LinkRecord};
+use super::prefix_map;
 use super::{response_file, unseen_code};
 
 /// The variable that names the linker to call.
@@ -140,7 +141,7 @@ fn note(output: &Path, files: &[PathBuf]) -> std::io::Result<()> {
     let named: Vec<String> = unseen
         .into_iter()
         .map(|name| match &record {
-            Some(record) => as_written(&name, record).unwrap_or(name),
+            Some(record) => as_written(&name, record).unwrap_or_else(|| prefix_map::as_recorded(name, record)),
             None => name,
         })
         .collect();

@@ -20,6 +20,7 @@ pub mod linker;
 mod log;
 mod option_table;
 pub mod plan;
+mod prefix_map;
 mod response_file;
 pub mod rust;
 mod sanitizers;
