@@ -41,8 +41,9 @@ pub fn parse(path: &Path) -> Result<Vec<CompileCommand>, ReadError> {
         reason,
     };
     let text = std::fs::read_to_string(path).map_err(|error| refused(error.to_string()))?;
+    let text = text.trim_start_matches('\u{feff}');
     let entries: Vec<Entry> =
-        serde_json::from_str(&text).map_err(|error| refused(format!("not a compile database: {error}")))?;
+        serde_json::from_str(text).map_err(|error| refused(format!("not a compile database: {error}")))?;
     let mut commands = Vec::new();
     for entry in entries {
         if entry

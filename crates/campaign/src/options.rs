@@ -3,7 +3,7 @@
 use crate::predict::earlier::{Earlier, HandedOn};
 use crate::program::input::Input;
 use crate::store::StoreError;
-use deadheat_confirm::{Client, Oracle, Program, ProgramError, RunError, StageError};
+use deadheat_confirm::{Client, Oracle, Program, ProgramError, RunError, StageError, StageOptions};
 use deadheat_model::{SiteId, Verdict};
 use deadheat_report::{Finding, Report, Suppressions, Trouble};
 use std::path::PathBuf;
@@ -96,7 +96,21 @@ impl Options {
 
     /// A program as it is stored with these options.
     pub fn input(&self, program: &Program) -> std::io::Result<Input> {
-        Ok(Input::of(program, self.setup.clone())?.served(self.client.clone(), self.follow))
+        let input = Input::of(program, self.setup.clone())?.served(self.client.clone(), self.follow);
+        let usual = StageOptions::default();
+        let share = self.budget.filter(|_| self.runs.is_none()).map(|budget| budget / 10);
+        let probe = StageOptions {
+            isolate: self.isolate,
+            setup: self.setup.clone(),
+            client: self.client.clone(),
+            limit: [self.limit, share]
+                .into_iter()
+                .flatten()
+                .fold(usual.limit, Duration::min),
+            interrupted: self.interrupted.clone(),
+            ..usual
+        };
+        Ok(input.without_outputs(program, probe))
     }
 }
 

@@ -7,6 +7,8 @@ pub mod hash;
 pub mod input;
 pub(crate) mod known_code;
 pub mod linked_files;
+pub mod output_files;
 pub mod site_index;
 pub mod statement;
+pub mod stdin;
 pub mod symbolisers;

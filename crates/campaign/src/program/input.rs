@@ -1,7 +1,8 @@
 //! What a run depends on besides the schedule, kept so that a stored execution can be run again.
 
 use crate::program::hash::Fnv;
-use deadheat_confirm::{Chosen, Client, Program};
+use crate::program::output_files;
+use deadheat_confirm::{Chosen, Client, Program, StageOptions};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -36,7 +37,7 @@ pub struct Input {
     pub follow: bool,
     /// What an exploration chose.
     pub chosen: Chosen,
-    /// Hashes of the contents of the files that arguments name, large ones apart.
+    /// Hashes of the contents of the files that arguments name, large ones and outputs apart.
     pub contents: Vec<u64>,
 }
 
@@ -46,9 +47,34 @@ impl Input {
         hash_file(&PathBuf::from(text(&self.file))).ok() != Some(self.program)
     }
 
-    /// Whether a file that the arguments name has changed, come or gone since.
+    /// Whether a file that is part of the input has changed or gone since.
     pub fn has_other_files(&self) -> bool {
-        contents(&self.program()) != self.contents
+        let mut now = contents(&named_files(&self.program())).into_iter();
+        !self.contents.iter().all(|file| now.any(|other| other == *file))
+    }
+
+    /// Removes the files that the program only writes from the input. Finding them may take one run with these options.
+    pub fn without_outputs(mut self, program: &Program, options: StageOptions) -> Input {
+        let mut files = named_files(program);
+        self.contents.clear();
+        if !files.is_empty() {
+            let outputs = output_files::among(&files, program, self.hash(), options);
+            files.retain(|file| !outputs.contains(file));
+            self.contents = contents(&files);
+        }
+        self
+    }
+
+    /// Whether this input has a hash, with all of its files or with some of them left out as outputs.
+    pub fn may_have_hash(&self, hash: u64) -> bool {
+        let count = self.contents.len();
+        let without = |is_output: &dyn Fn(usize) -> bool| {
+            let kept = self.contents.iter().enumerate().filter(|(n, _)| !is_output(*n));
+            self.hash_with(&kept.map(|(_, file)| *file).collect::<Vec<_>>())
+        };
+        self.hash() == hash
+            || (0..count).any(|a| (a..count).any(|b| without(&|n| n == a || n == b) == hash))
+            || count <= MAX_COMBINED && (0..1u32 << count).any(|set| without(&|n| set >> n & 1 == 1) == hash)
     }
 
     /// Whether another input is this one, but for what the files hold that the arguments name.
@@ -62,27 +88,41 @@ impl Input {
 
     /// The program and its arguments, as a shell takes them.
     pub fn command(&self) -> String {
-        let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=+:,@%".contains(c);
-        let word = |bytes: &Vec<u8>| {
-            let text = String::from_utf8_lossy(bytes);
-            match text.chars().all(plain) && !text.is_empty() {
-                true => text.into_owned(),
-                false => format!("'{}'", text.replace('\'', "'\\''")),
-            }
-        };
-        let words: Vec<String> = [&self.name].into_iter().chain(&self.args).map(word).collect();
+        let words: Vec<String> = [&self.name]
+            .into_iter()
+            .chain(&self.args)
+            .map(|word| shell_word(word))
+            .collect();
         words.join(" ")
+    }
+}
+
+/// A word as a shell takes it.
+pub fn shell_word(bytes: &[u8]) -> String {
+    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=+:,@%".contains(c);
+    let text = String::from_utf8_lossy(bytes);
+    match text.chars().all(plain) && !text.is_empty() {
+        true => text.into_owned(),
+        false => format!("'{}'", text.replace('\'', "'\\''")),
     }
 }
 
 /// A file whose contents are part of an input's name is at most so large.
 const LARGEST: u64 = 64 << 20;
 
-/// See [`Input::contents`].
-fn contents(program: &Program) -> Vec<u64> {
+/// Of up to this many files, any may be outputs when a token is checked; of more, any two.
+const MAX_COMBINED: usize = 12;
+
+/// The files that the arguments name, large ones apart.
+fn named_files(program: &Program) -> Vec<PathBuf> {
     let paths = program.args.iter().map(|argument| program.directory.join(argument));
     let small = paths.filter(|path| path.metadata().is_ok_and(|m| m.is_file() && m.len() <= LARGEST));
-    small.filter_map(|path| hash_file(&path).ok()).collect()
+    small.collect()
+}
+
+/// See [`Input::contents`].
+fn contents(files: &[PathBuf]) -> Vec<u64> {
+    files.iter().filter_map(|path| hash_file(path).ok()).collect()
 }
 
 fn bytes(text: &OsStr) -> Vec<u8> {
@@ -108,7 +148,7 @@ impl Input {
             client: None,
             follow: true,
             chosen: program.chosen.clone(),
-            contents: contents(program),
+            contents: contents(&named_files(program)),
         })
     }
 
@@ -144,11 +184,15 @@ impl Input {
     /// Hash of what the user gives: arguments and the files they name, standard input, setup. Not of the environment, which
     /// differs a little from shell to shell.
     pub fn hash(&self) -> u64 {
+        self.hash_with(&self.contents)
+    }
+
+    fn hash_with(&self, contents: &[u64]) -> u64 {
         let mut hash = Fnv::default();
         for part in self.args.iter().chain([&self.stdin]) {
             hash.bytes(part).bytes(&[0xff]);
         }
-        for file in &self.contents {
+        for file in contents {
             hash.bytes(&file.to_le_bytes());
         }
         hash.text(self.setup.as_deref().unwrap_or_default());

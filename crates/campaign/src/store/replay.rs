@@ -71,7 +71,7 @@ pub fn of_token(token: &Token, input: &Input) -> Result<Execution, ReplayError> 
     if token.program != input.program {
         return Err(ReplayError::OtherProgram(input.program().file.display().to_string()));
     }
-    if token.input != input.hash() {
+    if !input.may_have_hash(token.input) {
         return Err(ReplayError::OtherInput);
     }
     let plan = released::decode_plan(&token.plan).map_err(ReplayError::Plan)?;

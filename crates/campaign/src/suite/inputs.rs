@@ -9,17 +9,21 @@
 
 pub mod ctest;
 pub mod libtest;
+pub mod list;
 
 use crate::program::hash::Fnv;
 use crate::program::input::Input;
+use crate::program::stdin;
 use crate::store::Store;
 use deadheat_confirm::Program;
+use deadheat_report::text_file::{self, TextFileError};
+use list::Line;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 /// Most inputs of one list.
-const MOST: usize = 10_000;
+const MOST: usize = list::MAX_INPUTS;
 /// What a file's name takes the place of.
 const PLACE: &[u8] = b"@@";
 
@@ -29,6 +33,9 @@ pub enum InputsError {
     /// A file or directory.
     #[error("{0}: {1}")]
     Read(PathBuf, std::io::Error),
+    /// The text of a list.
+    #[error(transparent)]
+    Text(#[from] TextFileError),
     /// A line.
     #[error("{0}:{1}: {2}")]
     Line(PathBuf, usize, String),
@@ -126,19 +133,18 @@ fn named(from: &Path, program: &Program) -> Result<Vec<Program>, InputsError> {
         stored(from, program)?
     } else if from.is_dir() {
         let files = files(from).map_err(io)?;
-        files
-            .iter()
-            .map(|f| with_file(program, f).map_err(|e| InputsError::Read(f.clone(), e)))
-            .collect::<Result<_, _>>()?
-    } else {
-        let text = std::fs::read_to_string(from).map_err(io)?;
-        let here = from.parent().unwrap_or(Path::new("/"));
-        let mut inputs = Vec::new();
-        for (n, line) in text.lines().enumerate() {
-            let at = |why: String| InputsError::Line(from.into(), n + 1, why);
-            inputs.extend(of_line(line, here, program).map_err(at)?);
+        if files.len() > MOST {
+            return Err(InputsError::TooMany(from.into()));
         }
-        inputs
+        let of_directory = Resolved {
+            files: Some(files),
+            ..Resolved::default()
+        };
+        let inputs = expand(from, vec![of_directory], program)?;
+        inputs.into_iter().map(|(_, input)| input).collect()
+    } else {
+        let inputs = expand(from, resolve(from)?, program)?;
+        inputs.into_iter().map(|(_, input)| input).collect()
     })
 }
 
@@ -156,41 +162,36 @@ pub struct Missing {
 /// is an entry that says so.
 pub fn programs(list: &Path) -> Result<Vec<Result<Program, Missing>>, InputsError> {
     let io = |e| InputsError::Read(list.into(), e);
-    let text = std::fs::read_to_string(list).map_err(io)?;
     let list = std::path::absolute(list).map_err(io)?;
     let here = list.parent().unwrap_or(Path::new("/"));
+    // A name that exists stands for the program until the line's own is known.
+    let nobody = Program::find(OsStr::new("/bin/sh"), Vec::new()).map_err(|e| io(std::io::Error::other(e)))?;
     let mut programs = Vec::new();
-    for (n, line) in text.lines().enumerate() {
-        let at = |why: String| InputsError::Line(list.clone(), n + 1, why);
-        // A name that exists stands for the program until the line's own is known.
-        let nobody = Program::find(OsStr::new("/bin/sh"), Vec::new()).map_err(|e| at(e.to_string()))?;
-        for line in of_line(line, here, &nobody).map_err(at)? {
-            let Some((name, args)) = line.args.split_first() else {
-                return Err(at("name the program to run".into()));
-            };
-            let path = if name.as_bytes().contains(&b'/') {
-                here.join(name).into_os_string()
-            } else {
-                name.clone()
-            };
-            let found = Program::find(&path, args.to_vec());
-            programs.push(match found {
-                Ok(found) => Ok(Program {
-                    file: found.file,
-                    name: name.clone(),
-                    args: args.to_vec(),
-                    ..line
-                }),
-                Err(error) => Err(Missing {
-                    name: name.to_string_lossy().into_owned(),
-                    why: format!("line {}: {error}", n + 1),
-                }),
-            });
-        }
+    for (number, line) in expand(&list, resolve(&list)?, &nobody)? {
+        let Some((name, args)) = line.args.split_first() else {
+            return Err(InputsError::Line(list, number, "name the program to run".into()));
+        };
+        let path = if name.as_bytes().contains(&b'/') {
+            here.join(name).into_os_string()
+        } else {
+            name.clone()
+        };
+        let found = Program::find(&path, args.to_vec());
+        programs.push(match found {
+            Ok(found) => Ok(Program {
+                file: found.file,
+                name: name.clone(),
+                args: args.to_vec(),
+                ..line
+            }),
+            Err(error) => Err(Missing {
+                name: name.to_string_lossy().into_owned(),
+                why: format!("line {number}: {error}"),
+            }),
+        });
     }
     match programs.len() {
         0 => Err(InputsError::NoProgram(list)),
-        n if n > MOST => Err(InputsError::TooMany(list)),
         _ => Ok(programs),
     }
 }
@@ -207,7 +208,7 @@ fn stored(directory: &Path, program: &Program) -> Result<Vec<Program>, InputsErr
     Ok(own)
 }
 
-/// The files of a directory, by name.
+/// The files of a directory, by name. It stops at one more than a list may have.
 fn files(directory: &Path) -> std::io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(directory)? {
@@ -215,25 +216,12 @@ fn files(directory: &Path) -> std::io::Result<Vec<PathBuf>> {
         if path.is_file() {
             found.push(path);
         }
+        if found.len() > MOST {
+            break;
+        }
     }
     found.sort();
     Ok(found)
-}
-
-/// The program with a file as its input.
-fn with_file(program: &Program, file: &Path) -> std::io::Result<Program> {
-    let mut program = program.clone();
-    let mut placed = false;
-    for argument in &mut program.args {
-        if let Some(replaced) = replaced(argument, file) {
-            *argument = replaced;
-            placed = true;
-        }
-    }
-    if !placed {
-        program.stdin = std::fs::read(file)?;
-    }
-    Ok(program)
 }
 
 fn replaced(argument: &OsStr, file: &Path) -> Option<OsString> {
@@ -245,80 +233,106 @@ fn replaced(argument: &OsStr, file: &Path) -> Option<OsString> {
     Some(with)
 }
 
-/// The inputs of a line: none if it is empty, several with `files=`.
-fn of_line(line: &str, here: &Path, program: &Program) -> Result<Vec<Program>, String> {
-    let words = words(line)?;
-    if words.is_empty() {
-        return Ok(Vec::new());
-    }
-    let mut program = program.clone();
-    let mut directory = None;
-    let mut words = words.into_iter().peekable();
-    while let Some((key, value)) = words.peek().and_then(|w| w.split_once('=')) {
-        let path = here.join(value);
-        match key {
-            "stdin" => program.stdin = std::fs::read(&path).map_err(|e| format!("{}: {e}", path.display()))?,
-            "cwd" if path.is_dir() => program.directory = path,
-            "cwd" => return Err(format!("{} is no directory", path.display())),
-            "files" => directory = Some(path),
-            "env" => {
-                let (name, value) = value.split_once('=').ok_or("write env=NAME=VALUE")?;
-                program.environment.retain(|(n, _)| n != name);
-                program.environment.push((name.into(), value.into()));
-            }
-            _ => break,
-        }
-        words.next();
-    }
-    program.args.extend(words.map(OsString::from));
-    let Some(directory) = directory else {
-        return Ok(vec![program]);
-    };
-    let told = |e: std::io::Error| format!("{}: {e}", directory.display());
-    let files = files(&directory).map_err(told)?;
-    files.iter().map(|f| with_file(&program, f).map_err(told)).collect()
+/// A line with its paths looked up. No file has been read yet.
+#[derive(Debug, Default)]
+struct Resolved {
+    line: Line,
+    stdin: Option<PathBuf>,
+    directory: Option<PathBuf>,
+    files: Option<Vec<PathBuf>>,
 }
 
-/// Splits a line as a shell does, without expanding anything.
-fn words(line: &str) -> Result<Vec<String>, String> {
-    let mut words = Vec::new();
-    let mut word: Option<String> = None;
-    let mut characters = line.chars();
-    while let Some(c) = characters.next() {
-        match c {
-            '#' if word.is_none() => break,
-            c if c.is_whitespace() => words.extend(word.take()),
-            '\'' => {
-                let word = word.get_or_insert_default();
-                loop {
-                    match characters.next() {
-                        Some('\'') => break,
-                        Some(c) => word.push(c),
-                        None => return Err("a quote is not closed".into()),
-                    }
-                }
-            }
-            '"' => {
-                let word = word.get_or_insert_default();
-                loop {
-                    match characters.next() {
-                        Some('"') => break,
-                        Some('\\') => match characters.next() {
-                            Some(c @ ('"' | '\\' | '$' | '`')) => word.push(c),
-                            Some(c) => word.extend(['\\', c]),
-                            None => return Err("a quote is not closed".into()),
-                        },
-                        Some(c) => word.push(c),
-                        None => return Err("a quote is not closed".into()),
-                    }
-                }
-            }
-            '\\' => word.get_or_insert_default().extend(characters.next()),
-            c => word.get_or_insert_default().push(c),
+/// Reads a list, and checks the number of its inputs.
+fn resolve(list: &Path) -> Result<Vec<Resolved>, InputsError> {
+    let at = |number, why: String| InputsError::Line(list.into(), number, why);
+    let text = text_file::read(list, text_file::LIST_LIMIT)?;
+    let lines = list::parse(&text).map_err(|(number, error)| at(number, error.to_string()))?;
+    let here = list.parent().unwrap_or(Path::new("/"));
+    let path = |name: &Option<String>| name.as_ref().map(|name| here.join(name));
+    let (mut resolved, mut count) = (Vec::new(), 0);
+    for line in lines {
+        let directory = path(&line.directory);
+        if let Some(directory) = directory.as_ref().filter(|directory| !directory.is_dir()) {
+            return Err(at(line.number, format!("{} is no directory", directory.display())));
         }
+        let listed = |of: PathBuf| files(&of).map_err(|e| at(line.number, format!("{}: {e}", of.display())));
+        let files = path(&line.files).map(listed).transpose()?;
+        count += files.as_ref().map_or(1, Vec::len);
+        if count > MOST {
+            return Err(InputsError::TooMany(list.into()));
+        }
+        resolved.push(Resolved {
+            stdin: path(&line.stdin),
+            directory,
+            files,
+            line,
+        });
     }
-    words.extend(word);
-    Ok(words)
+    Ok(resolved)
+}
+
+impl Resolved {
+    /// The file of `files=` and the standard input's file, for each input of the line.
+    fn inputs<'a>(&'a self, program: &Program) -> Vec<(Option<&'a Path>, Option<&'a Path>)> {
+        let Some(files) = &self.files else {
+            return vec![(None, self.stdin.as_deref())];
+        };
+        let own = self.line.arguments.iter().map(OsStr::new);
+        let mut arguments = program.args.iter().map(OsString::as_os_str).chain(own);
+        let has_place = arguments.any(|argument| replaced(argument, Path::new("")).is_some());
+        let input = |file: &'a PathBuf| match has_place {
+            true => (Some(file.as_path()), self.stdin.as_deref()),
+            false => (None, Some(file.as_path())),
+        };
+        files.iter().map(input).collect()
+    }
+
+    /// The program with what the line adds, and with `file` in the place of `@@`.
+    fn apply(&self, program: &Program, file: Option<&Path>) -> Program {
+        let mut program = program.clone();
+        if let Some(directory) = &self.directory {
+            program.directory.clone_from(directory);
+        }
+        for (name, value) in &self.line.variables {
+            program.environment.retain(|(known, _)| known != name.as_str());
+            program.environment.push((name.into(), value.into()));
+        }
+        program.args.extend(self.line.arguments.iter().map(OsString::from));
+        for argument in &mut program.args {
+            if let Some(replaced) = file.and_then(|file| replaced(argument, file)) {
+                *argument = replaced;
+            }
+        }
+        program
+    }
+}
+
+/// The inputs of some lines, each with its line number. The size of their standard inputs is checked before any is read.
+fn expand(list: &Path, lines: Vec<Resolved>, program: &Program) -> Result<Vec<(usize, Program)>, InputsError> {
+    let inputs = || {
+        lines
+            .iter()
+            .flat_map(|line| line.inputs(program).into_iter().map(move |input| (line, input)))
+    };
+    let size = |stdin: Option<&Path>| stdin.map_or(program.stdin.len() as u64, |f| f.metadata().map_or(0, |m| m.len()));
+    let total = inputs().fold(0u64, |sum, (_, (_, stdin))| sum.saturating_add(size(stdin)));
+    if total > stdin::LIMIT {
+        return Err(InputsError::Read(list.into(), stdin::too_large()));
+    }
+    let (mut programs, mut left) = (Vec::new(), stdin::LIMIT);
+    for (resolved, (file, stdin)) in inputs() {
+        let (number, mut own) = (resolved.line.number, resolved.apply(program, file));
+        if let Some(path) = stdin {
+            let read = std::fs::File::open(path).and_then(|file| stdin::read(file, left));
+            own.stdin = read.map_err(|error| match number {
+                0 => InputsError::Read(path.into(), error),
+                _ => InputsError::Line(list.into(), number, format!("{}: {error}", path.display())),
+            })?;
+            left -= own.stdin.len() as u64;
+        }
+        programs.push((number, own));
+    }
+    Ok(programs)
 }
 
 /// A name for all that an input consists of: beside what [`Input::hash`] covers, its working directory, and its
@@ -353,26 +367,47 @@ mod tests {
         }
     }
 
-    #[test]
-    fn words_are_those_of_a_shell() {
-        let split = |line| words(line).unwrap();
-        assert_eq!(split(r#"a 'b c' "d\"e" f\ g '' # h"#), ["a", "b c", "d\"e", "f g", ""]);
-        assert!(words("'a").is_err());
-        assert!(split("  # nothing").is_empty());
+    /// Reads a list from a directory that also holds `corpus/a`.
+    fn of_list(text: &[u8], args: &[&str]) -> Result<Vec<Program>, InputsError> {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name| directory.path().join(name);
+        std::fs::create_dir(path("corpus")).unwrap();
+        std::fs::write(path("corpus/a"), "contents").unwrap();
+        let huge = std::fs::File::create(path("huge")).unwrap();
+        huge.set_len(stdin::LIMIT / 2 + 1).unwrap();
+        std::fs::write(path("list"), text).unwrap();
+        named(&path("list"), &program(args))
     }
 
     #[test]
     fn a_line_adds_to_the_program() {
-        let one = &of_line("env=B=x=y -n 3 env=C=1", Path::new("/"), &program(&["first"])).unwrap()[0];
+        let one = &of_list(b"env=B=x=y -n 3 env=C=1", &["first"]).unwrap()[0];
         assert_eq!(one.args, ["first", "-n", "3", "env=C=1"]);
         assert_eq!(one.environment.last(), Some(&("B".into(), "x=y".into())));
-        assert!(of_line("cwd=/no/such/place", Path::new("/"), &program(&[])).is_err());
+        assert!(of_list(b"cwd=/no/such/place", &[]).is_err());
     }
 
     #[test]
     fn a_file_takes_its_place() {
-        let file = Path::new("/dev/null");
-        assert_eq!(with_file(&program(&["-i=@@"]), file).unwrap().args, ["-i=/dev/null"]);
-        assert_eq!(with_file(&program(&["-i"]), file).unwrap().args, ["-i"]);
+        let placed = &of_list(b"files=corpus", &["-i=@@"]).unwrap()[0];
+        assert!(placed.args[0].as_bytes().ends_with(b"/corpus/a") && placed.stdin.is_empty());
+        let piped = &of_list(b"files=corpus", &["-i"]).unwrap()[0];
+        assert_eq!(
+            (&piped.args[..], &piped.stdin[..]),
+            (&["-i".into()][..], &b"contents"[..])
+        );
+    }
+
+    #[test]
+    fn a_list_saved_on_windows_gives_the_same_inputs() {
+        let inputs = of_list(b"\xef\xbb\xbfrace\r\nsafe\rlast", &[]).unwrap();
+        let arguments: Vec<_> = inputs.into_iter().flat_map(|input| input.args).collect();
+        assert_eq!(arguments, ["race", "safe", "last"]);
+    }
+
+    #[test]
+    fn standard_inputs_share_one_limit() {
+        let error = of_list(b"stdin=huge a\nstdin=huge b", &[]).unwrap_err();
+        assert!(error.to_string().contains("more than 1 GiB"), "{error}");
     }
 }

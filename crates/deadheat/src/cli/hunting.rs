@@ -264,6 +264,7 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
             "with a limit of 0 no run ends; give some, for example --timeout 10s".into(),
         ));
     }
+    super::tsan_options::check().map_err(Refusal::Usage)?;
     let named = super::tsan_options::value("suppressions").map(std::path::PathBuf::from);
     let suppressions = match runs.suppressions.as_ref().or(named.as_ref()) {
         Some(file) => Suppressions::read(file).map_err(|e| Refusal::Usage(e.to_string()))?,

@@ -5,6 +5,7 @@ use super::failed;
 use crate::driver::installation;
 use deadheat_campaign::baseline::Baseline;
 use deadheat_campaign::report::Notice;
+use deadheat_campaign::report::text_file;
 use deadheat_campaign::report::{Finding, exit};
 use deadheat_campaign::scan::{self, Linked, Models, ReadOptions, Size, worker_in};
 use deadheat_campaign::scan_memory::ScanMemory;
@@ -102,7 +103,7 @@ pub fn warnings(program: &Path, store: &Path, hunt: &deadheat_campaign::Options)
 fn models(files: &[PathBuf]) -> Result<Models, String> {
     let mut models = Models::built_in().map_err(|error| error.to_string())?;
     for file in files {
-        let text = std::fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))?;
+        let text = text_file::read(file, text_file::LIST_LIMIT).map_err(|error| error.to_string())?;
         models
             .add(&file.display().to_string(), &text)
             .map_err(|error| error.to_string())?;

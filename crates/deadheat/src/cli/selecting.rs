@@ -8,6 +8,7 @@ use deadheat_campaign::budget::Budget;
 use deadheat_campaign::confirm::{Oracle, Program};
 use deadheat_campaign::left_out::{Assumptions, Reading};
 use deadheat_campaign::report::selection::SelectionReport;
+use deadheat_campaign::report::text_file;
 use deadheat_campaign::scan::worker_in;
 use deadheat_campaign::selecting::Granularity;
 use deadheat_campaign::{Extent, Options, guided};
@@ -109,6 +110,6 @@ pub fn measuring(chosen: &Measuring, jobs: usize) -> guided::Measuring {
 /// A selection written before.
 fn earlier(path: &std::path::Path) -> Result<SelectionReport, String> {
     let told = |e: String| format!("{}: {e}", path.display());
-    let text = std::fs::read_to_string(path).map_err(|e| told(e.to_string()))?;
+    let text = text_file::read(path, text_file::REPORT_LIMIT).map_err(|e| e.to_string())?;
     SelectionReport::from_json(&text).map_err(told)
 }

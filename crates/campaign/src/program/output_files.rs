@@ -1,0 +1,216 @@
+//! Which of the files that a program's arguments name are only written. Their contents are not part of its input.
+//!
+//! One native run decides. Its setup command reports its process id and waits, so that the files can be watched with
+//! inotify inside the run's private file system before the program starts. The run is stopped once every file has been
+//! read, which for an ordinary input takes a few milliseconds. In any doubt a file counts as input.
+
+use deadheat_confirm::{Outcome, Program, Stage, StageOptions};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
+use rustix::fs::{CWD, Mode, OFlags, fstat, mkfifoat};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::mem::MaybeUninit;
+use std::os::fd::{AsFd, OwnedFd};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError};
+
+const READS: WatchFlags = WatchFlags::ACCESS.union(WatchFlags::CLOSE_NOWRITE);
+/// Deleting or replacing a file changes its link count, which is an attribute.
+const WRITES: WatchFlags = WatchFlags::MODIFY.union(WatchFlags::ATTRIB);
+
+/// The results of earlier runs in this process.
+struct Known {
+    /// The output files by program, working directory and input.
+    outputs: BTreeMap<(PathBuf, PathBuf, u64), Vec<PathBuf>>,
+    /// Command lines without output files, with the file names blanked: one run stands for a whole corpus.
+    without_outputs: BTreeSet<(PathBuf, Vec<OsString>)>,
+}
+
+static KNOWN: Mutex<Known> = Mutex::new(Known {
+    outputs: BTreeMap::new(),
+    without_outputs: BTreeSet::new(),
+});
+
+/// Those of `files` that the program writes and never reads. `input` names the input apart from the files' contents.
+pub fn among(files: &[PathBuf], program: &Program, input: u64, options: StageOptions) -> Vec<PathBuf> {
+    let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let exact = (program.file.clone(), program.directory.clone(), input);
+    let blanked = |argument: &OsString| match files.contains(&program.directory.join(argument)) {
+        true => OsString::new(),
+        false => argument.clone(),
+    };
+    let pattern = (program.file.clone(), program.args.iter().map(blanked).collect());
+    if let Some(outputs) = known().outputs.get(&exact) {
+        return outputs.clone();
+    }
+    if files.is_empty() || known().without_outputs.contains(&pattern) {
+        return Vec::new();
+    }
+    let outputs = observe(files, program, options).unwrap_or_default();
+    if outputs.is_empty() {
+        known().without_outputs.insert(pattern);
+    } else {
+        known().outputs.insert(exact, outputs.clone());
+    }
+    outputs
+}
+
+/// A watched file in the run's file system.
+struct Watched {
+    watch: i32,
+    handle: OwnedFd,
+    /// Reading through a memory mapping raises no event, but it changes this.
+    accessed: (i64, u64),
+    events: ReadFlags,
+}
+
+impl Watched {
+    fn new(inotify: &OwnedFd, path: &Path) -> io::Result<Watched> {
+        let handle = rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
+        Ok(Watched {
+            watch: inotify::add_watch(inotify, path, READS | WRITES)?,
+            accessed: access_time(&handle)?,
+            handle,
+            events: ReadFlags::empty(),
+        })
+    }
+
+    fn saw(&self, events: WatchFlags) -> bool {
+        self.events.bits() & events.bits() != 0
+    }
+
+    fn is_output(&self) -> bool {
+        self.saw(WRITES) && !self.saw(READS) && access_time(&self.handle).is_ok_and(|time| time == self.accessed)
+    }
+}
+
+fn access_time(handle: &OwnedFd) -> io::Result<(i64, u64)> {
+    let stat = fstat(handle)?;
+    Ok((stat.st_atime, stat.st_atime_nsec))
+}
+
+fn observe(files: &[PathBuf], program: &Program, options: StageOptions) -> io::Result<Vec<PathBuf>> {
+    // Runs see the real /dev/shm, whereas a pipe below an overlay would be another pipe for them.
+    let pipes = tempfile::tempdir_in("/dev/shm")?;
+    let pipe = |name: &str| {
+        let path = pipes.path().join(name);
+        mkfifoat(CWD, &path, Mode::RUSR | Mode::WUSR)?;
+        File::options().read(true).write(true).open(path)
+    };
+    let (mut ready, mut resume) = (pipe("ready")?, pipe("resume")?);
+    let inotify = inotify::init(CreateFlags::NONBLOCK | CreateFlags::CLOEXEC)?;
+    let setup = format!(
+        "echo $$ > {0}/ready && read deadheat < {0}/resume || exit 1\n{1}",
+        pipes.path().display(),
+        options.setup.as_deref().unwrap_or_default()
+    );
+    let (interrupted, stop) = (options.interrupted.clone(), Arc::new(AtomicBool::new(false)));
+    let options = StageOptions {
+        setup: Some(setup),
+        interrupted: stop.clone(),
+        ..options
+    };
+    let stage = Stage::new(program.clone(), options).map_err(io::Error::other)?;
+    std::thread::scope(|scope| {
+        let run = std::thread::Builder::new().spawn_scoped(scope, || stage.run_natively())?;
+        while !is_readable(&ready) {
+            if run.is_finished() {
+                return Ok(Vec::new());
+            }
+        }
+        let watched = watch(&mut ready, &inotify, files, &program.directory);
+        resume.write_all(b"\n")?;
+        let mut watched = watched.inspect_err(|_| stop.store(stage.isolation.same_files(), Relaxed))?;
+        loop {
+            let has_ended = run.is_finished();
+            take_events(&inotify, &mut watched);
+            if has_ended {
+                break;
+            }
+            // A run on the real files is not cut short, since it might leave them half written.
+            let is_decided = stage.isolation.same_files() && watched.iter().all(|file| file.saw(READS));
+            stop.store(is_decided || interrupted.load(Relaxed), Relaxed);
+            is_readable(&inotify);
+        }
+        let is_whole = matches!(run.join(), Ok(Ok(run)) if !Outcome::of(&run).inconclusive());
+        let outputs = files
+            .iter()
+            .zip(&watched)
+            .filter(|(_, file)| is_whole && file.is_output());
+        Ok(outputs.map(|(path, _)| path.clone()).collect())
+    })
+}
+
+/// Waits up to a few milliseconds.
+fn is_readable(source: &impl AsFd) -> bool {
+    let timeout = Timespec {
+        tv_sec: 0,
+        tv_nsec: 2_000_000,
+    };
+    poll(&mut [PollFd::new(source, PollFlags::IN)], Some(&timeout)) == Ok(1)
+}
+
+/// Watches the files as the waiting setup command sees them.
+fn watch(ready: &mut File, inotify: &OwnedFd, files: &[PathBuf], directory: &Path) -> io::Result<Vec<Watched>> {
+    let mut id = [0; 32];
+    let length = ready.read(&mut id)?;
+    let process = Path::new("/proc").join(String::from_utf8_lossy(&id[..length]).trim());
+    let in_run = |file: &PathBuf| match file.strip_prefix(directory) {
+        Ok(relative) => process.join("cwd").join(relative),
+        Err(_) => process.join("root").join(file.strip_prefix("/").unwrap_or(file)),
+    };
+    files.iter().map(|file| Watched::new(inotify, &in_run(file))).collect()
+}
+
+fn take_events(inotify: &OwnedFd, watched: &mut [Watched]) {
+    let mut buffer = [MaybeUninit::uninit(); 4096];
+    let mut reader = inotify::Reader::new(inotify, &mut buffer);
+    while let Ok(event) = reader.next() {
+        for file in watched.iter_mut() {
+            if event.events().contains(ReadFlags::QUEUE_OVERFLOW) {
+                file.events |= ReadFlags::ACCESS;
+            } else if event.wd() == file.watch {
+                file.events |= event.events();
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn outputs(script: &str, isolate: bool) -> Vec<String> {
+        let directory = tempfile::tempdir().unwrap();
+        let files = ["a", "b", "c"].map(|name| directory.path().join(name));
+        files.iter().for_each(|file| std::fs::write(file, "old").unwrap());
+        let program = Program {
+            directory: directory.path().into(),
+            name: "sh".into(),
+            ..Program::find("/bin/sh".as_ref(), vec!["-c".into(), script.into()]).unwrap()
+        };
+        let options = StageOptions {
+            isolate,
+            ..StageOptions::default()
+        };
+        let found = observe(&files, &program, options).unwrap();
+        let name = |path: &PathBuf| path.file_name().unwrap().display().to_string();
+        found.iter().map(name).collect()
+    }
+
+    #[test]
+    fn only_files_that_are_written_and_never_read_are_outputs() {
+        for isolate in [true, false] {
+            assert_eq!(outputs("cat a > b", isolate), ["b"]);
+            assert_eq!(
+                outputs("echo x >> a; echo x > t; mv t b; rm c", isolate),
+                ["a", "b", "c"]
+            );
+            assert_eq!(outputs("echo x >> a; cat a; cat <> b; echo x > b", isolate), [""; 0]);
+        }
+    }
+}

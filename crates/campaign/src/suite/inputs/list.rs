@@ -1,0 +1,144 @@
+//! The syntax of input lists and program lists.
+//!
+//! Each line holds shell words, of which the leading ones may be `stdin=FILE`, `env=NAME=VALUE`, `cwd=DIR` or
+//! `files=DIR`. Nothing is expanded, and `#` begins a comment. Parsing opens no file and stops at the first limit.
+
+use std::str::Chars;
+
+/// The maximum number of inputs in one list.
+pub const MAX_INPUTS: usize = 10_000;
+/// The maximum number of words in one list.
+const MAX_WORDS: usize = 1_000_000;
+
+/// A line that is neither blank nor a comment.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Line {
+    /// Its number, from 1.
+    pub number: usize,
+    /// The file of `stdin=`.
+    pub stdin: Option<String>,
+    /// The directory of `cwd=`.
+    pub directory: Option<String>,
+    /// The directory of `files=`.
+    pub files: Option<String>,
+    /// The names and values of `env=`, in order.
+    pub variables: Vec<(String, String)>,
+    /// The remaining words.
+    pub arguments: Vec<String>,
+}
+
+/// Why a line is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SyntaxError {
+    /// An unbalanced quote.
+    #[error("a quote is not closed")]
+    OpenQuote,
+    /// `env=` without a value.
+    #[error("write env=NAME=VALUE")]
+    Variable,
+    /// The line exceeds [`MAX_INPUTS`].
+    #[error("more than {MAX_INPUTS} inputs; split the list")]
+    TooManyLines,
+    /// The line exceeds the limit on words.
+    #[error("more than {MAX_WORDS} words; split the list")]
+    TooManyWords,
+}
+
+/// Parses a list. An error comes with its line number.
+pub fn parse(text: &str) -> Result<Vec<Line>, (usize, SyntaxError)> {
+    let mut lines = Vec::new();
+    let mut words_left = MAX_WORDS;
+    for (number, line) in (1..).zip(text.lines()) {
+        let words = words(line, words_left).map_err(|error| (number, error))?;
+        if words.is_empty() {
+            continue;
+        }
+        if lines.len() == MAX_INPUTS {
+            return Err((number, SyntaxError::TooManyLines));
+        }
+        words_left -= words.len();
+        lines.push(Line::of(number, words).map_err(|error| (number, error))?);
+    }
+    Ok(lines)
+}
+
+impl Line {
+    fn of(number: usize, words: Vec<String>) -> Result<Line, SyntaxError> {
+        let mut line = Line {
+            number,
+            ..Line::default()
+        };
+        let mut words = words.into_iter().peekable();
+        while let Some((key, value)) = words.peek().and_then(|word| word.split_once('=')) {
+            match key {
+                "stdin" => line.stdin = Some(value.into()),
+                "cwd" => line.directory = Some(value.into()),
+                "files" => line.files = Some(value.into()),
+                "env" => {
+                    let (name, value) = value.split_once('=').ok_or(SyntaxError::Variable)?;
+                    line.variables.push((name.into(), value.into()));
+                }
+                _ => break,
+            }
+            words.next();
+        }
+        line.arguments = words.collect();
+        Ok(line)
+    }
+}
+
+/// Splits a line into at most `limit` words, as a shell does.
+fn words(line: &str, limit: usize) -> Result<Vec<String>, SyntaxError> {
+    let mut words = Vec::new();
+    let mut word: Option<String> = None;
+    let mut characters = line.chars();
+    while let Some(character) = characters.next() {
+        match character {
+            '#' if word.is_none() => break,
+            _ if character.is_whitespace() => words.extend(word.take()),
+            _ if words.len() == limit => return Err(SyntaxError::TooManyWords),
+            '\'' | '"' => quoted(character, &mut characters, word.get_or_insert_default())?,
+            '\\' => word.get_or_insert_default().extend(characters.next()),
+            _ => word.get_or_insert_default().push(character),
+        }
+    }
+    words.extend(word);
+    Ok(words)
+}
+
+/// Appends the characters before the closing quote to a word.
+fn quoted(quote: char, characters: &mut Chars<'_>, word: &mut String) -> Result<(), SyntaxError> {
+    loop {
+        match characters.next().ok_or(SyntaxError::OpenQuote)? {
+            character if character == quote => return Ok(()),
+            '\\' if quote == '"' => match characters.next().ok_or(SyntaxError::OpenQuote)? {
+                escaped @ ('"' | '\\' | '$' | '`') => word.push(escaped),
+                other => word.extend(['\\', other]),
+            },
+            character => word.push(character),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_are_those_of_a_shell() {
+        let split = |line| words(line, 10).unwrap();
+        assert_eq!(split(r#"a 'b c' "d\"e" f\ g '' # h"#), ["a", "b c", "d\"e", "f g", ""]);
+        assert_eq!(words("'a", 10), Err(SyntaxError::OpenQuote));
+        assert!(split("  # nothing").is_empty());
+        assert_eq!(words("a b c", 2), Err(SyntaxError::TooManyWords));
+        assert_eq!(words("a b # c", 2).unwrap(), ["a", "b"]);
+    }
+
+    #[test]
+    fn parsing_stops_at_the_first_input_beyond_the_limit() {
+        let full = format!("# comment\n{}", "a\n".repeat(MAX_INPUTS));
+        assert_eq!(parse(&full).unwrap().len(), MAX_INPUTS);
+        let error = parse(&format!("{full}a\n'never read"));
+        assert_eq!(error, Err((MAX_INPUTS + 2, SyntaxError::TooManyLines)));
+    }
+}
