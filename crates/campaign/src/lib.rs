@@ -12,6 +12,7 @@
 //! - [`search`]: which schedule to run next, and when to stop;
 //! - [`prove`]: confirmation and minimisation;
 //! - [`progress`]: the progress line;
+//! - [`bundle`]: a finding with its program and input in one file;
 //! - [`store`]: the database, replay tokens, replay;
 //! - [`predict`]: candidates and their order;
 //! - [`findings`]: from the records of a run to typed findings;
@@ -22,6 +23,7 @@
 #![forbid(unsafe_code)]
 
 pub mod budget;
+pub mod bundle;
 pub mod concolic;
 pub mod findings;
 pub mod options;

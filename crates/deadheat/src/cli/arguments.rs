@@ -149,6 +149,7 @@ Examples:
   deadheat replay F1              the run that shows F1, the same interleaving
   deadheat replay --gdb F1        stops in gdb when both threads are at the race
   deadheat replay TOKEN -- ./bank 100
+  deadheat replay F1.tar.gz       a file that `deadheat bundle` wrote
 
 Exit status: 0 the execution repeated exactly, 3 it did not.";
 
@@ -219,6 +220,9 @@ pub enum Command {
     /// Run a stored execution again, with the same interleaving
     #[command(after_help = REPLAY_EXAMPLES)]
     Replay(Replay),
+    /// Write a finding with its program and input to one file, for a replay on another machine
+    #[command(after_help = super::bundle::EXAMPLES)]
+    Bundle(super::bundle::Bundle),
     /// Print what the store knows
     #[command(after_help = REPORT_EXAMPLES)]
     Report(Report),
@@ -533,8 +537,11 @@ pub struct Confirm {
 /// Arguments of `replay`.
 #[derive(Debug, Args)]
 pub struct Replay {
-    /// A finding's label, such as F3, or a replay token
+    /// A finding's label, such as F3, a replay token, or a bundle file
     pub id: String,
+    /// With a bundle: print what it would run, and run nothing
+    #[arg(long, conflicts_with = "gdb")]
+    pub dry_run: bool,
     /// Stop in gdb with both threads at the race, or at the call that misuses something (the program then works on your files, not on copies of them)
     #[arg(long)]
     pub gdb: bool,

@@ -3,6 +3,7 @@
 //! Exit status everywhere: 0 nothing real, 1 a real finding, 2 wrong usage, 3 the job could not be done.
 
 mod arguments;
+mod bundle;
 pub mod cargo;
 mod combinations;
 mod doctor;
@@ -49,6 +50,7 @@ pub fn main() -> ExitCode {
         Command::Select(select) => selecting::select(select),
         Command::Confirm(confirm) => hunting::confirm(confirm, notices),
         Command::Replay(replay) => replay::replay(replay),
+        Command::Bundle(bundle) => bundle::bundle(bundle),
         Command::Report(report) => report::report(report),
         Command::Table(table) => table::table(table, &notices),
         Command::Scan(scan) => scan::scan(scan),

@@ -2,24 +2,28 @@
 
 use super::arguments::Replay as Arguments;
 use super::hunting::interrupts;
-use super::{failed, misused, stdin};
+use super::{bundle, failed, misused, stdin};
 use deadheat_campaign::Store;
 use deadheat_campaign::confirm::replay::Repetition;
-use deadheat_campaign::confirm::{Oracle, Outcome, Program, Stage, StageOptions};
+use deadheat_campaign::confirm::{Client, Oracle, Outcome, Program, Run, Stage, StageOptions};
 use deadheat_campaign::describe::ending;
 use deadheat_campaign::input::{Input, hash_file};
 use deadheat_campaign::replay::{self, ReplayError};
 use deadheat_campaign::report::{Finding, HarmKind, exit, words};
 use deadheat_campaign::store::{Execution, StoreError};
 use deadheat_campaign::token::{Token, TokenError};
+use std::ffi::OsStr;
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+/// The wall-clock limit of a run without `--timeout`.
+pub const USUAL_LIMIT: Duration = Duration::from_secs(600);
+
 /// Why there is nothing to replay.
 #[derive(Debug, thiserror::Error)]
-enum Error {
+pub enum Error {
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(transparent)]
@@ -38,6 +42,12 @@ enum Error {
 
 /// `deadheat replay`.
 pub fn replay(arguments: Arguments) -> ExitCode {
+    if bundle::is_file_name(&arguments.id) {
+        return bundle::replay(&arguments);
+    }
+    if arguments.dry_run {
+        return misused(&"--dry-run is for bundles: deadheat replay --dry-run FILE");
+    }
     let token = arguments.id.starts_with("dh1.");
     if token && arguments.program.is_empty() {
         return misused(&"with a token, name the program: deadheat replay TOKEN -- PROGRAM ARGS");
@@ -48,7 +58,8 @@ pub fn replay(arguments: Arguments) -> ExitCode {
     let found = if token {
         from_token(&arguments)
     } else {
-        from_store(&arguments)
+        let program = arguments.program.first().map(|name| name.as_os_str());
+        from_store(&arguments.id, arguments.store.as_deref(), program)
     };
     match found.and_then(|(input, execution, finding)| run(&arguments, &input, &execution, finding.as_ref())) {
         Ok(status) => status,
@@ -56,26 +67,36 @@ pub fn replay(arguments: Arguments) -> ExitCode {
     }
 }
 
-fn from_store(arguments: &Arguments) -> Result<(Input, Execution, Option<Finding>), Error> {
-    let named = arguments.program.first().and_then(|p| Program::find(p, vec![]).ok());
-    let build = named.as_ref().and_then(|program| hash_file(&program.file).ok());
-    let beside = || named.as_ref()?.file.parent().map(|d| d.join(".deadheat"));
-    let directory = arguments
-        .store
-        .clone()
-        .or_else(beside)
-        .unwrap_or_else(|| PathBuf::from(".deadheat"));
-    let store = Store::read(&directory)?;
-    let Some(execution) = store.execution(&arguments.id, build)? else {
-        let label = arguments.id.clone();
-        return Err(match store.owners(&label)?.is_empty() {
-            true => Error::Unknown(label, directory.display().to_string()),
-            false => Error::Suspected(label),
+/// The directory of the store: the given one, or the one beside the given program, or the one here.
+pub fn store_directory(given: Option<&Path>, program: Option<&Program>) -> PathBuf {
+    let beside = || program?.file.parent().map(|d| d.join(".deadheat"));
+    let directory = given.map(PathBuf::from).or_else(beside);
+    directory.unwrap_or_else(|| PathBuf::from(".deadheat"))
+}
+
+/// The execution of a finding and its input, in the program with this hash or else in the latest.
+pub fn recorded(store: &Store, id: &str, build: Option<u64>) -> Result<(Input, Execution), Error> {
+    let Some(execution) = store.execution(id, build)? else {
+        let directory = store.directory().unwrap_or(Path::new("")).display();
+        return Err(match store.owners(id)?.is_empty() {
+            true => Error::Unknown(id.into(), directory.to_string()),
+            false => Error::Suspected(id.into()),
         });
     };
-    let input = store
-        .input(execution.program, execution.input)?
-        .ok_or_else(|| Error::NoInput(arguments.id.clone()))?;
+    let input = store.input(execution.program, execution.input)?;
+    Ok((input.ok_or_else(|| Error::NoInput(id.into()))?, execution))
+}
+
+/// A stored finding whose program is unchanged, at its recorded path or at `program`.
+pub fn from_store(
+    id: &str,
+    store: Option<&Path>,
+    program: Option<&OsStr>,
+) -> Result<(Input, Execution, Option<Finding>), Error> {
+    let named = program.and_then(|p| Program::find(p, vec![]).ok());
+    let build = named.as_ref().and_then(|program| hash_file(&program.file).ok());
+    let store = Store::read(&store_directory(store, named.as_ref()))?;
+    let (input, execution) = recorded(&store, id, build)?;
     let input = match (replay::unchanged(&input), &named) {
         (Ok(()), _) => input,
         (Err(_), Some(copy)) if build == Some(input.program) => replay::relocated(input, copy),
@@ -84,10 +105,10 @@ fn from_store(arguments: &Arguments) -> Result<(Input, Execution, Option<Finding
     if input.has_other_files() {
         anstream::eprintln!("deadheat: a file that the arguments name has changed since: the run may go otherwise");
     }
-    if let Some(name) = arguments.program.first() {
-        same_program(&arguments.id, name, &input)?;
+    if let Some(name) = program {
+        same_program(id, name, &input)?;
     }
-    let finding = store.shown(&arguments.id, build)?;
+    let finding = store.shown(id, build)?;
     Ok((input, execution, finding))
 }
 
@@ -132,36 +153,17 @@ fn run(
         client: input.client.clone(),
         oracle: Oracle::default(),
         follow: input.follow,
-        limit: arguments.timeout.unwrap_or(Duration::from_secs(600)),
+        limit: arguments.timeout.unwrap_or(USUAL_LIMIT),
         deadline: None,
         interrupted: interrupts(),
     };
     let stage = Stage::new(input.program(), options).map_err(|e| Error::Other(e.to_string()))?;
     if arguments.gdb {
-        let plan = replay::debugged(execution, finding);
-        if let Some(told) = finding.and_then(replay::made_before) {
-            anstream::eprintln!("deadheat: {told}");
-        }
-        if let Some(client) = &input.client {
-            anstream::eprintln!(
-                "deadheat: under gdb, start the client yourself once the program is ready: {}",
-                client.command
-            );
-        }
-        let status = stage.debug(&plan).map_err(|e| Error::Other(e.to_string()))?;
-        return Ok(if status.success() {
-            ExitCode::SUCCESS
-        } else {
-            ExitCode::from(exit::FAILED)
-        });
+        return debug(&stage, execution, finding, &input.client);
     }
     let again = replay::again(&stage, execution)?;
     let shown = again.by_policy.run();
-    let _ = std::io::stdout().write_all(&shown.stdout.kept);
-    let _ = std::io::stderr().write_all(&shown.stderr.kept);
-    for line in shown.client.iter().flat_map(|client| client.output.lines()) {
-        anstream::eprintln!("client: {line}");
-    }
+    print_output(shown);
     if let Some(finding) = finding {
         anstream::eprintln!(
             "deadheat: {} is of {}: {}",
@@ -207,6 +209,40 @@ fn run(
     } else {
         ExitCode::from(exit::FAILED)
     })
+}
+
+/// Runs an execution in gdb.
+pub fn debug(
+    stage: &Stage,
+    execution: &Execution,
+    finding: Option<&Finding>,
+    client: &Option<Client>,
+) -> Result<ExitCode, Error> {
+    let plan = replay::debugged(execution, finding);
+    if let Some(told) = finding.and_then(replay::made_before) {
+        anstream::eprintln!("deadheat: {told}");
+    }
+    if let Some(client) = client {
+        anstream::eprintln!(
+            "deadheat: under gdb, start the client yourself once the program is ready: {}",
+            client.command
+        );
+    }
+    let status = stage.debug(&plan).map_err(|e| Error::Other(e.to_string()))?;
+    Ok(if status.success() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::from(exit::FAILED)
+    })
+}
+
+/// Prints what the program and its client wrote.
+pub fn print_output(run: &Run) {
+    let _ = std::io::stdout().write_all(&run.stdout.kept);
+    let _ = std::io::stderr().write_all(&run.stderr.kept);
+    for line in run.client.iter().flat_map(|client| client.output.lines()) {
+        anstream::eprintln!("client: {line}");
+    }
 }
 
 /// Of a finding whose runs vary with their client: what counts is that the two accesses met again.

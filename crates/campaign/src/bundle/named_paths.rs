@@ -1,0 +1,187 @@
+//! The files and directories that a command names, and the rewriting of its absolute paths for a replay.
+
+use super::archive::Source;
+use super::manifest::{InnerPath, Word};
+use std::collections::{BTreeMap, VecDeque};
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::path::{Component, Path, PathBuf};
+
+/// Directories that every machine has its own version of.
+const SYSTEM: [&str; 16] = [
+    "/bin",
+    "/dev",
+    "/etc",
+    "/lib",
+    "/lib64",
+    "/proc",
+    "/run",
+    "/sbin",
+    "/sys",
+    "/usr/bin",
+    "/usr/include",
+    "/usr/lib",
+    "/usr/lib64",
+    "/usr/libexec",
+    "/usr/sbin",
+    "/usr/share",
+];
+/// The bytes that end a path within an option, a list of paths or a shell command.
+const SEPARATORS: &[u8] = b"=:, \t\n'\";&|<>()@";
+/// Directories that are never searched for input files.
+const SKIPPED: [&str; 3] = [".git", ".deadheat", "CMakeFiles"];
+/// The limits of the search in one directory tree.
+const NEARBY_ENTRIES: usize = 3_000;
+const NEARBY_BYTES: u64 = 64 << 20;
+
+/// Files and directories by their places below `root/`.
+pub type Tree = BTreeMap<InnerPath, Source>;
+
+/// Whether a path belongs to the operating system.
+pub fn is_system(path: &Path) -> bool {
+    let path = InnerPath::mirroring(path).original();
+    path == Path::new("/") || SYSTEM.iter().any(|directory| path.starts_with(directory))
+}
+
+/// The paths of one command.
+#[derive(Debug, Default)]
+pub struct NamedPaths {
+    /// What is bundled in any case.
+    pub required: Tree,
+    /// Files that only a part of a word names; they are bundled if the run needs them.
+    pub optional: Tree,
+    /// The directories that words name.
+    pub directories: Vec<PathBuf>,
+    /// The absolute paths to rewrite.
+    pub relocations: BTreeMap<Word, InnerPath>,
+}
+
+impl NamedPaths {
+    /// Adds a file or directory, with the directories that `..` in its path passes through.
+    pub fn require(&mut self, path: &Path, source: Source) {
+        let mut prefix = PathBuf::new();
+        for part in path.components() {
+            if part == Component::ParentDir {
+                self.required.insert(InnerPath::mirroring(&prefix), Source::Directory);
+            }
+            prefix.push(part);
+        }
+        self.required.entry(InnerPath::mirroring(path)).or_insert(source);
+    }
+
+    /// Adds the paths in an argument, a variable's value or a shell command, which is used in `directory`.
+    pub fn add(&mut self, word: &OsStr, directory: &Path) {
+        let word = word.as_bytes();
+        let value = word.iter().position(|byte| *byte == b'=').map(|at| &word[at + 1..]);
+        for whole in [Some(word), value].into_iter().flatten() {
+            self.add_path(whole, directory, true);
+        }
+        let joined = word.strip_prefix(b"-").and_then(|option| option.get(1..));
+        let quoted = word.split(|byte| matches!(byte, b'\'' | b'"'));
+        for part in word.split(|byte| SEPARATORS.contains(byte)).chain(quoted).chain(joined) {
+            self.add_path(part, directory, false);
+        }
+    }
+
+    fn add_path(&mut self, name: &[u8], directory: &Path, is_whole: bool) {
+        let name = Path::new(OsStr::from_bytes(name));
+        let path = directory.join(name);
+        if name.as_os_str().is_empty() || name.is_absolute() && is_system(name) && !name.starts_with(directory) {
+            return;
+        }
+        if path.is_file() && is_whole {
+            self.require(&path, Source::File(path.clone()));
+        } else if path.is_file() {
+            self.optional
+                .insert(InnerPath::mirroring(&path), Source::File(path.clone()));
+        } else if path.is_dir() && path != Path::new("/") {
+            self.require(&path, Source::Directory);
+            self.directories.push(path.clone());
+        } else if let Some(parent) = path.parent().filter(|parent| parent.is_dir() && !is_system(parent)) {
+            // It may be a file that the program creates.
+            self.require(parent, Source::Directory);
+        } else {
+            return;
+        }
+        if name.is_absolute() {
+            self.relocations.insert(Word::from(&name), InnerPath::mirroring(name));
+        }
+    }
+}
+
+/// The files and directories below one, the nearest first, up to a limit.
+pub fn nearby(top: &Path) -> Tree {
+    let (mut tree, mut bytes_left) = (Tree::new(), NEARBY_BYTES);
+    let mut pending = VecDeque::from([top.to_path_buf()]);
+    while let Some(directory) = pending.pop_front() {
+        let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+        for entry in entries.take(NEARBY_ENTRIES - tree.len()) {
+            let path = entry.path();
+            let Ok(metadata) = path.metadata() else { continue };
+            if metadata.is_dir() && !SKIPPED.iter().any(|name| entry.file_name() == *name) && !is_system(&path) {
+                tree.insert(InnerPath::mirroring(&path), Source::Directory);
+                pending.push_back(path);
+            } else if metadata.is_file() && metadata.len() <= bytes_left && std::fs::File::open(&path).is_ok() {
+                bytes_left -= metadata.len();
+                tree.insert(InnerPath::mirroring(&path), Source::File(path));
+            }
+        }
+    }
+    tree
+}
+
+/// Rewrites the absolute paths in a word to their places below `root`.
+pub fn relocate(word: &OsStr, relocations: &[(Word, InnerPath)], root: &Path) -> OsString {
+    let word = word.as_bytes();
+    let (mut result, mut at) = (Vec::new(), 0);
+    while at < word.len() {
+        let may_start = at == 0 || SEPARATORS.contains(&word[at - 1]) || at == 2 && word[0] == b'-';
+        let fits = |(old, _): &&(Word, InnerPath)| {
+            let rest = word[at..].strip_prefix(old.0.as_bytes()).filter(|_| !old.0.is_empty());
+            rest.is_some_and(|rest| {
+                rest.first()
+                    .is_none_or(|next| *next == b'/' || SEPARATORS.contains(next))
+            })
+        };
+        let candidates = if may_start { relocations } else { &[] };
+        match candidates.iter().filter(fits).max_by_key(|(old, _)| old.0.len()) {
+            Some((old, new)) => {
+                result.extend(root.join(new.as_path()).as_os_str().as_bytes());
+                result.extend(old.0.as_bytes().last().filter(|last| **last == b'/'));
+                at += old.0.len();
+            }
+            None => {
+                result.push(word[at]);
+                at += 1;
+            }
+        }
+    }
+    OsString::from_vec(result)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_paths_that_exist_outside_the_system_are_rewritten() {
+        let temporary = tempfile::tempdir().unwrap();
+        let here = temporary.path().display().to_string();
+        std::fs::write(temporary.path().join("in put"), "").unwrap();
+        let rewritten = |word: &str| {
+            let mut paths = NamedPaths::default();
+            let word = word.replace('%', &here);
+            paths.add(word.as_ref(), temporary.path());
+            let relocations: Vec<_> = paths.relocations.into_iter().collect();
+            let new = relocate(word.as_ref(), &relocations, Path::new("/R"));
+            new.to_string_lossy().replace(&here, "%")
+        };
+        assert_eq!(rewritten("--in=%/in put"), "--in=/R%/in put");
+        assert_eq!(rewritten("-o%/new"), "-o/R%/new");
+        assert_eq!(rewritten("%/:/usr/lib"), "/R%/:/usr/lib");
+        assert_eq!(rewritten("cat '%/in put' >/dev/null"), "cat '/R%/in put' >/dev/null");
+        for unchanged in ["/api/v1", "/", "http://host%", "in put"] {
+            assert_eq!(rewritten(unchanged), unchanged);
+        }
+    }
+}
