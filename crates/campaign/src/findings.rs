@@ -2,6 +2,7 @@
 
 pub mod bad_end;
 pub mod describe;
+pub mod identity;
 pub mod merge;
 pub mod misuse;
 pub mod story;

@@ -5,6 +5,7 @@ use crate::program::input::Input;
 use crate::store::StoreError;
 use deadheat_confirm::{Client, Oracle, Program, ProgramError, RunError, StageError, StageOptions};
 use deadheat_model::{SiteId, Verdict};
+use deadheat_report::baseline::Baseline;
 use deadheat_report::{Finding, Report, Suppressions, Trouble};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -66,6 +67,8 @@ pub struct Options {
     pub store: Option<PathBuf>,
     /// What the user does not want to hear of.
     pub suppressions: Arc<Suppressions>,
+    /// Findings that are accepted, and left out of a session's report.
+    pub baseline: Option<Arc<Baseline>>,
     /// Set by the user's interrupt.
     pub interrupted: Arc<AtomicBool>,
     /// Detect in these functions only, as [`deadheat_wire::plan::Plan::functions`] names them; in all if none.
@@ -80,6 +83,13 @@ impl Options {
     /// Whether a finding with this verdict ends the work.
     pub fn is_enough(&self, verdict: Verdict) -> bool {
         self.enough.is_some_and(|enough| verdict >= enough.max(Verdict::Real))
+    }
+
+    /// Takes the findings of the baseline out of a session's sorted report.
+    pub fn leave_out_accepted(&self, report: &mut Report) {
+        if let Some(baseline) = &self.baseline {
+            baseline.leave_out(report, |finding| self.suppressions.suppresses(finding).is_some());
+        }
     }
 
     /// The directory of a program's store.

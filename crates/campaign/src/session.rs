@@ -205,6 +205,7 @@ impl<'a> Session<'a> {
             notices: totals.notices,
         };
         report.sort();
+        self.options.leave_out_accepted(&mut report);
         Hunt {
             report,
             interrupted,

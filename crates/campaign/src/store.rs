@@ -246,11 +246,37 @@ impl Store {
 
     /// The label of a fingerprint, given now if it has none.
     pub fn label(&self, fingerprint: &str) -> Result<String, StoreError> {
+        // An ignored insert would use up a number.
+        if let Some(label) = self.known_label(fingerprint)? {
+            return Ok(label);
+        }
         self.connection
             .execute("INSERT OR IGNORE INTO labels (fingerprint) VALUES (?1)", [fingerprint])?;
         let sql = "SELECT number FROM labels WHERE fingerprint = ?1";
         let number: i64 = self.connection.query_row(sql, [fingerprint], |row| row.get(0))?;
         Ok(format!("F{number}"))
+    }
+
+    /// Gives a finding its id. If another bug is stored under its fingerprint, the fingerprint is corrected first, so that
+    /// an id never names two bugs.
+    pub fn identify(&self, finding: &mut Finding) -> Result<(), StoreError> {
+        let sql = "SELECT body FROM findings WHERE fingerprint = ?1 AND verdict != 'suspected' LIMIT 1";
+        let mut statement = self.connection.prepare_cached(sql)?;
+        let body: Option<String> = statement
+            .query_row([&finding.fingerprint], |row| row.get(0))
+            .optional()?;
+        if let Some(known) = body.and_then(|body| serde_json::from_str(&body).ok()) {
+            finding.separate_from(&known);
+        }
+        finding.id = self.label(&finding.fingerprint)?;
+        Ok(())
+    }
+
+    /// The fingerprint that has this label.
+    pub fn fingerprint(&self, label: &str) -> Result<Option<String>, StoreError> {
+        let number: Option<i64> = label.trim_start_matches(['F', 'f']).parse().ok();
+        let sql = "SELECT fingerprint FROM labels WHERE number = ?1";
+        Ok(self.connection.query_row(sql, [number], |row| row.get(0)).optional()?)
     }
 
     /// The label of a fingerprint, if it has one.
@@ -295,10 +321,13 @@ impl Store {
     /// The inputs with a suspicion of this label, the latest first.
     pub fn owners(&self, label: &str) -> Result<Vec<Input>, StoreError> {
         let number: Option<i64> = label.trim_start_matches(['F', 'f']).parse().ok();
-        let sql =
-            "SELECT i.body FROM suspicions s JOIN labels l USING (fingerprint) JOIN inputs i USING (program, input)
-                   WHERE l.number = ?1 ORDER BY i.used DESC";
-        self.bodies(sql, params![number])
+        // A finding with a corrected fingerprint has its suspicion under the original one.
+        let sql = "SELECT i.body FROM labels l JOIN suspicions s ON substr(s.fingerprint, 1, ?2) = substr(l.fingerprint, 1, ?2)
+                   JOIN inputs i USING (program, input)
+                   WHERE l.number = ?1 AND (s.fingerprint = l.fingerprint OR EXISTS (SELECT 1 FROM findings f
+                       WHERE (f.fingerprint, f.program, f.input) = (l.fingerprint, s.program, s.input)))
+                   ORDER BY i.used DESC";
+        self.bodies(sql, params![number, deadheat_report::cause::FAMILY_DIGITS as i64])
     }
 
     fn bodies(&self, sql: &str, values: &[&dyn rusqlite::ToSql]) -> Result<Vec<Input>, StoreError> {

@@ -1,27 +1,197 @@
-//! Which findings are likely to have one cause, so that a person reads it once.
+//! One bug, one finding: the entries of a report (racing pairs, crashes, failed checks) grouped by their cause.
 //!
-//! Two functions that race for an object often do so with many statements; a container that two threads change
-//! races in every line of its header. The first are told by their functions and the object, the second by
-//! the user's own lines that called into the header. What is grouped is still counted and named.
+//! Each entry has an [`Origin`], which names the statements that it blames in a way that survives edits and rebuilds.
+//! [`assign`] links the entries of a whole report and gives all of a group the same `cause`, the least key among them.
+//! Every format shows and counts a [`Group`] as one finding.
 
-use crate::finding::{Access, Finding, Object};
-use deadheat_model::FindingKind;
+mod link;
+mod origin;
+mod statement;
 
-/// The findings, those with one cause together, in order of the first of each.
-pub fn grouped<'f>(findings: &[&'f Finding]) -> Vec<Vec<&'f Finding>> {
-    let mut groups: Vec<(Option<String>, Vec<&'f Finding>)> = Vec::new();
-    for finding in findings {
-        let key = key(finding);
-        match groups.iter_mut().find(|(known, _)| known.is_some() && *known == key) {
-            Some((_, members)) => members.push(finding),
-            None => groups.push((key, vec![finding])),
-        }
-    }
-    groups.into_iter().map(|(_, members)| members).collect()
+pub use crate::source::Sources;
+pub use origin::{Origin, Site, command};
+
+use crate::finding::{Access, Finding, Frame, Object, Report};
+use deadheat_model::{FindingKind, Verdict};
+use statement::hash;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+/// The leading digits that a corrected fingerprint keeps of the one that collided.
+pub const FAMILY_DIGITS: usize = 8;
+
+/// One finding as a user counts it: the entries with one cause.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Group<'a> {
+    /// Never empty. The first has the strongest verdict, and stands for the group.
+    pub entries: Vec<&'a Finding>,
 }
 
-/// Equal for findings with one cause; nothing for what stands for itself.
-fn key(finding: &Finding) -> Option<String> {
+impl<'a> Group<'a> {
+    /// The entry that stands for the group.
+    pub fn main(&self) -> &'a Finding {
+        self.entries[0]
+    }
+
+    /// The first location in the user's code that an entry has.
+    pub fn location(&self) -> Option<Frame> {
+        self.entries.iter().find_map(|entry| entry.location())
+    }
+}
+
+impl Report {
+    /// The findings grouped by cause, in the order of their first entries. Suspected ones are included.
+    pub fn groups(&self) -> Vec<Group<'_>> {
+        grouped(&self.findings)
+    }
+}
+
+/// Entries grouped by cause, in the order of the first entry of each group.
+pub fn grouped<'a>(entries: impl IntoIterator<Item = &'a Finding>) -> Vec<Group<'a>> {
+    grouped_by(entries, |entry| entry.cause_or_id().into())
+}
+
+/// The groups that a person reads. The warnings of a scan, which each have their own cause, are folded if they are similar.
+pub(crate) fn for_reading<'a>(entries: &[&'a Finding]) -> Vec<Group<'a>> {
+    grouped_by(entries.iter().copied(), |entry| {
+        let similar = entry.origin.is_none().then(|| similarity(entry));
+        similar.flatten().unwrap_or_else(|| entry.cause_or_id().into())
+    })
+}
+
+fn grouped_by<'a>(entries: impl IntoIterator<Item = &'a Finding>, key: impl Fn(&Finding) -> String) -> Vec<Group<'a>> {
+    let (mut groups, mut numbers) = (Vec::new(), HashMap::new());
+    for entry in entries {
+        let number = *numbers.entry(key(entry)).or_insert(groups.len());
+        if number == groups.len() {
+            groups.push(Group { entries: Vec::new() });
+        }
+        groups[number].entries.push(entry);
+    }
+    for group in &mut groups {
+        group
+            .entries
+            .sort_by_key(|entry| (Reverse(entry.verdict), entry.accesses.is_empty()));
+    }
+    groups
+}
+
+/// Sets `cause` in all entries, and `origin` in those that have none.
+pub fn assign<'a>(entries: impl IntoIterator<Item = &'a mut Finding>) {
+    let mut entries: Vec<&mut Finding> = entries.into_iter().collect();
+    let mut sources = Sources::default();
+    for entry in entries.iter_mut().filter(|entry| entry.origin.is_none()) {
+        entry.origin = Some(Origin::of(entry, None, &mut sources));
+    }
+    let with_origins = entries
+        .iter()
+        .filter_map(|entry| Some((&**entry, entry.origin.as_ref()?)));
+    let with_origins: Vec<(&Finding, &Origin)> = with_origins.collect();
+    let roots = link::groups(&with_origins);
+    // Which pairs and failures a hunt shows varies, so the key comes from the kind of entry that varies least.
+    let mut least = BTreeMap::new();
+    for ((entry, origin), root) in with_origins.iter().zip(&roots) {
+        let rank = (
+            entry.verdict == Verdict::Suspected,
+            entry.accesses.is_empty(),
+            origin::unlocked_and_locked(entry).is_none(),
+            origin.sites.is_empty(),
+        );
+        let candidate = (
+            rank,
+            origin.key.clone(),
+            entry.location().map(|frame| frame.path()),
+            entry.fingerprint.clone(),
+        );
+        let known = least.entry(*root).or_insert_with(|| candidate.clone());
+        *known = candidate.min(known.clone());
+    }
+    let mut least: Vec<_> = least.into_iter().collect();
+    least.sort_by(|(_, a), (_, b)| a.cmp(b));
+    let (mut causes, mut taken) = (HashMap::new(), HashSet::new());
+    for (root, (_, mut key, ..)) in least {
+        // Two programs may have the same statement in files and functions of the same name.
+        while !taken.insert(key.clone()) {
+            key = hash([&key]);
+        }
+        causes.insert(root, key);
+    }
+    for (entry, root) in entries.iter_mut().zip(&roots) {
+        entry.cause.clone_from(&causes[root]);
+    }
+}
+
+/// Whether two entries, possibly of different builds, show the same bug. More tolerant than comparing `cause`, which can
+/// change when another hunt proves other pairs of the bug.
+pub fn is_same_bug(a: &Finding, b: &Finding) -> bool {
+    !a.cause.is_empty() && a.cause == b.cause || has_same_origin(a, b)
+}
+
+/// Whether two entries blame the same statement, or are the same failure.
+pub fn has_same_origin(a: &Finding, b: &Finding) -> bool {
+    if a.accesses.is_empty() != b.accesses.is_empty() {
+        return false;
+    }
+    let (Some(own), Some(other)) = (&a.origin, &b.origin) else {
+        // An entry of the first release has only its fingerprint, and that is shared by many bugs inside library code.
+        let place = |entry: &Finding| {
+            entry
+                .location()
+                .map(|frame| (frame.file_name().to_string(), frame.line))
+        };
+        let is_fingerprint_enough =
+            a.accesses.iter().any(Access::is_direct) || place(a).is_none() || place(b).is_none();
+        return same_family(&a.fingerprint, &b.fingerprint) && (is_fingerprint_enough || place(a) == place(b));
+    };
+    if a.accesses.is_empty() {
+        return own.is_same_failure(other);
+    }
+    // The keys of one build differ if its sources were readable only once.
+    let is_same_build = || {
+        let has_other_variable = own.sites.iter().zip(&other.sites).any(|(a, b)| a.has_other_variable(b));
+        a.fingerprint == b.fingerprint && !has_other_variable && a.location() == b.location()
+    };
+    own.key == other.key || own.shares_site(other) || is_same_build()
+}
+
+/// A fingerprint for one of several findings that would share `fingerprint`. It starts with the same digits.
+pub fn corrected(fingerprint: &str, difference: &str) -> String {
+    let family = fingerprint.get(..FAMILY_DIGITS).unwrap_or(fingerprint);
+    format!("{family}{}", &hash([fingerprint, difference])[FAMILY_DIGITS..])
+}
+
+/// Whether two fingerprints are equal, or [`corrected`] from the same one.
+pub fn same_family(a: &str, b: &str) -> bool {
+    a == b || a.get(..FAMILY_DIGITS).is_some_and(|family| b.starts_with(family))
+}
+
+impl Finding {
+    /// Gives the entry its own fingerprint if `known`, a proven entry with the same fingerprint, is another bug.
+    pub fn separate_from(&mut self, known: &Finding) {
+        if let Some(origin) = self.origin.as_ref().filter(|_| !has_same_origin(self, known)) {
+            self.fingerprint = corrected(&self.fingerprint, &origin.key);
+        }
+    }
+
+    /// Whether a race is in code that other bugs can share: a library, or a helper that gets its variable by pointer.
+    pub fn is_in_shared_code(&self) -> bool {
+        let mut sites = self.origin.iter().flat_map(|origin| &origin.sites);
+        !self.accesses.is_empty()
+            && (!self.accesses.iter().any(Access::is_direct) || sites.all(|site| site.variable.is_some()))
+    }
+
+    /// The variable or member of a race, as the user named it.
+    pub(crate) fn member(&self) -> Option<&str> {
+        origin::variable_path(self.object.as_ref()?).pop()
+    }
+
+    pub(crate) fn cause_or_id(&self) -> &str {
+        if self.cause.is_empty() { &self.id } else { &self.cause }
+    }
+}
+
+/// Equal for warnings of a scan that are printed together: those between two functions on one object.
+fn similarity(finding: &Finding) -> Option<String> {
     if finding.kind != FindingKind::DataRace || finding.accesses.is_empty() {
         return None;
     }

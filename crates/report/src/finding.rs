@@ -6,7 +6,10 @@
 use deadheat_model::{AccessKind, Evidence, FindingKind, Harm, MisuseKind, Verdict};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::HashSet;
 
+use crate::baseline::Accepted;
+use crate::cause::{self, Origin};
 use crate::completeness::{InputCoverage, Remaining, Search};
 use crate::interval::Interval;
 use crate::notice::Notice;
@@ -125,6 +128,13 @@ pub struct Finding {
     pub hand_off: Option<HandOff>,
     /// Hash of kind and sites: the finding's name across builds and stores.
     pub fingerprint: String,
+    /// The same in all entries of one bug, and different between bugs. It survives added lines, another checkout path and a
+    /// rebuild.
+    #[serde(default)]
+    pub cause: String,
+    /// What `--baseline` matches besides `cause`. Absent in the warnings of a scan.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
 }
 
 /// One thread unlocks, and another then locks and reads what the first wrote.
@@ -192,7 +202,7 @@ pub struct Thread {
 }
 
 /// A place on a stack.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Frame {
     /// Function, demangled; or the address if nothing is known.
     pub function: String,
@@ -207,6 +217,9 @@ pub struct Frame {
     /// The loaded file that holds the code; empty if unknown.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub module: String,
+    /// The directory of compilation that `file` is relative to; empty if `file` is absolute or that is unknown.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub directory: String,
 }
 
 /// A lock held or wanted.
@@ -288,7 +301,7 @@ pub struct Event {
 }
 
 /// Two events and what comes of it the other way round.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Swap {
     /// Number of the event that comes first in the story.
     pub first: u32,
@@ -296,6 +309,15 @@ pub struct Swap {
     pub second: u32,
     /// How the run ended in which the second came first.
     pub outcome: String,
+    /// Stack of the first event, innermost frame first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub first_stack: Vec<Frame>,
+    /// Stack of the second event.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub second_stack: Vec<Frame>,
+    /// Stack at which the second event's thread last used the same object, if it did.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub previous_stack: Vec<Frame>,
 }
 
 fn none(count: &u32) -> bool {
@@ -434,6 +456,12 @@ pub struct Stats {
     /// What an exploration of inputs came to, if there was one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exploration: Option<Exploration>,
+    /// With `--baseline`: what became of each proven finding of the baseline.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub baseline: Option<Vec<Accepted>>,
+    /// The [`cause::command`] of each hunt, and whether that hunt was complete.
+    #[serde(skip)]
+    pub commands: Vec<(String, bool)>,
 }
 
 /// Locks or atomics to which a thread comes more than once, and others too: its visits may be meant to be one step.
@@ -496,15 +524,17 @@ impl Stats {
 }
 
 impl Report {
-    /// Puts harmful findings first, then real, then suspected ones, each in order of their ids.
+    /// Assigns the causes, and puts harmful findings first, then real, then suspected ones, each in order of their ids.
     pub fn sort(&mut self) {
+        cause::assign(&mut self.findings);
         self.findings
             .sort_by_key(|f| (std::cmp::Reverse(f.verdict), f.number(), f.id.clone()));
     }
 
-    /// How many findings have at least this verdict.
+    /// How many findings have at least this verdict. The entries of one cause count once.
     pub fn count(&self, least: Verdict) -> usize {
-        self.findings.iter().filter(|f| f.verdict >= least).count()
+        let entries = self.findings.iter().filter(|f| f.verdict >= least);
+        entries.map(Finding::cause_or_id).collect::<HashSet<_>>().len()
     }
 }
 
@@ -546,9 +576,7 @@ impl Frame {
 
 /// The innermost frame with a line that is the user's own; of any code if none is.
 pub fn own(stack: &[Frame]) -> Option<&Frame> {
-    let mut known = stack.iter().filter(|f| f.line > 0);
-    let first = known.clone().next();
-    known.find(|f| !f.of_system()).or(first)
+    crate::location::user_frame(stack)
 }
 
 impl Frame {

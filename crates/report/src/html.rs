@@ -37,25 +37,22 @@ pub fn text(report: &Report, options: &Options) -> String {
 fn write(out: &mut String, report: &Report, options: &Options) -> std::fmt::Result {
     let mut sources = Sources::default();
     let shown = terminal::shown(report, options);
-    let groups = cause::grouped(&shown);
+    let groups = cause::for_reading(&shown);
     let (file, args) = (escape(&report.program.file), escape(&report.program.args.join(" ")));
     writeln!(out, "<p>{file} {args}</p><table>")?;
-    for group in &groups {
-        for f in group {
-            let (verdict, told) = (words::verdict(f.verdict), escape(&words::summary(f)));
-            let (id, section) = (escape(&f.id), escape(&group[0].id));
-            let class = class(f.verdict);
-            writeln!(
-                out,
-                "<tr><th><a href=\"#{section}\">{id}</a></th><td class=\"{class}\">{verdict}</td><td>{told}</td></tr>"
-            )?;
-        }
+    for f in groups.iter().map(cause::Group::main) {
+        let (verdict, told) = (words::verdict(f.verdict), escape(&words::summary(f)));
+        let (id, class) = (escape(&f.id), class(f.verdict));
+        writeln!(
+            out,
+            "<tr><th><a href=\"#{id}\">{id}</a></th><td class=\"{class}\">{verdict}</td><td>{told}</td></tr>"
+        )?;
     }
     // The list is above.
     let summary = terminal::summary(report, &[], options);
     writeln!(out, "</table><pre>{}</pre>", spans(&summary))?;
     for group in &groups {
-        section(out, group, options, &mut sources)?;
+        section(out, &group.entries, options, &mut sources)?;
     }
     if let Some(coverage) = &options.coverage {
         write!(out, "{}", coverage.html())?;
@@ -212,6 +209,7 @@ mod tests {
                 first: 5,
                 second: 6,
                 outcome: "the program exits with status 0".into(),
+                ..Swap::default()
             }),
         };
         let mut out = String::new();

@@ -3,6 +3,8 @@
 //! - [`finding`]: the report itself, which is also the JSON format (`docs/schema/findings-1.json`);
 //! - [`notice`], [`stop`], [`completeness`], [`verdict`]: what limits a result, why work ended, what is left of a hunt;
 //! - [`symbol`]: addresses to functions, lines and variables, from ELF and DWARF;
+//! - [`cause`], [`location`]: which entries are one bug, and where it is in the user's code;
+//! - [`baseline`]: findings that an earlier report has;
 //! - [`suppression`]: what a user does not want to hear of, in ThreadSanitizer's format;
 //! - [`text_file`]: the reader for files that users write;
 //! - [`interval`]: how probable it is that a run shows a finding;
@@ -15,7 +17,8 @@
 #![forbid(unsafe_code)]
 
 mod as_text;
-mod cause;
+pub mod baseline;
+pub mod cause;
 pub mod completeness;
 pub mod coverage;
 pub mod exit;
@@ -26,6 +29,7 @@ pub mod html;
 pub mod interval;
 mod json;
 pub mod junit;
+pub mod location;
 mod merge;
 pub mod notice;
 pub mod sarif;

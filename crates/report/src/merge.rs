@@ -31,6 +31,8 @@ impl Stats {
             first_failure,
             harmless,
             exploration,
+            baseline,
+            commands,
         } = later;
         self.first_failure = self.first_failure.or(first_failure.map(|run| self.runs + run));
         self.runs += runs;
@@ -52,6 +54,10 @@ impl Stats {
         self.stopped = self.stopped.take().or(stopped);
         self.inputs = self.inputs.or(inputs);
         self.exploration = self.exploration.take().or(exploration);
+        if let Some(later) = baseline {
+            crate::baseline::merge(self.baseline.get_or_insert_default(), later);
+        }
+        self.commands.extend(commands);
         self.complete &= complete;
         for reason in remaining {
             reason.add_to(&mut self.remaining);

@@ -15,12 +15,18 @@ const LARGEST: u64 = 16 << 20;
 impl Sources {
     /// The line with this number (from 1), if the file can be found: as named, else in its directory.
     pub fn line(&mut self, directory: &str, file: &str, line: u32) -> Option<String> {
+        let line = self.lines(directory, file)?.get((line as usize).checked_sub(1)?)?;
+        Some(line.replace('\t', "    "))
+    }
+
+    /// All lines of the file, as the compiler counted their columns.
+    pub(crate) fn lines(&mut self, directory: &str, file: &str) -> Option<&[String]> {
         let path = Path::new(directory).join(file);
         let lines = self
             .files
             .entry(path)
             .or_insert_with_key(|path| read(path).or_else(|| read(Path::new(file))));
-        lines.as_ref()?.get((line as usize).checked_sub(1)?).cloned()
+        lines.as_deref()
     }
 }
 
@@ -29,10 +35,5 @@ fn read(path: &Path) -> Option<Vec<String>> {
         return None;
     }
     let bytes = std::fs::read(path).ok()?;
-    Some(
-        String::from_utf8_lossy(&bytes)
-            .lines()
-            .map(|l| l.replace('\t', "    "))
-            .collect(),
-    )
+    Some(String::from_utf8_lossy(&bytes).lines().map(String::from).collect())
 }

@@ -183,6 +183,7 @@ mod tests {
                 first: 4,
                 second: 9,
                 outcome: "the program exits with status 0".into(),
+                ..Swap::default()
             }),
         };
         let told = "  how it comes about, with 1 preemption:\n         (2 events left out)\n     3  T1 takes mutex `a`\n\
@@ -214,6 +215,7 @@ mod tests {
             first: 2,
             second: 9,
             outcome: "the program exits with status 0".into(),
+            ..Swap::default()
         });
         let numbers = rows(&story).into_iter().filter_map(|row| match row {
             Row::Event(event, _) => Some(event.number),

@@ -103,6 +103,7 @@ impl Symboliser {
                 column: 0,
                 inlined: false,
                 module: String::new(),
+                directory: String::new(),
             });
         }
         self.frames.insert((address, is_return), found.clone());
@@ -172,6 +173,7 @@ impl Module {
                     column: 0,
                     inlined: false,
                     module: String::new(),
+                    directory: String::new(),
                 }),
             }
         }
@@ -205,6 +207,7 @@ fn frames(loader: &Loader, probe: u64) -> Vec<Frame> {
                 column: place.as_ref().and_then(|p| p.column).unwrap_or(0),
                 inlined: true,
                 module: String::new(),
+                directory: String::new(),
             });
         }
     }

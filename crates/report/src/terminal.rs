@@ -3,7 +3,8 @@
 //! For each finding: one line that says it all, the source with the statements marked and what each
 //! thread does there, the object, what either order leads to, the harm, how often, and how to see it again.
 
-use crate::cause;
+use crate::baseline;
+use crate::cause::{self, Group};
 use crate::finding::{
     Access, AtomicityCandidate, Finding, Frame, FreedBlock, HandOff, Lock, Misuse, Report, Thread, Waiting, own,
 };
@@ -60,15 +61,17 @@ pub fn text(report: &Report, options: &Options) -> String {
     let mut out = String::new();
     let mut sources = Sources::default();
     let shown = shown(report, options);
-    for group in cause::grouped(&shown) {
-        out += &finding(group[0], &mut sources);
-        if let Some(story) = &group[0].story {
-            out += &story::text(story);
-        }
-        out += &again(&group, options);
+    for one in cause::for_reading(&shown) {
+        out += &group(&one, options, &mut sources);
         out.push('\n');
     }
     out + &summary(report, &shown, options)
+}
+
+/// One finding in full: its main entry, the trace, how to replay it, and a line for each further entry.
+pub fn group(group: &Group<'_>, options: &Options, sources: &mut Sources) -> String {
+    let trace = group.main().story.as_ref().map(story::text);
+    finding(group.main(), sources) + &trace.unwrap_or_default() + &again(&group.entries, options)
 }
 
 /// What was found in all, and what limits it.
@@ -79,8 +82,9 @@ pub fn summary(report: &Report, shown: &[&Finding], options: &Options) -> String
 }
 
 fn write_summary(out: &mut String, report: &Report, shown: &[&Finding], options: &Options) -> std::fmt::Result {
-    if shown.len() > 1 {
-        for f in shown {
+    let groups = cause::grouped(shown.iter().copied());
+    if groups.len() > 1 {
+        for f in groups.iter().map(Group::main) {
             let head = format!("{:>4}  {:<9}", f.id, words::verdict(f.verdict));
             writeln!(out, "{}  {}", paint(colour(f.verdict), head), words::summary(f))?;
         }
@@ -88,8 +92,9 @@ fn write_summary(out: &mut String, report: &Report, shown: &[&Finding], options:
     }
     out.push_str(&crate::test_result::summary(&report.tests, !options.tests_printed));
     let (harmful, real) = (report.count(Verdict::Harmful), report.count(Verdict::Real));
-    let suspected = report.findings.len() - real;
+    let suspected = report.count(Verdict::Suspected) - real;
     let told = match (real, harmful) {
+        (0, _) if report.stats.baseline.is_some() => "nothing new found".into(),
         (0, _) => "nothing real found".into(),
         (r, 0) => format!("{r} real"),
         (r, h) => format!("{r} real, of these {h} harmful"),
@@ -141,6 +146,9 @@ fn write_summary(out: &mut String, report: &Report, shown: &[&Finding], options:
         };
         let told = format!("{} of {} candidates are settled{untried}", s.settled, s.candidates);
         writeln!(out, "{why}: {told}")?;
+    }
+    for line in baseline::lines(report) {
+        writeln!(out, "{line}")?;
     }
     write_harmless(out, &s.harmless, options)?;
     for notice in &report.notices {
@@ -320,15 +328,21 @@ fn freed(out: &mut String, block: &FreedBlock) -> std::fmt::Result {
 /// What is likely to have the same cause as the first of the group, a line each.
 fn siblings(out: &mut String, group: &[&Finding]) -> std::fmt::Result {
     if group.len() > 1 {
-        writeln!(out, "  likely of the same cause (`--format json` has each in full):")?;
+        let likely = if group[0].origin.is_none() { "likely " } else { "" };
+        writeln!(out, "  {likely}of the same cause (`--format json` has each in full):")?;
     }
     for f in group.iter().skip(1).take(SIBLINGS) {
         let head = format!("{} {}", f.id, words::verdict(f.verdict));
+        let place = |a: &Access| a.user_frames().first().map_or_else(|| a.place(), Frame::place);
         let places = f
             .accesses
             .iter()
-            .map(|a| format!("{} at {}", words::access(a.kind), a.place()));
-        let places = places.collect::<Vec<_>>().join(", ");
+            .map(|a| format!("{} at {}", words::access(a.kind), place(a)));
+        let places = match (places.collect::<Vec<_>>().join(", "), f.location()) {
+            (places, _) if !places.is_empty() => places,
+            (_, Some(frame)) => format!("{} at {}", words::title(f), frame.place()),
+            (_, None) => words::title(f).into(),
+        };
         let harm = f
             .harm
             .as_ref()
@@ -459,7 +473,7 @@ fn misuse(out: &mut String, m: &Misuse, sources: &mut Sources) -> std::fmt::Resu
 /// The source line of a stack's innermost frame that is the user's own.
 fn line(out: &mut String, frames: &[Frame], sources: &mut Sources) -> std::fmt::Result {
     if let Some(frame) = own(frames)
-        && let Some(line) = sources.line("", &frame.file, frame.line)
+        && let Some(line) = sources.line(&frame.directory, &frame.file, frame.line)
     {
         let gutter = paint(GUTTER, format!("{:>5} |", frame.line));
         writeln!(out, "    {gutter} {}", line.trim_end())?;

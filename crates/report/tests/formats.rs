@@ -123,7 +123,7 @@ fn findings_of_one_cause_are_told_in_full_once() {
     let mut again = report.findings[0].clone();
     (again.id, again.accesses[0].line) = ("F9".into(), 15);
     let mut elsewhere = again.clone();
-    (elsewhere.id, elsewhere.accesses[0].function) = ("F10".into(), "withdraw".into());
+    (elsewhere.id, elsewhere.cause) = ("F10".into(), "another".into());
     report.findings.extend([again, elsewhere]);
     let options = Options {
         suspected: false,
@@ -133,7 +133,9 @@ fn findings_of_one_cause_are_told_in_full_once() {
     };
     let plain = strip(&write(&report, Format::Human, &options));
     assert!(
-        plain.contains("likely of the same cause") && plain.contains("F9 harmful  read at bank.c:15:17"),
+        plain.contains("of the same cause")
+            && plain.contains("3 real")
+            && plain.contains("F9 harmful  read at bank.c:15:17"),
         "{plain}"
     );
     assert!(
@@ -242,6 +244,7 @@ fn a_suspected_pair_shows_its_hand_off() {
         column: 0,
         inlined: false,
         module: String::new(),
+        directory: String::new(),
     };
     let mut report = sample::report();
     let suspected = report

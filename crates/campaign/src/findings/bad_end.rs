@@ -92,13 +92,31 @@ fn ring(threads: &[Waiting]) -> Vec<usize> {
 
 /// The names of the places where stacks stand, each once, in order: what a finding without accesses is named by.
 pub(crate) fn place_names<'a>(stacks: impl Iterator<Item = &'a Vec<Frame>>) -> Vec<String> {
-    let mut places: Vec<String> = stacks
-        .filter_map(|stack| stack.iter().find(|f| f.line > 0))
-        .map(|f| format!("{}:{}", f.function, f.place()))
-        .collect();
+    frame_names(stacks.filter_map(|stack| finding::own(stack)))
+}
+
+fn frame_names<'a>(frames: impl Iterator<Item = &'a Frame>) -> Vec<String> {
+    let mut places: Vec<String> = frames.map(|f| format!("{}:{}", f.function, f.place())).collect();
     places.sort();
     places.dedup();
     places
+}
+
+/// The fingerprint of a finding without accesses: a hash of its kind and the innermost places of its stacks, or of
+/// `placeless` if there are none. All bugs that end in one library function would share it, so it is then corrected by the
+/// places in the user's code.
+pub(crate) fn fingerprint(kind: FindingKind, stacks: &[&Vec<Frame>], placeless: Option<&str>) -> String {
+    let innermost = frame_names(stacks.iter().filter_map(|stack| stack.iter().find(|f| f.line > 0)));
+    let mut hash = Fnv::default();
+    hash.text(&deadheat_report::schema::name(&kind));
+    let placeless = placeless.filter(|_| innermost.is_empty());
+    for part in innermost.iter().map(String::as_str).chain(placeless) {
+        hash.text(part);
+    }
+    match place_names(stacks.iter().copied()) {
+        own if own == innermost => hash.hex(),
+        own => deadheat_report::cause::corrected(&hash.hex(), &own.join(" ")),
+    }
 }
 
 /// The threads that wait, as a finding lists them, and how many it leaves out.
@@ -191,22 +209,19 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         .enumerate()
         .filter(|(n, _)| ring.is_empty() || ring.contains(n));
     // What came of a freed block's use is not what it is named by.
-    let places = match &freed {
-        Some(block) => {
-            let freed = block.freed.iter().map(|place| &place.stack);
-            place_names([&block.used.stack].into_iter().chain(freed))
-        }
-        None => place_names(of_ring.map(|(_, t)| &t.stack).chain(ended_at.iter().map(|p| &p.stack))),
+    let stacks: Vec<&Vec<Frame>> = match &freed {
+        Some(block) => [&block.used]
+            .into_iter()
+            .chain(&block.freed)
+            .map(|p| &p.stack)
+            .collect(),
+        None => of_ring
+            .map(|(_, t)| &t.stack)
+            .chain(ended_at.iter().map(|p| &p.stack))
+            .collect(),
     };
-    let mut hash = Fnv::default();
     // The name does not depend on whether the execution was minimised.
-    hash.text(&deadheat_report::schema::name(&by_harm(bad)));
-    if places.is_empty() {
-        hash.text(&text_of(&bad.harm, &bad.outcome));
-    }
-    places.iter().for_each(|p| {
-        hash.text(p);
-    });
+    let fingerprint = fingerprint(by_harm(bad), &stacks, Some(&text_of(&bad.harm, &bad.outcome)));
     let (threads, threads_left_out) = bounded(threads, &ring);
     let story = crate::findings::story::of(names, &bad.shown);
     Finding {
@@ -243,7 +258,9 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         varies: false,
         reasons: Vec::new(),
         hand_off: None,
-        fingerprint: hash.hex(),
+        cause: String::new(),
+        origin: None,
+        fingerprint,
     }
 }
 

@@ -174,7 +174,10 @@ impl Described<'_> {
         let named = |f: &Frame| !f.file.is_empty() || !f.function.starts_with("0x");
         frames.retain(|f| named(f) && !f.function.starts_with("deadheat_rt::"));
         for frame in &mut frames {
-            frame.file = self.sites.within(&frame.file).into();
+            let relative = self.sites.within(&frame.file).to_string();
+            let directory = &frame.file[..frame.file.len() - relative.len()];
+            frame.directory = directory.trim_end_matches('/').into();
+            frame.file = relative;
         }
         frames
     }

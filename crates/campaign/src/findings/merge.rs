@@ -30,6 +30,12 @@ pub fn each_once(all: BTreeMap<String, Finding>) -> Vec<Finding> {
 
 /// Adds a finding to those known by their fingerprints.
 pub fn add(all: &mut BTreeMap<String, Finding>, mut finding: Finding) {
+    if let Some(known) = all
+        .get(&finding.fingerprint)
+        .filter(|known| known.verdict > Verdict::Suspected)
+    {
+        finding.separate_from(known);
+    }
     if let Some(known) = all.remove(&finding.fingerprint) {
         finding = merged(known, finding);
     }
@@ -45,6 +51,9 @@ fn merged(first: Finding, second: Finding) -> Finding {
     };
     better.inputs.extend(other.input.map(|input| input.id));
     better.inputs.extend(other.inputs);
+    if let (Some(origin), Some(other)) = (&mut better.origin, other.origin) {
+        origin.commands.extend(other.commands);
+    }
     better
 }
 

@@ -64,6 +64,8 @@ impl Names<'_> {
                 false => vec!["it was seen in a run whose schedule did not repeat".into()],
             },
             hand_off: None,
+            cause: String::new(),
+            origin: None,
             fingerprint: hash.hex(),
         }
     }
@@ -177,6 +179,7 @@ mod tests {
             column: 0,
             inlined: false,
             module: String::new(),
+            directory: String::new(),
         }
     }
 

@@ -103,6 +103,9 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
             first: first as u32 + 1,
             second: second as u32 + 1,
             outcome: ending(&swap.outcome),
+            first_stack: teller.stack(&story.steps[swap.first]),
+            second_stack: teller.stack(&story.steps[swap.second]),
+            previous_stack: previous_use(&story.steps, swap.second).map_or_else(Vec::new, |step| teller.stack(step)),
         });
     Some(finding::Story {
         preemptions: story.preemptions(),
@@ -119,6 +122,16 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
             .map(|n| teller.event(n, plot.events[n], &story.steps))
             .collect(),
     })
+}
+
+/// The last step before this one in which its thread used the same object.
+fn previous_use(steps: &[Step], index: usize) -> Option<&Step> {
+    let step = &steps[index];
+    let mut matter = Matter::default();
+    matter.add(step);
+    steps[..index]
+        .iter()
+        .rfind(|s| s.thread == step.thread && matter.has(s))
 }
 
 /// Which of so many events are told, ascending: the nearest to the beginning, to the swapped ones and to the end.
@@ -238,11 +251,15 @@ struct Teller<'n> {
 }
 
 impl Teller<'_> {
+    fn stack(&mut self, step: &Step) -> Vec<finding::Frame> {
+        self.described.stack(&step.stack, step.access.is_some())
+    }
+
     /// The event with this index.
     fn event(&mut self, index: usize, told: Told, steps: &[Step]) -> Event {
         let step = &steps[told.step];
-        let stack = self.described.stack(&step.stack, step.access.is_some());
-        let own = stack.iter().find(|f| f.line > 0 && !f.of_system());
+        let stack = self.stack(step);
+        let own = finding::own(&stack);
         let does = match told.part {
             Part::Whole => self.does(step),
             Part::Waits(kind, object) => format!("waits for {}", self.what(kind, object)),

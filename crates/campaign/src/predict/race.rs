@@ -43,6 +43,8 @@ impl Names<'_> {
             reasons: Vec::new(),
             hand_off: None,
             tests: Vec::new(),
+            cause: String::new(),
+            origin: None,
             fingerprint: candidate.fingerprint(),
         };
         match &case.shown {

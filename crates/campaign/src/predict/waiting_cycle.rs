@@ -1,9 +1,8 @@
 //! Cycles of waiting as candidates: what phase 1 predicts, merged by the places at which threads wait.
 
-use crate::findings::bad_end::place_names;
+use crate::findings::bad_end::{fingerprint, place_names};
 use crate::findings::describe::Names;
 use crate::program::context::Context;
-use crate::program::hash::Fnv;
 use deadheat_confirm::Records;
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_model::{FindingKind, ObjectKind, ThreadId, Verdict, WaitReason};
@@ -132,18 +131,14 @@ impl WaitingCycle {
     ) -> WaitingCycle {
         let mut described = names.of(&context);
         let stacks: Vec<_> = links.iter().map(|l| described.stack(&l.stack, false)).collect();
-        let mut hash = Fnv::default();
-        hash.text(&deadheat_report::schema::name(&FindingKind::Deadlock));
+        let fingerprint = fingerprint(FindingKind::Deadlock, &stacks.iter().collect::<Vec<_>>(), None);
         let names = place_names(stacks.iter());
-        names.iter().for_each(|name| {
-            hash.text(name);
-        });
         WaitingCycle {
             links,
             context,
             places,
             names,
-            fingerprint: hash.hex(),
+            fingerprint,
         }
     }
 
@@ -221,6 +216,8 @@ impl WaitingCycle {
             varies: false,
             reasons: vec![],
             hand_off: None,
+            cause: String::new(),
+            origin: None,
             fingerprint: self.fingerprint.clone(),
         }
     }

@@ -67,6 +67,7 @@ pub(crate) fn analyse_with(
     baseline::tell_alike_apart(&mut findings);
     for (number, finding) in (1..).zip(&mut findings) {
         finding.id = format!("F{number}");
+        finding.cause.clone_from(&finding.fingerprint);
     }
     let candidates = u32::try_from(findings.len()).unwrap_or(u32::MAX);
     let notices = notices(&scan, points_to)
@@ -259,6 +260,7 @@ impl Words<'_> {
             column: l.column,
             inlined: l.inlined_at.is_some(),
             module: String::new(),
+            directory: String::new(),
         };
         places.map(frame).collect()
     }
@@ -344,6 +346,8 @@ fn blank(kind: FindingKind, fingerprint: String) -> Finding {
         varies: false,
         reasons: vec![],
         hand_off: None,
+        cause: String::new(),
+        origin: None,
         fingerprint,
     }
 }

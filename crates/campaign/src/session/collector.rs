@@ -3,6 +3,7 @@
 use crate::options::Options;
 use crate::progress::Progress;
 use deadheat_model::Verdict;
+use deadheat_report::baseline::Baseline;
 use deadheat_report::{Finding, Suppressions, words};
 use std::borrow::Borrow;
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use std::time::Instant;
 pub struct Collector {
     begun: Instant,
     suppressions: Arc<Suppressions>,
+    baseline: Option<Arc<Baseline>>,
     /// The verdict that ends the session, if any does.
     ends_at: Option<Verdict>,
     has_enough: AtomicBool,
@@ -27,6 +29,7 @@ impl Collector {
         Collector {
             begun: Instant::now(),
             suppressions: options.suppressions.clone(),
+            baseline: options.baseline.clone(),
             ends_at: options.enough.map(|verdict| verdict.max(Verdict::Real)),
             has_enough: AtomicBool::new(false),
             announce: AtomicBool::new(options.announce),
@@ -36,6 +39,10 @@ impl Collector {
     /// Hands over findings that were just proven. Suspected, suppressed and repeated ones do no harm. The iterator is
     /// advanced only while the result matters, so it may symbolise lazily.
     pub fn proven<F: Borrow<Finding>>(&self, findings: impl IntoIterator<Item = F>, progress: &Progress) {
+        // Whether a finding is new is known only when its hunt has ended and its entries are grouped.
+        if self.baseline.is_some() {
+            return;
+        }
         let mut findings = findings.into_iter();
         while self.announce.load(Relaxed) || self.ends_at.is_some() && !self.has_enough() {
             let Some(finding) = findings.next() else { return };
@@ -54,10 +61,12 @@ impl Collector {
 
     /// Hands over findings that may come from the store. They can end the session, and are not announced.
     pub fn known(&self, findings: &[Finding]) {
-        if self
-            .ends_at
-            .is_some_and(|verdict| findings.iter().any(|finding| finding.verdict >= verdict))
-        {
+        let Some(verdict) = self.ends_at else { return };
+        let new = match &self.baseline {
+            Some(baseline) => baseline.new_entries(findings),
+            None => findings.iter().collect(),
+        };
+        if new.iter().any(|finding| finding.verdict >= verdict) {
             self.has_enough.store(true, Relaxed);
         }
     }

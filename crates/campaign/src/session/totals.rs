@@ -77,7 +77,8 @@ impl Totals {
 /// Records for later inputs what a hunt proved and, if they share its work, what it tried.
 pub(super) fn hand_on(earlier: &mut Earlier, hunt: &Hunt, shares_work: bool) {
     earlier.sites = hunt.handed_on.sites.clone();
-    for finding in hunt.report.findings.iter().filter(|f| f.verdict > Verdict::Suspected) {
+    let proven = hunt.report.findings.iter().filter(|f| f.verdict > Verdict::Suspected);
+    for finding in proven.filter(|f| !f.is_in_shared_code()) {
         let known = earlier
             .shown
             .entry(finding.fingerprint.clone())

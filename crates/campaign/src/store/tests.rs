@@ -48,6 +48,8 @@ fn finding(fingerprint: &str, verdict: Verdict) -> Finding {
         varies: false,
         reasons: vec![],
         hand_off: None,
+        cause: String::new(),
+        origin: None,
         fingerprint: fingerprint.into(),
     }
 }

@@ -648,6 +648,9 @@ pub struct Runs {
     /// Leave out what a suppression file in ThreadSanitizer's format names: it is neither tried nor reported, and counted
     #[arg(long, value_name = "FILE")]
     pub suppressions: Option<PathBuf>,
+    /// Accept the findings of an earlier report (--format json): only new ones are listed and fail, and fixed ones are named
+    #[arg(long, value_name = "REPORT")]
+    pub baseline: Option<PathBuf>,
     /// First seed
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub seed: u64,

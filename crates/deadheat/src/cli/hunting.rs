@@ -237,6 +237,7 @@ pub fn reporting(extent: Extent, budget: Option<Duration>, runs: &Runs, output: 
         ..options(extent, budget, runs, output.quiet)?
     };
     output::check(output).map_err(Refusal::Usage)?;
+    output::protect_baseline(output, runs.baseline.as_deref()).map_err(Refusal::Usage)?;
     Ok(options)
 }
 
@@ -292,6 +293,7 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         announce: !quiet,
         store: runs.store.clone(),
         suppressions: Arc::new(suppressions),
+        baseline: output::baseline(runs.baseline.as_deref()).map_err(Refusal::Usage)?,
         interrupted: interrupts(),
         functions: None,
         warnings: Arc::default(),

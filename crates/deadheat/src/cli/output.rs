@@ -2,12 +2,14 @@
 
 use super::arguments::{Completeness, Output};
 use deadheat_campaign::Hunt;
+use deadheat_campaign::report::baseline::Baseline;
 use deadheat_campaign::report::coverage::Coverage;
 use deadheat_campaign::report::format::{self, Format};
-use deadheat_campaign::report::{Report, exit};
+use deadheat_campaign::report::{Report, Verdict, exit};
 use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 /// Refuses a file that could not be written later, before any work is done.
 pub fn check(output: &Output) -> Result<(), String> {
@@ -17,6 +19,27 @@ pub fn check(output: &Output) -> Result<(), String> {
             "there is no directory {} for the report; make it, or name another file: --output FILE",
             missing.display()
         )),
+        None => Ok(()),
+    }
+}
+
+/// Reads the report that `--baseline` names.
+pub fn baseline(file: Option<&Path>) -> Result<Option<Arc<Baseline>>, String> {
+    let baseline = file
+        .map(Baseline::read)
+        .transpose()
+        .map_err(|error| error.to_string())?;
+    Ok(baseline.map(Arc::new))
+}
+
+/// Refuses to write a report, which has only the new findings, over its baseline.
+pub fn protect_baseline(output: &Output, baseline: Option<&Path>) -> Result<(), String> {
+    let resolved = |path: Option<&Path>| path?.canonicalize().ok();
+    match resolved(baseline).filter(|baseline| Some(baseline) == resolved(output.output.as_deref()).as_ref()) {
+        Some(_) => Err(
+            "--output would replace the baseline with the new findings only; to renew it, run without --baseline"
+                .into(),
+        ),
         None => Ok(()),
     }
 }
@@ -89,7 +112,8 @@ fn failed(written: Result<(), String>) -> ExitCode {
 
 fn options(output: &Output, store: Option<&Path>) -> format::Options {
     format::Options {
-        suspected: output.suspected,
+        // Whatever decides the exit status is listed.
+        suspected: output.suspected || output.fail_on.0 == Verdict::Suspected,
         store: store.map(hint).unwrap_or_default(),
         unstored: store.is_none(),
         ..format::Options::default()

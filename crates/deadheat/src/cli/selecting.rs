@@ -51,6 +51,7 @@ pub fn select(select: Select) -> ExitCode {
         announce: false,
         store: select.store.clone(),
         suppressions: Arc::default(),
+        baseline: None,
         interrupted: interrupts(),
         functions: None,
         earlier: Arc::default(),

@@ -12,6 +12,7 @@ pub fn frame(function: &str, line: u32) -> Frame {
         column: 5,
         inlined: false,
         module: String::new(),
+        directory: String::new(),
     }
 }
 
@@ -74,6 +75,8 @@ fn finding(id: &str, kind: FindingKind, verdict: Verdict) -> Finding {
         varies: false,
         reasons: vec![],
         hand_off: None,
+        cause: String::new(),
+        origin: None,
         fingerprint: "0123456789abcdef".into(),
     }
 }

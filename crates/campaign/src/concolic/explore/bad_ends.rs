@@ -3,6 +3,7 @@
 use super::Explorer;
 use crate::findings::bad_end;
 use crate::findings::describe::Names;
+use crate::findings::identity;
 use crate::predict::phase_one::Ending;
 use crate::program::explored_input::told;
 use crate::store::token::Token;
@@ -75,6 +76,7 @@ impl Explorer<'_> {
                 met: false,
             };
             let mut finding = bad_end::crash(&mut Names::new(&sites), &bad);
+            identity::locate(&mut finding, &identity::command(&input), &mut Default::default());
             finding.input = (number > 0).then(|| told(input.id(), given, program));
             let execution = Execution {
                 program: input.program,
@@ -87,7 +89,7 @@ impl Explorer<'_> {
             finding.replay = Some(Token::new(input.program, input.hash(), &ending.plan, hash).encode());
             let kept = store.together(|| {
                 store.save_input(&input)?;
-                finding.id = store.label(&finding.fingerprint)?;
+                store.identify(&mut finding)?;
                 store.save(&finding, input.program, input.hash(), Some(&execution))
             });
             if let Err(error) = kept {

@@ -2,8 +2,8 @@
 
 use super::suspects::Suspects;
 use super::{Extent, HandedOn, Hunt, Work};
-use crate::findings::bad_end;
 use crate::findings::describe::Names;
+use crate::findings::{bad_end, identity};
 use crate::predict::candidate::{Candidate, Context};
 use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
@@ -15,6 +15,7 @@ use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use deadheat_report::Trouble;
+use deadheat_report::cause::{self, Sources};
 use deadheat_report::completeness::Search;
 use deadheat_report::finding::{self, AtomicityCandidate, Finding, Report, Stats};
 use deadheat_report::notice::{BaselineNotice, Limit};
@@ -94,7 +95,11 @@ impl Work<'_> {
         let ends = bad.iter().chain(cases.iter().flat_map(|c| &c.bad));
         for end in ends.chain(rings.iter().flat_map(|c| &c.bad)) {
             let finding = bad_end::finding(&mut names, end);
-            if !shown_cycle(&finding, cycles, rings) {
+            // Without optimisation a predicted cycle may name another call of the same function than the one that waits.
+            let places = |f: &Finding| bad_end::place_names(f.threads.iter().map(|t| &t.stack));
+            let is_alike = |(cycle, shown): &Found| shown.is_some() && places(cycle) == places(&finding);
+            let is_known = finding.kind == FindingKind::Deadlock && found[..cycles.len()].iter().any(is_alike);
+            if !is_known && !shown_cycle(&finding, cycles, rings) {
                 found.push((finding, Some(self.execution(&end.shown))));
             }
         }
@@ -129,6 +134,11 @@ impl Work<'_> {
         self.notices
             .extend(hazards.filter_map(|(f, _)| f.misuse.map(|misuse| Notice::Hazard(Box::new(misuse)))));
         bad_end::leave_out_laid(&mut found, |(f, _)| f);
+        let (command, mut sources) = (identity::command(self.input), Sources::default());
+        for (finding, _) in &mut found {
+            identity::locate(finding, &command, &mut sources);
+        }
+        cause::assign(found.iter_mut().map(|(finding, _)| finding));
         if let Err(error) = self.keep(&judged, &mut found) {
             self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
         }
@@ -138,7 +148,8 @@ impl Work<'_> {
             let context = Context::of(&seen.context, seen.freed_use.process);
             BaselineNotice::FreedUse(Box::new(names.of(&context).freed_use(&seen.freed_use))).into()
         }));
-        let stats = self.stats(&judged, phase);
+        let mut stats = self.stats(&judged, phase);
+        stats.commands.push((command, stats.complete));
         self.notices.extend(self.suppressed.told());
         let mut report = Report {
             version: finding::VERSION,
@@ -155,23 +166,30 @@ impl Work<'_> {
             .save_hunt(self.input.program, self.input.hash(), self.stage.runs(), seconds);
         self.trouble = self.trouble.take().or(noted.err().map(Trouble::of));
         let store = self.store.directory().map(Into::into);
+        let handed_on = self.handed_on(&judged, &report.findings, phase);
         Hunt {
             report,
             interrupted: self.interrupted(),
             trouble: self.trouble.take(),
             store,
-            handed_on: self.handed_on(&judged, phase),
+            handed_on,
         }
     }
 
     /// A candidate for which no time was left may have its turn with another input.
-    fn handed_on(&mut self, judged: &Judged, phase: &PhaseOne) -> HandedOn {
+    fn handed_on(&mut self, judged: &Judged, findings: &[Finding], phase: &PhaseOne) -> HandedOn {
         let detects = self.options.extent == Extent::Detect;
         let all = judged.candidates.iter().zip(&judged.cases);
         let tried = all.filter(|(_, case)| detects || case.settled.is_some() || case.tries >= self.judge.rules.tries);
+        // Under another input the same statements of a library or a helper may be another bug.
+        let shared = findings
+            .iter()
+            .filter(|f| f.verdict > Verdict::Suspected && f.is_in_shared_code());
+        let is_shared = |print: &str| shared.clone().any(|f| cause::same_family(&f.fingerprint, print));
+        let assigned = tried.map(|(c, _)| (c.fingerprint(), c.precise));
         HandedOn {
             sites: phase.sites.clone(),
-            assigned: tried.map(|(c, _)| (c.fingerprint(), c.precise)).collect(),
+            assigned: assigned.filter(|(print, _)| !is_shared(print)).collect(),
             barren: phase.barren,
             places: judged
                 .tried
@@ -245,7 +263,7 @@ impl Work<'_> {
             let (shown, suspected): (Vec<&mut Found>, Vec<&mut Found>) =
                 found.iter_mut().partition(|(f, _)| f.verdict > Verdict::Suspected);
             for (finding, execution) in shown.into_iter().chain(suspected) {
-                finding.id = self.store.label(&finding.fingerprint)?;
+                self.store.identify(finding)?;
                 self.store.save(finding, program, input, execution.as_ref())?;
             }
             Ok(())

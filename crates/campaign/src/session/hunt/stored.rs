@@ -3,6 +3,7 @@
 use super::results::Found;
 use super::{HuntError, Work};
 use crate::findings::describe::Names;
+use crate::findings::identity;
 use crate::predict::candidate::Candidate;
 use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
@@ -14,6 +15,7 @@ use deadheat_confirm::candidate::Settled;
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_model::Verdict;
 use deadheat_report::Notice;
+use deadheat_report::cause::{self, Sources};
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -53,10 +55,11 @@ impl Work<'_> {
             self.notices.push(Notice::NoStoredCandidates);
         }
         let (mut wanted, mut cycles) = (Vec::new(), Vec::new());
-        let named = |print: &str| {
-            let label = self.store.known_label(print).ok().flatten().unwrap_or_default();
-            labels.is_empty() || labels.contains(&label)
-        };
+        let prints = labels
+            .iter()
+            .filter_map(|label| self.store.fingerprint(label).ok().flatten());
+        let prints: Vec<String> = prints.collect();
+        let named = |print: &str| labels.is_empty() || prints.iter().any(|named| cause::same_family(named, print));
         for suspicion in stored {
             let context = match &suspicion {
                 Stored::Pair(pair) => &pair.context,
@@ -170,9 +173,11 @@ impl Work<'_> {
         if !shown.is_empty() {
             self.store.save_input(self.input)?;
         }
+        let (command, mut sources) = (identity::command(self.input), Sources::default());
         for (mut finding, execution) in shown {
+            identity::locate(&mut finding, &command, &mut sources);
             finding.replay = execution.as_ref().map(|e| self.token(e));
-            finding.id = self.store.label(&finding.fingerprint)?;
+            self.store.identify(&mut finding)?;
             self.store
                 .save(&finding, self.input.program, self.input.hash(), execution.as_ref())?;
         }

@@ -1,0 +1,24 @@
+//! Ties a finding to the program and input that showed it.
+
+use crate::program::input::Input;
+use deadheat_report::Finding;
+use deadheat_report::cause::{self, Origin, Sources};
+
+/// The key of a program and input that baselines compare.
+pub fn command(input: &Input) -> String {
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    let arguments: Vec<String> = input.args.iter().map(|argument| text(argument)).collect();
+    cause::command(&text(&input.file), &arguments, &input.stdin)
+}
+
+/// Sets the origin of a new finding. A failure without a stack, such as an exit status, has the same fingerprint in every
+/// program, so it is corrected by the origin.
+pub fn locate(finding: &mut Finding, command: &str, sources: &mut Sources) {
+    let origin = Origin::of(finding, Some(command), sources);
+    let mut frames = finding.ended_at.iter().flat_map(|end| &end.stack);
+    if origin.failure.is_some() && frames.all(|frame| frame.line == 0) {
+        finding.fingerprint = cause::corrected(&finding.fingerprint, &origin.key);
+    }
+    finding.cause.clone_from(&origin.key);
+    finding.origin = Some(origin);
+}

@@ -1,0 +1,286 @@
+//! `--baseline` for hunts: findings that an earlier report has are left out, and those that are gone are named.
+
+use crate::cause::{self, Group};
+use crate::finding::{Finding, Report};
+use crate::text_file::{self, TextFileError};
+use crate::words;
+use deadheat_model::Verdict;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::path::{Path, PathBuf};
+
+/// The findings of an earlier report.
+#[derive(Clone, Debug, Default)]
+pub struct Baseline {
+    entries: Vec<Finding>,
+    /// For each entry, the commands that showed it; empty if they are not known.
+    commands: Vec<BTreeSet<String>>,
+    /// The causes that have a proven entry.
+    proven: HashSet<String>,
+    /// Entries by each of their [`lookup_keys`].
+    index: HashMap<String, Vec<usize>>,
+}
+
+/// Why a file cannot be used as a baseline.
+#[derive(Debug, thiserror::Error)]
+pub enum BaselineError {
+    /// It cannot be read.
+    #[error("baseline {0}")]
+    Read(#[from] TextFileError),
+    /// It is not a report.
+    #[error("baseline {0} is not a report of `--format json`: {1}")]
+    Format(PathBuf, serde_json::Error),
+}
+
+/// What became of one finding of the baseline.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Accepted {
+    /// Its id in the baseline.
+    pub id: String,
+    /// Its cause in the baseline; its fingerprint if the baseline has no causes.
+    pub cause: String,
+    /// The finding in one line, with the places that it had in the baseline.
+    pub summary: String,
+    /// What this run says about it.
+    pub status: Status,
+    /// The commands that showed it and have not been hunted completely.
+    #[serde(skip)]
+    unchecked: BTreeSet<String>,
+}
+
+/// What a run says about a finding of the baseline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Status {
+    /// It was not found, and every program and input that had shown it was hunted completely.
+    Fixed,
+    /// It was not found, but its program and input were not hunted completely.
+    NotChecked,
+    /// It is still a candidate but was not proven again, or it is suppressed.
+    NotProven,
+    /// It was found again.
+    Known,
+}
+
+/// The part of a report that a baseline needs.
+#[derive(Deserialize)]
+struct Saved {
+    program: crate::finding::Program,
+    findings: Vec<Finding>,
+}
+
+impl Baseline {
+    /// Reads a JSON report, or several that follow each other in one file.
+    pub fn read(file: &Path) -> Result<Baseline, BaselineError> {
+        let text = text_file::read(file, text_file::REPORT_LIMIT)?;
+        Baseline::parse(&text).map_err(|error| BaselineError::Format(file.into(), error))
+    }
+
+    /// Parses the text of such a file.
+    pub fn parse(text: &str) -> serde_json::Result<Baseline> {
+        let mut reports = serde_json::Deserializer::from_str(text).into_iter::<Saved>();
+        // An empty file is what a failed job leaves behind; parsing it alone gives the error.
+        let first = reports.next().unwrap_or_else(|| serde_json::from_str(text));
+        let mut baseline = Baseline::default();
+        for report in std::iter::once(first).chain(reports) {
+            let Saved { program, findings } = report?;
+            let command = cause::command(&program.file, &program.args, &[]);
+            findings.into_iter().for_each(|entry| baseline.add(entry, &command));
+        }
+        Ok(baseline)
+    }
+
+    fn add(&mut self, mut entry: Finding, command_of_report: &str) {
+        if entry.cause.is_empty() {
+            entry.cause.clone_from(&entry.fingerprint);
+        }
+        if entry.verdict > Verdict::Suspected {
+            self.proven.insert(entry.cause.clone());
+        }
+        for key in lookup_keys(&entry) {
+            self.index.entry(key.into()).or_default().push(self.entries.len());
+        }
+        self.commands.push(match &entry.origin {
+            Some(origin) => origin.commands.clone(),
+            None if entry.input.is_none() => [command_of_report.to_string()].into(),
+            None => BTreeSet::new(),
+        });
+        self.entries.push(entry);
+    }
+
+    /// The entries that show the same bug as this one.
+    fn matches<'a>(&'a self, entry: &'a Finding) -> impl Iterator<Item = &'a Finding> {
+        let numbers: BTreeSet<usize> = lookup_keys(entry)
+            .filter_map(|key| self.index.get(key))
+            .flatten()
+            .copied()
+            .collect();
+        let candidates = numbers.into_iter().map(|number| &self.entries[number]);
+        candidates.filter(|known| cause::is_same_bug(known, entry))
+    }
+
+    /// The causes in the baseline that accept a group, and the entries of the group that are new all the same.
+    fn judge<'a>(&'a self, group: &Group<'a>) -> (BTreeSet<&'a str>, Vec<&'a Finding>) {
+        let verdict = group.main().verdict;
+        let is_proven = verdict > Verdict::Suspected;
+        let deciding = || {
+            group
+                .entries
+                .iter()
+                .copied()
+                .filter(|entry| !is_proven || entry.verdict > Verdict::Suspected)
+        };
+        let matched = deciding()
+            .flat_map(|entry| self.matches(entry))
+            .map(|known| known.cause.as_str());
+        // A candidate of the baseline does not accept the proof that it is real.
+        let causes: BTreeSet<&str> = matched
+            .filter(|cause| !is_proven || self.proven.contains(*cause))
+            .collect();
+        if causes.is_empty() {
+            return (causes, group.entries.clone());
+        }
+        let known = causes.iter().filter_map(|cause| self.index.get(*cause)).flatten();
+        let known: Vec<&Finding> = known.map(|number| &self.entries[*number]).collect();
+        let is_new = |entry: &&Finding| is_proven && adds_variable(entry, &known);
+        let new = deciding().filter(is_new).collect();
+        (causes, new)
+    }
+
+    /// The entries that the baseline does not accept. Their causes must be assigned.
+    pub fn new_entries<'a>(&'a self, entries: &'a [Finding]) -> Vec<&'a Finding> {
+        cause::grouped(entries)
+            .iter()
+            .flat_map(|group| self.judge(group).1)
+            .collect()
+    }
+
+    /// Takes the known findings out of a report, and records in its statistics what became of each finding of the baseline.
+    pub fn leave_out(&self, report: &mut Report, is_suppressed: impl Fn(&Finding) -> bool) {
+        let mut seen: HashMap<String, Status> = HashMap::new();
+        let mut new = HashSet::new();
+        for group in report.groups() {
+            let (causes, entries) = self.judge(&group);
+            new.extend(entries.into_iter().map(|entry| entry.fingerprint.clone()));
+            for entry in &group.entries {
+                for known in self.matches(entry) {
+                    seen.entry(known.cause.clone()).or_insert(Status::NotProven);
+                }
+            }
+            if group.main().verdict > Verdict::Suspected {
+                seen.extend(causes.into_iter().map(|cause| (cause.into(), Status::Known)));
+            }
+        }
+        report.findings.retain(|entry| new.contains(&entry.fingerprint));
+        report.sort();
+        let hunts = &report.stats.commands;
+        let is_checked = |command: &String| {
+            let mut own = hunts.iter().filter(|(hunted, _)| hunted == command).peekable();
+            own.peek().is_some() && own.all(|(_, complete)| *complete)
+        };
+        let mut commands: HashMap<&str, BTreeSet<String>> = HashMap::new();
+        let proven = self
+            .entries
+            .iter()
+            .zip(&self.commands)
+            .filter(|(entry, _)| entry.verdict > Verdict::Suspected);
+        for (entry, own) in proven.clone() {
+            // No hunt has the empty command, so an entry without commands stays unchecked.
+            let own = own.iter().cloned().chain(own.is_empty().then(String::new));
+            commands.entry(&entry.cause).or_default().extend(own);
+        }
+        let accepted = cause::grouped(proven.map(|(entry, _)| entry)).into_iter().map(|group| {
+            let main = group.main();
+            let mut unchecked = commands.remove(main.cause.as_str()).unwrap_or_default();
+            unchecked.retain(|command| !is_checked(command));
+            let status = match seen.get(&main.cause) {
+                Some(status) => *status,
+                None if group.entries.iter().any(|entry| is_suppressed(entry)) => Status::NotProven,
+                None if unchecked.is_empty() => Status::Fixed,
+                None => Status::NotChecked,
+            };
+            Accepted {
+                id: main.id.clone(),
+                cause: main.cause.clone(),
+                summary: words::summary(main),
+                status,
+                unchecked,
+            }
+        });
+        report.stats.baseline = Some(accepted.collect());
+    }
+}
+
+/// Whether a race is on a variable and at a statement that the known entries of its group do not have. Grouping may join a
+/// new bug to a known one in the same function, and must not hide it.
+fn adds_variable(entry: &Finding, known: &[&Finding]) -> bool {
+    let known_sites = || {
+        known
+            .iter()
+            .flat_map(|known| &known.origin)
+            .flat_map(|origin| &origin.sites)
+    };
+    let mut sites = entry.origin.iter().flat_map(|origin| &origin.sites);
+    entry.member().is_some()
+        && known.iter().all(|known| known.member() != entry.member())
+        && known
+            .iter()
+            .all(|known| known.origin.is_some() || !cause::has_same_origin(known, entry))
+        && sites.any(|site| !known_sites().any(|known| known.matches(site)))
+}
+
+/// Two entries of one bug have at least one of these in common.
+fn lookup_keys(entry: &Finding) -> impl Iterator<Item = &str> {
+    let family = entry
+        .fingerprint
+        .get(..cause::FAMILY_DIGITS)
+        .unwrap_or(&entry.fingerprint);
+    let of_origin = entry.origin.iter().flat_map(|origin| {
+        let sites = origin.sites.iter().map(|site| &site.key);
+        sites.chain([&origin.key]).chain(&origin.failure)
+    });
+    of_origin.chain([&entry.cause]).map(String::as_str).chain([family])
+}
+
+/// Combines what two sessions say about the findings of a baseline.
+pub(crate) fn merge(all: &mut Vec<Accepted>, later: Vec<Accepted>) {
+    for accepted in later {
+        let Some(known) = all.iter_mut().find(|known| known.cause == accepted.cause) else {
+            all.push(accepted);
+            continue;
+        };
+        known.unchecked.retain(|command| accepted.unchecked.contains(command));
+        known.status = match known.status.max(accepted.status) {
+            Status::NotChecked if known.unchecked.is_empty() => Status::Fixed,
+            status => status,
+        };
+    }
+}
+
+/// The lines about the baseline in a report's summary; none without a baseline.
+pub fn lines(report: &Report) -> Vec<String> {
+    let Some(accepted) = &report.stats.baseline else {
+        return Vec::new();
+    };
+    let with = |status| accepted.iter().filter(move |accepted| accepted.status == status);
+    let (new, known, fixed) = (
+        report.count(Verdict::Real),
+        with(Status::Known).count(),
+        with(Status::Fixed).count(),
+    );
+    let mut total = format!("against the baseline: {new} new, {known} known and not listed, {fixed} fixed");
+    for (status, what) in [
+        (Status::NotProven, "suppressed or not proven again"),
+        (
+            Status::NotChecked,
+            "not checked (the program and input were not hunted completely)",
+        ),
+    ] {
+        if let count @ 1.. = with(status).count() {
+            total += &format!(", {count} {what}");
+        }
+    }
+    let fixed = with(Status::Fixed).map(|fixed| format!("fixed: {} of the baseline, {}", fixed.id, fixed.summary));
+    std::iter::once(total).chain(fixed).collect()
+}

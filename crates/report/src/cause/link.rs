@@ -1,0 +1,355 @@
+//! Decides which entries have one cause. Entries are joined only on evidence; in doubt they stay apart.
+//!
+//! Races are joined if they blame the same statement, if one function lacks the lock that their other sides hold, if one
+//! function publishes an object to another, or if one function makes a multi-step update of an object. Two groups that
+//! each lack a lock are never joined through a race between them. A failure joins the race at whose statement its schedule
+//! is decided. Suspected entries join a group but never connect two. Cost: quadratic in proven entries, linear in others.
+
+use super::origin::{Origin, Site, blamed, lock_name, unlocked_and_locked, variable_path};
+use super::same_family;
+use crate::finding::{Access, Finding, Frame};
+use crate::location::{is_same_line, is_same_place, user_frame};
+use deadheat_model::{AccessKind, Verdict};
+use std::collections::{BTreeSet, HashMap};
+
+/// A function, with the name of its file.
+type Function = (String, String);
+
+fn function(frame: &Frame) -> Function {
+    (frame.file_name().into(), frame.bare_function())
+}
+
+/// One access of a race.
+struct Side {
+    /// The user's frames, innermost first; never empty.
+    frames: Vec<Frame>,
+    function: Function,
+    only_reads: bool,
+}
+
+impl Side {
+    fn of(access: &Access) -> Option<Side> {
+        let frames = access.user_frames();
+        Some(Side {
+            function: function(frames.first()?),
+            only_reads: access.kind == AccessKind::Read,
+            frames,
+        })
+    }
+}
+
+/// The evidence of a race in which only one side holds a lock.
+struct MissingLock {
+    locks: Vec<String>,
+    /// The blamed function and its callers.
+    functions: Vec<Function>,
+    /// The function of the side that holds the lock.
+    holder: Function,
+}
+
+/// A proven race.
+struct Race<'a> {
+    index: usize,
+    finding: &'a Finding,
+    sides: [Side; 2],
+    blamed: Vec<(Frame, &'a Site)>,
+    missing: Option<MissingLock>,
+    /// The variable and its members; empty on the heap.
+    path: Vec<&'a str>,
+    allocation: Option<&'a Frame>,
+}
+
+impl<'a> Race<'a> {
+    fn of(index: usize, finding: &'a Finding, origin: &'a Origin) -> Option<Race<'a>> {
+        let [first, second] = &finding.accesses[..] else {
+            return None;
+        };
+        let frames = blamed(finding).into_iter().map(|(_, frame)| frame);
+        let blamed: Vec<(Frame, &Site)> = frames.zip(&origin.sites).collect();
+        let missing = unlocked_and_locked(finding).and_then(|(unlocked, locked)| {
+            let (frames, (start, _)) = (unlocked.user_frames(), blamed.first()?);
+            Some(MissingLock {
+                locks: locked.locks.iter().map(lock_name).collect(),
+                functions: frames
+                    .iter()
+                    .skip_while(|frame| *frame != start)
+                    .map(function)
+                    .collect(),
+                holder: Side::of(locked)?.function,
+            })
+        });
+        let object = finding.object.as_ref();
+        Some(Race {
+            index,
+            finding,
+            sides: [Side::of(first)?, Side::of(second)?],
+            blamed,
+            missing,
+            path: object.map(variable_path).unwrap_or_default(),
+            allocation: object.and_then(|object| user_frame(&object.allocated)),
+        })
+    }
+
+    fn has_other_root(&self, other: &Race<'_>) -> bool {
+        matches!((self.path.first(), other.path.first()), (Some(a), Some(b)) if a != b)
+    }
+
+    fn has_same_object(&self, other: &Race<'_>) -> bool {
+        match (self.allocation, other.allocation) {
+            (Some(a), Some(b)) => is_same_place(a, b),
+            _ => !self.path.is_empty() && self.path.first() == other.path.first(),
+        }
+    }
+
+    /// Whether both blame one statement. `helpers` are the statements that were seen with several variables.
+    fn blames_same_statement(&self, other: &Race<'_>, helpers: &BTreeSet<&str>) -> bool {
+        let has_other_member = matches!((self.path.last(), other.path.last()), (Some(a), Some(b)) if a != b);
+        // A macro or a structure copy touches several members of one variable, in different pairs.
+        let is_one_update =
+            self.has_same_object(other) && !same_family(&self.finding.fingerprint, &other.finding.fingerprint);
+        let is_shared = |(a, site): &(Frame, &Site), (b, other_site): &(Frame, &Site)| {
+            let fits = site.variable == other_site.variable || !helpers.contains(site.key.as_str()) || is_one_update;
+            // A statement that reads a whole structure does not connect the writers of different members.
+            is_same_place(a, b) && fits && !(has_other_member && self.only_reads_at(a) && other.only_reads_at(a))
+        };
+        self.blamed.iter().any(|a| other.blamed.iter().any(|b| is_shared(a, b)))
+    }
+
+    fn only_reads_at(&self, place: &Frame) -> bool {
+        let mut there = self.sides.iter().filter(|side| is_same_place(&side.frames[0], place));
+        self.missing.is_none() && there.all(|side| side.only_reads)
+    }
+
+    /// Whether the other race is in or below the function that this one blames, and lacks the same lock. `holders` are the
+    /// functions that were seen with a lock: two gaps in one of them are two bugs.
+    fn lacks_same_lock(&self, other: &Race<'_>, holders: &BTreeSet<&Function>) -> bool {
+        let (Some(own), Some(others)) = (&self.missing, &other.missing) else {
+            return false;
+        };
+        let is_lockless = |blamed: &Function| !holders.contains(blamed) && others.functions.contains(blamed);
+        let is_same_function = own.functions.first() == others.functions.first();
+        own.functions.first().is_some_and(is_lockless)
+            && own.locks.iter().any(|lock| others.locks.contains(lock))
+            && (!self.has_other_root(other) || is_same_function && own.holder == others.holder)
+    }
+
+    /// Whether neither side holds a lock, and one runs the statement that the other race blames for a missing lock.
+    fn involves(&self, guarded: &Race<'_>) -> bool {
+        let frames = || self.sides.iter().flat_map(|side| &side.frames);
+        let runs = |(place, site): &(Frame, &Site)| {
+            let is_other = self
+                .blamed
+                .iter()
+                .any(|(_, own)| own.key == site.key && own.has_other_variable(site));
+            !is_other && frames().any(|frame| is_same_place(frame, place))
+        };
+        self.missing.is_none() && guarded.missing.is_some() && guarded.blamed.iter().any(runs)
+    }
+
+    /// Whether both sides are in the function that the other race blames for a missing lock, on its object.
+    fn is_inside(&self, guarded: &Race<'_>, holders: &BTreeSet<&Function>) -> bool {
+        let blamed = guarded.missing.as_ref().and_then(|missing| missing.functions.first());
+        blamed.is_some_and(|blamed| self.function() == Some(blamed) && !holders.contains(blamed))
+            && self.missing.is_none()
+            && !self.has_other_root(guarded)
+    }
+
+    /// The function, if both sides are in the same.
+    fn function(&self) -> Option<&Function> {
+        let [a, b] = &self.sides;
+        (a.function == b.function).then_some(&a.function)
+    }
+
+    /// The writing and the reading function, if they differ.
+    fn publication(&self) -> Option<(&Function, &Function)> {
+        let reader = self.sides.iter().position(|side| side.only_reads)?;
+        let pair = (&self.sides[1 - reader].function, &self.sides[reader].function);
+        (self.function().is_none() && self.missing.is_none()).then_some(pair)
+    }
+
+    fn publishes_same_object(&self, other: &Race<'_>) -> bool {
+        self.publication().is_some() && self.publication() == other.publication() && self.has_same_object(other)
+    }
+
+    /// Whether this race is between two lines of one function, and the other is in that function and on the same structure.
+    fn is_step_of_update(&self, other: &Race<'_>) -> bool {
+        let is_structure = |race: &Race<'_>| race.path.len() != 1;
+        self.function().is_some()
+            && self.function() == other.function()
+            && self.sides[0].frames[0].line != self.sides[1].frames[0].line
+            && self.missing.is_none()
+            && other.missing.is_none()
+            && is_structure(self)
+            && is_structure(other)
+            && !self.has_other_root(other)
+    }
+
+    fn explains(&self, failure: &Finding) -> bool {
+        let is_racing = |frame: &Frame, same: fn(&Frame, &Frame) -> bool| {
+            self.sides.iter().any(|side| same(&side.frames[0], frame))
+        };
+        let swapped = failure.swapped_stacks();
+        if swapped
+            .iter()
+            .filter_map(|stack| user_frame(stack))
+            .any(|frame| is_racing(frame, is_same_place))
+        {
+            return true;
+        }
+        // Another schedule decides an atomicity violation, even if its check reads a racy variable.
+        if failure.atomicity_gap().is_some() || failure.misuse.is_some() {
+            return false;
+        }
+        let freed = failure
+            .freed
+            .iter()
+            .flat_map(|block| block.freed.iter().chain([&block.used]));
+        let mut ends = freed
+            .chain(&failure.ended_at)
+            .filter_map(|place| user_frame(&place.stack));
+        let events = failure
+            .story
+            .iter()
+            .filter(|_| swapped.is_empty())
+            .flat_map(|story| &story.events);
+        ends.any(|frame| is_racing(frame, is_same_line))
+            || events
+                .filter_map(|event| event.at.as_ref())
+                .any(|frame| is_racing(frame, is_same_place))
+    }
+}
+
+/// Disjoint sets of entries. Two anchored sets cannot be joined.
+struct Sets {
+    parent: Vec<usize>,
+    is_anchored: Vec<bool>,
+}
+
+impl Sets {
+    fn root(&mut self, mut entry: usize) -> usize {
+        while self.parent[entry] != entry {
+            self.parent[entry] = self.parent[self.parent[entry]];
+            entry = self.parent[entry];
+        }
+        entry
+    }
+
+    fn join(&mut self, a: usize, b: usize) {
+        let (a, b) = (self.root(a), self.root(b));
+        if !(self.is_anchored[a] && self.is_anchored[b]) {
+            self.parent[a] = b;
+            self.is_anchored[b] |= self.is_anchored[a];
+        }
+    }
+
+    fn anchor(&mut self, entry: usize) {
+        let root = self.root(entry);
+        self.is_anchored[root] = true;
+    }
+
+    fn join_races(&mut self, races: &[Race<'_>], are_linked: impl Fn(&Race<'_>, &Race<'_>) -> bool) {
+        for a in races {
+            for b in races {
+                if self.root(a.index) != self.root(b.index) && are_linked(a, b) {
+                    self.join(a.index, b.index);
+                }
+            }
+        }
+    }
+}
+
+/// For each entry the index of one entry of its group. The result does not depend on the order of the entries.
+pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
+    let mut sets = Sets {
+        parent: (0..entries.len()).collect(),
+        is_anchored: vec![false; entries.len()],
+    };
+    let mut order: Vec<usize> = (0..entries.len()).collect();
+    order.sort_by_key(|&index| (&entries[index].1.key, &entries[index].0.fingerprint));
+    let (proven, suspected): (Vec<usize>, Vec<usize>) = order
+        .iter()
+        .partition(|&&index| entries[index].0.verdict > Verdict::Suspected);
+    let races: Vec<Race<'_>> = proven
+        .iter()
+        .filter_map(|&index| Race::of(index, entries[index].0, entries[index].1))
+        .collect();
+    link_races(&races, &mut sets);
+    let failures: Vec<usize> = proven
+        .iter()
+        .copied()
+        .filter(|&index| entries[index].0.accesses.is_empty())
+        .collect();
+    for &index in &failures {
+        let (failure, origin) = entries[index];
+        if let Some(race) = races.iter().find(|race| race.explains(failure)) {
+            sets.join(index, race.index);
+        }
+        // An entry without a trace could belong to either of two that have one.
+        if !origin.sites.is_empty() {
+            sets.anchor(index);
+        }
+    }
+    for &a in &failures {
+        for &b in failures.iter().filter(|&&b| entries[a].1.is_same_failure(entries[b].1)) {
+            let (root_a, root_b) = (sets.root(a), sets.root(b));
+            let has_race = |sets: &mut Sets, root| races.iter().any(|race| sets.root(race.index) == root);
+            if root_a != root_b && !has_race(&mut sets, root_a) {
+                sets.is_anchored[root_a] &= entries[a].1.sites.is_empty() || entries[b].1.sites.is_empty();
+                sets.join(a, b);
+            }
+        }
+    }
+    let mut by_key: HashMap<String, usize> = HashMap::new();
+    for &index in proven.iter().chain(&suspected) {
+        let (finding, origin) = entries[index];
+        let sites = origin.sites.iter().filter(|_| !finding.accesses.is_empty());
+        let keys: Vec<String> = sites.map(Site::hash).chain([origin.key.clone()]).collect();
+        if let Some(&known) = keys
+            .iter()
+            .find_map(|key| by_key.get(key))
+            .filter(|_| finding.verdict == Verdict::Suspected)
+        {
+            sets.join(index, known);
+            continue;
+        }
+        for key in keys {
+            by_key.entry(key).or_insert(index);
+        }
+    }
+    (0..entries.len()).map(|index| sets.root(index)).collect()
+}
+
+fn link_races(races: &[Race<'_>], sets: &mut Sets) {
+    let holders: BTreeSet<&Function> = races
+        .iter()
+        .filter_map(|race| Some(&race.missing.as_ref()?.holder))
+        .collect();
+    let sites = races.iter().flat_map(|race| &race.blamed).map(|(_, site)| *site);
+    let named: Vec<&Site> = sites
+        .filter(|site| site.variable.is_some())
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .collect();
+    let helpers: BTreeSet<&str> = named
+        .windows(2)
+        .filter(|two| two[0].key == two[1].key)
+        .map(|two| two[0].key.as_str())
+        .collect();
+    sets.join_races(races, |a, b| {
+        a.missing.is_some()
+            && b.missing.is_some()
+            && (a.blames_same_statement(b, &helpers) || a.lacks_same_lock(b, &holders))
+    });
+    races
+        .iter()
+        .filter(|race| race.missing.is_some())
+        .for_each(|race| sets.anchor(race.index));
+    sets.join_races(races, |a, b| a.involves(b));
+    sets.join_races(races, |a, b| {
+        a.blames_same_statement(b, &helpers)
+            || a.is_inside(b, &holders)
+            || a.publishes_same_object(b)
+            || a.is_step_of_update(b)
+    });
+    races.iter().for_each(|race| sets.anchor(race.index));
+}

@@ -1,0 +1,244 @@
+//! The origin of one entry: stable names for the statements that it blames.
+
+use super::statement::{Statement, hash};
+use crate::finding::{Access, Finding, Frame, Lock, Object};
+use crate::location::{is_same_place, synchronising_frame, user_frame};
+use crate::schema;
+use crate::source::Sources;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// What identifies an entry in another build. The keys are opaque hashes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Origin {
+    /// The `cause` that the entry has when it stands alone.
+    pub key: String,
+    /// The statements that it blames.
+    pub sites: Vec<Site>,
+    /// For a crash or a failed check: how, where and under which command the program failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
+    /// The commands (program name and input) that showed it.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub commands: BTreeSet<String>,
+}
+
+/// A statement of the user's code.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub struct Site {
+    /// Hash of its file name, function and text.
+    pub key: String,
+    /// The variable or lock, if the statement reaches it through a pointer. It separates the callers of a helper.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub variable: Option<String>,
+}
+
+impl Site {
+    /// The site of a statement that touches the variable with this path, which is called `name` unless the text names it.
+    fn new(frame: &Frame, path: &[&str], name: Option<&str>, sources: &mut Sources) -> Site {
+        let statement = Statement::at(frame, sources);
+        let is_named = path.iter().any(|part| statement.mentions(part));
+        Site {
+            key: statement.key,
+            variable: name.filter(|_| !is_named).map(String::from),
+        }
+    }
+
+    pub(super) fn hash(&self) -> String {
+        hash([&self.key, self.variable.as_deref().unwrap_or_default()])
+    }
+
+    pub(super) fn has_other_variable(&self, other: &Site) -> bool {
+        matches!((&self.variable, &other.variable), (Some(a), Some(b)) if a != b)
+    }
+
+    pub(crate) fn matches(&self, other: &Site) -> bool {
+        self.key == other.key && !self.has_other_variable(other)
+    }
+}
+
+impl Origin {
+    /// The origin of an entry that this [`command`] showed. Reads the sources.
+    pub fn of(finding: &Finding, command: Option<&str>, sources: &mut Sources) -> Origin {
+        let mut origin = match finding.accesses.is_empty() {
+            true => Origin::of_failure(finding, command.unwrap_or_default(), sources),
+            false => Origin::of_race(finding, sources),
+        };
+        origin.commands.extend(command.map(String::from));
+        origin
+    }
+
+    fn of_race(finding: &Finding, sources: &mut Sources) -> Origin {
+        let path = finding.object.as_ref().map(variable_path).unwrap_or_default();
+        let is_global = finding.object.as_ref().is_some_and(|object| object.kind == "global");
+        let site = |(access, frame): (&Access, Frame)| {
+            // Inside a library the last members are the library's own, and differ between the pairs of one bug.
+            let name = match access.is_direct() {
+                true => path.last(),
+                false => path.first().filter(|_| is_global),
+            };
+            Site::new(&frame, &path, name.copied(), sources)
+        };
+        let sites: Vec<Site> = blamed(finding).into_iter().map(site).collect();
+        Origin {
+            key: sites
+                .iter()
+                .map(Site::hash)
+                .min()
+                .unwrap_or(finding.fingerprint.clone()),
+            sites,
+            ..Origin::default()
+        }
+    }
+
+    fn of_failure(finding: &Finding, command: &str, sources: &mut Sources) -> Origin {
+        let mut origin = Origin::default();
+        let mut plain = |frame: Option<&Frame>| frame.map(|frame| Site::new(frame, &[], None, sources));
+        let class = if let Some(misuse) = &finding.misuse {
+            let frame = synchronising_frame(&misuse.stack).or(synchronising_frame(&misuse.taken));
+            let name = misuse.object.as_ref().map(|lock| lock.name.as_str());
+            origin
+                .sites
+                .extend(frame.map(|frame| lock_site(frame, name.unwrap_or_default(), sources)));
+            schema::name(&misuse.kind)
+        } else if let Some(block) = &finding.freed {
+            origin
+                .sites
+                .extend(plain(user_frame(&block.freed.as_ref().unwrap_or(&block.used).stack)));
+            "freed".into()
+        } else if !finding.threads.is_empty() {
+            let blocked = finding.blocked_threads().into_iter();
+            let sites = blocked.filter_map(|t| Some(lock_site(synchronising_frame(&t.stack)?, &t.wants, sources)));
+            origin.sites.extend(sites.collect::<BTreeSet<_>>());
+            "blocked".into()
+        } else {
+            let end = plain(finding.ended_at.as_ref().and_then(|end| user_frame(&end.stack)));
+            let harm = finding.harm.as_ref().map(|harm| schema::name(&harm.kind));
+            let place = end.as_ref().map_or("", |site| &site.key);
+            let how = hash([&harm.unwrap_or_default(), place]);
+            origin.failure = Some(hash([&how, command]));
+            if let Some(gap) = plain(finding.atomicity_gap()) {
+                origin.sites.push(gap);
+                "atomicity".into()
+            } else {
+                let swapped = finding.swapped_stacks().into_iter();
+                origin
+                    .sites
+                    .extend(swapped.filter_map(|stack| plain(synchronising_frame(stack))));
+                if origin.sites.is_empty() && end.is_some() {
+                    origin.key.clone_from(&how);
+                }
+                how
+            }
+        };
+        if !origin.sites.is_empty() {
+            let sites: BTreeSet<String> = origin.sites.iter().map(Site::hash).collect();
+            origin.key = hash(sites.iter().chain([&class]));
+        } else if origin.key.is_empty() {
+            origin.key = hash([&finding.fingerprint, command]);
+        }
+        origin
+    }
+
+    /// Whether two failures, misuses or deadlocks are the same, though other schedules may have shown them.
+    pub(super) fn is_same_failure(&self, other: &Origin) -> bool {
+        let is_untraced = self.sites.is_empty() || other.sites.is_empty();
+        let ends_alike = self.failure.is_some() && self.failure == other.failure;
+        self.key == other.key || ends_alike && (is_untraced || self.shares_site(other))
+    }
+
+    pub(super) fn shares_site(&self, other: &Origin) -> bool {
+        self.sites.iter().any(|a| other.sites.iter().any(|b| a.matches(b)))
+    }
+}
+
+/// The site of a call on the lock that `description` names in backticks, if it does.
+fn lock_site(frame: &Frame, description: &str, sources: &mut Sources) -> Site {
+    let path = members(description.split('`').nth(1).unwrap_or_default());
+    // The members of a lock depend on its implementation, and the names of its owners on the test.
+    let name = path.first().filter(|_| path.len() == 1);
+    Site::new(frame, &path, name.copied(), sources)
+}
+
+/// A key for a program and its input that does not depend on the build or on where the checkout is.
+pub fn command(program: &str, arguments: &[String], stdin: &[u8]) -> String {
+    let portable = |word: &str| match (word.find('/'), word.rsplit_once('/')) {
+        (Some(at), Some((_, name))) if at == 0 || word[..at].ends_with(['=', ':']) => format!("{}{name}", &word[..at]),
+        _ => word.to_string(),
+    };
+    let name = program.rsplit('/').next().unwrap_or_default();
+    // Cargo appends a hash that depends on the toolchain and the path.
+    let is_hash = |text: &str| text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let name = name
+        .rsplit_once('-')
+        .filter(|(_, last)| is_hash(last))
+        .map_or(name, |(name, _)| name);
+    let words = [name.to_string(), stdin.escape_ascii().to_string()].into_iter();
+    hash(words.chain(arguments.iter().map(|argument| portable(argument))))
+}
+
+/// If exactly one access of a race holds a lock: the other access, and that one.
+pub(super) fn unlocked_and_locked(race: &Finding) -> Option<(&Access, &Access)> {
+    match &race.accesses[..] {
+        [a, b] if a.locks.is_empty() && !b.locks.is_empty() => Some((a, b)),
+        [a, b] if b.locks.is_empty() && !a.locks.is_empty() => Some((b, a)),
+        _ => None,
+    }
+}
+
+/// The statements that a race blames. If one side holds a lock it is the other side, outside of the helpers that both call.
+pub(super) fn blamed(race: &Finding) -> Vec<(&Access, Frame)> {
+    let Some((unlocked, locked)) = unlocked_and_locked(race) else {
+        let innermost = |access| Some((access, Access::user_frames(access).into_iter().next()?));
+        return race.accesses.iter().filter_map(innermost).collect();
+    };
+    let (frames, others) = (unlocked.user_frames(), locked.user_frames());
+    let shared = frames
+        .iter()
+        .zip(&others)
+        .take_while(|(a, b)| is_same_place(a, b))
+        .count();
+    let frame = frames.get(shared).or(frames.first());
+    frame.map(|frame| (unlocked, frame.clone())).into_iter().collect()
+}
+
+/// The variable and its members, without indices and without the members of libstdc++.
+pub(super) fn variable_path(object: &Object) -> Vec<&str> {
+    let is_variable = !matches!(object.kind.as_str(), "descriptor" | "mapping");
+    members(object.name.as_deref().filter(|_| is_variable).unwrap_or_default())
+}
+
+fn members(name: &str) -> Vec<&str> {
+    let parts = name.split('.').take_while(|part| !part.starts_with("_M_"));
+    let parts = parts.filter_map(|part| part.split('[').next()?.rsplit("::").next());
+    parts.filter(|part| !part.is_empty()).collect()
+}
+
+/// A name for a lock that is the same in every run: its last member, or its place in a heap block without addresses.
+pub(super) fn lock_name(lock: &Lock) -> String {
+    match lock.name.split('`').nth(1) {
+        Some(path) => members(path).last().copied().unwrap_or_default().into(),
+        None => {
+            let words = lock.name.split([' ', '(', ')']);
+            words
+                .filter(|word| word.parse::<u64>().is_ok())
+                .collect::<Vec<_>>()
+                .join(" ")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_does_not_depend_on_the_checkout() {
+        let key = |program, argument: &str| command(program, &[argument.into()], b"");
+        let here = key("/a/deps/store-0123456789abcdef", "--data=/a/in.txt");
+        assert_eq!(here, key("/b/deps/store-fedcba9876543210", "--data=/b/in.txt"));
+        assert_ne!(here, key("/a/deps/store-0123456789abcdef", "--data=/a/other.txt"));
+        assert_ne!(key("t", "Some/Sizes.Fill/0"), key("t", "Other/Sizes.Fill/0"));
+    }
+}

@@ -1,0 +1,126 @@
+//! A name for a statement that survives added lines, comments, indentation and another checkout path.
+//!
+//! Like the issue hash of clang's static analyser, it is made of the function and the source text, not of the line number.
+//! Where the source cannot be read the line number stands in, so a moved statement then looks new and never like another.
+
+use crate::finding::Frame;
+use crate::source::Sources;
+
+/// A statement of the user's code.
+pub(super) struct Statement {
+    /// Its stable name.
+    pub key: String,
+    /// Its text without comments; empty if the source is not available.
+    text: String,
+}
+
+impl Statement {
+    pub fn at(frame: &Frame, sources: &mut Sources) -> Statement {
+        let function = frame.bare_function();
+        let lines = sources.lines(&frame.directory, &frame.file).unwrap_or_default();
+        let (text, position) = match lines.get(..frame.line as usize).and_then(<[String]>::split_last) {
+            Some((line, above)) => in_source(line, above, frame.column, &function),
+            None => (String::new(), format!("line {}:{}", frame.line, frame.column)),
+        };
+        let key = hash([frame.file_name(), &function, &without_spaces(&text), &position]);
+        Statement { key, text }
+    }
+
+    /// Whether the text has this identifier.
+    pub fn mentions(&self, name: &str) -> bool {
+        has_word(&self.text, name)
+    }
+}
+
+/// The statement at a column, and the position there: the offset in it, and how many equal ones precede it in the function.
+fn in_source(line: &str, above: &[String], column: u32, function: &str) -> (String, String) {
+    const SEPARATORS: [char; 3] = [';', '{', '}'];
+    let split = line.floor_char_boundary(column.saturating_sub(1) as usize);
+    let (before, after) = (without_comments(&line[..split]), without_comments(&line[split..]));
+    let (earlier, head) = before.rsplit_once(SEPARATORS).unwrap_or(("", &before));
+    let text = format!("{head}{}", after.split(SEPARATORS).next().unwrap_or_default());
+    let name = function
+        .rsplit("::")
+        .find(|part| *part != "operator")
+        .unwrap_or_default();
+    let wanted = without_spaces(&text);
+    let mut equal = 0;
+    for code in std::iter::once(earlier.to_string()).chain(above.iter().rev().map(|line| without_comments(line))) {
+        equal += code.split(SEPARATORS).filter(|s| without_spaces(s) == wanted).count();
+        // The function's head, or the end of the one before it.
+        if has_word(&code, name) || code.starts_with('}') {
+            break;
+        }
+    }
+    (text, format!("{}#{equal}", without_spaces(head).len()))
+}
+
+fn without_comments(line: &str) -> String {
+    let mut parts = line.split("/*");
+    let first = parts.next().unwrap_or_default().to_string();
+    let code = parts.fold(first, |code, part| {
+        code + part.split_once("*/").map_or("", |(_, rest)| rest)
+    });
+    code.split("//").next().unwrap_or_default().into()
+}
+
+fn without_spaces(text: &str) -> String {
+    text.split_whitespace().collect()
+}
+
+fn has_word(text: &str, word: &str) -> bool {
+    !word.is_empty()
+        && text
+            .split(|c: char| !c.is_alphanumeric() && c != '_')
+            .any(|w| w == word)
+}
+
+/// FNV-1a of the parts, as 16 hexadecimal digits.
+pub(super) fn hash(parts: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+    for part in parts {
+        for byte in part.as_ref().bytes().chain([0xff]) {
+            hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+        }
+    }
+    format!("{hash:016x}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The name of the statement at the `@` of a source.
+    fn name(source: &str) -> (String, String) {
+        let mut lines: Vec<String> = source.lines().map(String::from).collect();
+        let line = lines.iter().position(|line| line.contains('@')).unwrap();
+        let column = lines[line].find('@').unwrap();
+        lines[line].remove(column);
+        let (text, position) = in_source(&lines[line], &lines[..line], column as u32 + 1, "work");
+        (without_spaces(&text), position)
+    }
+
+    #[test]
+    fn layout_comments_and_other_functions_do_not_matter() {
+        let plain = name("void work() { a@++; }");
+        for edited in [
+            "// a++;\nvoid work() {\n\tb = 1;\n\ta @++; // racy\n}",
+            "void other() {\n  a++;\n}\nvoid work() {\n  /* größe */ a@++;\n}",
+        ] {
+            assert_eq!(name(edited), plain, "{edited}");
+        }
+    }
+
+    #[test]
+    fn statements_on_one_line_and_equal_statements_differ() {
+        assert_ne!(name("void work() { a@++; b++; }"), name("void work() { a++; b@++; }"));
+        assert_ne!(
+            name("void work() { f(a@++, b++); }"),
+            name("void work() { f(a++, b@++); }")
+        );
+        assert_ne!(
+            name("void work() {\na@++;\na++;\n}"),
+            name("void work() {\na++;\na@++;\n}")
+        );
+    }
+}
