@@ -77,6 +77,10 @@ pub struct Options {
     pub warnings: Arc<[Finding]>,
     /// What hunts with other inputs came to.
     pub earlier: Arc<Earlier>,
+    /// The session holds the store's lock, and several hunts use the store at once.
+    pub store_is_locked: bool,
+    /// Shell command that a replay runs before `setup`. The hunt itself does not need it.
+    pub replay_setup: Option<String>,
 }
 
 impl Options {
@@ -106,7 +110,9 @@ impl Options {
 
     /// A program as it is stored with these options.
     pub fn input(&self, program: &Program) -> std::io::Result<Input> {
-        let input = Input::of(program, self.setup.clone())?.served(self.client.clone(), self.follow);
+        let setup = [self.replay_setup.clone(), self.setup.clone()].into_iter().flatten();
+        let input = Input::of(program, setup.reduce(|first, then| first + "\n" + &then))?
+            .served(self.client.clone(), self.follow);
         let usual = StageOptions::default();
         let share = self.budget.filter(|_| self.runs.is_none()).map(|budget| budget / 10);
         let probe = StageOptions {

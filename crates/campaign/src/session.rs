@@ -6,6 +6,7 @@
 pub mod collector;
 pub mod hunt;
 mod shares;
+pub mod test_suite;
 mod totals;
 
 use crate::budget::Budget;

@@ -10,9 +10,11 @@ pub mod token;
 mod explorations;
 mod measurements;
 mod migrations;
+mod suites;
 mod tables;
 
 pub use measurements::MeasuredInput;
+pub use suites::StoredTest;
 
 use crate::predict::candidate::{Candidate, Suspicion};
 use crate::predict::waiting_cycle::{StoredCycle, WaitingCycle};
@@ -95,6 +97,9 @@ pub enum StoreError {
         "the execution that shows {0} was recorded by another version of deadheat, or is damaged ({1}); hunt again"
     )]
     Execution(String, String),
+    /// The results of a suite's tests cannot be written.
+    #[error("test results could not be stored: {0}")]
+    Tests(std::io::Error),
     /// It cannot be written.
     #[error("results could not be stored: {0}{hint}", hint = if full(.0) { " (the disk is full)" } else { "" })]
     Write(#[from] rusqlite::Error),

@@ -1,9 +1,12 @@
 //! Many inputs of one program: lists and test suites, measured and selected.
 
+pub mod discovery;
 pub mod guided;
 pub mod inputs;
 pub mod left_out;
 pub mod linked_code;
 pub mod measuring;
+pub(crate) mod native;
 pub(crate) mod parts;
 pub mod selecting;
+pub mod test_case;

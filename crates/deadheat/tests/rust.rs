@@ -122,12 +122,8 @@ mod tests {
     );
     let (status, told) = installed(&place, "cargo-deadheat", &["deadheat", "test", "--runs", "4"]);
     assert_eq!(status, 1, "{told}");
-    assert!(told.contains("test tests::atomic ... nothing real"), "{told}");
-    assert!(
-        told.contains("test tests::bare ... ") && told.contains(" REAL, "),
-        "{told}"
-    );
-    assert!(told.contains("2 tests hunted in, 1 with findings"), "{told}");
+    assert!(told.contains("] tests::bare (F"), "{told}");
+    assert!(told.contains("3 tests: 1 clean, 1 with findings, 1 skipped"), "{told}");
     // Tests may start the examples, which `cargo test` builds.
     let example = place.join("target/deadheat/x86_64-unknown-linux-gnu/debug/examples/helper");
     assert!(example.exists(), "{told}");

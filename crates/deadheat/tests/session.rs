@@ -247,7 +247,7 @@ fn options_that_cannot_work_together_are_refused_by_name() {
         ),
         ("hunt --input i1 --stdin x".into(), ["--input", "--stdin"]),
         ("table --stdin x".into(), ["--stdin", "table"]),
-        ("cargo test --format json".into(), ["--format", "cargo deadheat test"]),
+        ("cargo test --input i1".into(), ["--input", "deadheat test"]),
     ];
     let search = "--search=depth-first --prune=off --most-inputs=3 --no-mutation --fixed=time --per-side=40 --anew \
                   --coverage --lcov=x --export=x --room=1";

@@ -1,41 +1,145 @@
-//! JUnit XML: each finding is a test case; real ones fail, suspected ones are skipped.
+//! JUnit XML. A suite has one test case per test; a single hunt has one per finding.
+//!
+//! Findings are failures, with the readable report as their body. A test that fails by itself, or that an error kept from
+//! being hunted, is an error. An incomplete test is skipped, since it has not passed.
 
-use crate::finding::Report;
+use crate::cause::Group;
+use crate::completeness::Remaining;
+use crate::finding::{Finding, Report};
 use crate::format::Options;
-use crate::{verdict, words};
+use crate::source::Sources;
+use crate::test_result::{TestResult, TestStatus};
+use crate::{baseline, terminal, verdict, words};
 use deadheat_model::Verdict;
 use quick_junit::{NonSuccessKind, Report as Junit, TestCase, TestCaseStatus, TestSuite};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The entries of one cause, with their readable report.
+struct Bug<'a> {
+    group: Group<'a>,
+    text: String,
+}
+
+impl Bug<'_> {
+    fn main(&self) -> &Finding {
+        self.group.main()
+    }
+
+    fn is_real(&self) -> bool {
+        self.main().verdict > Verdict::Suspected
+    }
+}
 
 /// The report as JUnit XML.
 pub fn text(report: &Report, options: &Options) -> String {
-    let mut suite = TestSuite::new(report.program.file.as_str());
-    for f in &report.findings {
-        let status = if f.verdict > Verdict::Suspected {
-            let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-            status.set_type(words::kind(f.kind)).set_message(words::summary(f));
-            status.set_description(format!("deadheat replay {}{}", options.store, f.id));
-            status
-        } else {
-            let mut status = TestCaseStatus::skipped();
-            status.set_message(words::summary(f));
-            status
-        };
-        let mut case = TestCase::new(format!("{} {}", f.id, words::kind(f.kind)), status);
-        case.set_classname(f.fingerprint.as_str());
-        suite.add_test_case(case);
+    let bugs = bugs(report, options);
+    let mut suites: BTreeMap<&str, Vec<TestCase>> = BTreeMap::new();
+    for test in &report.tests {
+        suites.entry(&test.group).or_default().push(of_test(test, &bugs));
     }
-    if report.findings.is_empty() {
-        suite.add_test_case(TestCase::new("nothing found", TestCaseStatus::success()));
+    if report.tests.is_empty() {
+        let cases = suites.entry(&report.program.file).or_default();
+        cases.extend(bugs.iter().map(of_bug));
+        cases.extend(without_findings(report));
     }
     let notices = report.notices.iter().map(ToString::to_string);
-    let lines: Vec<String> = notices.chain(verdict::line(&report.stats)).collect();
-    if !lines.is_empty() {
-        suite.set_system_out(lines.join(
-            "
-",
+    let mut lines: Vec<String> = notices
+        .chain(baseline::lines(report))
+        .chain(verdict::line(&report.stats))
+        .collect();
+    let mut junit = Junit::new("deadheat");
+    for (name, cases) in suites {
+        let mut suite = TestSuite::new(name);
+        suite.add_test_cases(cases);
+        if !lines.is_empty() {
+            suite.set_system_out(std::mem::take(&mut lines).join("\n"));
+        }
+        junit.add_test_suite(suite);
+    }
+    junit.to_string().unwrap_or_default()
+}
+
+fn bugs<'a>(report: &'a Report, options: &Options) -> Vec<Bug<'a>> {
+    let mut sources = Sources::default();
+    let bug = |group: Group<'a>| Bug {
+        text: terminal::group(&group, options, &mut sources),
+        group,
+    };
+    report.groups().into_iter().map(bug).collect()
+}
+
+/// quick-junit removes the terminal's colour codes from the text.
+fn failure(bugs: &[&Bug<'_>]) -> TestCaseStatus {
+    let summaries: Vec<String> = bugs.iter().map(|bug| words::summary(bug.main())).collect();
+    let texts: Vec<&str> = bugs.iter().map(|bug| bug.text.as_str()).collect();
+    let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
+    status.set_type(words::kind(bugs[0].main().kind));
+    status
+        .set_message(summaries.join("; "))
+        .set_description(texts.join("\n"));
+    status
+}
+
+fn skipped(message: String) -> TestCaseStatus {
+    let mut status = TestCaseStatus::skipped();
+    status.set_message(message);
+    status
+}
+
+fn error(message: String, body: &str) -> TestCaseStatus {
+    let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
+    status
+        .set_description(format!("{message}\n{body}"))
+        .set_message(message);
+    status
+}
+
+fn of_test(test: &TestResult, bugs: &[Bug<'_>]) -> TestCase {
+    let is_own = |bug: &&Bug<'_>| test.findings.contains(&bug.main().id);
+    let own: Vec<&Bug<'_>> = bugs.iter().filter(is_own).collect();
+    let words = [test.status.words().to_owned()].into_iter().chain(test.explanation());
+    let message = words.collect::<Vec<_>>().join(": ");
+    let status = match test.status {
+        _ if !own.is_empty() => failure(&own),
+        TestStatus::Clean | TestStatus::SingleThreaded => TestCaseStatus::success(),
+        TestStatus::FailedByItself | TestStatus::Findings => error(message.clone(), &test.output),
+        TestStatus::Incomplete if test.remaining.contains(&Remaining::Error) => error(message.clone(), ""),
+        TestStatus::Incomplete | TestStatus::Skipped => skipped(message.clone()),
+    };
+    let mut case = TestCase::new(test.name.as_str(), status);
+    case.set_classname(test.group.as_str());
+    case.set_time(Duration::try_from_secs_f64(test.seconds).unwrap_or_default());
+    let lines = [message]
+        .into_iter()
+        .chain(test.notices.iter().map(ToString::to_string));
+    case.set_system_out(lines.collect::<Vec<_>>().join("\n"));
+    case
+}
+
+fn of_bug(bug: &Bug<'_>) -> TestCase {
+    let main = bug.main();
+    let status = if bug.is_real() {
+        failure(&[bug])
+    } else {
+        skipped(words::summary(main))
+    };
+    let mut case = TestCase::new(format!("{} {}", main.id, words::kind(main.kind)), status);
+    case.set_classname(main.fingerprint.as_str());
+    case
+}
+
+/// The case that stands for a hunt that failed or found nothing.
+fn without_findings(report: &Report) -> Option<TestCase> {
+    if report.stats.remaining.contains(&Remaining::Error) {
+        let why = report.stats.stopped.as_ref().map(ToString::to_string);
+        return Some(TestCase::new(
+            "deadheat",
+            error(why.unwrap_or("an error ended the hunt".into()), ""),
         ));
     }
-    let mut junit = Junit::new("deadheat");
-    junit.add_test_suite(suite);
-    junit.to_string().unwrap_or_default()
+    report
+        .findings
+        .is_empty()
+        .then(|| TestCase::new("nothing found", TestCaseStatus::success()))
 }

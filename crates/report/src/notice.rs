@@ -53,6 +53,16 @@ pub enum Notice {
         /// Distinct findings.
         findings: usize,
     },
+    /// The test cases of this command could not be listed.
+    TestsNotListed(String),
+    /// Meson could not be asked for the private test data of a build directory.
+    MesonDataUnread,
+    /// This pattern of the configuration file matches no test.
+    UnusedPattern(String),
+    /// This executable has changed since its results were stored.
+    Outdated(String),
+    /// A test passes only without isolation.
+    RunsUnisolated,
     /// A message from another component (the runtime, the store, the static analysis), or one read from JSON.
     Text(String),
 }
@@ -255,6 +265,19 @@ impl fmt::Display for Notice {
                 w.uninstrumented
             ),
             Notice::Suppressed { rule, findings } => write!(f, "suppressed by {rule}: {findings}"),
+            Notice::TestsNotListed(test) => write!(
+                f,
+                "`{test}` is hunted as a whole: its test cases cannot be listed, or not selected with its arguments"
+            ),
+            Notice::MesonDataUnread => f.write_str(
+                "`should_fail` is ignored, because the `meson` that configured the build directory cannot be run",
+            ),
+            Notice::UnusedPattern(pattern) => write!(f, "`{pattern}` in the configuration file matches no test"),
+            Notice::Outdated(file) => write!(f, "{file} has changed since these results were stored; test it again"),
+            Notice::RunsUnisolated => f.write_str(
+                "the test reaches its fixture only without isolation, so it ran on the real file system and network; \
+                 replay it with --no-isolation",
+            ),
             Notice::Text(text) => f.write_str(text),
         }
     }

@@ -2,13 +2,15 @@
 
 use crate::as_text::json_as_text;
 use crate::completeness::Remaining;
+use crate::finding::Report;
 use crate::notice::Notice;
 use crate::verdict;
 use crate::words::{self, count};
 use anstyle::{AnsiColor, Style};
-use deadheat_model::Harm;
+use deadheat_model::{Harm, Verdict};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeSet, HashMap};
 use std::fmt::{self, Write};
 use std::time::Duration;
 
@@ -32,7 +34,7 @@ pub struct TestResult {
     /// Why it failed, was skipped or could not be hunted.
     #[schemars(with = "Option<String>")]
     pub reason: Option<Reason>,
-    /// Ids of its real findings.
+    /// Ids of its real findings, one for each cause.
     pub findings: Vec<String>,
     /// Runs of the test.
     pub runs: u64,
@@ -78,6 +80,8 @@ pub enum Reason {
     TimedOut(Duration),
     /// Its first run was stopped after this time.
     Stopped(Duration),
+    /// One run takes this long, so its budget cannot reach detection.
+    TooSlow(Duration),
     /// It passes in a native run and fails under deadheat's scheduler.
     FailsUnderControl,
     /// The build system or the test framework disables it.
@@ -98,6 +102,8 @@ pub enum Reason {
     NotStarted,
     /// The total budget left time for detection only.
     DetectionOnly,
+    /// All of its findings are in the baseline.
+    Accepted,
     /// It was hunted outside a suite, so the store has no verdict.
     VerdictNotStored,
     /// The message of an error, or a reason read from JSON.
@@ -118,6 +124,7 @@ impl fmt::Display for Reason {
                 f,
                 "its first run was stopped after {limit:.1?}; raise --budget or --timeout"
             ),
+            Reason::TooSlow(run) => write!(f, "one run takes {run:.1?}, too long for its budget; raise the budget"),
             Reason::FailsUnderControl => {
                 f.write_str("it passes natively but fails under deadheat's scheduler, and no cause was found")
             }
@@ -130,6 +137,7 @@ impl fmt::Display for Reason {
             Reason::NotInstrumented(name) => write!(f, "`{name}` was not built with deadheat"),
             Reason::NotStarted => f.write_str("the suite ended before this test started"),
             Reason::DetectionOnly => f.write_str("it had detection only; raise --total-budget"),
+            Reason::Accepted => f.write_str("its findings are in the baseline"),
             Reason::VerdictNotStored => f.write_str("it was hunted outside a suite, so no verdict is stored"),
             Reason::Text(text) => f.write_str(text),
         }
@@ -175,7 +183,51 @@ impl TestStatus {
     }
 }
 
+impl Report {
+    /// Gives each test the ids of the findings that name it, once findings are merged and the baseline is applied.
+    pub fn link_tests(&mut self) {
+        let mut ids: HashMap<String, Vec<String>> = HashMap::new();
+        for group in self
+            .groups()
+            .iter()
+            .filter(|group| group.main().verdict > Verdict::Suspected)
+        {
+            let tests: BTreeSet<&String> = group
+                .entries
+                .iter()
+                .filter(|entry| entry.verdict > Verdict::Suspected)
+                .flat_map(|entry| &entry.tests)
+                .collect();
+            for test in tests {
+                ids.entry(test.clone()).or_default().push(group.main().id.clone());
+            }
+        }
+        for test in &mut self.tests {
+            test.set_findings(ids.remove(&test.name).unwrap_or_default());
+        }
+    }
+}
+
 impl TestResult {
+    /// Replaces its findings. If it had some and none is left, the baseline has accepted them.
+    pub fn set_findings(&mut self, ids: Vec<String>) {
+        let fails = |left: &Remaining| matches!(left, Remaining::FailingTests { .. });
+        if !ids.is_empty() {
+            self.status = TestStatus::Findings;
+            self.reason.take_if(|reason| *reason == Reason::Accepted);
+        } else if self.status == TestStatus::Findings {
+            self.status = match &self.remaining[..] {
+                [] => TestStatus::Clean,
+                left if left.iter().any(fails) => TestStatus::FailedByItself,
+                _ => TestStatus::Incomplete,
+            };
+            if self.remaining.is_empty() {
+                self.reason = Some(Reason::Accepted);
+            }
+        }
+        self.findings = ids;
+    }
+
     /// The reason, or else what is left of its hunt.
     pub fn explanation(&self) -> Option<String> {
         let left = || (!self.remaining.is_empty()).then(|| format!("left: {}", verdict::left(&self.remaining)));

@@ -43,6 +43,8 @@ impl Earlier {
 /// What a hunt came to beside its report.
 #[derive(Clone, Debug, Default)]
 pub struct HandedOn {
+    /// Hash of the input under which its results are stored.
+    pub input: u64,
     /// See [`Earlier::sites`].
     pub sites: Arc<SiteIndex>,
     /// More of [`Earlier::assigned`].

@@ -120,7 +120,12 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
     if let Extent::Confirm(labels) = &options.extent {
         stored::known(&Store::read(&directory)?, &input, labels)?;
     }
-    let store = Store::open(&directory)?;
+    let open = if options.store_is_locked {
+        Store::join
+    } else {
+        Store::open
+    };
+    let store = open(&directory)?;
     let budget = options.budget.filter(|_| options.runs.is_none());
     let deadline = budget.map(|b| begun + b);
     // A single run that does not end leaves time for the others.

@@ -68,14 +68,18 @@ impl Scratch {
                 LEAST_RECORD >> 20
             )));
         }
-        let name = format!(
-            "dh-{:08x}{:02x}",
-            std::process::id(),
-            COUNT.fetch_add(1, Ordering::Relaxed) & 255
-        );
-        let root = base.join(name);
-        let _ = std::fs::remove_dir_all(&root);
-        std::fs::create_dir(&root)?;
+        // The numbers repeat, and a hunt that runs beside many short ones may still be using its own.
+        let name = |number: u32| base.join(format!("dh-{:08x}{:02x}", std::process::id(), number & 255));
+        let mut names = (0..1024).map(|_| name(COUNT.fetch_add(1, Ordering::Relaxed)));
+        let root = loop {
+            let root = names
+                .next()
+                .ok_or_else(|| io::Error::other("too many hunts at once; use fewer jobs"))?;
+            match std::fs::create_dir(&root) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+                made => break made.map(|()| root)?,
+            }
+        };
         let owner = File::create(root.join("new"))?;
         owner.try_lock()?;
         // Under its name it is locked from the first.

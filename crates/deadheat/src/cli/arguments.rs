@@ -14,6 +14,8 @@ Build a program with deadheat's compiler, hunt, and see a bug happen again:
   deadheat hunt -- ./bank 100
   deadheat replay F1
 
+A test suite: deadheat test BUILD_DIRECTORY.
+
 Rust: deadheat rustc -g bank.rs; in a package, cargo deadheat hunt and
 cargo deadheat test (see cargo deadheat --help).
 
@@ -103,10 +105,12 @@ Examples:
   deadheat report --suspected
   deadheat report --store build/.deadheat --format json
   deadheat report --program ./bank --format sarif --output bank.sarif
+  deadheat report --store build/.deadheat --all --format junit
 
 For a person: all programs and arguments in the store, the latest first. The other
 formats have one program in a file: that of --program, or the latest, and they say
-in their notices which others there are.";
+in their notices which others there are. With --all, every format has everything in
+one report, as `deadheat test` writes it.";
 
 const BUILD_EXAMPLES: &str = "\
 Examples:
@@ -202,6 +206,9 @@ pub enum Command {
     #[command(after_help = HUNT_EXAMPLES)]
     #[command(override_usage = "deadheat hunt [OPTIONS] -- PROGRAM [ARGS]...")]
     Hunt(Hunt),
+    /// Hunt in every test of a suite: CMake, Meson, cargo, GoogleTest, Catch2, doctest
+    #[command(after_help = super::test::EXAMPLES)]
+    Test(super::test::Test),
     /// Find further inputs by symbolic execution, detect on each
     #[command(after_help = EXPLORE_EXAMPLES)]
     #[command(override_usage = "deadheat explore [OPTIONS] -- PROGRAM [ARGS]...")]
@@ -288,6 +295,8 @@ pub struct Hunt {
     pub scan: bool,
     #[command(flatten)]
     pub completeness: Completeness,
+    #[command(flatten)]
+    pub configured: super::config::Configured,
     #[command(flatten)]
     pub oracles: Oracles,
     #[command(flatten)]
@@ -576,6 +585,9 @@ pub struct Report {
     /// Tell of this program only: its file, or the file's name
     #[arg(long, value_name = "FILE")]
     pub program: Option<PathBuf>,
+    /// One report of all tests and programs in the store, in any format
+    #[arg(long, conflicts_with = "program")]
+    pub all: bool,
     #[command(flatten)]
     pub output: Output,
 }

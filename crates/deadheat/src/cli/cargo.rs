@@ -5,10 +5,11 @@
 //! are the usual ones.
 
 use super::arguments::{Hunt, Select};
-use super::each_test::{self, EachTest};
+use super::combinations;
+use super::test::{self, Place, TestOptions, cargo_targets};
 use crate::driver::DriverError;
 use crate::driver::rust::cargo::{Cargo, before_dashes, chooses_tests, names, runner};
-use clap::Args;
+use clap::{Args, CommandFactory, FromArgMatches, Parser};
 use deadheat_campaign::report::exit;
 use std::ffi::OsString;
 use std::num::NonZeroU32;
@@ -23,7 +24,7 @@ Usage: cargo deadheat COMMAND [HUNT OPTIONS] [CARGO OPTIONS] [-- ARGUMENTS]
   build   cargo build, with sites
   run     cargo run, with sites; an ordinary run of the program
   hunt    cargo run, as a hunt: detect, confirm, report
-  test    cargo test, each test hunted in as a program of its own
+  test    cargo test, as deadheat test: each test hunted by itself, and one report
   select  cargo test, each test an input: which functions run at the same time under which, and which tests
           together cover that: deadheat select
   report  what was found in this workspace: deadheat report
@@ -38,17 +39,18 @@ Examples:
   cargo deadheat replay F1
   cargo deadheat replay --gdb F1
 
-hunt takes the options of deadheat hunt, and select those of deadheat select; see their --help. test takes those of
-deadheat confirm and --require-complete, but not --format, --output and --input; its --budget is for each test, 10s if
-not given. Cargo's -j N also says how many runs are made at a time, and its -q makes the hunt quiet too.
+hunt, test and select take the options of deadheat hunt, deadheat test and deadheat select; see their --help. Cargo's
+-j N also says how many runs are made at a time, and its -q makes the hunt quiet too.
 
 The build lies in target/deadheat and leaves the ordinary one alone. Exit status: 0 nothing real found,
 1 at least one real finding, 2 wrong usage, 3 deadheat could not do the job, 101 cargo failed.";
 
 /// Options of deadheat's commands that cargo has too. They stay cargo's; `--jobs` and `--quiet` are given to both.
 const CARGOS: [&str; 4] = ["--jobs", "--quiet", "--all", "--help"];
-/// Options that need one report or one input, which a run of many tests does not have.
-const NOT_FOR_TESTS: [&str; 3] = ["--format", "--output", "--input"];
+
+const TEST_HELP: &str = "\
+All other arguments are those of cargo test. This is `deadheat test` on the current workspace; see
+deadheat test --help.";
 
 /// Runs `cargo deadheat`.
 pub fn main(arguments: &[OsString]) -> ExitCode {
@@ -60,10 +62,10 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         "build" | "b" => build("build", rest),
         "run" | "r" => build("run", rest),
         "hunt" => hunt(rest),
-        "test" | "t" => test(rest),
+        "test" | "t" => return test(rest),
         "select" => select(rest),
         "report" | "replay" => stored(command, rest),
-        each_test::NAME => return each_test::main(rest),
+        cargo_targets::RUNNER => return cargo_targets::record(rest),
         "--help" | "-h" | "help" => {
             anstream::println!("{HELP}");
             return ExitCode::SUCCESS;
@@ -92,48 +94,27 @@ fn hunt(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     finished(cargo.command("run", &split.cargo, Some(&words))?)
 }
 
-fn test(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
-    if names(before_dashes(arguments), "--doc") {
-        return Err(DriverError::Refused(
-            "--doc: rustdoc compiles documentation tests by itself; make one a test to hunt in it".to_owned(),
-        ));
+/// The options of `cargo deadheat test` that are not cargo's.
+#[derive(Debug, Parser)]
+#[command(name = "cargo deadheat test", after_help = TEST_HELP, max_term_width = 100)]
+struct CargoTest {
+    #[command(flatten)]
+    options: TestOptions,
+}
+
+fn test(arguments: &[OsString]) -> ExitCode {
+    let mut split = Split::of::<TestOptions>(arguments);
+    let asks_for_help = |word: &&OsString| *word == "--help" || *word == "-h";
+    split
+        .hunt
+        .extend(before_dashes(arguments).iter().find(asks_for_help).cloned());
+    let matches = CargoTest::command().get_matches_from([OsString::from("test")].into_iter().chain(split.hunt));
+    let parsed = CargoTest::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    match (combinations::check("test", &matches), std::env::current_dir()) {
+        (Ok(notices), Ok(here)) => test::run(&[Place::Cargo(here, split.cargo)], parsed.options, notices),
+        (Err(refusal), _) => super::misused(&refusal),
+        (_, Err(error)) => super::failed(&error),
     }
-    let mut split = Split::of::<EachTest>(arguments);
-    if let Some(option) = NOT_FOR_TESTS.iter().find(|option| names(&split.hunt, option)) {
-        return Ok(super::misused(&format!(
-            "{option} cannot be used with `cargo deadheat test`, which hunts in many tests; `cargo deadheat report` writes \
-             the findings in any format"
-        )));
-    }
-    // Wrong options are refused before anything is built.
-    let (each, notices) = match EachTest::read(&[&split.hunt[..], &["--".into(), "TEST".into()]].concat()) {
-        Ok(read) => read,
-        Err(status) => return Ok(status),
-    };
-    for notice in notices {
-        anstream::eprintln!("deadheat: note: {notice}");
-    }
-    let cargo = Cargo::prepare(arguments)?;
-    split.keep_in(&cargo);
-    let mut words = vec![runner("cargo-deadheat")?, each_test::NAME.into()];
-    words.append(&mut split.hunt);
-    words.push("--".into());
-    let ours = match build_tests(&cargo, split.cargo)? {
-        ControlFlow::Continue(ours) => ours,
-        ControlFlow::Break(status) => return Ok(status),
-    };
-    let log = each_test::Log::new().map_err(|e| DriverError::Refused(format!("no temporary file: {e}")))?;
-    let mut command = cargo.command("test", &ours, Some(&words))?;
-    command.env(each_test::LOG, log.path());
-    // A backtrace reads all debug information in every run that panics; reports have stacks of their own.
-    command.env("RUST_BACKTRACE", "0");
-    let status = finished(command)?;
-    // Runners end well whatever they find; another status is cargo's own.
-    Ok(if status == ExitCode::SUCCESS {
-        log.conclude(&each)
-    } else {
-        of_cargo(status)
-    })
 }
 
 /// `deadheat select` in each test program, its tests being the inputs.
@@ -154,7 +135,10 @@ fn select(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
 /// The arguments under which `cargo test` runs no documentation tests, or the status of a build that failed.
 ///
 /// Cargo builds no examples then, which it does otherwise and which tests may start: so all is built beforehand.
-fn build_tests(cargo: &Cargo, arguments: Vec<OsString>) -> Result<ControlFlow<ExitCode, Vec<OsString>>, DriverError> {
+pub(super) fn build_tests(
+    cargo: &Cargo,
+    arguments: Vec<OsString>,
+) -> Result<ControlFlow<ExitCode, Vec<OsString>>, DriverError> {
     let mut ours: Vec<OsString> = vec!["--no-fail-fast".into()];
     if !chooses_tests(&arguments) {
         let mut build = arguments.clone();
@@ -184,7 +168,7 @@ fn stored(command: &OsString, arguments: &[OsString]) -> Result<ExitCode, Driver
 }
 
 /// Cargo answers wrong usage with 1, which here says that something was found.
-fn of_cargo(status: ExitCode) -> ExitCode {
+pub(super) fn of_cargo(status: ExitCode) -> ExitCode {
     if status == ExitCode::from(1) {
         ExitCode::from(exit::USAGE)
     } else {
@@ -193,7 +177,7 @@ fn of_cargo(status: ExitCode) -> ExitCode {
 }
 
 /// Runs a command to its end and gives its status.
-fn finished(mut command: Command) -> Result<ExitCode, DriverError> {
+pub(super) fn finished(mut command: Command) -> Result<ExitCode, DriverError> {
     let status = command.status().map_err(|source| DriverError::Start {
         program: command.get_program().into(),
         source,
@@ -220,6 +204,7 @@ impl Split {
         while let Some(word) = words.next() {
             let text = word.to_string_lossy();
             let name = text.split('=').next().unwrap_or_default();
+            let name = if name == "-o" { "--output" } else { name };
             let long = name.strip_prefix("--").filter(|_| !CARGOS.contains(&name));
             let Some(option) = command
                 .get_arguments()

@@ -15,7 +15,8 @@ const UNUSED: [(&str, &[&str]); 3] = [
     ("confirm", &["walks"]),
 ];
 
-fn is_given(matches: &ArgMatches, id: &str) -> bool {
+/// Whether the command line has this option.
+pub fn is_given(matches: &ArgMatches, id: &str) -> bool {
     matches.ids().any(|known| known == id) && matches.value_source(id) == Some(ValueSource::CommandLine)
 }
 

@@ -34,7 +34,14 @@ struct Request<'a> {
 }
 
 /// `deadheat hunt`.
-pub fn hunt(hunt: Hunt, notices: Vec<Notice>) -> ExitCode {
+pub fn hunt(mut hunt: Hunt, has_budget: bool, notices: Vec<Notice>) -> ExitCode {
+    match hunt.configured.load(&[], hunt.output.quiet) {
+        Ok(config) => {
+            config.complete(&mut hunt.runs, &mut hunt.completeness);
+            hunt.budget = config.defaults.budget.filter(|_| !has_budget).unwrap_or(hunt.budget);
+        }
+        Err(refusal) => return refusal.exit(),
+    }
     let request = Request {
         scan: hunt.scan,
         oracles: Some(&hunt.oracles),
@@ -298,6 +305,8 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         functions: None,
         warnings: Arc::default(),
         earlier: Arc::default(),
+        store_is_locked: false,
+        replay_setup: None,
     })
 }
 

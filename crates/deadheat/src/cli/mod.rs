@@ -6,9 +6,9 @@ mod arguments;
 mod bundle;
 pub mod cargo;
 mod combinations;
+mod config;
 mod doctor;
 mod duration;
-mod each_test;
 mod exploring;
 mod hunting;
 mod output;
@@ -18,6 +18,7 @@ mod scan;
 mod selecting;
 mod stdin;
 mod table;
+mod test;
 mod tsan_options;
 
 use crate::driver;
@@ -44,7 +45,13 @@ pub fn main() -> ExitCode {
     };
     let parsed = Deadheat::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     match parsed.command {
-        Command::Hunt(hunt) => hunting::hunt(hunt, notices),
+        Command::Hunt(hunt) => {
+            let has_budget = matches
+                .subcommand()
+                .is_some_and(|(_, hunt)| combinations::is_given(hunt, "budget"));
+            hunting::hunt(hunt, has_budget, notices)
+        }
+        Command::Test(test) => test::test(test, notices),
         Command::Explore(explore) => hunting::explore(explore, notices),
         Command::Detect(detect) => hunting::detect(detect, notices),
         Command::Select(select) => selecting::select(select),

@@ -5,7 +5,7 @@ use deadheat_campaign::Hunt;
 use deadheat_campaign::report::baseline::Baseline;
 use deadheat_campaign::report::coverage::Coverage;
 use deadheat_campaign::report::format::{self, Format};
-use deadheat_campaign::report::{Report, Verdict, exit};
+use deadheat_campaign::report::{Report, Trouble, Verdict, exit};
 use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
@@ -56,17 +56,29 @@ pub fn hunted(hunt: &Hunt, output: &Output, completeness: Completeness, coverage
         coverage,
         ..options(output, hunt.store.as_deref())
     };
-    let written = deliver(
-        &|to| format::write_to(&hunt.report, output.format, &options, to),
-        output,
-    );
+    conclude(hunt, output, completeness, &options)
+}
+
+/// The same for a test suite, whose lines may be printed already.
+pub fn tested(hunt: &Hunt, output: &Output, completeness: Completeness, tests_printed: bool) -> ExitCode {
+    let options = format::Options {
+        tests_printed,
+        ..options(output, hunt.store.as_deref())
+    };
+    conclude(hunt, output, completeness, &options)
+}
+
+fn conclude(hunt: &Hunt, output: &Output, completeness: Completeness, options: &format::Options) -> ExitCode {
+    let written = deliver(&|to| format::write_to(&hunt.report, output.format, options, to), output);
     if let Some(why) = &hunt.trouble {
         anstream::eprintln!("deadheat: error: {why}");
     }
-    if written.is_err() || hunt.trouble.is_some() {
+    // Tests that could not be examined do not hide the findings of the others.
+    let is_partial = matches!(hunt.trouble, Some(Trouble::TestsNotExamined(_)));
+    if written.is_err() || hunt.trouble.is_some() && !is_partial {
         return failed(written);
     }
-    let status = exit::status(&hunt.report, output.fail_on.0, hunt.interrupted);
+    let status = exit::status(&hunt.report, output.fail_on.0, hunt.interrupted || is_partial);
     let status = exit::if_complete(status, hunt.report.stats.complete, completeness.require_complete);
     ExitCode::from(exit::with_code(status, output.exit_code))
 }

@@ -9,6 +9,7 @@ use deadheat_campaign::findings::merge;
 use deadheat_campaign::input::Input;
 use deadheat_campaign::report::finding::{Program, Report, Stats, VERSION};
 use deadheat_campaign::report::{Format, Notice, Verdict};
+use deadheat_campaign::session::test_suite::stored;
 use deadheat_campaign::store::StoreError;
 use deadheat_campaign::{Store, confirm};
 use std::ffi::OsStr;
@@ -18,6 +19,16 @@ use std::process::ExitCode;
 
 /// `deadheat report`.
 pub fn report(arguments: Arguments) -> ExitCode {
+    if arguments.all {
+        return match Store::read(&arguments.store).and_then(|store| stored::report(&store, &arguments.store)) {
+            Ok(report) => output::several(
+                &[(report.program.file.clone(), report)],
+                &arguments.output,
+                &arguments.store,
+            ),
+            Err(error) => failed(&error),
+        };
+    }
     match stored(&arguments) {
         Ok(reports) => output::several(&reports, &arguments.output, &arguments.store),
         Err(error) => failed(&error),
@@ -108,7 +119,7 @@ fn also(store: &Store, others: &[Input]) -> Result<Option<String>, StoreError> {
     }
     Ok((!told.is_empty()).then(|| {
         format!(
-            "this format has one program in a file; the store also knows of {} (--program FILE chooses)",
+            "this format has one program in a file; the store also knows of {} (--program FILE chooses, --all reports all)",
             told.join("; ")
         )
     }))

@@ -56,6 +56,8 @@ pub fn select(select: Select) -> ExitCode {
         functions: None,
         earlier: Arc::default(),
         warnings: Arc::default(),
+        store_is_locked: false,
+        replay_setup: None,
     };
     let mut report = match guided::select(
         &program,

@@ -188,6 +188,7 @@ impl Work<'_> {
         let is_shared = |print: &str| shared.clone().any(|f| cause::same_family(&f.fingerprint, print));
         let assigned = tried.map(|(c, _)| (c.fingerprint(), c.precise));
         HandedOn {
+            input: self.input.hash(),
             sites: phase.sites.clone(),
             assigned: assigned.filter(|(print, _)| !is_shared(print)).collect(),
             barren: phase.barren,

@@ -29,11 +29,11 @@ struct Version {
 }
 
 #[derive(Deserialize)]
-struct Test {
-    name: String,
+pub(crate) struct Test {
+    pub name: String,
     /// None where the program was not built.
     #[serde(default)]
-    command: Vec<String>,
+    pub command: Vec<String>,
     #[serde(default)]
     properties: Vec<Property>,
 }
@@ -47,34 +47,48 @@ struct Property {
 /// The tests of a build directory that run this program.
 pub fn read(directory: &Path, program: &Program) -> Result<List, InputsError> {
     let error = |why: String| InputsError::Tests(directory.into(), why);
+    if let Err(missing) = std::fs::read_dir(directory) {
+        return Err(InputsError::Read(directory.into(), missing));
+    }
+    parse(&show(directory, None).map_err(error)?, directory, program).map_err(error)
+}
+
+/// CTest's description of the tests of a build directory.
+pub(crate) fn show(directory: &Path, configuration: Option<&str>) -> Result<Vec<u8>, String> {
     let mut ctest = Command::new("ctest");
     ctest
         .arg("--show-only=json-v1")
         .current_dir(directory)
         .stdin(Stdio::null());
-    let output = ctest.output().map_err(|e| match directory.is_dir() {
-        true => error(format!("ctest cannot be started: {e}; it is a part of CMake")),
-        false => InputsError::Read(directory.into(), e),
-    })?;
+    ctest.args(configuration.into_iter().flat_map(|name| ["-C", name]));
+    let output = ctest
+        .output()
+        .map_err(|e| format!("ctest cannot be started: {e}; it is a part of CMake"))?;
     if !output.status.success() {
-        let told = String::from_utf8_lossy(&output.stderr);
-        return Err(error(format!(
+        let message = String::from_utf8_lossy(&output.stderr);
+        return Err(format!(
             "ctest failed: {}",
-            told.lines().next().unwrap_or_default()
-        )));
+            message.split_whitespace().collect::<Vec<_>>().join(" ")
+        ));
     }
-    parse(&output.stdout, directory, program).map_err(error)
+    Ok(output.stdout)
 }
 
-fn parse(json: &[u8], directory: &Path, program: &Program) -> Result<List, String> {
+/// The tests in that description.
+pub(crate) fn tests(json: &[u8]) -> Result<Vec<Test>, String> {
     let shown: Shown = serde_json::from_slice(json).map_err(|e| format!("ctest's answer: {e}"))?;
     if shown.kind != "ctestInfo" || shown.version.major != 1 {
         return Err("ctest's answer is in no form that is known here (json-v1 is, of CMake 3.14 and later)".into());
     }
+    Ok(shown.tests)
+}
+
+fn parse(json: &[u8], directory: &Path, program: &Program) -> Result<List, String> {
+    let tests = tests(json)?;
     let mut list = List::default();
     let mut others: BTreeMap<String, usize> = BTreeMap::new();
     let (mut disabled, mut unbuilt) = (0, 0);
-    for test in &shown.tests {
+    for test in &tests {
         let Some((file, arguments)) = test.command.split_first() else {
             unbuilt += 1;
             continue;
@@ -105,7 +119,7 @@ fn parse(json: &[u8], directory: &Path, program: &Program) -> Result<List, Strin
     if unbuilt > 0 {
         left_out.push(format!("the programs of {unbuilt} are not built"));
     }
-    let told = format!("of {} tests {}", shown.tests.len(), left_out.join(", "));
+    let told = format!("of {} tests {}", tests.len(), left_out.join(", "));
     match (list.programs.is_empty(), left_out.is_empty()) {
         (true, true) => Err("there is no test in it".into()),
         (true, false) => Err(format!("no test runs {}: {told}", program.file.display())),
@@ -125,29 +139,32 @@ fn same(a: &Path, b: &Path) -> bool {
 }
 
 impl Test {
-    fn property(&self, name: &str) -> Option<&serde_json::Value> {
+    pub fn property(&self, name: &str) -> Option<&serde_json::Value> {
         self.properties.iter().find(|p| p.name == name).map(|p| &p.value)
     }
 
     /// The texts of a property that is a list.
-    fn texts(&self, name: &str) -> Vec<&str> {
+    pub fn texts(&self, name: &str) -> Vec<&str> {
         let value = self.property(name);
         let list = value.and_then(|v| v.as_array()).into_iter().flatten();
         list.filter_map(|v| v.as_str()).collect()
     }
 
     fn input(&self, arguments: &[String], directory: &Path, program: &Program) -> Result<Program, String> {
-        let mut input = program.clone();
+        let mut input = self.apply(directory, program)?;
         input.args.extend(arguments.iter().map(OsString::from));
+        if !input.directory.is_dir() {
+            let (name, place) = (&self.name, input.directory.display());
+            return Err(format!("the working directory of test {name} is missing: {place}"));
+        }
+        Ok(input)
+    }
+
+    /// The program with this test's working directory and environment. A fixture may still have to create the directory.
+    pub fn apply(&self, directory: &Path, program: &Program) -> Result<Program, String> {
+        let mut input = program.clone();
         let working = self.property("WORKING_DIRECTORY").and_then(|v| v.as_str());
         input.directory = directory.join(working.map_or(PathBuf::new(), PathBuf::from));
-        if !input.directory.is_dir() {
-            let place = input.directory.display();
-            return Err(format!(
-                "the working directory of test {} is missing: {place}",
-                self.name
-            ));
-        }
         for setting in self.texts("ENVIRONMENT") {
             let (name, value) = setting.split_once('=').unwrap_or((setting, ""));
             change(&mut input, name, |_| Some(value.into()));

@@ -3,15 +3,19 @@
 //! A test runs as `PROGRAM --exact NAME --test-threads=1`: no other test is in the process.
 
 use super::{InputsError, List};
+use crate::suite::native;
 use deadheat_confirm::Program;
-use std::ffi::{OsStr, OsString};
-use std::process::{Command, Stdio};
+use std::collections::HashSet;
+use std::ffi::OsString;
 
 /// The tests that the program's arguments choose, ignored ones only if they ask for them.
 pub fn read(program: &Program) -> Result<List, InputsError> {
     let choice = Choice::of(&program.args);
-    let file = program.file.as_os_str();
-    let tests = choice.tests(file).filter(|tests| !tests.is_empty());
+    let enabled = |tests: Vec<(String, bool)>| tests.into_iter().filter(|test| !test.1).map(|test| test.0).collect();
+    let tests = choice
+        .tests(program)
+        .map(enabled)
+        .filter(|tests: &Vec<String>| !tests.is_empty());
     let tests = tests.ok_or_else(|| InputsError::NoTests(program.file.clone()))?;
     let one = |test: &String| Program {
         args: choice.of_one(test),
@@ -59,15 +63,16 @@ impl Choice {
         choice
     }
 
-    /// Names of the chosen tests; none if the program does not answer as libtest does.
-    pub fn tests(&self, program: &OsStr) -> Option<Vec<String>> {
-        let mut all = listed(program, &self.filters)?;
-        if !self.ignored {
-            let filters: Vec<OsString> = self.filters.iter().cloned().chain(["--ignored".into()]).collect();
-            let ignored = listed(program, &filters).unwrap_or_default();
-            all.retain(|test| !ignored.contains(test));
-        }
-        Some(all)
+    /// Names of the chosen tests, each with whether it is ignored; none if the program does not answer as libtest does.
+    pub fn tests(&self, program: &Program) -> Option<Vec<(String, bool)>> {
+        let all = listed(program, &self.filters, &[])?;
+        let ignored = (!self.ignored).then(|| listed(program, &self.filters, &["--ignored"]));
+        let ignored: HashSet<String> = ignored.flatten().into_iter().flatten().collect();
+        let marked = |name: String| {
+            let is_ignored = ignored.contains(&name);
+            (name, is_ignored)
+        };
+        Some(all.into_iter().map(marked).collect())
     }
 
     /// Arguments under which one test runs alone.
@@ -82,17 +87,13 @@ impl Choice {
 }
 
 /// Asks a test program for its tests.
-fn listed(program: &OsStr, filters: &[OsString]) -> Option<Vec<String>> {
-    let mut command = Command::new(program);
-    command
-        .args(["--list", "--format", "terse"])
-        .args(filters)
-        .stdin(Stdio::null());
-    let output = command.stderr(Stdio::null()).output().ok()?;
-    output
-        .status
-        .success()
-        .then(|| parse(&String::from_utf8_lossy(&output.stdout)))?
+fn listed(program: &Program, filters: &[OsString], more: &[&str]) -> Option<Vec<String>> {
+    let program = Program {
+        args: filters.to_vec(),
+        ..program.clone()
+    };
+    let (status, listing) = native::list(&program, &[&["--list", "--format", "terse"], more].concat())?;
+    parse(&listing).filter(|_| status == 0)
 }
 
 /// The tests in a list; none if it is no list. Benchmarks are not run.

@@ -1,0 +1,165 @@
+//! The first run of a test: whether it passes, and whether it has anything to hunt in.
+//!
+//! A passing test without threads costs this one run. A failure or a timeout is checked by a native run, so that a test
+//! is not blamed for something that only happens under the scheduler.
+
+use super::priority::Pairs;
+use crate::options::{HuntError, Options};
+use crate::suite::test_case::{Judgement, Test};
+use deadheat_confirm::candidate::Rules;
+use deadheat_confirm::{Baseline, Oracle, Outcome, Records, Run, Stage, StageOptions};
+use deadheat_report::test_result::Reason;
+use deadheat_wire::plan::{Mode, Plan, Policy};
+use std::time::Duration;
+
+/// The limit of a run if neither the user nor the build system gives one, and there is no budget.
+const DEFAULT_LIMIT: Duration = Duration::from_secs(60);
+/// Lines that are kept of a failing test's output.
+const OUTPUT_LINES: usize = 12;
+/// Characters that are kept of each of them.
+const OUTPUT_COLUMNS: usize = 200;
+
+/// What follows from the first run.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Next {
+    /// The test is to be hunted.
+    Hunt,
+    /// It passed, with one thread.
+    SingleThreaded,
+    /// It skipped itself.
+    Skipped,
+    /// It fails, and no schedule can change that.
+    Failed,
+    /// It was stopped after this time.
+    Stopped(Duration),
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct FirstRun {
+    pub next: Next,
+    pub threaded: bool,
+    /// Why the test failed, if it did.
+    pub failure: Option<Reason>,
+    /// The end of its output, if it failed.
+    pub output: String,
+    pub passes_natively: bool,
+    pub elapsed: Duration,
+    pub runs: u64,
+    /// Empty unless they were asked for.
+    pub pairs: Pairs,
+}
+
+impl FirstRun {
+    /// Runs a test once. The options hold its budget and its limit.
+    pub fn of(test: &Test, options: &Options, measures_pairs: bool) -> Result<FirstRun, HuntError> {
+        let budget = options.budget.filter(|_| options.runs.is_none());
+        let timeout = test.timeout.filter(|_| options.limit.is_none());
+        let limits = [options.limit, timeout, budget].into_iter().flatten();
+        let limit = limits.min().unwrap_or(DEFAULT_LIMIT);
+        let stage = Stage::new(test.program.clone(), stage_options(options, limit))?;
+        let mut run = stage.run(&plan(options, measures_pairs))?;
+        // The child of a death test dies on purpose.
+        stage.ordinary_ends.learn(&mut run);
+        let has_own_findings = !run.records.misuses.is_empty() || !run.records.freed_uses.is_empty();
+        run.records.freed_uses.clear();
+        let outcome = Outcome::of(&run);
+        let mut first = FirstRun {
+            next: Next::Hunt,
+            threaded: started_threads(&run.records) > usize::from(test.has_harness_thread),
+            failure: None,
+            output: String::new(),
+            passes_natively: false,
+            elapsed: run.elapsed,
+            runs: 0,
+            pairs: Pairs::default(),
+        };
+        // Sleeps take no time under the scheduler, so a test may exceed its timeout only natively.
+        let slept = Duration::from_nanos(run.records.ended.as_ref().map_or(0, |ended| ended.virtual_ns));
+        let is_stuck_alone = outcome == Outcome::Hang && !first.threaded;
+        let may_time_out = timeout == Some(limit) && (outcome.inconclusive() || slept > limit || is_stuck_alone);
+        let saw_every_thread = run.records.ended.as_ref().is_some_and(|e| options.follow || !e.others);
+        let has_one_schedule = !first.threaded && saw_every_thread && !has_own_findings;
+
+        if may_time_out && Outcome::of(&stage.run_natively()?).inconclusive() {
+            (first.next, first.failure) = (Next::Failed, Some(Reason::TimedOut(limit)));
+        } else if outcome.inconclusive() {
+            first.next = if may_time_out { Next::Hunt } else { Next::Stopped(limit) };
+        } else {
+            let output = output_of(&run);
+            match test.expected.judge(&outcome, &output) {
+                Judgement::Skipped => first.next = Next::Skipped,
+                Judgement::Passed if has_one_schedule => first.next = Next::SingleThreaded,
+                Judgement::Passed => {}
+                Judgement::Failed(reason) => {
+                    (first.failure, first.output) = (Some(reason), tail(&output));
+                    // The hunt reports threads that are stuck, and a native run of them might never end.
+                    if is_stuck_alone || !matches!(outcome, Outcome::Deadlock | Outcome::Hang) {
+                        first.passes_natively = passes_natively(test, &stage)?;
+                        if has_one_schedule && !first.passes_natively {
+                            first.next = Next::Failed;
+                        }
+                    }
+                }
+            }
+        }
+        if stage.interrupted() {
+            return Err(HuntError::Interrupted);
+        }
+        if measures_pairs && first.next == Next::Hunt {
+            first.pairs = Pairs::of(&run.records);
+        }
+        first.runs = stage.runs();
+        Ok(first)
+    }
+}
+
+fn stage_options(options: &Options, limit: Duration) -> StageOptions {
+    StageOptions {
+        isolate: options.isolate,
+        setup: options.setup.clone(),
+        client: options.client.clone(),
+        oracle: Oracle::default(),
+        follow: options.follow,
+        limit,
+        deadline: None,
+        interrupted: options.interrupted.clone(),
+    }
+}
+
+fn plan(options: &Options, measures_pairs: bool) -> Plan {
+    if !measures_pairs {
+        return Baseline::plan();
+    }
+    Plan {
+        hang_yields: Rules::new(options.seed).plan.hang_yields,
+        ..Plan::new(Mode::Functions, Policy::Fifo)
+    }
+}
+
+/// Threads other than a main thread, in all processes.
+fn started_threads(records: &Records) -> usize {
+    let threads = records.processes.iter().flat_map(|process| &process.threads);
+    threads.filter(|created| created.thread.0 != 0).count()
+}
+
+fn passes_natively(test: &Test, stage: &Stage) -> Result<bool, HuntError> {
+    let run = stage.run_natively()?;
+    let outcome = Outcome::of(&run);
+    Ok(!outcome.inconclusive() && test.expected.judge(&outcome, &output_of(&run)) == Judgement::Passed)
+}
+
+fn output_of(run: &Run) -> String {
+    format!("{}{}", run.stdout.text(), run.stderr.text())
+}
+
+/// The last lines of an output that are not blank, without control characters.
+pub(super) fn tail(output: &str) -> String {
+    let printable = |line: &str| -> String {
+        let characters = line.chars().filter(|c| *c == '\t' || !c.is_control());
+        characters.take(OUTPUT_COLUMNS).collect()
+    };
+    let lines = output.lines().rev().filter(|line| !line.trim().is_empty());
+    let mut lines: Vec<String> = lines.take(OUTPUT_LINES).map(printable).collect();
+    lines.reverse();
+    lines.join("\n")
+}

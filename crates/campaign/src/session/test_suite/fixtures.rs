@@ -1,0 +1,59 @@
+//! Tests that others depend on. A hunt's runs leave no trace in the file system, so these are also run once for real.
+
+use super::first_run;
+use crate::program::input::shell_word;
+use crate::suite::native;
+use crate::suite::test_case::{Judgement, Test};
+use deadheat_confirm::{End, Outcome};
+use deadheat_report::test_result::Reason;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::time::{Duration, Instant};
+
+/// CTest's default timeout.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1500);
+
+/// Why a test failed in its real run, with the end of its output.
+pub(super) type Failure = (Reason, String);
+
+/// Runs a test natively on the real file system.
+pub(super) fn apply(test: &Test, must_stop: &dyn Fn() -> bool) -> Result<(), Failure> {
+    let (begun, timeout) = (Instant::now(), test.timeout.unwrap_or(DEFAULT_TIMEOUT));
+    let finished = native::run(&test.program, &|| must_stop() || begun.elapsed() > timeout);
+    let finished = finished.map_err(|error| (Reason::Text(format!("it cannot be started: {error}")), String::new()))?;
+    let output = finished.stdout + &finished.stderr;
+    let judgement = match finished.end {
+        End::Exit(status) => test.expected.judge(&Outcome::Exit(status), &output),
+        End::Signal(signal) => test.expected.judge(&Outcome::Signal { signal, address: None }, &output),
+        End::Stopped(_) if must_stop() => Judgement::Failed(Reason::NotStarted),
+        End::Stopped(_) => Judgement::Failed(Reason::TimedOut(timeout)),
+    };
+    match judgement {
+        Judgement::Failed(reason) => Err((reason, first_run::tail(&output))),
+        Judgement::Passed | Judgement::Skipped => Ok(()),
+    }
+}
+
+/// A shell command that sets up a test's fixtures again. A replay needs it once the suite has cleaned them up.
+pub(super) fn replay_setup(test: &Test, setups: &[&Test]) -> Option<String> {
+    let word = |text: &OsStr| shell_word(text.as_bytes());
+    let command = |setup: &&Test| {
+        let program = &setup.program;
+        let mut words = Vec::new();
+        // A run may work in a copy of its directory, and must then be set up there.
+        if program.directory != test.program.directory {
+            words.extend(["cd".into(), word(program.directory.as_ref()), "&&".into()]);
+        }
+        words.push("env".into());
+        let own = program
+            .environment
+            .iter()
+            .filter(|v| !test.program.environment.contains(v));
+        words.extend(own.map(|(name, value)| format!("{}={}", word(name), word(value))));
+        words.push(word(program.file.as_ref()));
+        words.extend(program.args.iter().map(|argument| word(argument)));
+        format!("({}) >/dev/null 2>&1; ", words.join(" "))
+    };
+    // The setup may fail because the fixture exists.
+    (!setups.is_empty()).then(|| setups.iter().map(command).collect::<String>() + "true")
+}

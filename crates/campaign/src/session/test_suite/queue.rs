@@ -1,0 +1,217 @@
+//! Runs tests in parallel, in an order that respects fixtures, dependencies, resource locks and serial tests.
+
+use crate::suite::test_case::Test;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+
+/// The relations between tests, by index.
+#[derive(Debug, Default)]
+pub(super) struct Graph {
+    /// For each test, the setup tests of the fixtures that it requires.
+    pub setups: Vec<Vec<usize>>,
+    /// For each test, those that must be finished before it starts.
+    after: Vec<Vec<usize>>,
+    /// For each test, those that must run if it does.
+    implies: Vec<Vec<usize>>,
+}
+
+/// The tests that name each key.
+fn index<'t>(tests: &'t [Test], keys: impl Fn(&'t Test) -> &'t [String]) -> HashMap<&'t str, Vec<usize>> {
+    let mut index: HashMap<&str, Vec<usize>> = HashMap::new();
+    for (number, test) in tests.iter().enumerate() {
+        keys(test)
+            .iter()
+            .for_each(|key| index.entry(key).or_default().push(number));
+    }
+    index
+}
+
+impl Graph {
+    pub fn of(tests: &[Test]) -> Graph {
+        let by_key = index(tests, |test| test.relations.key.as_slice());
+        let setups = index(tests, |test| &test.relations.sets_up);
+        let cleanups = index(tests, |test| &test.relations.cleans_up);
+        let users = index(tests, |test| &test.relations.requires);
+        let all = |index: &HashMap<&str, Vec<usize>>, keys: &[String]| -> Vec<usize> {
+            keys.iter()
+                .filter_map(|key| index.get(&**key))
+                .flatten()
+                .copied()
+                .collect()
+        };
+        let mut graph = Graph::default();
+        for relations in tests.iter().map(|test| &test.relations) {
+            let own_setups = all(&setups, &relations.requires);
+            let before = [own_setups.clone(), all(&by_key, &relations.depends)].concat();
+            let cleaned = [all(&setups, &relations.cleans_up), all(&users, &relations.cleans_up)].concat();
+            graph
+                .implies
+                .push([before.clone(), all(&cleanups, &relations.requires)].concat());
+            graph.after.push([before, cleaned].concat());
+            graph.setups.push(own_setups);
+        }
+        graph
+    }
+
+    /// These tests, preceded by the others that they need.
+    pub fn with_prerequisites(&self, wanted: &[usize]) -> Vec<usize> {
+        let mut included: BTreeSet<usize> = wanted.iter().copied().collect();
+        let (mut added, mut unvisited) = (BTreeSet::new(), wanted.to_vec());
+        while let Some(test) = unvisited.pop() {
+            for implied in self.implies[test].iter().filter(|implied| included.insert(**implied)) {
+                added.insert(*implied);
+                unvisited.push(*implied);
+            }
+        }
+        added.into_iter().chain(wanted.iter().copied()).collect()
+    }
+}
+
+/// The state of the queue when a test starts.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Turn {
+    pub test: usize,
+    /// Tests that are not finished, this one included.
+    pub unfinished: usize,
+}
+
+struct State {
+    pending: Vec<usize>,
+    running: Vec<usize>,
+    is_unfinished: Vec<bool>,
+}
+
+struct Queue<'a> {
+    tests: &'a [Test],
+    graph: &'a Graph,
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+/// Marks a test as finished when dropped, so that a panic cannot leave the other workers waiting.
+struct Running<'a>(&'a Queue<'a>, usize);
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        let mut state = self.0.lock();
+        state.running.retain(|test| *test != self.1);
+        state.is_unfinished[self.1] = false;
+        self.0.changed.notify_all();
+    }
+}
+
+impl Queue<'_> {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn may_start(&self, test: usize, state: &State) -> bool {
+        let own = &self.tests[test];
+        let conflicts = |other: &Test| own.serial || other.serial || own.locks.iter().any(|l| other.locks.contains(l));
+        !self.graph.after[test].iter().any(|before| state.is_unfinished[*before])
+            && !state.running.iter().any(|other| conflicts(&self.tests[*other]))
+    }
+
+    /// Waits until a test may start. None if no test is left.
+    fn next(&self) -> Option<Turn> {
+        let mut state = self.lock();
+        while !state.pending.is_empty() {
+            let ready = state.pending.iter().position(|test| self.may_start(*test, &state));
+            // If nothing runs and nothing is ready, the dependencies have a cycle.
+            if let Some(position) = ready.or(state.running.is_empty().then_some(0)) {
+                let test = state.pending.remove(position);
+                state.running.push(test);
+                let unfinished = state.pending.len() + state.running.len();
+                return Some(Turn { test, unfinished });
+            }
+            state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
+        }
+        None
+    }
+}
+
+/// Calls `job` once for each test of `order`, on up to `workers` threads. Earlier tests start first if they may.
+pub(super) fn run(tests: &[Test], graph: &Graph, order: Vec<usize>, workers: usize, job: &(dyn Fn(Turn) + Sync)) {
+    // As large as a main thread's stack, which a hunt is written for.
+    const STACK: usize = 8 << 20;
+    let mut is_unfinished = vec![false; tests.len()];
+    order.iter().for_each(|test| is_unfinished[*test] = true);
+    let workers = workers.min(order.len());
+    let queue = Queue {
+        tests,
+        graph,
+        state: Mutex::new(State {
+            pending: order,
+            running: Vec::new(),
+            is_unfinished,
+        }),
+        changed: Condvar::new(),
+    };
+    let work = || {
+        while let Some(turn) = queue.next() {
+            let _running = Running(&queue, turn.test);
+            job(turn);
+        }
+    };
+    std::thread::scope(|scope| {
+        for _ in 1..workers {
+            // If a thread cannot be started, the others do its share.
+            let _ = std::thread::Builder::new().stack_size(STACK).spawn_scoped(scope, work);
+        }
+        work();
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use deadheat_confirm::Program;
+
+    const SETUP: usize = 5;
+    const CLEANUP: usize = 0;
+
+    /// Tests 1 and 2 use a fixture, 2 and 3 share a lock, and 4 is serial.
+    fn suite() -> Vec<Test> {
+        let program = Program::find("/bin/true".as_ref(), Vec::new()).unwrap();
+        let mut tests = vec![Test::new("t", program); 8];
+        let one = |name: &str| vec![name.to_owned()];
+        tests[SETUP].relations.sets_up = one("F");
+        tests[CLEANUP].relations.cleans_up = one("F");
+        (tests[1].relations.requires, tests[2].relations.requires) = (one("F"), one("F"));
+        (tests[2].locks, tests[3].locks) = (one("port"), one("port"));
+        tests[4].serial = true;
+        tests
+    }
+
+    #[test]
+    fn a_test_brings_its_fixture() {
+        let graph = Graph::of(&suite());
+        assert_eq!(graph.with_prerequisites(&[3, 1]), [CLEANUP, SETUP, 3, 1]);
+        assert_eq!(graph.with_prerequisites(&[3]), [3]);
+    }
+
+    #[test]
+    fn order_and_exclusion_hold_with_many_workers() {
+        let tests = suite();
+        for _ in 0..50 {
+            let events = Mutex::new(Vec::new());
+            run(&tests, &Graph::of(&tests), (0..8).collect(), 4, &|turn| {
+                events.lock().unwrap().push(turn.test);
+                std::thread::yield_now();
+                events.lock().unwrap().push(turn.test);
+            });
+            let events = events.into_inner().unwrap();
+            let start = |test| events.iter().position(|event| *event == test).unwrap();
+            let end = |test| events.iter().rposition(|event| *event == test).unwrap();
+            assert_eq!(events.len(), 16);
+            assert!(
+                [1, 2]
+                    .iter()
+                    .all(|&user| end(SETUP) < start(user) && end(user) < start(CLEANUP))
+            );
+            assert!(end(2) < start(3) || end(3) < start(2));
+            assert_eq!(start(4) + 1, end(4));
+            assert_eq!(start(4) % 2, 0);
+        }
+    }
+}

@@ -1,0 +1,285 @@
+//! Test discovery: from build directories and test executables to a list of test cases.
+//!
+//! A build system gives commands. Each command whose executable uses a known test framework is then split into one
+//! command per test case. A command that cannot be split stays one test, so nothing is lost.
+
+mod catch2;
+mod ctest;
+mod doctest;
+mod framework;
+mod gtest;
+mod meson;
+
+use crate::suite::test_case::{Test, file_name};
+use deadheat_confirm::{Program, ProgramError, program};
+use deadheat_report::Notice;
+use deadheat_report::test_result::Reason;
+use framework::{Cases, Framework};
+use std::collections::HashMap;
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+/// Why the tests of a build directory cannot be listed.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot list the tests of {}: {why}", directory.display())]
+pub struct DiscoveryError {
+    directory: PathBuf,
+    why: String,
+}
+
+/// A build system that has a list of tests in its build directories.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BuildSystem {
+    /// CMake, with CTest.
+    CMake,
+    /// Meson.
+    Meson,
+}
+
+impl BuildSystem {
+    /// The build system that configured a directory.
+    pub fn of(directory: &Path) -> Option<BuildSystem> {
+        let has = |name: &str| directory.join(name).is_file();
+        if has(meson::TESTS) {
+            Some(BuildSystem::Meson)
+        } else {
+            (has("CTestTestfile.cmake") || has("CMakeCache.txt")).then_some(BuildSystem::CMake)
+        }
+    }
+
+    /// The source directory that a build directory was configured from.
+    pub fn sources(self, directory: &Path) -> Option<PathBuf> {
+        match self {
+            BuildSystem::CMake => ctest::sources(directory),
+            BuildSystem::Meson => meson::sources(directory),
+        }
+    }
+}
+
+/// The tests of a suite.
+#[derive(Debug, Default)]
+pub struct Discovered {
+    /// The tests, with unique names.
+    pub tests: Vec<Test>,
+    /// What limited the discovery.
+    pub notices: Vec<Notice>,
+}
+
+/// Collects the tests of several build directories and executables.
+#[derive(Debug, Default)]
+pub struct Discovery {
+    found: Discovered,
+    /// Each executable is read once.
+    executables: HashMap<PathBuf, Result<Option<Framework>, Reason>>,
+}
+
+impl Discovery {
+    /// Adds the tests of a build directory. `configuration` chooses one of a multi-configuration CMake build.
+    pub fn add_directory(
+        &mut self,
+        system: BuildSystem,
+        directory: &Path,
+        configuration: Option<&str>,
+    ) -> Result<(), DiscoveryError> {
+        let commands = match system {
+            BuildSystem::CMake => ctest::commands(directory, configuration),
+            BuildSystem::Meson => meson::commands(directory, &mut self.found.notices),
+        };
+        let directory = directory.into();
+        for mut command in commands.map_err(|why| DiscoveryError { directory, why })? {
+            if command.obstacle.is_none() {
+                resolve(&mut command);
+            }
+            self.add(command, false);
+        }
+        Ok(())
+    }
+
+    /// Adds the tests of an executable.
+    pub fn add_executable(&mut self, program: Program) {
+        self.add(Test::new(file_name(&program), program), false);
+    }
+
+    /// Adds the tests of an executable that cargo built for this target.
+    pub fn add_cargo_target(&mut self, target: String, program: Program) {
+        let mut command = Test::new(&target, program);
+        command.group = target;
+        self.add(command, true);
+    }
+
+    /// The tests, each with a name and a stored input of its own.
+    pub fn finish(mut self) -> Discovered {
+        make_names_unique(&mut self.found.tests);
+        make_inputs_unique(&mut self.found.tests);
+        self.found
+    }
+
+    fn add(&mut self, mut command: Test, is_of_cargo: bool) {
+        let mut framework = None;
+        if command.obstacle.is_none() {
+            let known = self.executables.entry(command.program.file.clone());
+            match known.or_insert_with(|| examine(&command.program)) {
+                Ok(found) => framework = found.or(is_of_cargo.then_some(Framework::CustomRustHarness)),
+                Err(reason) => command.obstacle = Some(reason.clone()),
+            }
+        }
+        let may_split = !command.relations.has_effect() && !command.expected.is_of_whole_command();
+        let Some(framework) = framework.filter(|_| may_split) else {
+            return self.found.tests.push(command);
+        };
+        framework.prepare(&mut command);
+        match framework.cases(&command.program) {
+            Cases::Several(cases) => self.found.tests.extend(cases.into_iter().map(|case| {
+                let mut test = command.clone();
+                framework.expect_one_case(&mut test);
+                (test.name, test.program.args) = (case.name, case.arguments);
+                test.obstacle = case.is_disabled.then_some(Reason::Disabled);
+                test
+            })),
+            Cases::One => {
+                framework.expect_one_case(&mut command);
+                self.found.tests.push(command);
+            }
+            Cases::Unknown => {
+                if framework != Framework::CustomRustHarness {
+                    self.found.notices.push(Notice::TestsNotListed(command.name.clone()));
+                }
+                self.found.tests.push(command);
+            }
+        }
+    }
+}
+
+/// The test framework of an executable, or why it cannot be hunted.
+fn examine(program: &Program) -> Result<Option<Framework>, Reason> {
+    match program::check(&program.file) {
+        Ok(_) => Ok(Framework::of(&program.file)),
+        Err(ProgramError::Script(_) | ProgramError::Foreign(_) | ProgramError::NotBuilt(..)) => {
+            Err(Reason::NotInstrumented(file_name(program)))
+        }
+        Err(error) => Err(Reason::Text(error.to_string())),
+    }
+}
+
+/// A build system's command line in a directory, with this process's environment. It is not yet resolved.
+fn command(words: &[String], directory: PathBuf) -> Program {
+    let name = OsString::from(words.first().map_or("", String::as_str));
+    let is_own = |name: &OsString| name.as_bytes().starts_with(b"DEADHEAT_");
+    Program {
+        file: name.clone().into(),
+        name,
+        args: words.iter().skip(1).map(Into::into).collect(),
+        directory,
+        environment: std::env::vars_os().filter(|(name, _)| !is_own(name)).collect(),
+        stdin: Vec::new(),
+        chosen: Default::default(),
+    }
+}
+
+fn set_variable(program: &mut Program, name: &str, value: &str) {
+    program.environment.retain(|(known, _)| known != name);
+    program.environment.push((name.into(), value.into()));
+}
+
+/// Finds a command's executable, looking through `env` and `cmake -E env`.
+fn resolve(test: &mut Test) {
+    let program = &mut test.program;
+    let skipped = match file_name(program).as_str() {
+        "env" => Some(0),
+        "cmake" if program.args.starts_with(&["-E".into(), "env".into()]) => Some(2),
+        _ => None,
+    };
+    if let Some(skipped) = skipped {
+        let words = program.args[skipped..].to_vec();
+        let is_option = |word: &OsString| word.as_bytes().starts_with(b"-");
+        let settings = words.iter().take_while(|word| !is_option(word));
+        let settings: Vec<_> = settings.map_while(|word| word.to_str()?.split_once('=')).collect();
+        let rest = &words[settings.len()..];
+        let rest = rest.strip_prefix(&["--".into()]).unwrap_or(rest);
+        if let Some((name, arguments)) = rest.split_first().filter(|(name, _)| !is_option(name)) {
+            settings
+                .iter()
+                .for_each(|(name, value)| set_variable(program, name, value));
+            (program.name, program.args) = (name.clone(), arguments.to_vec());
+        }
+    }
+    let name = match program.name.as_bytes().contains(&b'/') {
+        true => program.directory.join(&program.name).into(),
+        false => program.name.clone(),
+    };
+    match Program::find(&name, Vec::new()) {
+        Ok(found) => program.file = found.file,
+        Err(_) => test.obstacle = Some(Reason::NotBuilt),
+    }
+    test.group = file_name(program);
+}
+
+/// Prefixes a name that several tests have with the group, and then numbers those that are still equal.
+fn make_names_unique(tests: &mut [Test]) {
+    let mut counts: HashMap<String, usize> = HashMap::new();
+    for test in tests.iter() {
+        *counts.entry(test.name.clone()).or_default() += 1;
+    }
+    let mut seen: HashMap<String, usize> = HashMap::new();
+    for test in tests {
+        if counts[&test.name] > 1 {
+            test.name = format!("{}::{}", test.group, test.name);
+        }
+        let number = seen.entry(test.name.clone()).or_default();
+        *number += 1;
+        if *number > 1 {
+            test.name = format!("{} #{number}", test.name);
+        }
+    }
+}
+
+/// The store identifies an input by its command line. Tests that share one, and differ in environment or directory, would
+/// share stored results, so each gets a variable that names it.
+fn make_inputs_unique(tests: &mut [Test]) {
+    const VARIABLE: &str = "DEADHEAT_TEST_NAME";
+    let key = |test: &Test| (test.program.file.clone(), test.program.args.clone());
+    let mut counts: HashMap<_, usize> = HashMap::new();
+    for test in tests.iter() {
+        *counts.entry(key(test)).or_default() += 1;
+    }
+    for test in tests.iter_mut().filter(|test| counts[&key(test)] > 1) {
+        set_variable(&mut test.program, VARIABLE, &test.name);
+        let variable = (VARIABLE.into(), Some(test.name.clone().into_bytes()));
+        test.program.chosen.variables.push(variable);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn test(name: &str, line: &str) -> Test {
+        let words: Vec<String> = line.split(' ').map(String::from).collect();
+        let mut test = Test::new(name, command(&words, "/".into()));
+        resolve(&mut test);
+        test
+    }
+
+    #[test]
+    fn env_wrappers_are_looked_through() {
+        for line in ["/usr/bin/env A=1 bin/true x=y", "cmake -E env A=1 -- true x=y"] {
+            let Test { program, group, .. } = test("t", line);
+            assert_eq!((&*group, &program.args[..]), ("true", &["x=y".into()][..]), "{line}");
+            assert!(program.environment.contains(&("A".into(), "1".into())));
+        }
+        assert_eq!(test("t", "env -i true").group, "env");
+        assert_eq!(test("t", "./absent").obstacle, Some(Reason::NotBuilt));
+    }
+
+    #[test]
+    fn equal_names_and_commands_are_told_apart() {
+        let mut tests = [("a", "true"), ("a", "false"), ("a", "true"), ("b", "true x")].map(|(n, line)| test(n, line));
+        make_names_unique(&mut tests);
+        make_inputs_unique(&mut tests);
+        let names = tests.each_ref().map(|test| test.name.as_str());
+        assert_eq!(names, ["true::a", "false::a", "true::a #2", "b"]);
+        assert_ne!(tests[0].program.chosen, tests[2].program.chosen);
+        assert!(tests[3].program.chosen.is_empty());
+    }
+}

@@ -1,0 +1,83 @@
+//! The commands of a CMake build directory, with their CTest properties.
+
+use crate::suite::inputs::ctest;
+use crate::suite::test_case::{Expected, ExpectedFailure, Relations, Test};
+use deadheat_report::test_result::Reason;
+use regex_lite::Regex;
+use serde_json::Value;
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+pub(super) fn sources(directory: &Path) -> Option<PathBuf> {
+    let cache = std::fs::read(directory.join("CMakeCache.txt")).ok()?;
+    let cache = String::from_utf8_lossy(&cache);
+    let home = cache
+        .lines()
+        .find_map(|line| line.strip_prefix("CMAKE_HOME_DIRECTORY:INTERNAL="));
+    home.map(PathBuf::from)
+}
+
+pub(super) fn commands(directory: &Path, configuration: Option<&str>) -> Result<Vec<Test>, String> {
+    let listed = ctest::tests(&ctest::show(directory, configuration)?)?;
+    let depended_on: HashSet<&str> = listed.iter().flat_map(|test| test.texts("DEPENDS")).collect();
+    let test = |listed: &ctest::Test| {
+        let mut test = command(listed, directory);
+        let scoped = |name: &str| format!("{}:{name}", directory.display());
+        let names = |property| listed.texts(property).into_iter().map(scoped).collect();
+        test.relations = Relations {
+            key: depended_on.contains(&*listed.name).then(|| scoped(&listed.name)),
+            depends: names("DEPENDS"),
+            sets_up: names("FIXTURES_SETUP"),
+            cleans_up: names("FIXTURES_CLEANUP"),
+            requires: names("FIXTURES_REQUIRED"),
+        };
+        test
+    };
+    Ok(listed.iter().map(test).collect())
+}
+
+fn command(listed: &ctest::Test, directory: &Path) -> Test {
+    let is_set = |property| listed.property(property).and_then(Value::as_bool) == Some(true);
+    let texts = |property| listed.texts(property).into_iter().map(String::from).collect();
+    let patterns = |property| listed.texts(property).into_iter().filter_map(pattern).collect();
+    let number = |property| listed.property(property).and_then(Value::as_f64);
+    let bare = super::command(&listed.command, directory.into());
+    let (program, error) = match listed.apply(directory, &bare) {
+        Ok(program) => (program, None),
+        Err(why) => (bare, Some(Reason::Text(why))),
+    };
+    let timeout = number("TIMEOUT").and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    let missing = listed.command.is_empty().then_some(Reason::NotBuilt);
+    Test {
+        labels: texts("LABELS"),
+        timeout: timeout.filter(|timeout| !timeout.is_zero()),
+        expected: Expected {
+            failure: is_set("WILL_FAIL").then_some(ExpectedFailure::Exit),
+            skip_status: number("SKIP_RETURN_CODE").map(|status| status as i32),
+            skip_output: patterns("SKIP_REGULAR_EXPRESSION"),
+            pass_output: patterns("PASS_REGULAR_EXPRESSION"),
+            fail_output: patterns("FAIL_REGULAR_EXPRESSION"),
+        },
+        serial: is_set("RUN_SERIAL"),
+        locks: texts("RESOURCE_LOCK"),
+        obstacle: is_set("DISABLED").then_some(Reason::Disabled).or(missing).or(error),
+        ..Test::new(&listed.name, program)
+    }
+}
+
+/// In CMake's regular expressions a dot matches a newline, and braces are ordinary characters.
+fn pattern(text: &str) -> Option<Regex> {
+    let mut translated = String::from("(?s)");
+    let mut characters = text.chars();
+    while let Some(character) = characters.next() {
+        match character {
+            '\\' => translated += &regex_lite::escape(&characters.next().unwrap_or('\\').to_string()),
+            '{' | '}' => translated.extend(['\\', character]),
+            _ => translated.push(character),
+        }
+    }
+    Regex::new(&translated)
+        .or_else(|_| Regex::new(&regex_lite::escape(text)))
+        .ok()
+}

@@ -1,0 +1,169 @@
+//! `deadheat.toml`: defaults for `test` and `hunt`, and overrides for single tests.
+//!
+//! The command line wins over the file. In the file, the first matching override that has a key wins over later ones and
+//! over the defaults, as in cargo-nextest. The file holds no commands, so finding one never runs anything.
+
+mod syntax;
+
+use super::arguments::{Completeness, Runs};
+use super::hunting::Refusal;
+use clap::Args;
+use deadheat_campaign::report::baseline::Baseline;
+use deadheat_campaign::report::{Notice, Suppressions, text_file};
+use deadheat_campaign::suite::test_case::Test;
+use regex_lite::Regex;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+const FILE: &str = "deadheat.toml";
+
+/// Which configuration file is used.
+#[derive(Debug, Args)]
+pub struct Configured {
+    /// Read defaults and per-test overrides from this file, instead of the nearest deadheat.toml
+    #[arg(long, value_name = "FILE")]
+    config_file: Option<PathBuf>,
+    /// Ignore deadheat.toml
+    #[arg(long, conflicts_with = "config_file")]
+    no_config: bool,
+}
+
+/// The keys that the defaults, an override and the command line have in common.
+#[derive(Clone, Debug, Default)]
+pub struct Scope {
+    pub budget: Option<Duration>,
+    timeout: Option<Duration>,
+    suppressions: Option<PathBuf>,
+    baseline: Option<PathBuf>,
+}
+
+/// What the overrides say about one test.
+#[derive(Clone, Debug, Default)]
+pub struct Overridden {
+    pub budget: Option<Duration>,
+    pub timeout: Option<Duration>,
+    pub suppressions: Option<Arc<Suppressions>>,
+    pub baseline: Option<Arc<Baseline>>,
+    pub skip: bool,
+}
+
+#[derive(Debug, Default)]
+struct Override {
+    filter: Option<Regex>,
+    label: Option<Regex>,
+    scope: Scope,
+    skip: Option<bool>,
+    /// The files that `scope` names, once they are read.
+    suppressions: Option<Arc<Suppressions>>,
+    baseline: Option<Arc<Baseline>>,
+}
+
+/// A configuration file. The default is an empty one.
+#[derive(Debug, Default)]
+pub struct Config {
+    pub defaults: Scope,
+    pub total_budget: Option<Duration>,
+    jobs: Option<u32>,
+    require_complete: bool,
+    skip: Vec<Regex>,
+    overrides: Vec<Override>,
+}
+
+impl Configured {
+    /// Reads the named file, or the first one found in or above `homes` and then the current directory.
+    pub fn load(&self, homes: &[PathBuf], quiet: bool) -> Result<Config, Refusal> {
+        let here = std::env::current_dir().ok();
+        let directories = homes.iter().chain(&here).flat_map(|home| home.ancestors());
+        let nearest = || {
+            directories
+                .map(|directory| directory.join(FILE))
+                .find(|file| file.exists())
+        };
+        let Some(file) = self.config_file.clone().or_else(nearest).filter(|_| !self.no_config) else {
+            return Ok(Config::default());
+        };
+        let config = Config::read(&file).map_err(Refusal::Usage)?;
+        if !quiet && std::io::IsTerminal::is_terminal(&std::io::stderr()) {
+            anstream::eprintln!("deadheat: using {}", file.display());
+        }
+        Ok(config)
+    }
+}
+
+impl Scope {
+    /// What the user gave on the command line.
+    pub fn of_command_line(budget: Option<Duration>, runs: &Runs) -> Scope {
+        Scope {
+            budget,
+            timeout: runs.timeout,
+            suppressions: runs.suppressions.clone(),
+            baseline: runs.baseline.clone(),
+        }
+    }
+}
+
+impl Override {
+    fn matches(&self, test: &Test) -> bool {
+        self.filter.as_ref().is_none_or(|filter| test.is_named(filter))
+            && self.label.as_ref().is_none_or(|label| test.is_labelled(label))
+    }
+}
+
+impl Config {
+    fn read(file: &Path) -> Result<Config, String> {
+        let text = text_file::read(file, text_file::MIB).map_err(|error| error.to_string())?;
+        let mut config = syntax::parse(&text, file.parent().unwrap_or(Path::new(".")))
+            .map_err(|error| format!("{}:{}: {}", file.display(), error.line, error.message))?;
+        for own in &mut config.overrides {
+            let suppressions = own.scope.suppressions.as_deref().map(Suppressions::read).transpose();
+            own.suppressions = suppressions.map_err(|error| error.to_string())?.map(Arc::new);
+            own.baseline = super::output::baseline(own.scope.baseline.as_deref())?;
+        }
+        Ok(config)
+    }
+
+    /// Fills in the defaults for options that the command line does not have.
+    pub fn complete(&self, runs: &mut Runs, completeness: &mut Completeness) {
+        runs.timeout = runs.timeout.or(self.defaults.timeout);
+        runs.jobs = runs.jobs.or(self.jobs);
+        runs.suppressions = runs.suppressions.take().or(self.defaults.suppressions.clone());
+        runs.baseline = runs.baseline.take().or(self.defaults.baseline.clone());
+        completeness.require_complete |= self.require_complete;
+    }
+
+    /// The overrides of a test, without the keys that the command line has.
+    pub fn overrides_of(&self, test: &Test, command_line: &Scope) -> Overridden {
+        let matching = || self.overrides.iter().filter(|own| own.matches(test));
+        let timeout = matching().find_map(|own| own.scope.timeout);
+        let suppressions = matching().find_map(|own| own.suppressions.clone());
+        let is_listed = || self.skip.iter().any(|pattern| test.is_named(pattern));
+        Overridden {
+            budget: matching()
+                .find_map(|own| own.scope.budget)
+                .filter(|_| command_line.budget.is_none()),
+            timeout: timeout.filter(|_| command_line.timeout.is_none()),
+            suppressions: suppressions.filter(|_| command_line.suppressions.is_none()),
+            baseline: matching()
+                .find_map(|own| own.baseline.clone())
+                .filter(|_| command_line.baseline.is_none()),
+            skip: matching().find_map(|own| own.skip).unwrap_or_else(is_listed),
+        }
+    }
+
+    /// A notice for each pattern that matches no test, which is probably misspelt or out of date.
+    pub fn unused(&self, tests: &[Test]) -> Vec<Notice> {
+        let skips = self
+            .skip
+            .iter()
+            .filter(|pattern| !tests.iter().any(|test| test.is_named(pattern)));
+        let overrides = self
+            .overrides
+            .iter()
+            .filter(|own| !tests.iter().any(|test| own.matches(test)));
+        let patterns = skips.chain(overrides.filter_map(|own| own.filter.as_ref().or(own.label.as_ref())));
+        patterns
+            .map(|pattern| Notice::UnusedPattern(pattern.to_string()))
+            .collect()
+    }
+}

@@ -1,0 +1,295 @@
+//! `deadheat test` and `cargo deadheat test`: finds the tests of a suite, hunts in each, and writes one report.
+
+pub mod cargo_targets;
+
+use super::arguments::{Completeness, Output, Runs};
+use super::config::{Config, Configured, Scope};
+use super::hunting::{self, Refusal};
+use super::{duration, output, stdin};
+use clap::Args;
+use deadheat_campaign::confirm::Program;
+use deadheat_campaign::report::test_result::TestResult;
+use deadheat_campaign::report::{Format, Notice};
+use deadheat_campaign::session::test_suite::{Settings, TestSuite};
+use deadheat_campaign::suite::discovery::{BuildSystem, Discovery};
+use deadheat_campaign::suite::test_case;
+use deadheat_campaign::{Extent, HuntError, Options, Session, store};
+use regex_lite::Regex;
+use std::ffi::OsString;
+use std::io::Write;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Duration;
+
+const DEFAULT_BUDGET: Duration = Duration::from_secs(10);
+
+/// The end of `deadheat test --help`.
+pub const EXAMPLES: &str = "\
+Examples:
+
+  CC=deadheat-cc CXX=deadheat-c++ cmake -B build && cmake --build build
+  deadheat test build                             every test of a CMake or Meson build
+  deadheat test build/queue_test --filter Push    a GoogleTest, Catch2 or doctest executable
+  deadheat test . -p queue                        a cargo workspace; also: cargo deadheat test
+  deadheat test build --total-budget 10m --format junit -o deadheat.xml
+
+Each test case is hunted by itself, and a test that starts no thread costs one run. A test
+ends as clean, findings, incomplete, failed by itself, single-threaded or skipped.
+deadheat.toml holds defaults and per-test overrides.
+
+Exit status: 0 nothing real found, 1 at least one real finding, 2 wrong usage, 3 nothing was
+tested, a test got no detection, or (with --require-complete) a test is incomplete or fails
+by itself; 101 cargo failed.";
+
+/// Arguments of `deadheat test`.
+#[derive(Debug, Args)]
+pub struct Test {
+    /// CMake or Meson build directories, cargo workspaces or test executables; the current directory if not given
+    #[arg(value_name = "PATH")]
+    paths: Vec<PathBuf>,
+    #[command(flatten)]
+    options: TestOptions,
+    #[command(flatten)]
+    cargo: cargo_targets::Selection,
+    /// Arguments for the test executables, or for cargo's tests
+    #[arg(last = true, value_name = "ARGS")]
+    arguments: Vec<OsString>,
+}
+
+/// The options that `deadheat test` and `cargo deadheat test` share.
+#[derive(Debug, Args)]
+pub struct TestOptions {
+    /// Maximum time for each test; 10s if not given
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
+    budget: Option<Duration>,
+    /// Maximum time for the suite, without building. Every threaded test gets detection first; the rest goes to the
+    /// tests that run the most new pairs of functions concurrently
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, conflicts_with = "runs")]
+    total_budget: Option<Duration>,
+    /// Select the tests whose name matches; may be repeated
+    #[arg(long, value_name = "REGEX", value_parser = Regex::new)]
+    filter: Vec<Regex>,
+    /// Select the tests with a matching CTest label or Meson suite; may be repeated
+    #[arg(long, value_name = "REGEX", value_parser = Regex::new)]
+    label: Vec<Regex>,
+    /// Leave out the tests with a matching label; may be repeated
+    #[arg(long, value_name = "REGEX", value_parser = Regex::new)]
+    exclude_label: Vec<Regex>,
+    /// The configuration of a multi-configuration CMake build, as for ctest -C
+    #[arg(long, value_name = "NAME")]
+    build_config: Option<String>,
+    #[command(flatten)]
+    configured: Configured,
+    #[command(flatten)]
+    completeness: Completeness,
+    #[command(flatten)]
+    runs: Runs,
+    #[command(flatten)]
+    output: Output,
+}
+
+/// Where tests come from.
+pub enum Place {
+    /// A CMake or Meson build directory.
+    Build(BuildSystem, PathBuf),
+    /// A directory in a cargo workspace, and the arguments for `cargo test`.
+    Cargo(PathBuf, Vec<OsString>),
+    /// A test executable with its arguments.
+    Executable(Program),
+}
+
+impl Place {
+    fn of(path: &Path, test: &Test) -> Result<Place, Refusal> {
+        let absolute = path.canonicalize();
+        let absolute = absolute.map_err(|error| Refusal::Failed(format!("{}: {error}", path.display())))?;
+        let cargo = |directory: &Path| {
+            let arguments = [test.cargo.words(), vec!["--".into()], test.arguments.clone()].concat();
+            Ok(Place::Cargo(directory.into(), arguments))
+        };
+        let has = |directory: &Path, name| directory.join(name).is_file();
+        if let Some(directory) = absolute.parent().filter(|_| absolute.ends_with("Cargo.toml")) {
+            cargo(directory)
+        } else if !absolute.is_dir() {
+            let name = if path.parent() == Some(Path::new("")) {
+                &Path::new(".").join(path)
+            } else {
+                path
+            };
+            let program = Program::find(name.as_os_str(), test.arguments.clone()).map_err(HuntError::from)?;
+            Ok(Place::Executable(program))
+        } else if let Some(system) = BuildSystem::of(&absolute) {
+            Ok(Place::Build(system, absolute))
+        } else if has(&absolute, "Cargo.toml") {
+            cargo(&absolute)
+        } else if has(&absolute, "CMakeLists.txt") || has(&absolute, "meson.build") {
+            Err(Refusal::Usage(format!(
+                "{} is a source directory. Configure and build it with CC=deadheat-cc CXX=deadheat-c++, then name the \
+                 build directory",
+                path.display()
+            )))
+        } else if test.paths.is_empty() && absolute.ancestors().any(|above| has(above, "Cargo.toml")) {
+            cargo(&absolute)
+        } else {
+            Err(Refusal::Usage(format!(
+                "{} is not a CMake or Meson build directory, a cargo workspace or a test executable",
+                path.display()
+            )))
+        }
+    }
+
+    fn path(&self) -> &Path {
+        match self {
+            Place::Build(_, directory) | Place::Cargo(directory, _) => directory,
+            Place::Executable(program) => &program.file,
+        }
+    }
+
+    /// The directories from which the search for `deadheat.toml` goes upwards.
+    fn homes(&self) -> Vec<PathBuf> {
+        let sources = match self {
+            Place::Build(system, directory) => system.sources(directory),
+            _ => None,
+        };
+        sources.into_iter().chain([self.path().into()]).collect()
+    }
+}
+
+/// `deadheat test`.
+pub fn test(test: Test, notices: Vec<Notice>) -> ExitCode {
+    match places(&test) {
+        Ok(places) => run(&places, test.options, notices),
+        Err(refusal) => refusal.exit(),
+    }
+}
+
+fn places(test: &Test) -> Result<Vec<Place>, Refusal> {
+    let here = [PathBuf::from(".")];
+    let mut places: Vec<Place> = Vec::new();
+    for path in if test.paths.is_empty() { &here[..] } else { &test.paths } {
+        let place = Place::of(path, test)?;
+        if !places.iter().any(|known| known.path() == place.path()) {
+            places.push(place);
+        }
+    }
+    if !test.arguments.is_empty() && places.iter().any(|place| matches!(place, Place::Build(..))) {
+        return Err(Refusal::Usage(
+            "the tests of a build directory take no arguments after `--`; select tests with --filter".into(),
+        ));
+    }
+    match test.cargo.words().first() {
+        Some(option) if !places.iter().any(|place| matches!(place, Place::Cargo(..))) => Err(Refusal::Usage(format!(
+            "{} is an option for cargo, but no PATH is a cargo workspace",
+            option.display()
+        ))),
+        _ => Ok(places),
+    }
+}
+
+/// Runs the tests of these places as one suite.
+pub fn run(places: &[Place], mut given: TestOptions, notices: Vec<Notice>) -> ExitCode {
+    given.serve(places, notices).unwrap_or_else(|refusal| refusal.exit())
+}
+
+impl TestOptions {
+    fn serve(&mut self, places: &[Place], mut notices: Vec<Notice>) -> Result<ExitCode, Refusal> {
+        if self.runs.input.is_some() {
+            return Err(Refusal::Usage(
+                "--input cannot be used with `deadheat test`, where each test is its own input".into(),
+            ));
+        }
+        let homes: Vec<PathBuf> = places.iter().take(1).flat_map(Place::homes).collect();
+        let config = self.configured.load(&homes, self.output.quiet)?;
+        let command_line = Scope::of_command_line(self.budget, &self.runs);
+        config.complete(&mut self.runs, &mut self.completeness);
+        let total = self
+            .total_budget
+            .or(config.total_budget.filter(|_| self.runs.runs.is_none()));
+        if self.budget.is_some_and(|budget| budget.is_zero()) && self.runs.runs.is_none() {
+            return Err(Refusal::Usage("--budget 0s leaves no time for a single run".into()));
+        }
+        // Wrong options are refused before anything is built.
+        let options = hunting::reporting(Extent::Hunt, total, &self.runs, &self.output)?;
+        let mut discovery = Discovery::default();
+        let mut default_store = None;
+        for place in places {
+            match self.discover(place, &mut discovery)? {
+                ControlFlow::Continue(store) => default_store = default_store.or(Some(store)),
+                ControlFlow::Break(status) => return Ok(status),
+            }
+        }
+        let mut found = discovery.finish();
+        let stdin = stdin::capture(self.runs.stdin.as_deref()).map_err(Refusal::Failed)?;
+        found
+            .tests
+            .iter_mut()
+            .for_each(|test| test.program.stdin.clone_from(&stdin));
+        notices.append(&mut found.notices);
+        notices.extend(config.unused(&found.tests));
+        let settings = |test| {
+            self.selects(test)
+                .then(|| settings(test, &config, &command_line, &options))
+        };
+        let names: Vec<_> = places.iter().map(|place| place.path().to_string_lossy()).collect();
+        let suite = TestSuite {
+            name: names.join(" "),
+            store: self.runs.store.clone().or(default_store).unwrap_or_default(),
+            settings: found.tests.iter().map(settings).collect(),
+            tests: found.tests,
+            notices,
+        };
+        let on_stdout = self.output.format == Format::Human && self.output.output.is_none();
+        let print = |test: &TestResult| {
+            // A closed pipe must not end the suite.
+            let _ = match on_stdout {
+                true => writeln!(anstream::stdout(), "{}", test.line()),
+                false if options.announce => writeln!(anstream::stderr(), "{}", test.line()),
+                false => Ok(()),
+            };
+        };
+        let hunt = Session::start(&options).run_tests(suite, &print)?;
+        if on_stdout && !hunt.report.tests.is_empty() {
+            let _ = writeln!(anstream::stdout());
+        }
+        Ok(output::tested(&hunt, &self.output, self.completeness, on_stdout))
+    }
+
+    /// Adds the tests of a place, and returns the place's store. Breaks with the exit status if there is nothing to run.
+    fn discover(&self, place: &Place, discovery: &mut Discovery) -> Result<ControlFlow<ExitCode, PathBuf>, Refusal> {
+        let directory = match place {
+            Place::Cargo(directory, arguments) => return cargo_targets::discover(directory, arguments, discovery),
+            Place::Build(system, directory) => {
+                let added = discovery.add_directory(*system, directory, self.build_config.as_deref());
+                added.map_err(|error| Refusal::Failed(error.to_string()))?;
+                directory
+            }
+            Place::Executable(program) => {
+                discovery.add_executable(program.clone());
+                program.file.parent().unwrap_or(&program.directory)
+            }
+        };
+        Ok(ControlFlow::Continue(directory.join(store::DIRECTORY)))
+    }
+
+    fn selects(&self, test: &test_case::Test) -> bool {
+        (self.filter.is_empty() || self.filter.iter().any(|pattern| test.is_named(pattern)))
+            && (self.label.is_empty() || self.label.iter().any(|pattern| test.is_labelled(pattern)))
+            && !self.exclude_label.iter().any(|pattern| test.is_labelled(pattern))
+    }
+}
+
+/// The command line wins over an override, and an override over the defaults, which `options` already has.
+fn settings(test: &test_case::Test, config: &Config, command_line: &Scope, options: &Options) -> Settings {
+    let own = config.overrides_of(test, command_line);
+    Settings {
+        budget: command_line
+            .budget
+            .or(own.budget)
+            .or(config.defaults.budget)
+            .unwrap_or(DEFAULT_BUDGET),
+        limit: own.timeout.or(options.limit),
+        suppressions: own.suppressions.unwrap_or_else(|| options.suppressions.clone()),
+        baseline: own.baseline,
+        skip: own.skip,
+    }
+}

@@ -1,0 +1,175 @@
+//! The test executables of a cargo workspace.
+//!
+//! Only cargo knows the directory, environment and arguments of each, so `cargo test` is run with a runner that records
+//! its command and starts nothing.
+
+use crate::cli::cargo::{build_tests, finished, of_cargo};
+use crate::cli::hunting::Refusal;
+use crate::driver::DriverError;
+use crate::driver::rust::cargo::{Cargo, before_dashes, names, runner};
+use clap::Args;
+use deadheat_campaign::confirm::Program;
+use deadheat_campaign::suite::discovery::Discovery;
+use serde::{Deserialize, Serialize};
+use std::error::Error;
+use std::ffi::OsString;
+use std::io::Write;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+/// The runner's name as a command of `cargo deadheat`.
+pub const RUNNER: &str = "record-test";
+
+/// The options of `cargo test` that `deadheat test` accepts. `cargo deadheat test` accepts all of them.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Cargo options")]
+pub struct Selection {
+    /// Test this package
+    #[arg(short, long, value_name = "SPEC")]
+    package: Vec<String>,
+    /// Test all packages of the workspace
+    #[arg(long)]
+    workspace: bool,
+    /// With --workspace: leave out this package
+    #[arg(long, value_name = "SPEC")]
+    exclude: Vec<String>,
+    /// Test the library only
+    #[arg(long)]
+    lib: bool,
+    /// Test this integration test
+    #[arg(long, value_name = "NAME")]
+    test: Vec<String>,
+    /// Activate these features
+    #[arg(short = 'F', long, value_name = "FEATURES")]
+    features: Vec<String>,
+    /// Activate all features
+    #[arg(long)]
+    all_features: bool,
+    /// Do not activate the default features
+    #[arg(long)]
+    no_default_features: bool,
+    /// Build with the release profile
+    #[arg(long)]
+    release: bool,
+    /// Any other argument for cargo test, such as --cargo-arg=--locked
+    #[arg(long, value_name = "ARG", allow_hyphen_values = true)]
+    cargo_arg: Vec<OsString>,
+}
+
+impl Selection {
+    /// As arguments for cargo.
+    pub fn words(&self) -> Vec<OsString> {
+        let flags = [
+            ("--workspace", self.workspace),
+            ("--lib", self.lib),
+            ("--all-features", self.all_features),
+            ("--no-default-features", self.no_default_features),
+            ("--release", self.release),
+        ];
+        let valued = [
+            ("--package", &self.package),
+            ("--exclude", &self.exclude),
+            ("--test", &self.test),
+            ("--features", &self.features),
+        ];
+        let mut words: Vec<OsString> = flags.iter().filter(|flag| flag.1).map(|flag| flag.0.into()).collect();
+        for (option, values) in valued {
+            words.extend(values.iter().map(|value| format!("{option}={value}").into()));
+        }
+        words.extend_from_slice(&self.cargo_arg);
+        words
+    }
+}
+
+/// One command that cargo would have run.
+#[derive(Serialize, Deserialize)]
+struct Recorded {
+    package: String,
+    file: OsString,
+    arguments: Vec<OsString>,
+    directory: OsString,
+    environment: Vec<(OsString, OsString)>,
+}
+
+/// The runner. Its arguments are the log file, the executable and the executable's arguments.
+pub fn record(arguments: &[OsString]) -> ExitCode {
+    let append = || -> Result<(), Box<dyn Error>> {
+        let [log, name, arguments @ ..] = arguments else {
+            return Err(format!("`{RUNNER}` is an internal command of `cargo deadheat test`").into());
+        };
+        let program = Program::find(name, arguments.to_vec())?;
+        let line = serde_json::to_string(&Recorded {
+            package: std::env::var("CARGO_PKG_NAME").unwrap_or_default(),
+            file: program.file.into(),
+            arguments: program.args,
+            directory: program.directory.into(),
+            environment: program.environment,
+        })?;
+        Ok(writeln!(std::fs::File::options().append(true).open(log)?, "{line}")?)
+    };
+    append().map_or_else(|error| crate::cli::failed(&error), |()| ExitCode::SUCCESS)
+}
+
+/// Builds the tests of the workspace around `directory` and adds them. Continues with the workspace's store, or breaks with
+/// cargo's status if it failed or was only asked to build.
+pub fn discover(
+    directory: &Path,
+    arguments: &[OsString],
+    discovery: &mut Discovery,
+) -> Result<ControlFlow<ExitCode, PathBuf>, Refusal> {
+    let mut in_workspace = || -> Result<_, Box<dyn Error>> {
+        // Cargo and rustup read their configuration from the current directory. No other thread is running yet.
+        let before = std::env::current_dir()?;
+        std::env::set_current_dir(directory)?;
+        let found = list(arguments, discovery);
+        std::env::set_current_dir(before)?;
+        found
+    };
+    in_workspace().map_err(|error| Refusal::Failed(error.to_string()))
+}
+
+fn list(arguments: &[OsString], discovery: &mut Discovery) -> Result<ControlFlow<ExitCode, PathBuf>, Box<dyn Error>> {
+    if names(before_dashes(arguments), "--doc") {
+        let why = "--doc: rustdoc compiles documentation tests by itself; make one a test to hunt in it";
+        return Err(DriverError::Refused(why.into()).into());
+    }
+    let cargo = Cargo::prepare(arguments)?;
+    let for_tests = match build_tests(&cargo, arguments.to_vec())? {
+        ControlFlow::Continue(arguments) => arguments,
+        ControlFlow::Break(status) => return Ok(ControlFlow::Break(status)),
+    };
+    let log = tempfile::NamedTempFile::with_prefix("deadheat-test-")?;
+    let words = [runner("cargo-deadheat")?, RUNNER.into(), log.path().into()];
+    let mut command = cargo.command("test", &for_tests, Some(&words))?;
+    // A backtrace reads all debug information in every run that panics, and reports have their own stacks.
+    command.env("RUST_BACKTRACE", "0");
+    let status = finished(command)?;
+    if status != ExitCode::SUCCESS || names(before_dashes(arguments), "--no-run") {
+        return Ok(ControlFlow::Break(of_cargo(status)));
+    }
+    for line in std::fs::read_to_string(log.path())?.lines() {
+        let recorded: Recorded = serde_json::from_str(line)?;
+        let target = target_name(&recorded.package, recorded.file.as_ref());
+        let program = Program {
+            file: recorded.file.clone().into(),
+            name: recorded.file,
+            args: recorded.arguments,
+            directory: recorded.directory.into(),
+            environment: recorded.environment,
+            stdin: Vec::new(),
+            chosen: Default::default(),
+        };
+        discovery.add_cargo_target(target, program);
+    }
+    Ok(ControlFlow::Continue(cargo.store()))
+}
+
+/// `PACKAGE` for a package's own crate and `PACKAGE::TARGET` for its other targets, as in cargo-nextest.
+fn target_name(package: &str, executable: &Path) -> String {
+    let file = executable.file_name().unwrap_or_default().to_string_lossy();
+    match file.rsplit_once('-').map_or(&*file, |(name, _hash)| name) {
+        name if name == package.replace('-', "_") => package.into(),
+        name => format!("{package}::{name}"),
+    }
+}
