@@ -45,6 +45,7 @@ test: all
 test-full: all
 	$(XTASK) lint
 	$(CARGO) test --workspace
+	$(CARGO) test --workspace --test suites -- --ignored
 	$(XTASK) cases --full
 
 install: all

@@ -63,6 +63,36 @@ const PACKAGES: &[Package] = &[
         shows: "/usr/bin/gdb",
         purpose: "`deadheat replay --gdb`",
     },
+    Package {
+        name: "cmake",
+        shows: "/usr/bin/ctest",
+        purpose: "the tests of `deadheat test`",
+    },
+    Package {
+        name: "meson",
+        shows: "/usr/bin/meson",
+        purpose: "the tests of `deadheat test`",
+    },
+    Package {
+        name: "ninja-build",
+        shows: "/usr/bin/ninja",
+        purpose: "the tests of `deadheat test`",
+    },
+    Package {
+        name: "libgtest-dev",
+        shows: "/usr/include/gtest/gtest.h",
+        purpose: "the tests of `deadheat test`",
+    },
+    Package {
+        name: "doctest-dev",
+        shows: "/usr/include/doctest/doctest.h",
+        purpose: "the tests of `deadheat test`",
+    },
+    Package {
+        name: "catch2",
+        shows: "/usr/include/catch2/catch.hpp",
+        purpose: "the tests of `deadheat test`",
+    },
 ];
 
 /// Says what is missing and installs it where it may.

@@ -1,0 +1,29 @@
+//! Test executables are split into their test cases, whatever characters the names have.
+
+use crate::programs::dist;
+use crate::project::{BUDGET, Project};
+
+fn assert_split(test: &str, flags: &[&str], selection: &str) {
+    let project = Project::copy("frameworks", test);
+    let compile = [&["-pthread", "-w", "cases.cpp", "-o", "cases"], flags].concat();
+    project.must(dist().join("bin/deadheat-c++"), &compile);
+    let report = project.test(&["cases", BUDGET]);
+    assert_eq!(report.with("findings"), "counts, in parallel [1]", "{report:#?}");
+    assert_eq!(report.with("single-threaded"), "#1 a\\b|counts|~Queue()");
+    assert_eq!(report.with("failed-by-itself"), "-1 fails");
+    assert!(project.0.join(".deadheat").is_dir());
+    let selected = project.test(&["cases", BUDGET, "--", selection]);
+    assert_eq!((selected.status, selected.tests().count()), (0, 1), "{selected:#?}");
+    assert_eq!(selected.with("single-threaded"), "~Queue()");
+}
+
+#[test]
+fn doctest() {
+    assert_split("doctest", &[], "--test-case=*Queue*");
+}
+
+#[test]
+#[ignore = "compiling Catch2 takes half a minute"]
+fn catch2() {
+    assert_split("catch2", &["-DCATCH=<catch2/catch.hpp>"], "*Queue*");
+}

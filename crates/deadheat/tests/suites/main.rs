@@ -1,0 +1,9 @@
+//! `deadheat test` on the projects in `inputs`. The ignored tests compile a lot; `make test-full` runs them.
+
+mod configuration;
+mod frameworks;
+#[path = "../programs/mod.rs"]
+mod programs;
+mod project;
+mod properties;
+mod shop;
