@@ -79,6 +79,7 @@ impl<'a> Session<'a> {
                     let chosen = task.input.clone();
                     match self.hunt(*task).and_then(unless_too_late) {
                         Ok(hunt) => {
+                            source.hunted(&hunt.report.findings);
                             self.totals.take_in(hunt, chosen.as_ref());
                             hunted += 1;
                         }

@@ -12,6 +12,9 @@ pub trait Source {
     /// The next thing for the session to do; none at the end. Returns soon after the budget is over.
     fn next(&mut self) -> Result<Option<Item>, HuntError>;
 
+    /// Receives the findings of the hunt with the last input.
+    fn hunted(&mut self, _findings: &[Finding]) {}
+
     /// Called once, also if the session ends before the source does.
     fn finish(&mut self) -> Result<Summary, HuntError>;
 

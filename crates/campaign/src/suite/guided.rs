@@ -16,7 +16,7 @@ use deadheat_confirm::Program;
 use deadheat_pairs::Chosen;
 use deadheat_report::notice::InputsNotice;
 use deadheat_report::selection::SelectionReport;
-use deadheat_report::{Notice, Stop};
+use deadheat_report::{Finding, Notice, Stop, Verdict};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -73,6 +73,9 @@ fn in_order(inputs: &Inputs, chosen: Vec<Chosen>) -> Vec<(usize, Option<Vec<u32>
     all.sort_by_key(|(input, _)| inputs.inputs[*input].measured.as_ref().map_or(u64::MAX, |m| m.steps));
     all
 }
+
+/// Inputs that the selection left out are hunted after all only if there are at most this many.
+const MAX_ADDED_INPUTS: usize = 16;
 
 /// The inputs of a list, a directory, a store or a test suite, as a source for a session.
 #[derive(Debug)]
@@ -160,6 +163,23 @@ impl Source for Suite {
         };
         self.yielded += 1;
         Ok(Some(Item::Hunt(Box::new(task))))
+    }
+
+    /// The selection covers memory accesses, so it cannot tell apart inputs whose bugs are in the order of their calls.
+    /// Once such a bug has shown, a few inputs that were left out are hunted too.
+    fn hunted(&mut self, findings: &[Finding]) {
+        let is_of_calls = |finding: &Finding| finding.verdict == Verdict::Harmful && finding.accesses.is_empty();
+        let left_out =
+            (0..self.inputs.inputs.len()).filter(|input| self.chosen.iter().all(|(chosen, _)| chosen != input));
+        let is_few = self.inputs.inputs.len() - self.chosen.len() <= MAX_ADDED_INPUTS;
+        if is_few && findings.iter().any(is_of_calls) {
+            let added: Vec<_> = left_out.map(|input| (input, None)).collect();
+            let skipped = Notice::from(InputsNotice::OthersSkipped);
+            for notice in self.notices.iter_mut().filter(|notice| **notice == skipped) {
+                *notice = InputsNotice::OthersAdded.into();
+            }
+            self.chosen.extend(added);
+        }
     }
 
     fn finish(&mut self) -> Result<Summary, HuntError> {

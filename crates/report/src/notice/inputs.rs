@@ -25,6 +25,8 @@ pub enum InputsNotice {
     },
     /// A selection skipped some inputs.
     OthersSkipped,
+    /// The inputs that the selection left out were hunted after all.
+    OthersAdded,
     /// The hunts with some inputs could not start.
     Failed {
         /// Their names in the store.
@@ -181,6 +183,9 @@ impl fmt::Display for InputsNotice {
                 f,
                 "{pairs} concurrent function pairs: detection under {chosen} of {listed} inputs, in {functions_chosen} of \
                  {functions} functions of all inputs together"
+            ),
+            Self::OthersAdded => f.write_str(
+                "the other inputs were added, because a chosen one showed a bug that is not a data race and the selection covers only races",
             ),
             Self::OthersSkipped => {
                 f.write_str("the other inputs run the same code on other data; --no-select uses them too")
