@@ -1,12 +1,13 @@
 //! What a hunt may do, what it comes to, and why it could not begin.
 
 use crate::predict::earlier::{Earlier, HandedOn};
+use crate::program::embedded_suppressions;
 use crate::program::input::Input;
 use crate::store::StoreError;
 use deadheat_confirm::{Client, Oracle, Program, ProgramError, RunError, StageError, StageOptions};
 use deadheat_model::{SiteId, Verdict};
 use deadheat_report::baseline::Baseline;
-use deadheat_report::{Finding, Report, Suppressions, Trouble};
+use deadheat_report::{Finding, Notice, Report, Suppressions, Trouble};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -89,10 +90,21 @@ impl Options {
         self.enough.is_some_and(|enough| verdict >= enough.max(Verdict::Real))
     }
 
-    /// Takes the findings of the baseline out of a session's sorted report.
+    /// These options with the suppressions that a program carries, and a notice if it has some that cannot be used.
+    pub fn with_suppressions_of(&self, program: &Program) -> (Options, Option<Notice>) {
+        let (embedded, notice) = embedded_suppressions::read(&program.file);
+        let mut options = self.clone();
+        Arc::make_mut(&mut options.suppressions).extend(&embedded);
+        (options, notice)
+    }
+
+    /// Takes the findings of the baseline out of a session's sorted report, and names the suppressions that were not used.
     pub fn leave_out_accepted(&self, report: &mut Report) {
+        let mut suppressions = Suppressions::clone(&self.suppressions);
+        suppressions.extend(&report.stats.suppressions);
+        report.notices.extend(suppressions.unused());
         if let Some(baseline) = &self.baseline {
-            baseline.leave_out(report, |finding| self.suppressions.suppresses(finding).is_some());
+            baseline.leave_out(report, |finding| suppressions.suppresses(finding).is_some());
         }
     }
 

@@ -2,6 +2,7 @@
 
 pub mod call_sites;
 pub mod context;
+pub mod embedded_suppressions;
 pub mod explored_input;
 pub mod hash;
 pub mod input;

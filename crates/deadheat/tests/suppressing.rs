@@ -63,7 +63,7 @@ fn a_wrong_line_is_named() {
 }
 
 #[test]
-fn an_end_that_one_hunt_told_by_itself_is_not_told_again_beside_the_race_that_leads_to_it() {
+fn the_crash_that_a_race_causes_is_suppressed_and_reported_with_it() {
     let place = Place::new("laid");
     place.write("race.supp", "race:consumer\n");
     place.build("slot", SLOT);
@@ -75,7 +75,7 @@ fn an_end_that_one_hunt_told_by_itself_is_not_told_again_beside_the_race_that_le
         let findings = report["findings"].as_array().expect("findings").clone();
         findings.iter().map(|f| f["kind"].clone()).collect::<Vec<_>>()
     };
-    assert_eq!(kinds(&["--suppressions", "race.supp"]), ["crash"]);
+    assert!(kinds(&["--suppressions", "race.supp"]).is_empty());
     assert_eq!(kinds(&[]), ["data-race"]);
     let (_, told) = place.run(&["report", "--format", "json"]);
     assert!(told.contains("data-race") && !told.contains("\"crash\""), "{told}");

@@ -121,6 +121,11 @@ pub fn assign<'a>(entries: impl IntoIterator<Item = &'a mut Finding>) {
     }
 }
 
+/// Whether a failure is decided, or happens, at a statement of this proven race.
+pub fn explains(race: &Finding, failure: &Finding) -> bool {
+    link::explains(race, failure)
+}
+
 /// Whether two entries, possibly of different builds, show the same bug. More tolerant than comparing `cause`, which can
 /// change when another hunt proves other pairs of the bug.
 pub fn is_same_bug(a: &Finding, b: &Finding) -> bool {
@@ -133,15 +138,8 @@ pub fn has_same_origin(a: &Finding, b: &Finding) -> bool {
         return false;
     }
     let (Some(own), Some(other)) = (&a.origin, &b.origin) else {
-        // An entry of the first release has only its fingerprint, and that is shared by many bugs inside library code.
-        let place = |entry: &Finding| {
-            entry
-                .location()
-                .map(|frame| (frame.file_name().to_string(), frame.line))
-        };
-        let is_fingerprint_enough =
-            a.accesses.iter().any(Access::is_direct) || place(a).is_none() || place(b).is_none();
-        return same_family(&a.fingerprint, &b.fingerprint) && (is_fingerprint_enough || place(a) == place(b));
+        let (old, new) = if a.origin.is_none() { (a, b) } else { (b, a) };
+        return matches_first_release(old, new);
     };
     if a.accesses.is_empty() {
         return own.is_same_failure(other);
@@ -152,6 +150,26 @@ pub fn has_same_origin(a: &Finding, b: &Finding) -> bool {
         a.fingerprint == b.fingerprint && !has_other_variable && a.location() == b.location()
     };
     own.key == other.key || own.shares_site(other) || is_same_build()
+}
+
+/// An entry of the first release has only its fingerprint, which different bugs may share. So its place must recur too.
+fn matches_first_release(old: &Finding, new: &Finding) -> bool {
+    let accesses = new.accesses.iter().map(|access| &access.stack[..]);
+    let waiting = new.threads.iter().map(|thread| &thread.stack[..]);
+    let mut frames = accesses
+        .chain(waiting)
+        .chain(new.swapped_stacks())
+        .flatten()
+        .cloned()
+        .chain(new.location())
+        .chain(new.ended_at.iter().flat_map(|end| end.stack.clone()));
+    let is_there =
+        |place: Frame| frames.any(|frame| (frame.file_name(), frame.line) == (place.file_name(), place.line));
+    let is_unique = old.accesses.iter().any(Access::is_direct) || old.misuse.is_some() || old.ended_at.is_some();
+    same_family(&old.fingerprint, &new.fingerprint)
+        && (is_unique && old.fingerprint == new.fingerprint
+            || new.location().is_none()
+            || old.location().is_none_or(is_there))
 }
 
 /// A fingerprint for one of several findings that would share `fingerprint`. It starts with the same digits.

@@ -462,6 +462,9 @@ pub struct Stats {
     /// The [`cause::command`] of each hunt, and whether that hunt was complete.
     #[serde(skip)]
     pub commands: Vec<(String, bool)>,
+    /// The suppressions that the hunts applied.
+    #[serde(skip)]
+    pub suppressions: crate::Suppressions,
 }
 
 /// Locks or atomics to which a thread comes more than once, and others too: its visits may be meant to be one step.

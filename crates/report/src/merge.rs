@@ -33,6 +33,7 @@ impl Stats {
             exploration,
             baseline,
             commands,
+            suppressions,
         } = later;
         self.first_failure = self.first_failure.or(first_failure.map(|run| self.runs + run));
         self.runs += runs;
@@ -58,6 +59,7 @@ impl Stats {
             crate::baseline::merge(self.baseline.get_or_insert_default(), later);
         }
         self.commands.extend(commands);
+        self.suppressions.extend(&suppressions);
         self.complete &= complete;
         for reason in remaining {
             reason.add_to(&mut self.remaining);

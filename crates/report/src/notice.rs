@@ -63,6 +63,12 @@ pub enum Notice {
     Outdated(String),
     /// A test passes only without isolation.
     RunsUnisolated,
+    /// A line of a suppression file, with its place, that matched nothing.
+    UnusedSuppression(String),
+    /// Further such lines, which are only counted.
+    MoreUnusedSuppressions(usize),
+    /// Why the program's `__tsan_default_suppressions` is not applied.
+    DefaultSuppressionsUnusable(String),
     /// A message from another component (the runtime, the store, the static analysis), or one read from JSON.
     Text(String),
 }
@@ -278,6 +284,16 @@ impl fmt::Display for Notice {
                 "the test reaches its fixture only without isolation, so it ran on the real file system and network; \
                  replay it with --no-isolation",
             ),
+            Notice::UnusedSuppression(rule) => write!(f, "unused suppression {rule}: it matched nothing in this run"),
+            Notice::MoreUnusedSuppressions(more) => {
+                write!(f, "{} not listed", count(*more as u64, "further unused suppression"))
+            }
+            Notice::DefaultSuppressionsUnusable(why) => {
+                write!(
+                    f,
+                    "the program's own suppressions are not applied ({why}); put them in a file for --suppressions"
+                )
+            }
             Notice::Text(text) => f.write_str(text),
         }
     }

@@ -1,20 +1,29 @@
-//! Suppression files in ThreadSanitizer's format: which findings a user does not want to hear of.
+//! Suppressions in ThreadSanitizer's format: which findings a user does not want to see.
 //!
-//! A line is `type:template`, `#` begins a comment. A template is found anywhere in a name unless `^` ties it to the
-//! beginning or `$` to the end; `*` stands for any characters. As in ThreadSanitizer (`sanitizer_suppressions.cpp`,
-//! `IsSuppressed` in `tsan_rtl_report.cpp`) a finding is suppressed by the first line that matches the function, the
-//! source file or the module of a frame of its stacks, those included that created its threads; a race also by the name
-//! of its global variable; `race_top` looks at the innermost frames only. What differs: `called_from_lib` suppresses
-//! findings at code that such a library contains or calls (there is nothing to ignore in advance), and what
-//! ThreadSanitizer does not report (crashes, failed assertions, hangs) nothing suppresses.
-//!
-//! Cost: one pass over the lines for each frame of a finding.
+//! A line is `type:template`, and `#` starts a comment. As in ThreadSanitizer (`sanitizer_suppressions.cpp`, `IsSuppressed`
+//! in `tsan_rtl_report.cpp`) a finding is suppressed by the first line of its type that matches one of its names. There are
+//! further types for what ThreadSanitizer does not report. Each distinct name is looked up once, in an index.
 
-use crate::finding::{Finding, Frame, Thread};
-use deadheat_model::{FindingKind, MisuseKind};
+mod ignorelist;
+mod names;
+mod template;
+
+use crate::finding::Finding;
+use crate::notice::Notice;
+use crate::source::Sources;
+use crate::text_file::{self, TextFileError};
+use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// What a line suppresses.
+/// The maximum number of suppressions in one file.
+pub const MAX_RULES: usize = 100_000;
+/// Unused suppressions that are named; the others are counted.
+const MAX_UNUSED_NAMED: usize = 20;
+/// An error quotes at most this many characters of a line.
+const MAX_QUOTED: usize = 80;
+
+/// What a rule suppresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Type {
     Race,
@@ -24,10 +33,18 @@ enum Type {
     Deadlock,
     Signal,
     CalledFromLibrary,
+    Atomicity,
+    Order,
+    Crash,
+    Hang,
+    /// `fun:` of an ignorelist.
+    IgnoredFunction,
+    /// `src:` of an ignorelist.
+    IgnoredSource,
 }
 
-/// Their names, in the order in which an error lists them.
-const TYPES: [(&str, Type); 7] = [
+/// The types of a suppression file, in the order in which an error lists them.
+const TYPES: [(&str, Type); 11] = [
     ("race", Type::Race),
     ("race_top", Type::RaceTop),
     ("mutex", Type::Mutex),
@@ -35,30 +52,57 @@ const TYPES: [(&str, Type); 7] = [
     ("deadlock", Type::Deadlock),
     ("signal", Type::Signal),
     ("called_from_lib", Type::CalledFromLibrary),
+    ("atomicity", Type::Atomicity),
+    ("order", Type::Order),
+    ("crash", Type::Crash),
+    ("hang", Type::Hang),
 ];
 
-/// A line of the file.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Line {
+#[derive(Debug, PartialEq, Eq)]
+struct Rule {
     of: Type,
     template: String,
-    number: usize,
+    /// The rule as the user wrote it.
+    text: String,
+    /// From 1; 0 if unknown.
+    line: usize,
+    /// A match cancels the earlier ones, as `=sanitize` does in an ignorelist.
+    is_exception: bool,
 }
 
-/// A suppression file.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Suppressions {
+/// The rules of one file, or of one list in a program.
+#[derive(Debug)]
+struct List {
     file: PathBuf,
-    lines: Vec<Line>,
+    rules: Vec<Rule>,
+    index: template::Index,
+    /// A list in a program is shared by its tests and by other tools, so its unused rules are not reported.
+    is_embedded: bool,
+    memo: Mutex<Memo>,
 }
 
-/// Why a suppression file cannot be used.
+#[derive(Debug, Default)]
+struct Memo {
+    /// The rules whose templates match each name seen so far.
+    by_name: HashMap<String, Vec<usize>>,
+    /// The rules that have matched a finding.
+    used: BTreeSet<usize>,
+    sources: Sources,
+}
+
+/// The suppressions of some files and programs. Clones share the record of which rules were used.
+#[derive(Clone, Debug, Default)]
+pub struct Suppressions {
+    lists: Vec<Arc<List>>,
+}
+
+/// Why suppressions cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum SuppressionError {
-    /// It cannot be read.
-    #[error("suppressions {0}: {1}")]
-    Read(PathBuf, std::io::Error),
-    /// A line is no suppression.
+    /// The file cannot be read.
+    #[error("suppressions {0}")]
+    Read(#[from] TextFileError),
+    /// A line is not a suppression, or is one too many.
     #[error("{file}:{line}: {what}")]
     Line {
         /// The file.
@@ -73,197 +117,216 @@ pub enum SuppressionError {
 impl Suppressions {
     /// Reads a file.
     pub fn read(file: &Path) -> Result<Suppressions, SuppressionError> {
-        let text = std::fs::read(file).map_err(|e| SuppressionError::Read(file.into(), e))?;
-        Suppressions::parse(file, &String::from_utf8_lossy(&text))
+        Suppressions::parse(file, &text_file::read(file, text_file::LIST_LIMIT)?)
     }
 
-    /// Parses the text of a file.
+    /// Parses the text of a file. `file` is only its name in messages.
     pub fn parse(file: &Path, text: &str) -> Result<Suppressions, SuppressionError> {
-        let mut lines = Vec::new();
-        for (number, line) in (1..).zip(text.lines()) {
-            let line = line.trim();
-            if line.is_empty() || line.starts_with('#') {
-                continue;
-            }
-            let wrong = |what| SuppressionError::Line {
-                file: file.into(),
-                line: number,
-                what,
-            };
-            let (name, template) = line
-                .split_once(':')
-                .ok_or_else(|| wrong(format!("`{line}` is no suppression: write type:template")))?;
-            let Some((_, of)) = TYPES.iter().find(|(known, _)| *known == name) else {
-                let known = TYPES.map(|(name, _)| name).join(", ");
-                return Err(wrong(format!("unknown type `{name}`; types are {known}")));
-            };
-            lines.push(Line {
-                of: *of,
-                template: template.into(),
-                number,
-            });
-        }
-        let file = file.into();
-        Ok(Suppressions { file, lines })
+        Ok(Suppressions::of(file, rules(file, text)?, false))
     }
 
-    /// Whether there is none.
+    /// Parses what a program's `__tsan_default_suppressions` returns.
+    pub fn of_program(text: &str) -> Result<Suppressions, SuppressionError> {
+        let name = Path::new("__tsan_default_suppressions");
+        Ok(Suppressions::of(name, rules(name, text)?, true))
+    }
+
+    /// The races that a `-fsanitize-ignorelist` file hides from ThreadSanitizer.
+    pub fn of_ignorelist(text: &str) -> Suppressions {
+        Suppressions::of(Path::new("-fsanitize-ignorelist"), ignorelist::rules(text), true)
+    }
+
+    fn of(file: &Path, rules: Vec<Rule>, is_embedded: bool) -> Suppressions {
+        let mut index = template::Index::default();
+        for (number, rule) in rules.iter().enumerate() {
+            index.insert(&rule.template, number);
+        }
+        let list = (!rules.is_empty()).then(|| List {
+            file: file.into(),
+            rules,
+            index,
+            is_embedded,
+            memo: Mutex::default(),
+        });
+        Suppressions {
+            lists: list.map(Arc::new).into_iter().collect(),
+        }
+    }
+
+    /// Appends the lists of `more` that this does not have yet.
+    pub fn extend(&mut self, more: &Suppressions) {
+        for list in &more.lists {
+            let is_same = |own: &Arc<List>| Arc::ptr_eq(own, list) || own.is_embedded && own.rules == list.rules;
+            if !self.lists.iter().any(is_same) {
+                self.lists.push(list.clone());
+            }
+        }
+    }
+
+    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
-        self.lines.is_empty()
+        self.lists.is_empty()
     }
 
-    /// The first line that suppresses a finding, as `type:template (file:line)`.
+    /// The first rule that suppresses a finding, as `type:template (file:line)`. All that match count as used.
     pub fn suppresses(&self, finding: &Finding) -> Option<String> {
-        let line = self.lines.iter().find(|line| line.matches(finding))?;
-        let name = TYPES.iter().find(|(_, of)| *of == line.of).map_or("", |(name, _)| name);
-        let (file, number) = (self.file.display(), line.number);
-        Some(format!("{name}:{} ({file}:{number})", line.template))
+        let rules: Vec<String> = self.lists.iter().filter_map(|list| list.suppresses(finding)).collect();
+        rules.into_iter().next()
+    }
+
+    /// Notices for the rules of files that have matched nothing so far.
+    pub fn unused(&self) -> Vec<Notice> {
+        let files = || self.lists.iter().filter(|list| !list.is_embedded);
+        // Tests may each have read the same file.
+        let mut used: HashMap<&Path, BTreeSet<usize>> = HashMap::new();
+        for list in files() {
+            used.entry(&list.file).or_default().extend(&list.memo().used);
+        }
+        let mut unused = Vec::new();
+        for list in files() {
+            if let Some(used) = used.remove(list.file.as_path()) {
+                let numbers = (0..list.rules.len()).filter(|number| !used.contains(number));
+                unused.extend(numbers.map(|number| (list, number)));
+            }
+        }
+        let named = unused.iter().take(MAX_UNUSED_NAMED);
+        let named = named.map(|(list, number)| Notice::UnusedSuppression(list.describe(*number)));
+        let more = unused.len().saturating_sub(MAX_UNUSED_NAMED);
+        named
+            .chain((more > 0).then_some(Notice::MoreUnusedSuppressions(more)))
+            .collect()
     }
 }
 
-impl Line {
-    fn matches(&self, finding: &Finding) -> bool {
-        let on = |frame: &Frame| {
-            let names = [&frame.function, &frame.file, &frame.module];
-            names.into_iter().any(|name| matches(&self.template, name))
-        };
-        let of_kind = match self.of {
-            // ThreadSanitizer's lines for races are those for uses after free, too.
-            Type::Race | Type::RaceTop => finding.kind == FindingKind::DataRace || finding.freed.is_some(),
-            Type::Mutex | Type::Thread | Type::Signal => {
-                finding.misuse.as_ref().is_some_and(|m| type_of(m.kind) == self.of)
+impl PartialEq for Suppressions {
+    fn eq(&self, other: &Suppressions) -> bool {
+        self.lists
+            .iter()
+            .map(|list| &list.rules)
+            .eq(other.lists.iter().map(|list| &list.rules))
+    }
+}
+
+impl List {
+    fn memo(&self) -> MutexGuard<'_, Memo> {
+        self.memo.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn suppresses(&self, finding: &Finding) -> Option<String> {
+        let mut memo = self.memo();
+        let mut matched = BTreeSet::new();
+        for (types, names) in names::of(finding, &mut memo.sources) {
+            let mut own = BTreeSet::new();
+            for name in names {
+                let numbers = memo.by_name.entry(name).or_insert_with_key(|name| self.matching(name));
+                own.extend(numbers.iter().filter(|number| types.contains(&self.rules[**number].of)));
             }
-            Type::Deadlock => matches!(finding.kind, FindingKind::Deadlock | FindingKind::LostWakeup),
-            Type::CalledFromLibrary => true,
-        };
-        match self.of {
-            _ if !of_kind => false,
-            Type::RaceTop => stacks(finding).any(|stack| stack.first().is_some_and(on)),
-            // The library's code, or what it calls of the C library.
-            Type::CalledFromLibrary => stacks(finding).any(|stack| {
-                let modules = stack.iter().map(|f| &f.module).filter(|m| !m.is_empty());
-                modules.take(1).any(|module| matches(&self.template, module))
-            }),
-            of => {
-                let global = finding
-                    .object
-                    .as_ref()
-                    .filter(|o| of == Type::Race && o.kind == "global");
-                let name = global.and_then(|o| o.name.as_deref()).unwrap_or_default();
-                let variable = name.split(['.', '[']).next().unwrap_or_default();
-                let created = || threads(finding).flat_map(|t| &t.created);
-                stacks(finding).flatten().any(on) || created().any(on) || matches(&self.template, variable)
-            }
+            let exception = own
+                .iter()
+                .copied()
+                .rfind(|number: &usize| self.rules[*number].is_exception);
+            matched.extend(own.into_iter().filter(|number| Some(*number) > exception));
+        }
+        memo.used.extend(&matched);
+        matched.first().map(|number| self.describe(*number))
+    }
+
+    fn matching(&self, name: &str) -> Vec<usize> {
+        let candidates = self.index.candidates(name).into_iter();
+        candidates
+            .filter(|number| template::matches(&self.rules[*number].template, name))
+            .collect()
+    }
+
+    fn describe(&self, number: usize) -> String {
+        match &self.rules[number] {
+            Rule { text, line: 0, .. } => format!("{text} ({})", self.file.display()),
+            Rule { text, line, .. } => format!("{text} ({}:{line})", self.file.display()),
         }
     }
 }
 
-/// The type of the lines that suppress a misuse.
-fn type_of(kind: MisuseKind) -> Type {
-    use MisuseKind::*;
-    match kind {
-        JoinJoined | JoinJoining | JoinDetached | DetachDetached | DetachJoined | ThreadLeak => Type::Thread,
-        HandlerAllocates | HandlerSpoilsErrno => Type::Signal,
-        _ => Type::Mutex,
+fn rules(file: &Path, text: &str) -> Result<Vec<Rule>, SuppressionError> {
+    let mut rules = Vec::new();
+    for (line, text) in (1..).zip(text.lines().map(str::trim)) {
+        if text.is_empty() || text.starts_with('#') {
+            continue;
+        }
+        let rule = match rules.len() {
+            MAX_RULES => Err(format!(
+                "more than the limit of {MAX_RULES} suppressions; combine them with `*`, or accept known findings with --baseline"
+            )),
+            _ => rule(text, line),
+        };
+        rules.push(rule.map_err(|what| SuppressionError::Line {
+            file: file.into(),
+            line,
+            what,
+        })?);
     }
+    Ok(rules)
 }
 
-/// Where the threads of a finding stand.
-fn stacks(finding: &Finding) -> impl Iterator<Item = &Vec<Frame>> {
-    let misuse = finding.misuse.iter().flat_map(|m| [&m.stack, &m.taken]);
-    let waiting = finding.threads.iter().map(|t| &t.stack);
-    let accesses = finding.accesses.iter().map(|a| &a.stack);
-    let freed = finding.freed.iter().filter(|_| finding.accesses.is_empty());
-    let freed = freed.flat_map(|block| std::iter::once(&block.used).chain(&block.freed));
-    accesses
-        .chain(waiting)
-        .chain(misuse)
-        .chain(freed.map(|place| &place.stack))
-}
-
-fn threads(finding: &Finding) -> impl Iterator<Item = &Thread> {
-    let misuse = finding.misuse.iter().flat_map(|m| [Some(&m.thread), m.other.as_ref()]);
-    let waiting = finding.threads.iter().map(|t| &t.thread);
-    let accesses = finding.accesses.iter().map(|a| &a.thread);
-    accesses.chain(waiting).chain(misuse.flatten())
-}
-
-/// Whether a template matches a name.
-fn matches(template: &str, name: &str) -> bool {
-    if name.is_empty() {
-        return false;
-    }
-    let (mut tied, template) = match template.strip_prefix('^') {
-        Some(rest) => (true, rest),
-        None => (false, template),
+fn rule(text: &str, line: usize) -> Result<Rule, String> {
+    let quoted = |text: &str| {
+        text.chars()
+            .take(MAX_QUOTED)
+            .flat_map(char::escape_debug)
+            .collect::<String>()
     };
-    let (mut rest, mut left) = (template, name);
-    let mut any = false;
-    while let Some(first) = rest.chars().next() {
-        match first {
-            '*' => {
-                (tied, any) = (false, true);
-                rest = &rest[1..];
-                continue;
-            }
-            '$' => return left.is_empty() || any,
-            _ if left.is_empty() => return false,
-            _ => {}
-        }
-        let end = rest.find(['*', '$']).unwrap_or(rest.len());
-        let (part, behind) = rest.split_at(end);
-        // What is tied to the end is looked for from there, or `b$` would not match `b.b`.
-        let at = match behind.starts_with('$') && !tied {
-            true => left.rfind(part),
-            false => left.find(part),
-        };
-        match at {
-            Some(at) if at == 0 || !tied => left = &left[at + part.len()..],
-            _ => return false,
-        }
-        (tied, any) = (false, false);
-        rest = behind;
+    // A `#` without a space before it belongs to a name, as in `{closure#0}`.
+    let comment = text
+        .match_indices('#')
+        .find(|(at, _)| text[..*at].ends_with(char::is_whitespace));
+    let code = comment.map_or(text, |(at, _)| &text[..at]);
+    let Some((name, template)) = code.split_once(':') else {
+        return Err(format!("`{}` is no suppression: write type:template", quoted(text)));
+    };
+    let (name, template) = (name.trim(), template.trim());
+    let Some((_, of)) = TYPES.iter().find(|(known, _)| *known == name) else {
+        let known = TYPES.map(|(name, _)| name).join(", ");
+        return Err(format!("unknown type `{}`; types are {known}", quoted(name)));
+    };
+    if template.is_empty() && comment.is_some() {
+        return Err(format!(
+            "`{name}:` has no template before its comment; `{name}:*` matches everything"
+        ));
     }
-    true
+    Ok(Rule {
+        of: *of,
+        template: names::normalised(template),
+        text: format!("{name}:{template}"),
+        line,
+        is_exception: false,
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn templates_match_as_the_sanitizers_do() {
-        for (template, name, expected) in [
-            ("work", "do_work(int)", true),
-            ("^work", "do_work", false),
-            ("^do_*k$", "do_work", true),
-            ("do_*x$", "do_work", false),
-            ("work$", "do_work", true),
-            ("work$", "worker", false),
-            ("do_*", "do_work", true),
-            ("*", "anything", true),
-            ("", "anything", true),
-            ("work", "", false),
-            ("lib*.so", "/usr/lib/libfoo.so.1", true),
-            ("^lib", "/usr/lib/libfoo.so", false),
-            ("b$", "b.b", true),
-            ("^$", "x", false),
-            ("a*b*c", "a1b2c3", true),
-            ("a*c*b", "a1b2c3", false),
-            ("größe", "die_größe_x", true),
-        ] {
-            assert_eq!(matches(template, name), expected, "{template} on {name}");
-        }
+    fn parse(text: &str) -> Result<Vec<Rule>, String> {
+        rules(Path::new("t.supp"), text).map_err(|error| error.to_string())
     }
 
     #[test]
-    fn what_is_wrong_is_told_with_its_line() {
-        let parse = |text: &str| Suppressions::parse(Path::new("t.supp"), text);
-        let good = parse("# all\n\n  race:^f$\nrace_top:g\ncalled_from_lib:libz.so\n").unwrap();
-        assert_eq!(good.lines.len(), 3);
-        let told = parse("race:f\nleak:g\n").unwrap_err().to_string();
-        assert!(told.starts_with("t.supp:2: unknown type `leak`"), "{told}");
-        let told = parse("f\n").unwrap_err().to_string();
-        assert!(told.starts_with("t.supp:1: `f` is no suppression"), "{told}");
+    fn spaces_and_trailing_comments_are_not_part_of_a_template() {
+        let rules = parse("# all\n\n  race: ^f$ \nrace_top :g\t# a counter\nrace:main::{closure#0}\n").unwrap();
+        let templates: Vec<&str> = rules.iter().map(|rule| rule.template.as_str()).collect();
+        assert_eq!(templates, ["^f$", "g", "main::{closure#0}"]);
+    }
+
+    #[test]
+    fn an_error_names_its_line() {
+        let too_many = "race:f\n".repeat(MAX_RULES + 5);
+        for (text, start) in [
+            ("race:f\nleak:g\n", "t.supp:2: unknown type `leak`"),
+            ("f\n", "t.supp:1: `f` is no suppression"),
+            ("race: # later\n", "t.supp:1: `race:` has no template"),
+            (&too_many, "t.supp:100001: more than the limit"),
+        ] {
+            let error = parse(text).unwrap_err();
+            assert!(error.starts_with(start), "{error}");
+        }
     }
 }

@@ -109,6 +109,8 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
     let begun = Instant::now();
     let build = program.check()?;
     let input = options.input(&program)?;
+    let (options, unusable_suppressions) = options.with_suppressions_of(&program);
+    let options = &options;
     let beside = || {
         program
             .file
@@ -166,6 +168,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
         stage.set_limit(patient.min(most.max(baseline.elapsed * 2)));
     }
     let mut notices = store.warnings.iter().cloned().map(Notice::Text).collect::<Vec<_>>();
+    notices.extend(unusable_suppressions);
     notices.extend(stage.isolation.limits().map(Notice::Text));
     stage.leave_network(&baseline.run.records);
     known_code::exchange_threads(&mut stage, &baseline.run.records);
@@ -477,7 +480,8 @@ impl<'a> Work<'a> {
     fn is_harmed(&self, cases: &[Case]) -> bool {
         let known = self.store.findings(self.input.program, self.input.hash());
         let harms = |f: &deadheat_report::Finding| f.verdict == Verdict::Harmful && !f.accesses.is_empty();
-        cases.iter().any(|c| c.harm.is_some()) || known.unwrap_or_default().iter().any(harms)
+        let is_reported = |f: &deadheat_report::Finding| self.options.suppressions.suppresses(f).is_none();
+        cases.iter().any(|c| c.harm.is_some()) || known.unwrap_or_default().iter().any(|f| harms(f) && is_reported(f))
     }
 
     /// Shrinks the schedules that show something.

@@ -13,6 +13,7 @@ pub mod command_line;
 pub mod flavour;
 pub mod frontend;
 mod gcc_only;
+mod ignorelist;
 pub mod installation;
 mod invoke;
 pub mod link_record;

@@ -88,6 +88,9 @@ pub fn plan(line: &CommandLine, parts: &Parts, probe: bool) -> Result<Plan, Driv
         drop_version_scripts(&mut plan);
     }
     add_for_code(line, parts, keep_positions, probe, &mut plan);
+    if plan.instruments && !plan.gcc {
+        plan.ours.extend(super::ignorelist::arguments(line)?);
+    }
     add_for_link(parts, &mut plan);
     Ok(plan)
 }

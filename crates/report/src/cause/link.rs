@@ -40,6 +40,7 @@ impl Side {
 
 /// The evidence of a race in which only one side holds a lock.
 struct MissingLock {
+    /// The names of the locks; empty where a run did not name one.
     locks: Vec<String>,
     /// The blamed function and its callers.
     functions: Vec<Function>,
@@ -129,7 +130,10 @@ impl<'a> Race<'a> {
         let is_lockless = |blamed: &Function| !holders.contains(blamed) && others.functions.contains(blamed);
         let is_same_function = own.functions.first() == others.functions.first();
         own.functions.first().is_some_and(is_lockless)
-            && own.locks.iter().any(|lock| others.locks.contains(lock))
+            && own
+                .locks
+                .iter()
+                .any(|a| others.locks.iter().any(|b| a == b || a.is_empty() || b.is_empty()))
             && (!self.has_other_root(other) || is_same_function && own.holder == others.holder)
     }
 
@@ -217,6 +221,10 @@ impl<'a> Race<'a> {
                 .filter_map(|event| event.at.as_ref())
                 .any(|frame| is_racing(frame, is_same_place))
     }
+}
+
+pub(super) fn explains(race: &Finding, failure: &Finding) -> bool {
+    Race::of(0, race, &Origin::default()).is_some_and(|race| race.explains(failure))
 }
 
 /// Disjoint sets of entries. Two anchored sets cannot be joined.

@@ -129,7 +129,7 @@ impl Work<'_> {
         found.retain(|(f, _)| f.verdict > Verdict::Suspected || !shown.contains(&f.fingerprint));
         let mut seen = HashSet::new();
         found.retain(|(f, _)| seen.insert(f.fingerprint.clone()));
-        self.suppress_found(&mut found);
+        self.suppress_found(&mut found, &mut names, phase);
         let hazards = found.extract_if(.., |(f, _)| f.misuse.as_ref().is_some_and(|m| m.kind.is_hazard()));
         self.notices
             .extend(hazards.filter_map(|(f, _)| f.misuse.map(|misuse| Notice::Hazard(Box::new(misuse)))));
@@ -142,7 +142,8 @@ impl Work<'_> {
         if let Err(error) = self.keep(&judged, &mut found) {
             self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
         }
-        self.found(found.iter().map(|(finding, _)| finding));
+        self.collector
+            .proven(found.iter().map(|(finding, _)| finding), &self.progress);
         let findings = self.joined(found);
         self.notices.extend(self.stage.freed_uses.told().iter().map(|seen| {
             let context = Context::of(&seen.context, seen.freed_use.process);
@@ -150,6 +151,7 @@ impl Work<'_> {
         }));
         let mut stats = self.stats(&judged, phase);
         stats.commands.push((command, stats.complete));
+        stats.suppressions.extend(&self.options.suppressions);
         self.notices.extend(self.suppressed.told());
         let mut report = Report {
             version: finding::VERSION,
@@ -307,6 +309,7 @@ impl Work<'_> {
                 None => all.push(known),
             }
         }
+        all.retain(|finding| !self.suppressed.explains(finding));
         bad_end::leave_out_laid(&mut all, |f| f);
         all
     }

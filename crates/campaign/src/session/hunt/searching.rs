@@ -46,6 +46,9 @@ impl Work<'_> {
 
     /// Hands newly proven findings to the session.
     pub(super) fn found<F: Borrow<Finding>>(&self, findings: impl IntoIterator<Item = F>) {
+        let is_reported =
+            |f: &Finding| !self.suppressed.may_explain(f) && self.options.suppressions.suppresses(f).is_none();
+        let findings = findings.into_iter().filter(|finding| is_reported(finding.borrow()));
         self.collector.proven(findings, &self.progress);
     }
 

@@ -1,0 +1,100 @@
+//! Which entries share a cause, and which ids they get.
+
+use crate::programs::{Place, dist, text};
+use crate::{BUGS, distinct, hunt, proven};
+use serde_json::Value;
+use std::process::Command;
+
+/// Asserts the number of findings, and that every entry has its own id and fingerprint.
+fn assert_findings(report: &Value, count: usize) {
+    assert_eq!(distinct(report, "cause").len(), count, "{report}");
+    assert_eq!(distinct(report, "id").len(), proven(report).len(), "{report}");
+    assert_eq!(distinct(report, "fingerprint").len(), proven(report).len(), "{report}");
+}
+
+#[test]
+fn each_bug_is_one_finding() {
+    let place = Place::new("causes-count");
+    place.build_with("cc", "bugs.c", BUGS, &["-O0"]);
+    for (scenario, bugs) in [("line", 2), ("members", 2), ("forgetful", 2), ("push", 1), ("queue", 1)] {
+        assert_findings(
+            &hunt(&place, &format!("--store {scenario} -- ./bugs {scenario}")).1,
+            bugs,
+        );
+    }
+    let (_, text) = place.run(&["report", "--store", "queue"]);
+    assert!(
+        text.contains("\n1 real") && text.contains("of the same cause"),
+        "{text}"
+    );
+    assert_eq!(text.matches("again: deadheat replay").count(), 1, "{text}");
+}
+
+#[test]
+fn the_callers_of_a_helper_are_separate_findings() {
+    let place = Place::new("causes-helpers");
+    place.build("bugs", BUGS);
+    place.write("inputs", "a\nb\nbook\nwithdraw\n");
+    assert_findings(&hunt(&place, "--inputs inputs --no-select -- ./bugs").1, 4);
+}
+
+#[test]
+fn bugs_that_end_in_the_same_library_code_are_separate_findings() {
+    let place = Place::new("causes-library");
+    place.build_with("c++", "containers.cc", include_str!("subjects/containers.cc"), &["-O1"]);
+    place.write("inputs", "0\n1\n2\n3\n");
+    let (_, report) = hunt(&place, "--inputs inputs --no-select --tries 4 -- ./containers");
+    assert_findings(&report, 4);
+    assert!(proven(&report).len() > 4, "{report}");
+}
+
+#[test]
+fn two_bugs_with_one_exit_status_keep_their_ids_and_replay_their_own_input() {
+    let place = Place::new("causes-status");
+    place.build("bank", include_str!("subjects/two_bugs_one_exit_status.c"));
+    place.write("inputs", "withdraw\nbook\n");
+    let (_, both) = hunt(&place, "--inputs inputs -- ./bank");
+    assert_findings(&both, 2);
+    for argument in ["book", "withdraw"] {
+        let (_, alone) = hunt(&place, &format!("-- ./bank {argument}"));
+        assert!(distinct(&alone, "id").is_subset(&distinct(&both, "id")), "{alone}");
+        assert!(
+            distinct(&alone, "cause").is_subset(&distinct(&both, "cause")),
+            "{alone}"
+        );
+    }
+    for entry in proven(&both) {
+        let argument = ["book", "withdraw"]
+            .into_iter()
+            .find(|word| entry["input"].to_string().contains(word));
+        let (status, output) = place.run(&["replay", entry["id"].as_str().unwrap()]);
+        assert!(
+            status == 0 && output.contains(&format!("bank {}", argument.unwrap())),
+            "{output}"
+        );
+    }
+}
+
+#[test]
+fn two_lost_wakeups_in_the_standard_library_are_two_findings() {
+    let place = Place::new("causes-hangs");
+    place.write("hangs.rs", include_str!("subjects/two_hangs_one_id.rs"));
+    let mut rustc = Command::new(dist().join("bin/deadheat"));
+    let output = rustc
+        .args(["rustc", "-g", "hangs.rs"])
+        .current_dir(place.join(""))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", text(&output));
+    place.write("inputs", "load\nsave\n");
+    assert_findings(&hunt(&place, "--inputs inputs -- ./hangs").1, 2);
+}
+
+#[test]
+fn a_suspected_finding_that_fails_the_run_is_listed() {
+    let place = Place::new("causes-suspected");
+    place.build("bugs", BUGS);
+    place.run(&["detect", "--", "./bugs", "line"]);
+    let (status, output) = place.run(&["report", "--fail-on", "suspected"]);
+    assert!(status == 1 && output.contains("F1 suspected data race"), "{output}");
+}

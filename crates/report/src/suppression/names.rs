@@ -1,0 +1,214 @@
+//! The names of a finding that each type of suppression is matched against.
+//!
+//! ThreadSanitizer's stacks start with a frame for the intercepted library function. Ours start at its caller, so that
+//! frame's name is added here.
+
+use super::Type;
+use crate::finding::{Access, Finding, Frame, Misuse, Thread};
+use crate::source::Sources;
+use deadheat_model::{AccessKind, FindingKind, MisuseKind};
+
+/// `std::string` as other tools print it, after [`normalised`].
+const STRING_IN_FULL: &str = "std::__cxx11::basic_string<char, std::char_traits<char>, std::allocator<char>>";
+
+/// Sets of names, each with the types that look at it.
+type Names = Vec<(&'static [Type], Vec<String>)>;
+
+pub(super) fn of(finding: &Finding, sources: &mut Sources) -> Names {
+    let mut all = Names::new();
+    let stacks = stacks(finding);
+    let mut anywhere = frame_names(stacks.iter().copied().flatten());
+    for created in threads(finding)
+        .map(|thread| &thread.created)
+        .filter(|stack| !stack.is_empty())
+    {
+        anywhere.extend(frame_names(created));
+        anywhere.push("pthread_create".into());
+    }
+    let modules = stacks
+        .iter()
+        .filter_map(|stack| stack.iter().find(|f| !f.module.is_empty()));
+    all.push((
+        &[Type::CalledFromLibrary],
+        modules.map(|frame| frame.module.clone()).collect(),
+    ));
+    let decisive = frame_names(finding.swapped_stacks().into_iter().flatten());
+    // ThreadSanitizer's rules for races are those for uses after free, too.
+    if finding.kind == FindingKind::DataRace || finding.freed.is_some() {
+        let mut top = frame_names(stacks.iter().filter_map(|stack| stack.first()));
+        top.extend(finding.accesses.iter().flat_map(|access| called_at(access, sources)));
+        top.extend(finding.freed.iter().flat_map(|_| DEALLOCATORS.map(String::from)));
+        all.push((&[Type::Race, Type::RaceTop], top));
+        let global = finding.object.iter().filter(|object| object.kind == "global");
+        let variables = global.filter_map(|object| object.name.as_ref()?.split(['.', '[']).next());
+        all.push((
+            &[Type::Race],
+            variables.map(String::from).chain(anywhere.clone()).collect(),
+        ));
+    }
+    let own_type: &[Type] = match finding.kind {
+        FindingKind::DataRace => {
+            for top in finding.accesses.iter().filter_map(|access| access.stack.first()) {
+                let (symbol, path) = (top.function.split('(').next(), top.path().display().to_string());
+                let function = [top.function.as_str(), symbol.unwrap_or_default()].map(normalised);
+                all.push((&[Type::IgnoredFunction], function.into()));
+                all.push((&[Type::IgnoredSource], vec![top.file.clone(), path]));
+            }
+            return all;
+        }
+        FindingKind::SyncMisuse => {
+            anywhere.extend(finding.misuse.iter().flat_map(misused_calls));
+            finding.misuse.as_ref().map_or(&[], |misuse| type_of(misuse.kind))
+        }
+        FindingKind::Deadlock | FindingKind::LostWakeup => {
+            let waits = finding.blocked_threads().into_iter();
+            anywhere.extend(waits.flat_map(|thread| calls(&thread.wants, &TAKING)));
+            &[Type::Deadlock]
+        }
+        FindingKind::Hang => &[Type::Hang, Type::Deadlock],
+        FindingKind::AtomicityViolation => &[Type::Atomicity],
+        FindingKind::OrderViolation => &[Type::Order],
+        FindingKind::Crash => &[Type::Crash],
+    };
+    if finding.threads.is_empty() && finding.misuse.is_none() {
+        // A failure that depends on the order of two events is a race condition between them.
+        all.push((&[Type::Race], decisive.clone()));
+        anywhere.extend(decisive);
+        anywhere.extend(frame_names(finding.ended_at.iter().flat_map(|end| &end.stack)));
+        anywhere.extend(frame_names(finding.location().as_ref()));
+        anywhere.extend(finding.harm.iter().map(|harm| harm.detail.clone()));
+    }
+    all.push((own_type, anywhere));
+    all
+}
+
+/// Demanglers differ in whether they write `> >` or `>>`.
+pub(super) fn normalised(name: &str) -> String {
+    name.replace("> >", ">>").replace("> >", ">>")
+}
+
+fn frame_names<'a>(frames: impl IntoIterator<Item = &'a Frame>) -> Vec<String> {
+    let mut names = Vec::new();
+    for frame in frames {
+        names.extend([normalised(&frame.function), frame.file.clone(), frame.module.clone()]);
+        if frame.function.contains("std::string") {
+            names.push(normalised(&frame.function.replace("std::string", STRING_IN_FULL)));
+        }
+        if !frame.directory.is_empty() {
+            names.push(frame.path().display().to_string());
+        }
+    }
+    names
+}
+
+const DEALLOCATORS: [&str; 3] = ["free", "operator delete(void*)", "operator delete[](void*)"];
+
+/// The library function that makes an access on behalf of its caller. The site is at the call, so the source names it.
+fn called_at(access: &Access, sources: &mut Sources) -> Vec<String> {
+    let mut names = Vec::new();
+    if access.kind == AccessKind::Free {
+        names.extend(DEALLOCATORS.map(String::from));
+    }
+    let mut callee = || {
+        let top = access.stack.first()?;
+        let line = sources
+            .lines(&top.directory, &top.file)?
+            .get((top.line as usize).checked_sub(1)?)?;
+        let (callee, _) = line.get((top.column as usize).checked_sub(1)?..)?.split_once('(')?;
+        let name = callee.trim_end().trim_start_matches("std::").trim_start_matches("::");
+        let name = name
+            .trim_start_matches("__builtin_")
+            .trim_start_matches("__")
+            .trim_end_matches("_chk");
+        let is_function = !name.is_empty()
+            && name
+                .bytes()
+                .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_');
+        is_function.then(|| name.to_string())
+    };
+    if let Some(name) = callee() {
+        names.extend([format!("__tsan_{name}"), format!("__interceptor_{name}"), name]);
+    }
+    names
+}
+
+/// The functions of one operation, for each kind of object.
+type Calls = [(&'static str, &'static [&'static str]); 4];
+
+const TAKING: Calls = [
+    ("mutex", &["pthread_mutex_lock"]),
+    ("read-write lock", &["pthread_rwlock_rdlock", "pthread_rwlock_wrlock"]),
+    ("spin lock", &["pthread_spin_lock"]),
+    ("condition variable", &["pthread_cond_wait"]),
+];
+const RELEASING: Calls = [
+    ("mutex", &["pthread_mutex_unlock"]),
+    ("read-write lock", &["pthread_rwlock_unlock"]),
+    ("spin lock", &["pthread_spin_unlock"]),
+    ("condition variable", &["pthread_cond_signal", "pthread_cond_broadcast"]),
+];
+const DESTROYING: Calls = [
+    ("mutex", &["pthread_mutex_destroy"]),
+    ("read-write lock", &["pthread_rwlock_destroy"]),
+    ("spin lock", &["pthread_spin_destroy"]),
+    ("condition variable", &["pthread_cond_destroy"]),
+];
+
+/// The functions for the object whose description starts with its kind.
+fn calls(object: &str, calls: &Calls) -> Vec<String> {
+    let of_kind = calls.iter().filter(|(kind, _)| object.starts_with(kind));
+    of_kind
+        .flat_map(|(_, names)| *names)
+        .map(|name| name.to_string())
+        .collect()
+}
+
+fn misused_calls(misuse: &Misuse) -> Vec<String> {
+    use MisuseKind::*;
+    let object = misuse.object.as_ref().map_or("", |object| &object.kind);
+    let mut names = match misuse.kind {
+        UnlockByAnother | UnlockUnlocked => calls(object, &RELEASING),
+        DestroyHeld | DestroyAwaited => calls(object, &DESTROYING),
+        UseDestroyed | UseUninitialised => [calls(object, &TAKING), calls(object, &RELEASING)].concat(),
+        WaitUnheld | TwoMutexes => vec!["pthread_cond_wait".into(), "pthread_cond_timedwait".into()],
+        JoinJoined | JoinJoining | JoinDetached => vec!["pthread_join".into()],
+        DetachDetached | DetachJoined => vec!["pthread_detach".into()],
+        FreeHeld => DEALLOCATORS.map(String::from).into(),
+        HandlerAllocates => vec!["malloc".into(), "free".into()],
+        StackOfHeld | EndHolding | ExitHolding | ThreadLeak | HandlerSpoilsErrno => Vec::new(),
+    };
+    if !misuse.taken.is_empty() {
+        names.extend(calls(object, &TAKING));
+    }
+    names
+}
+
+fn type_of(kind: MisuseKind) -> &'static [Type] {
+    use MisuseKind::*;
+    match kind {
+        JoinJoined | JoinJoining | JoinDetached | DetachDetached | DetachJoined | ThreadLeak => &[Type::Thread],
+        HandlerAllocates | HandlerSpoilsErrno => &[Type::Signal],
+        _ => &[Type::Mutex],
+    }
+}
+
+/// Where the threads of a finding are.
+fn stacks(finding: &Finding) -> Vec<&Vec<Frame>> {
+    let misuse = finding.misuse.iter().flat_map(|m| [&m.stack, &m.taken]);
+    let waiting = finding.threads.iter().map(|t| &t.stack);
+    let accesses = finding.accesses.iter().map(|a| &a.stack);
+    let freed = finding.freed.iter().filter(|_| finding.accesses.is_empty());
+    let freed = freed.flat_map(|block| std::iter::once(&block.used).chain(&block.freed));
+    accesses
+        .chain(waiting)
+        .chain(misuse)
+        .chain(freed.map(|place| &place.stack))
+        .collect()
+}
+
+fn threads(finding: &Finding) -> impl Iterator<Item = &Thread> {
+    let misuse = finding.misuse.iter().flat_map(|m| [Some(&m.thread), m.other.as_ref()]);
+    let waiting = finding.threads.iter().map(|t| &t.thread);
+    let accesses = finding.accesses.iter().map(|a| &a.thread);
+    accesses.chain(waiting).chain(misuse.flatten())
+}
