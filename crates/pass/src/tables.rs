@@ -128,6 +128,10 @@ impl Tables {
             let mut length = 0;
             let mut text = |of: unsafe extern "C" fn(LLVMMetadataRef, *mut u32) -> *const std::ffi::c_char| {
                 let start = of(file, &mut length);
+                // A source that was named by an absolute path may have no directory.
+                if start.is_null() {
+                    return String::new();
+                }
                 String::from_utf8_lossy(std::slice::from_raw_parts(start.cast::<u8>(), length as usize)).into_owned()
             };
             let (name, directory) = if file.is_null() {
