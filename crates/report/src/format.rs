@@ -50,6 +50,8 @@ pub struct Options {
     pub unstored: bool,
     /// What an exploration covered; for the page.
     pub coverage: Option<Coverage>,
+    /// What kept the command from doing its job.
+    pub trouble: Option<crate::Trouble>,
     /// Each test's line was printed when the test finished, so only those that need attention are repeated.
     pub tests_printed: bool,
 }
@@ -64,7 +66,7 @@ pub fn write(report: &Report, format: Format, options: &Options) -> String {
             let _ = json::write(report, &mut text);
             String::from_utf8(text).unwrap_or_default()
         }
-        Format::Sarif => sarif::text(report),
+        Format::Sarif => sarif::text(report, options.trouble.as_ref()),
         Format::Junit => junit::text(report, options),
         Format::Html => html::text(report, options),
     }

@@ -1,15 +1,42 @@
 //! SARIF 2.1.0: for code hosts and editors that show results at source lines.
+//!
+//! A result is one finding: the entries with one cause. GitHub rejects a file in which a result has no location, so a
+//! finding without a source line is placed in the program's file.
 
+mod repository;
+mod rules;
+
+use crate::cause::Group;
 use crate::finding::{Finding, Frame, Report};
-use crate::{freed_block, schema, words};
-use deadheat_model::Verdict;
+use crate::location::{synchronising_frame, user_frame, user_frames};
+use crate::{Remaining, Stop, Trouble, freed_block, schema, story, words};
+use deadheat_model::{FindingKind, Verdict};
+use repository::Repository;
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// The report as SARIF.
-pub fn text(report: &Report) -> String {
-    let mut kinds: Vec<String> = report.findings.iter().map(|f| schema::name(&f.kind)).collect();
-    kinds.sort();
-    kinds.dedup();
+/// GitHub rejects a run with more results.
+const MAX_RESULTS: usize = 25_000;
+/// GitHub shows this many related locations of a result.
+const MAX_RELATED: usize = 100;
+
+/// The report as SARIF. `trouble` is what kept the command from doing its job.
+pub fn text(report: &Report, trouble: Option<&Trouble>) -> String {
+    let mut groups = report.groups();
+    let mut notes: Vec<String> = report.notices.iter().map(ToString::to_string).collect();
+    if groups.len() > MAX_RESULTS {
+        let all = groups.len();
+        notes.push(format!(
+            "only the first {MAX_RESULTS} of {all} findings are listed; --format json has all"
+        ));
+        groups.truncate(MAX_RESULTS);
+    }
+    let mut writer = Writer {
+        repository: Repository::of(groups.iter().filter_map(Group::location).find(Frame::of_user).as_ref()),
+        program: &report.program.file,
+        kinds: groups.iter().map(|group| group.main().kind).collect(),
+    };
+    let results: Vec<Value> = groups.iter().map(|group| writer.result(group)).collect();
     let log = json!({
         "$schema": "https://json.schemastore.org/sarif-2.1.0.json",
         "version": "2.1.0",
@@ -17,22 +44,32 @@ pub fn text(report: &Report) -> String {
             "tool": { "driver": {
                 "name": "deadheat",
                 "version": env!("CARGO_PKG_VERSION"),
-                "rules": kinds.iter().map(|k| json!({ "id": k })).collect::<Vec<_>>(),
+                "rules": writer.kinds.iter().copied().map(rules::rule).collect::<Vec<_>>(),
             }},
-            "invocations": [{
-                "executionSuccessful": true,
-                "properties": { "complete": report.stats.complete, "remaining": report.stats.remaining },
-                "toolExecutionNotifications": report.notices.iter().map(notification).collect::<Vec<_>>(),
-            }],
-            "results": report.findings.iter().map(result).collect::<Vec<_>>(),
+            "originalUriBaseIds": { repository::BASE: { "uri": writer.repository.uri() } },
+            "invocations": [invocation(report, trouble, &notes)],
+            "results": results,
         }],
     });
     serde_json::to_string_pretty(&log).unwrap_or_default() + "\n"
 }
 
-/// What limits the results.
-fn notification(notice: &crate::Notice) -> Value {
-    json!({ "level": "note", "message": { "text": notice } })
+fn invocation(report: &Report, trouble: Option<&Trouble>, notes: &[String]) -> Value {
+    let stats = &report.stats;
+    let stopped = stats.stopped.as_ref();
+    let failed = stopped.filter(|stop| matches!(stop, Stop::Trouble(_) | Stop::Interrupted));
+    let error = trouble.map(ToString::to_string).or(failed.map(ToString::to_string));
+    let is_cut_off = [Remaining::Error, Remaining::Interrupted]
+        .iter()
+        .any(|reason| stats.remaining.contains(reason));
+    let notification = |level, text: &String| json!({ "level": level, "message": { "text": text } });
+    let errors = error.iter().map(|text| notification("error", text));
+    let notes = notes.iter().map(|text| notification("note", text));
+    json!({
+        "executionSuccessful": error.is_none() && !is_cut_off,
+        "properties": { "complete": stats.complete, "remaining": stats.remaining },
+        "toolExecutionNotifications": errors.chain(notes).collect::<Vec<_>>(),
+    })
 }
 
 fn level(verdict: Verdict) -> &'static str {
@@ -43,64 +80,169 @@ fn level(verdict: Verdict) -> &'static str {
     }
 }
 
-fn location(file: &str, line: u32, column: u32, message: &str) -> Value {
-    let region = match (line, column) {
-        (0, _) => Value::Null,
-        (line, 0) => json!({ "startLine": line }),
-        (line, column) => json!({ "startLine": line, "startColumn": column }),
-    };
-    if file.is_empty() {
-        return json!({ "message": { "text": message } });
-    }
-    let mut physical = json!({ "artifactLocation": { "uri": file } });
-    if !region.is_null() {
-        physical["region"] = region;
-    }
-    json!({ "physicalLocation": physical, "message": { "text": message } })
+/// What one thread does in a finding.
+struct Step {
+    thread: u32,
+    what: String,
+    /// Its stack in the user's code, innermost first; never empty.
+    frames: Vec<Frame>,
 }
 
-fn result(f: &Finding) -> Value {
-    let mut places: Vec<Value> = f
-        .accesses
-        .iter()
-        .map(|a| {
-            location(
-                &a.file,
-                a.line,
-                a.column,
-                &format!("{} {}", a.thread.label(), words::act(a)),
-            )
+/// The accesses, waits, misuses and ends of a finding, as far as they have a source line.
+fn steps(finding: &Finding) -> Vec<Step> {
+    let all = |stack: &[Frame]| user_frames(stack).into_iter().cloned().collect::<Vec<_>>();
+    let outside_wrappers = |stack: &[Frame]| {
+        let first = synchronising_frame(stack);
+        all(stack)
+            .into_iter()
+            .skip_while(|frame| Some(frame) != first)
+            .collect()
+    };
+    let mut steps = Vec::new();
+    let mut add = |thread: u32, what: &str, frames: Vec<Frame>| {
+        if !frames.is_empty() {
+            let what = format!("{} {what}", story::who(thread));
+            steps.push(Step { thread, what, frames });
+        }
+    };
+    for access in &finding.accesses {
+        add(access.thread.number, &words::act(access), access.user_frames());
+    }
+    for waiting in &finding.threads {
+        let what = format!("waits for {}", waiting.wants);
+        add(waiting.thread.number, &what, outside_wrappers(&waiting.stack));
+    }
+    if let Some(misuse) = &finding.misuse {
+        add(misuse.thread.number, &misuse.what, outside_wrappers(&misuse.stack));
+        let other = misuse.other.as_ref().unwrap_or(&misuse.thread);
+        add(other.number, words::part(misuse.kind), outside_wrappers(&misuse.taken));
+    }
+    for (what, place) in finding.freed.iter().flat_map(freed_block::steps) {
+        add(place.thread.number, what, all(&place.stack));
+    }
+    if let Some(end) = &finding.ended_at {
+        add(end.thread.number, "ends the program", all(&end.stack));
+    }
+    steps
+}
+
+struct Writer<'a> {
+    repository: Repository,
+    program: &'a str,
+    /// The rules of the run, in order.
+    kinds: BTreeSet<FindingKind>,
+}
+
+impl Writer<'_> {
+    fn result(&mut self, group: &Group<'_>) -> Value {
+        let main = group.main();
+        let all: Vec<Step> = group.entries.iter().flat_map(|entry| steps(entry)).collect();
+        let innermost: Vec<Frame> = all.iter().map(|step| step.frames[0].clone()).collect();
+        let at = group.location().or(user_frame(&innermost).cloned()).unwrap_or(Frame {
+            file: self.program.into(),
+            line: 1,
+            ..Frame::default()
+        });
+        let position = |frame: &Frame| (frame.path(), frame.line, frame.column);
+        let primary = all.iter().position(|step| position(&step.frames[0]) == position(&at));
+        let primary_text = primary.map_or(words::title(main), |n| &all[n].what);
+        let others = all.iter().enumerate().filter(|(n, _)| Some(*n) != primary);
+        let mut seen = HashSet::new();
+        let others = others.filter(|(_, step)| seen.insert((position(&step.frames[0]), &step.what)));
+        let related = (1..=MAX_RELATED).zip(others).map(|(id, (_, step))| {
+            let mut location = self.location(&step.frames[0], &step.what);
+            location["id"] = id.into();
+            location
+        });
+        let related: Vec<Value> = related.collect();
+
+        let cause = if main.cause.is_empty() {
+            &main.fingerprint
+        } else {
+            &main.cause
+        };
+        let mut result = json!({
+            "ruleId": schema::name(&main.kind),
+            "ruleIndex": self.kinds.range(..main.kind).count(),
+            "level": level(main.verdict),
+            "message": message(&format!("{}: {}", words::verdict(main.verdict), words::summary(main))),
+            "locations": [self.location(&at, primary_text)],
+            "relatedLocations": related,
+            "partialFingerprints": {
+                "deadheat/v1": main.fingerprint,
+                "deadheatCause/v1": cause,
+                "primaryLocationLineHash": format!("{cause}:1"),
+            },
+            "properties": {
+                "id": main.id,
+                "hits": main.hits,
+                "tries": main.tries,
+                "replay": main.replay,
+                "entries": group.entries.iter().map(|entry| &entry.id).collect::<Vec<_>>(),
+            },
+        });
+        let traced = group
+            .entries
+            .iter()
+            .map(|entry| self.trace(entry))
+            .find(|flows| !flows.is_empty());
+        let flows = traced.unwrap_or_else(|| self.stacks(main));
+        if !flows.is_empty() {
+            let flow = |(thread, locations)| json!({ "id": story::who(thread), "locations": locations });
+            result["codeFlows"] = json!([{ "threadFlows": flows.into_iter().map(flow).collect::<Vec<_>>() }]);
+        }
+        result
+    }
+
+    /// The events of the minimised run, by thread. `executionOrder` interleaves them.
+    fn trace(&mut self, finding: &Finding) -> BTreeMap<u32, Vec<Value>> {
+        let mut flows: BTreeMap<u32, Vec<Value>> = BTreeMap::new();
+        if let Some(story) = &finding.story {
+            let swapped = story.swap.as_ref().map(|swap| [swap.first, swap.second]);
+            for event in &story.events {
+                let Some(at) = event.at.as_ref().filter(|at| at.line > 0) else {
+                    continue;
+                };
+                let decides = swapped.is_some_and(|numbers| numbers.contains(&event.number));
+                flows.entry(event.thread).or_default().push(json!({
+                    "location": self.location(at, &format!("{} {}", story::who(event.thread), event.does)),
+                    "executionOrder": event.number,
+                    "importance": if decides { "essential" } else { "important" },
+                }));
+            }
+        }
+        flows
+    }
+
+    /// For a finding without a trace: the calls that lead each thread to its step.
+    fn stacks(&mut self, finding: &Finding) -> BTreeMap<u32, Vec<Value>> {
+        let mut flows: BTreeMap<u32, Vec<Value>> = BTreeMap::new();
+        for step in steps(finding) {
+            for (level, (index, frame)) in step.frames.iter().enumerate().rev().enumerate() {
+                let text = match index.checked_sub(1) {
+                    Some(callee) => format!("calls {}", words::short(&step.frames[callee].function)),
+                    None => step.what.clone(),
+                };
+                let location = json!({ "location": self.location(frame, &text), "nestingLevel": level });
+                flows.entry(step.thread).or_default().push(location);
+            }
+        }
+        flows
+    }
+
+    fn location(&mut self, frame: &Frame, text: &str) -> Value {
+        let mut region = json!({ "startLine": frame.line });
+        if frame.column > 0 {
+            region["startColumn"] = frame.column.into();
+        }
+        json!({
+            "physicalLocation": { "artifactLocation": self.repository.artifact(frame), "region": region },
+            "message": message(text),
         })
-        .collect();
-    let known = |frames: &[Frame]| frames.iter().find(|f| f.line > 0).cloned();
-    for waiting in &f.threads {
-        let message = format!("{} waits for {}", waiting.thread.label(), waiting.wants);
-        places.extend(known(&waiting.stack).map(|at| location(&at.file, at.line, at.column, &message)));
     }
-    if let Some(m) = &f.misuse {
-        let message = format!("{} {}", m.thread.label(), m.what);
-        places.extend(known(&m.stack).map(|at| location(&at.file, at.line, at.column, &message)));
-        let part = m
-            .other
-            .as_ref()
-            .map(|t| format!("{} {}", t.label(), words::part(m.kind)));
-        let message = part.unwrap_or_default();
-        places.extend(known(&m.taken).map(|at| location(&at.file, at.line, at.column, &message)));
-    }
-    let ended = f.ended_at.as_ref().and_then(|p| known(&p.stack));
-    places.extend(ended.map(|at| location(&at.file, at.line, at.column, "the program ended here")));
-    for (told, place) in f.freed.iter().flat_map(freed_block::steps) {
-        let message = format!("{} {told}", place.thread.label());
-        places.extend(known(&place.stack).map(|at| location(&at.file, at.line, at.column, &message)));
-    }
-    let related: Vec<Value> = places.iter().skip(1).cloned().collect();
-    json!({
-        "ruleId": schema::name(&f.kind),
-        "level": level(f.verdict),
-        "message": { "text": format!("{}: {}", words::verdict(f.verdict), words::summary(f)) },
-        "locations": places.first().map(|p| vec![p.clone()]).unwrap_or_default(),
-        "relatedLocations": related,
-        "partialFingerprints": { "deadheat/v1": f.fingerprint },
-        "properties": { "id": f.id, "hits": f.hits, "tries": f.tries, "replay": f.replay },
-    })
+}
+
+/// In a message, `[text](target)` is a link. C++ names such as `operator[](int)` are not meant as one.
+fn message(text: &str) -> Value {
+    json!({ "text": text.replace("](", "] (") })
 }

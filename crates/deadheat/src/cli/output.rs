@@ -54,6 +54,7 @@ pub fn may_announce(quiet: bool, machine_reads_stdout: bool) -> bool {
 pub fn hunted(hunt: &Hunt, output: &Output, completeness: Completeness, coverage: Option<Coverage>) -> ExitCode {
     let options = format::Options {
         coverage,
+        trouble: hunt.trouble.clone(),
         ..options(output, hunt.store.as_deref())
     };
     conclude(hunt, output, completeness, &options)

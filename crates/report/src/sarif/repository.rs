@@ -1,0 +1,138 @@
+//! Source files as URIs relative to the root of the repository, which is where code hosts look for them.
+
+use crate::finding::Frame;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
+use serde_json::{Value, json};
+use std::collections::HashMap;
+use std::path::{Component, Path, PathBuf};
+
+/// The name of the root in `uriBaseId`.
+pub(super) const BASE: &str = "%SRCROOT%";
+/// The variables in which GitHub Actions and GitLab CI name the checkout.
+const CI_VARIABLES: [&str; 2] = ["GITHUB_WORKSPACE", "CI_PROJECT_DIR"];
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'/')
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
+
+/// The root of the sources.
+pub(super) struct Repository {
+    root: PathBuf,
+    artifacts: HashMap<PathBuf, Value>,
+}
+
+impl Repository {
+    /// The repository that holds a location in the user's code. Without git it is the checkout of the CI job, or else the
+    /// nearest directory that holds both the location and the working directory.
+    pub fn of(sample: Option<&Frame>) -> Repository {
+        let here = std::env::current_dir().unwrap_or_default();
+        let sample = sample.and_then(|frame| frame.path().canonicalize().ok());
+        let holds_sample = |root: &Path| sample.as_ref().is_none_or(|sample| sample.starts_with(root));
+        let of_ci = CI_VARIABLES
+            .iter()
+            .filter_map(|name| Path::new(&std::env::var_os(name)?).canonicalize().ok());
+        let of_git = sample
+            .as_ref()
+            .unwrap_or(&here)
+            .ancestors()
+            .find(|directory| is_git_root(directory));
+        let shared = here.ancestors().filter(|directory| directory.parent().is_some());
+        let mut roots = of_git
+            .map(PathBuf::from)
+            .into_iter()
+            .chain(of_ci)
+            .chain(shared.map(PathBuf::from));
+        Repository {
+            root: roots.find(|root| holds_sample(root)).unwrap_or_else(|| here.clone()),
+            artifacts: HashMap::new(),
+        }
+    }
+
+    /// The root as an absolute URI.
+    pub fn uri(&self) -> String {
+        format!("file://{}", encoded(&self.root.join("")))
+    }
+
+    /// The `artifactLocation` of a frame's file. One outside the repository gets an absolute URI.
+    pub fn artifact(&mut self, frame: &Frame) -> Value {
+        let root = &self.root;
+        let located = || match locate(frame, root) {
+            path if path.is_absolute() => json!({ "uri": format!("file://{}", encoded(&path)) }),
+            path => json!({ "uri": encoded(&path), "uriBaseId": BASE }),
+        };
+        self.artifacts.entry(frame.path()).or_insert_with(located).clone()
+    }
+}
+
+/// A submodule's files are named from the root of its parent.
+fn is_git_root(directory: &Path) -> bool {
+    let git = directory.join(".git");
+    git.is_dir() || std::fs::read_to_string(git).is_ok_and(|link| !link.contains("/modules/"))
+}
+
+/// A file's path from the root, or its absolute path if it is elsewhere.
+fn locate(frame: &Frame, root: &Path) -> PathBuf {
+    let path = frame.path();
+    let from_root = |path: PathBuf| path.strip_prefix(root).map_or(path.clone(), PathBuf::from);
+    if let Ok(real) = path.canonicalize() {
+        return from_root(real);
+    }
+    // The path was mapped with -ffile-prefix-map, or the program was built in another checkout.
+    let path = from_root(without_dots(&path));
+    let names: Vec<_> = path
+        .components()
+        .filter(|part| matches!(part, Component::Normal(_)))
+        .collect();
+    let mut tails = (0..names.len()).map(|start| names[start..].iter().collect::<PathBuf>());
+    tails
+        .find(|tail| frame.of_user() && root.join(tail).is_file())
+        .unwrap_or(path.clone())
+}
+
+fn without_dots(path: &Path) -> PathBuf {
+    let mut plain = PathBuf::new();
+    for part in path.components() {
+        match part {
+            Component::CurDir => {}
+            Component::ParentDir => drop(plain.pop()),
+            name => plain.push(name),
+        }
+    }
+    plain
+}
+
+fn encoded(path: &Path) -> String {
+    percent_encode(path.as_os_str().as_encoded_bytes(), ESCAPED).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_are_named_from_the_root_however_they_were_compiled() {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).canonicalize().unwrap();
+        let mut repository = Repository {
+            root: root.clone(),
+            artifacts: HashMap::new(),
+        };
+        let tests = root.join("tests").display().to_string();
+        for (directory, file, uri) in [
+            (tests.as_str(), "../src/sarif.rs", "src/sarif.rs"),
+            ("./build", "./src/sarif.rs", "src/sarif.rs"),
+            ("/other/checkout", "src/sarif.rs", "src/sarif.rs"),
+            (tests.as_str(), "a b#1:ü%.c", "tests/a%20b%231%3A%C3%BC%25.c"),
+            ("", "/rustc/1/src/lib.rs", "file:///rustc/1/src/lib.rs"),
+        ] {
+            let frame = Frame {
+                directory: directory.into(),
+                file: file.into(),
+                line: 1,
+                ..Frame::default()
+            };
+            assert_eq!(repository.artifact(&frame)["uri"], uri);
+        }
+    }
+}
