@@ -2,6 +2,7 @@
 //!
 //! The layers, top to bottom. A layer imports only those below it; a test in `xtask` reads this list.
 //!
+//! - [`verify`]: a hunt in a rebuilt program, aimed at a stored finding;
 //! - [`session`]: the budget, the collected findings, and the pipeline for one program and input;
 //! - [`suite`]: lists of inputs and test suites, measured and selected;
 //! - [`concolic`]: inputs found by concolic execution;
@@ -37,6 +38,7 @@ pub mod session;
 pub mod source;
 pub mod store;
 pub mod suite;
+pub mod verify;
 
 pub use concolic::{coverage, explore, export};
 pub use deadheat_confirm as confirm;

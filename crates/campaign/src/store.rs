@@ -12,9 +12,11 @@ mod measurements;
 mod migrations;
 mod suites;
 mod tables;
+mod verified;
 
 pub use measurements::MeasuredInput;
 pub use suites::StoredTest;
+pub use verified::Verified;
 
 use crate::predict::candidate::{Candidate, Suspicion};
 use crate::predict::waiting_cycle::{StoredCycle, WaitingCycle};

@@ -7,6 +7,7 @@
 //! - [`baseline`]: findings that an earlier report has;
 //! - [`suppression`]: what a user does not want to hear of, in ThreadSanitizer's format;
 //! - [`text_file`]: the reader for files that users write;
+//! - [`verification`]: whether a rebuilt program still has a finding;
 //! - [`interval`]: how probable it is that a run shows a finding;
 //! - [`test_result`]: the result of each test of a suite;
 //! - [`table`]: many programs, a line each;
@@ -47,6 +48,7 @@ pub mod terminal;
 pub mod test_result;
 pub mod text_file;
 pub mod verdict;
+pub mod verification;
 pub mod words;
 
 pub use completeness::Remaining;

@@ -40,6 +40,17 @@ pub enum Notice {
     FailuresNotSought(usize),
     /// The pairs that hand-offs order were listed for the beginning of the runs only.
     HandOffsSampled,
+    /// `verify` did not reproduce a finding of an earlier build, and neither did this hunt.
+    Fixed {
+        /// Its id.
+        id: String,
+        /// The finding in one line.
+        summary: String,
+        /// The runs of the verification.
+        runs: u64,
+    },
+    /// No run of `verify` executed the statements of the race.
+    StatementsNotReached,
     /// A call that is legal but often a mistake.
     Hazard(Box<Misuse>),
     /// Stored findings that fail only by an oracle that this hunt does not have.
@@ -242,6 +253,14 @@ impl fmt::Display for Notice {
             Notice::HandOffsSampled => f.write_str(
                 "pairs that a hand-off orders are listed for the beginning of the runs only; `deadheat detect` lists \
                  all. The search for races covered the whole runs",
+            ),
+            Notice::Fixed { id, summary, runs } => write!(
+                f,
+                "{id} is fixed: neither this hunt nor the {} of `deadheat verify` reproduced it. It was: {summary}",
+                count(*runs, "run")
+            ),
+            Notice::StatementsNotReached => f.write_str(
+                "no directed run executed the statements of the race; check that the input still reaches them",
             ),
             Notice::Hazard(misuse) => {
                 write!(f, "a thread {}", misuse.what)?;

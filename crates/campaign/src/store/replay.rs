@@ -18,7 +18,7 @@ use std::path::Path;
 pub enum ReplayError {
     /// The program is another one now.
     #[error(
-        "`{0}` has changed since: the execution was recorded with another build of it. Hunt again.\n  If you kept that build, name it: deadheat replay ID -- PROGRAM"
+        "`{0}` has changed since: the execution was recorded with another build of it. Hunt again, or check a fix with `deadheat verify ID`.\n  If you kept that build, name it: deadheat replay ID -- PROGRAM"
     )]
     Changed(String),
     /// The program is gone.

@@ -230,6 +230,9 @@ pub enum Command {
     /// Write a finding with its program and input to one file, for a replay on another machine
     #[command(after_help = super::bundle::EXAMPLES)]
     Bundle(super::bundle::Bundle),
+    /// Check whether a rebuilt program still has a finding
+    #[command(after_help = super::verify::EXAMPLES)]
+    Verify(super::verify::Verify),
     /// Print what the store knows
     #[command(after_help = REPORT_EXAMPLES)]
     Report(Report),

@@ -29,6 +29,8 @@ Usage: cargo deadheat COMMAND [HUNT OPTIONS] [CARGO OPTIONS] [-- ARGUMENTS]
           together cover that: deadheat select
   report  what was found in this workspace: deadheat report
   replay  one finding again: deadheat replay
+  bundle  one finding in a file, for another machine: deadheat bundle
+  verify  whether a finding is fixed, after a rebuild: deadheat verify
 
 Examples:
 
@@ -64,7 +66,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         "hunt" => hunt(rest),
         "test" | "t" => return test(rest),
         "select" => select(rest),
-        "report" | "replay" => stored(command, rest),
+        "report" | "replay" | "bundle" | "verify" => stored(command, rest),
         cargo_targets::RUNNER => return cargo_targets::record(rest),
         "--help" | "-h" | "help" => {
             anstream::println!("{HELP}");
@@ -72,7 +74,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         }
         other => {
             return super::misused(&format!(
-                "cargo deadheat has no command `{other}`; build, run, hunt, test, select, report and replay are there"
+                "cargo deadheat has no command `{other}`; build, run, hunt, test, select, report, replay, bundle and verify are there"
             ));
         }
     };

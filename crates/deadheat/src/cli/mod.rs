@@ -20,6 +20,7 @@ mod stdin;
 mod table;
 mod test;
 mod tsan_options;
+mod verify;
 
 use crate::driver;
 use arguments::{Command, Deadheat};
@@ -58,6 +59,7 @@ pub fn main() -> ExitCode {
         Command::Confirm(confirm) => hunting::confirm(confirm, notices),
         Command::Replay(replay) => replay::replay(replay),
         Command::Bundle(bundle) => bundle::bundle(bundle),
+        Command::Verify(verify) => verify::verify(verify),
         Command::Report(report) => report::report(report),
         Command::Table(table) => table::table(table, &notices),
         Command::Scan(scan) => scan::scan(scan),

@@ -74,17 +74,14 @@ pub fn store_directory(given: Option<&Path>, program: Option<&Program>) -> PathB
     directory.unwrap_or_else(|| PathBuf::from(".deadheat"))
 }
 
-/// The execution of a finding and its input, in the program with this hash or else in the latest.
-pub fn recorded(store: &Store, id: &str, build: Option<u64>) -> Result<(Input, Execution), Error> {
-    let Some(execution) = store.execution(id, build)? else {
-        let directory = store.directory().unwrap_or(Path::new("")).display();
-        return Err(match store.owners(id)?.is_empty() {
-            true => Error::Unknown(id.into(), directory.to_string()),
-            false => Error::Suspected(id.into()),
-        });
-    };
-    let input = store.input(execution.program, execution.input)?;
-    Ok((input.ok_or_else(|| Error::NoInput(id.into()))?, execution))
+/// Why the store has no execution of a finding.
+pub fn not_recorded(store: &Store, id: &str) -> Error {
+    let directory = store.directory().unwrap_or(Path::new("")).display();
+    match store.owners(id) {
+        Ok(owners) if owners.is_empty() => Error::Unknown(id.into(), directory.to_string()),
+        Ok(_) => Error::Suspected(id.into()),
+        Err(error) => error.into(),
+    }
 }
 
 /// A stored finding whose program is unchanged, at its recorded path or at `program`.
@@ -96,7 +93,9 @@ pub fn from_store(
     let named = program.and_then(|p| Program::find(p, vec![]).ok());
     let build = named.as_ref().and_then(|program| hash_file(&program.file).ok());
     let store = Store::read(&store_directory(store, named.as_ref()))?;
-    let (input, execution) = recorded(&store, id, build)?;
+    let execution = store.execution(id, build)?.ok_or_else(|| not_recorded(&store, id))?;
+    let input = store.input(execution.program, execution.input)?;
+    let input = input.ok_or_else(|| Error::NoInput(id.into()))?;
     let input = match (replay::unchanged(&input), &named) {
         (Ok(()), _) => input,
         (Err(_), Some(copy)) if build == Some(input.program) => replay::relocated(input, copy),

@@ -121,7 +121,7 @@ fn memory(scan: &Scan, options: &ReadOptions) -> ScanMemory {
 
 /// What an earlier scan reported.
 fn baseline(file: &Path) -> Result<Baseline, String> {
-    let text = std::fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))?;
+    let text = text_file::read(file, text_file::REPORT_LIMIT).map_err(|error| error.to_string())?;
     Baseline::read(&text).map_err(|error| format!("{}: {error}", file.display()))
 }
 

@@ -153,6 +153,9 @@ impl Work<'_> {
         stats.commands.push((command, stats.complete));
         stats.suppressions.extend(&self.options.suppressions);
         self.notices.extend(self.suppressed.told());
+        if self.options.extent == Extent::Hunt {
+            self.notices.extend(self.store.report_fixed(self.input, &findings));
+        }
         let mut report = Report {
             version: finding::VERSION,
             tests: Vec::new(),

@@ -1,0 +1,108 @@
+//! What `deadheat verify` remembers, so that the next hunt can report a finding as fixed.
+
+use super::{Store, StoreError, key};
+use crate::program::input::Input;
+use deadheat_model::Verdict;
+use deadheat_report::cause::is_same_bug;
+use deadheat_report::{Finding, Notice, words};
+use rusqlite::params;
+use serde::{Deserialize, Serialize};
+use std::sync::{Mutex, PoisonError};
+
+/// A file beside the database, which keeps the database readable by the first release.
+const FILE: &str = "verified.json";
+
+/// The hunts of a suite share one store.
+static UPDATE: Mutex<()> = Mutex::new(());
+
+/// A finding that was verified.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Verified {
+    /// The entries of the bug, with the one that the user named first.
+    pub entries: Vec<Finding>,
+    /// The hashes of the program and the input that it was verified with.
+    pub input: (u64, u64),
+    /// The runs of the complete search that did not reproduce it, if there was one.
+    pub fixed_after: Option<u64>,
+    /// Whether a hunt has reported it as fixed.
+    pub is_reported: bool,
+}
+
+impl Store {
+    /// The verified findings. A damaged file counts as empty, since verifying again restores it.
+    pub fn verified(&self) -> Vec<Verified> {
+        let json = self
+            .directory()
+            .and_then(|directory| std::fs::read(directory.join(FILE)).ok());
+        let mut all: Vec<Verified> = json
+            .and_then(|json| serde_json::from_slice(&json).ok())
+            .unwrap_or_default();
+        all.retain(|verified| !verified.entries.is_empty());
+        all
+    }
+
+    fn write_verified(&self, all: &[Verified]) -> std::io::Result<()> {
+        let Some(directory) = self.directory() else {
+            return Ok(());
+        };
+        let draft = directory.join(FILE).with_extension("new");
+        std::fs::write(&draft, serde_json::to_vec(all)?)?;
+        std::fs::rename(draft, directory.join(FILE))
+    }
+
+    /// Keeps a verification in place of earlier ones of the same bug.
+    pub fn save_verified(&self, verified: &Verified) -> std::io::Result<()> {
+        let _exclusive = UPDATE.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.verified();
+        let is_replaced = |old: &Verified| verified.entries.iter().any(|entry| entry.id == old.entries[0].id);
+        all.retain(|old| !is_replaced(old));
+        all.push(verified.clone());
+        self.write_verified(&all)
+    }
+
+    /// The notices for a hunt with this input and these findings. A fix is reported by every hunt in the verified build,
+    /// or else once; it is forgotten if the bug is back.
+    pub fn report_fixed(&self, input: &Input, findings: &[Finding]) -> Vec<Notice> {
+        let _exclusive = UPDATE.lock().unwrap_or_else(PoisonError::into_inner);
+        let (mut all, mut notices, mut has_changed) = (self.verified(), Vec::new(), false);
+        for verified in &mut all {
+            let (program, hash) = verified.input;
+            let is_due = program == input.program || !verified.is_reported;
+            let Some(runs) = verified.fixed_after.filter(|_| is_due && hash == input.hash()) else {
+                continue;
+            };
+            if !matches!(self.input(program, hash), Ok(Some(stored)) if stored.file == input.file) {
+                continue;
+            }
+            let mut proven = findings.iter().filter(|finding| finding.verdict > Verdict::Suspected);
+            if proven.any(|new| verified.entries.iter().any(|old| is_same_bug(old, new))) {
+                verified.fixed_after = None;
+            } else {
+                let finding = &verified.entries[0];
+                let (id, summary) = (finding.id.clone(), words::summary(finding));
+                notices.push(Notice::Fixed { id, summary, runs });
+                verified.is_reported = true;
+            }
+            has_changed = true;
+        }
+        if has_changed {
+            // If it cannot be written, the next hunt only repeats the notice.
+            let _ = self.write_verified(&all);
+        }
+        notices
+    }
+
+    /// Forgets how far the candidates of an input were tried, and the findings with these fingerprints.
+    pub fn forget(&self, input: &Input, fingerprints: &[&str]) -> Result<(), StoreError> {
+        let (program, input) = (key(input.program), key(input.hash()));
+        self.together(|| {
+            let sql = "DELETE FROM candidates WHERE program = ?1 AND input = ?2";
+            self.connection.execute(sql, params![program, input])?;
+            for fingerprint in fingerprints {
+                let sql = "DELETE FROM findings WHERE program = ?1 AND input = ?2 AND fingerprint = ?3";
+                self.connection.execute(sql, params![program, input, fingerprint])?;
+            }
+            Ok(())
+        })
+    }
+}

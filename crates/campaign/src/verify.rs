@@ -1,0 +1,303 @@
+//! Verification of a fix: a hunt in the rebuilt program, with the input of a stored finding and aimed at that finding.
+//!
+//! A schedule does not carry over to another build, and a wrong fix often only moves a bug, so the whole hunt runs. On top
+//! of it, the statements of a race are looked up in the new build and get directed runs even if nothing predicts them. A
+//! failure that nothing predicts gets the full search whatever a run costs, with further seeds until the runs are several
+//! times as many as found it.
+
+use crate::options::{HuntError, Options};
+use crate::program::input::{Input, hash_file};
+use crate::program::site_index::SiteIndex;
+use crate::program::statement::Statement;
+use crate::session::Session;
+use crate::store::replay::pair_met;
+use crate::store::{Execution, Store, StoreError, Verified};
+use deadheat_confirm::candidate::Rules;
+use deadheat_confirm::{Outcome, Program, Stage, StageOptions};
+use deadheat_model::{AccessKind, HarmKind, SiteKind, Verdict};
+use deadheat_report::finding::Access;
+use deadheat_report::verification::{Answer, Verification, needs_failure_search};
+use deadheat_report::{Finding, Notice, Trouble, cause};
+use deadheat_wire::record::Module;
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::Instant;
+
+/// A failure gets this many times the runs that the old build had, in at most [`MAX_ROUNDS`] hunts.
+const RUN_FACTOR: u64 = 3;
+const MAX_ROUNDS: u64 = 8;
+/// The maximum number of a bug's racing pairs that are looked up.
+const MAX_PAIRS: usize = 8;
+
+/// Why a finding could not be verified.
+#[derive(Debug, thiserror::Error)]
+pub enum VerifyError {
+    /// The hunt did not start.
+    #[error(transparent)]
+    Hunt(#[from] HuntError),
+    /// The store failed.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The result cannot be stored.
+    #[error("the result cannot be stored: {0}")]
+    Save(std::io::Error),
+    /// The hunt failed without showing the finding.
+    #[error("{0}")]
+    Trouble(Trouble),
+    /// The search was interrupted.
+    #[error("interrupted before the search was finished")]
+    Interrupted,
+    /// The finding is a run that an oracle rejected.
+    #[error("{0} is a run that --check or --expect-output rejected; give `verify` the same option")]
+    NoOracle(String),
+}
+
+/// A stored finding to verify.
+#[derive(Debug)]
+pub struct Target {
+    /// The entries of the bug, with the one that the user named first.
+    entries: Vec<Finding>,
+    /// The other real findings of that build and input.
+    unrelated: Vec<Finding>,
+    input: Input,
+    execution: Option<Execution>,
+    /// The runs that hunts made in that build.
+    runs: u64,
+}
+
+impl Target {
+    /// The real finding with this id, in the latest build that showed it.
+    pub fn load(store: &Store, id: &str) -> Result<Option<Target>, StoreError> {
+        let execution = store.execution(id, None)?;
+        let (mut entries, (program, input)) = match (&execution, store.shown(id, None)?) {
+            (Some(execution), Some(finding)) => (vec![finding], (execution.program, execution.input)),
+            _ => match store
+                .verified()
+                .into_iter()
+                .find(|v| v.entries[0].id.eq_ignore_ascii_case(id))
+            {
+                Some(verified) => (verified.entries, verified.input),
+                None => return Ok(None),
+            },
+        };
+        let mut stored = store.findings(program, input)?;
+        stored.retain(|finding| finding.verdict > Verdict::Suspected);
+        cause::assign(&mut stored);
+        if let Some(named) = stored.iter().position(|finding| finding.id == entries[0].id) {
+            entries = vec![stored.remove(named)];
+            let cause = entries[0].cause.clone();
+            entries.extend(stored.extract_if(.., |finding| finding.cause == cause));
+        }
+        let (runs, _) = store.spent(program, input)?;
+        Ok(store.input(program, input)?.map(|input| Target {
+            entries,
+            unrelated: stored,
+            input,
+            execution,
+            runs,
+        }))
+    }
+
+    /// Whether the recorded run still shows the finding. With an unchanged executable, the fix may be in a library.
+    fn still_repeats(&self, program: &Program, options: &Options) -> bool {
+        let is_same_file = hash_file(&program.file).ok() == Some(self.input.program);
+        let Some(execution) = self.execution.as_ref().filter(|_| is_same_file) else {
+            return false;
+        };
+        let usual = StageOptions::default();
+        let options = StageOptions {
+            isolate: options.isolate,
+            setup: options.setup.clone(),
+            client: options.client.clone(),
+            follow: options.follow,
+            limit: options.limit.unwrap_or(usual.limit),
+            interrupted: options.interrupted.clone(),
+            ..usual
+        };
+        let run = Stage::new(program.clone(), options)
+            .ok()
+            .and_then(|stage| stage.repeat(&execution.plan).ok());
+        let (Some(run), finding) = (run, &self.entries[0]) else {
+            return false;
+        };
+        let kind = |harm: &deadheat_model::Harm| harm.kind;
+        let shows = match &finding.misuse {
+            Some(misuse) => run.records.misuses.iter().any(|seen| seen.kind == misuse.kind),
+            None if finding.accesses.is_empty() => {
+                Outcome::of(&run).as_harm().as_ref().map(kind) == finding.harm.as_ref().map(kind)
+            }
+            None => pair_met(execution, &run) || !run.records.unordered.is_empty(),
+        };
+        shows && (finding.varies || run.records.schedule_hash() == Some(execution.schedule_hash))
+    }
+
+    /// The bug's races, moved to their statements in the new build, as candidates for directed runs.
+    fn aims(&self, program: &Program) -> Vec<Finding> {
+        let races = self
+            .entries
+            .iter()
+            .filter(|entry| entry.accesses.len() == 2)
+            .take(MAX_PAIRS);
+        let frames = races
+            .clone()
+            .flat_map(|race| &race.accesses)
+            .filter_map(|access| access.stack.first());
+        let libraries = frames
+            .map(|frame| frame.module.clone())
+            .filter(|path| path.as_bytes() != self.input.file);
+        let files: BTreeSet<String> = libraries.chain([program.file.display().to_string()]).collect();
+        let module = |path| Module {
+            path,
+            bias: 0,
+            sites: 0,
+            calls: false,
+        };
+        let modules: Vec<Module> = files.into_iter().map(module).collect();
+        let sites = std::cell::LazyCell::new(|| SiteIndex::read(&modules));
+        let aim = |race: &Finding| {
+            Some(Finding {
+                accesses: race
+                    .accesses
+                    .iter()
+                    .map(|access| moved(access, &sites))
+                    .collect::<Option<_>>()?,
+                verdict: Verdict::Suspected,
+                evidence: None,
+                harm: None,
+                replay: None,
+                ..race.clone()
+            })
+        };
+        races.filter_map(aim).collect()
+    }
+}
+
+/// An access at its statement in the new build: of the same kind and in the same function, and as near as possible.
+fn moved(access: &Access, sites: &SiteIndex) -> Option<Access> {
+    let name = |file: &str| Path::new(file).file_name().map(std::ffi::OsStr::to_owned);
+    let has_kind = |kind: SiteKind| match access.kind {
+        AccessKind::Free => kind == SiteKind::Free,
+        AccessKind::Read => !kind.writes() || kind == SiteKind::ReadWrite,
+        AccessKind::Write | AccessKind::ReadWrite => kind.writes() && kind != SiteKind::Free,
+    };
+    let fits = |new: &&Statement| {
+        new.line > 0
+            && has_kind(new.kind)
+            && new.kind.is_atomic() == access.atomic
+            && access.function.starts_with(&new.function)
+            && !access.function[new.function.len()..].starts_with(|c: char| c.is_alphanumeric() || c == '_')
+            && name(&new.file) == name(&access.file)
+    };
+    let distance = |new: &&Statement| (new.column != access.column, new.line.abs_diff(access.line));
+    let new = sites.all().filter(fits).min_by_key(distance)?;
+    Some(Access {
+        file: new.file.clone(),
+        directory: new.directory.clone(),
+        line: new.line,
+        column: new.column,
+        ..access.clone()
+    })
+}
+
+/// Looks for a stored finding in `file`, or in the file at its recorded path. `options` must name the store.
+pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result<Verification, VerifyError> {
+    let (begun, finding) = (Instant::now(), &target.entries[0]);
+    let by_failure_only = target.entries.iter().all(needs_failure_search);
+    let by_oracle = finding.harm.as_ref().is_some_and(|harm| harm.kind == HarmKind::Check);
+    if by_failure_only && by_oracle && options.oracle.is_empty() {
+        return Err(VerifyError::NoOracle(finding.id.clone()));
+    }
+    let mut program = target.input.program();
+    let found = Program::find(file.unwrap_or(&program.file).as_os_str(), Vec::new()).map_err(HuntError::from)?;
+    program.file = found.file;
+    if !program.directory.is_dir() {
+        program.directory = found.directory;
+    }
+    program.check().map_err(HuntError::from)?;
+    let options = Options {
+        setup: target.input.setup.clone(),
+        client: target.input.client.clone(),
+        follow: target.input.follow,
+        warnings: target.aims(&program).into(),
+        // A number of tries lifts the limits that the price of a run sets.
+        tries: options
+            .tries
+            .or((by_failure_only && options.runs.is_none()).then(|| Rules::new(options.seed).tries)),
+        announce: false,
+        ..options.clone()
+    };
+    if target.still_repeats(&program, &options) {
+        return Ok(Verification::unchanged(finding));
+    }
+
+    let input = options.input(&program).map_err(HuntError::from)?;
+    let mut verified = Verified {
+        entries: target.entries.clone(),
+        input: (input.program, input.hash()),
+        fixed_after: None,
+        is_reported: false,
+    };
+    let record = |verified: &Verified, stale: &[&str]| {
+        let store = Store::open(&options.store_directory(&program))?;
+        store.save_input(&input)?;
+        store.save_verified(verified).map_err(VerifyError::Save)?;
+        Ok::<_, VerifyError>(store.forget(&input, stale)?)
+    };
+    // If only a library was rebuilt, the hunt would take the old finding from the store.
+    let stale = target.entries.iter().filter(|_| input.program == target.input.program);
+    let old: Vec<&str> = stale.map(|entry| entry.fingerprint.as_str()).collect();
+    record(&verified, &old)?;
+
+    let mut aims = Vec::new();
+    let mut result = round(target, &program, &options, &mut aims)?;
+    for number in 1..MAX_ROUNDS {
+        let left = options.budget.map(|budget| budget.saturating_sub(begun.elapsed()));
+        let has_time = options.runs.is_none() && left.is_some_and(|left| left.as_secs_f64() > result.stats.seconds);
+        let wants_more = by_failure_only && result.stats.runs < RUN_FACTOR * target.runs;
+        if !(wants_more && has_time && result.complete && result.answer == Answer::NotReproduced) {
+            break;
+        }
+        let options = Options {
+            seed: options.seed.wrapping_add(number << 32),
+            budget: left,
+            ..options.clone()
+        };
+        let next = round(target, &program, &options, &mut aims)?;
+        let runs = result.stats.runs + next.stats.runs;
+        if next.answer != Answer::NotReproduced || next.hidden_by.is_some() {
+            result = next;
+        }
+        result.stats.runs = runs;
+    }
+    verified.fixed_after = (result.complete && result.answer == Answer::NotReproduced).then_some(result.stats.runs);
+    record(&verified, &aims.iter().map(String::as_str).collect::<Vec<_>>())?;
+    Ok(result)
+}
+
+/// One hunt. The fingerprints of aims that it stored as candidates are added to `aims`.
+fn round(
+    target: &Target,
+    program: &Program,
+    options: &Options,
+    aims: &mut Vec<String>,
+) -> Result<Verification, VerifyError> {
+    let mut hunt = Session::start(options).run_one(program.clone())?;
+    let findings = hunt.report.findings.iter();
+    let unproven = findings.filter(|finding| finding.verdict == Verdict::Suspected && !finding.reasons.is_empty());
+    aims.extend(unproven.map(|finding| finding.fingerprint.clone()));
+    hunt.report.notices.retain_mut(|notice| match notice {
+        Notice::StaticWarnings(aimed) if aimed.unreached > 0 && aimed.tried + aimed.predicted + aimed.proven == 0 => {
+            *notice = Notice::StatementsNotReached;
+            true
+        }
+        Notice::StaticWarnings(_) | Notice::Fixed { .. } => false,
+        _ => true,
+    });
+    let result = Verification::of(&target.entries, &target.unrelated, hunt.report);
+    match hunt.trouble {
+        _ if result.answer != Answer::NotReproduced => Ok(result),
+        Some(trouble) => Err(VerifyError::Trouble(trouble)),
+        None if hunt.interrupted => Err(VerifyError::Interrupted),
+        None => Ok(result),
+    }
+}

@@ -1,0 +1,129 @@
+//! `verify`: whether a rebuilt program still has a stored finding.
+
+use super::arguments::{Completeness, Oracles, Runs};
+use super::hunting::{self, Refusal};
+use super::{duration, output, replay};
+use clap::{Args, FromArgMatches};
+use deadheat_campaign::confirm::{Oracle, Program};
+use deadheat_campaign::verify::{self, Target};
+use deadheat_campaign::{Extent, Options, Store};
+use std::ffi::OsString;
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+/// The end of the help.
+pub const EXAMPLES: &str = "\
+Examples:
+
+  make && deadheat verify F3                 after a fix
+  deadheat verify --store build/.deadheat F3
+  deadheat verify F3 -- ./bank-fixed         if the new build has another path
+
+The new build is hunted with the finding's input, and the search is aimed at the finding.
+The answer is \"still there\", with a new replay, or \"not reproduced in N runs\", with how
+often it showed before and whether the search was complete. After a complete search the
+next hunt reports the finding as fixed.
+
+Exit status: 0 not reproduced, 1 still there or a new finding in the same functions,
+2 wrong usage, 3 the search failed or, with --require-complete, is incomplete.";
+
+/// Arguments of `verify`.
+#[derive(Debug, Args)]
+pub struct Verify {
+    /// A finding's id, such as F3
+    id: String,
+    /// Maximum time, for example 30s or 5m
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, default_value = "60s")]
+    budget: Duration,
+    /// Tries per candidate, exactly; no time limit, so that the result is the same at any -j
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "budget")]
+    runs: Option<u32>,
+    /// Runs at the same time; as many as there are cores if not given
+    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    jobs: Option<u32>,
+    /// First seed
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    seed: u64,
+    /// Wall-clock limit of a run
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
+    timeout: Option<Duration>,
+    /// A suppression file in ThreadSanitizer's format, for the program's other findings
+    #[arg(long, value_name = "FILE")]
+    suppressions: Option<PathBuf>,
+    /// Run on the real file system
+    #[arg(long)]
+    no_isolation: bool,
+    /// Directory of the store
+    #[arg(long, value_name = "DIR")]
+    store: Option<PathBuf>,
+    #[command(flatten)]
+    completeness: Completeness,
+    #[command(flatten)]
+    oracles: Oracles,
+    /// human or json
+    #[arg(long, value_name = "FORMAT", default_value = "human", value_parser = ["human", "json"])]
+    format: String,
+    /// No progress line
+    #[arg(short, long)]
+    quiet: bool,
+    /// The new build, if it is not at the path of the old one. It gets the finding's arguments
+    #[arg(last = true, value_name = "PROGRAM")]
+    program: Option<OsString>,
+}
+
+/// `deadheat verify`.
+pub fn verify(arguments: Verify) -> ExitCode {
+    run(&arguments).unwrap_or_else(|refusal| refusal.exit())
+}
+
+fn refusal(error: impl ToString) -> Refusal {
+    Refusal::Failed(error.to_string())
+}
+
+fn run(arguments: &Verify) -> Result<ExitCode, Refusal> {
+    let program = arguments.program.as_ref().map(|name| Program::find(name, Vec::new()));
+    let program = program.transpose().map_err(refusal)?;
+    let mut directory = replay::store_directory(arguments.store.as_deref(), program.as_ref());
+    if arguments.store.is_none() && !directory.is_dir() {
+        directory = replay::store_directory(None, None);
+    }
+    let options = options(arguments, directory.clone())?;
+    let store = Store::read(&directory).map_err(refusal)?;
+    let target = Target::load(&store, &arguments.id).map_err(refusal)?;
+    let target = target.ok_or_else(|| refusal(replay::not_recorded(&store, &arguments.id)))?;
+    drop(store);
+
+    let file = program.as_ref().map(|program| program.file.as_path());
+    let result = verify::verify(&target, file, &options).map_err(refusal)?;
+    let text = match arguments.format.as_str() {
+        "json" => result.json(),
+        _ => result.text(&output::hint(&directory)),
+    };
+    match std::io::stdout().write_all(text.as_bytes()) {
+        Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Err(refusal(error)),
+        _ => Ok(result.status(arguments.completeness.require_complete).into()),
+    }
+}
+
+fn options(arguments: &Verify, store: PathBuf) -> Result<Options, Refusal> {
+    let nothing_given = Runs::augment_args(clap::Command::new("verify")).get_matches_from(["verify"]);
+    let runs = Runs {
+        runs: arguments.runs,
+        jobs: arguments.jobs,
+        seed: arguments.seed,
+        timeout: arguments.timeout,
+        suppressions: arguments.suppressions.clone(),
+        no_isolation: arguments.no_isolation,
+        store: Some(store),
+        ..Runs::from_arg_matches(&nothing_given).map_err(refusal)?
+    };
+    Ok(Options {
+        oracle: Oracle {
+            check: arguments.oracles.check.clone(),
+            same_output: arguments.oracles.expect_output.is_some(),
+        },
+        ..hunting::options(Extent::Hunt, Some(arguments.budget), &runs, arguments.quiet)?
+    })
+}

@@ -1,0 +1,114 @@
+//! `verify` tells a real fix from a wrong one.
+
+use crate::expect;
+use crate::programs::Place;
+
+const HEAD: &str = "#include <assert.h>\n#include <pthread.h>\n\
+    #define LOCK(m) pthread_mutex_lock(&m)\n#define UNLOCK(m) pthread_mutex_unlock(&m)\n\
+    static pthread_mutex_t a, b;\nstatic volatile int total;\n";
+/// Keeps the hunts short, and independent of the machine's load.
+const EFFORT: &str = "--runs 4 -j1";
+
+/// Builds a program whose two threads run these statements, one on each line.
+fn build(place: &Place, first: &str, second: &str, check: &str) {
+    let source = format!(
+        "{HEAD}static void *first(void *unused) {{\n{}\nreturn 0;\n}}\n\
+         static void *second(void *unused) {{\n{}\nreturn 0;\n}}\n\
+         int main(void) {{\npthread_t x, y;\npthread_create(&x, 0, first, 0);\npthread_create(&y, 0, second, 0);\n\
+         pthread_join(x, 0);\npthread_join(y, 0);\n{check}\n}}\n",
+        first.replace("; ", ";\n"),
+        second.replace("; ", ";\n"),
+    );
+    place.build("subject", &source);
+}
+
+fn hunt(place: &Place, kind: &str) {
+    let report = expect(place, 1, &format!("hunt {EFFORT} -- ./subject"));
+    assert!(report.contains(kind), "{report}");
+}
+
+#[track_caller]
+fn expect_still_there(place: &Place) {
+    let answer = expect(place, 1, &format!("verify F1 {EFFORT}"));
+    assert!(answer.contains("F1: still there\n"), "{answer}");
+    let replay = answer.split("replay: deadheat ").nth(1).unwrap();
+    expect(place, 0, replay);
+}
+
+#[track_caller]
+fn expect_fixed(place: &Place) {
+    let answer = expect(place, 0, &format!("verify F1 {EFFORT}"));
+    assert!(
+        answer.contains("F1: not reproduced in ") && answer.contains("(complete search); before, it showed in "),
+        "{answer}"
+    );
+}
+
+#[test]
+fn a_race_is_fixed_only_by_a_common_lock() {
+    let place = Place::new("verify-race");
+    build(&place, "total = 1;", "total = 2;", "");
+    hunt(&place, "data race");
+    assert!(expect(&place, 1, "verify F1").contains("Was the program rebuilt?"));
+    build(
+        &place,
+        "LOCK(a); total = 1; UNLOCK(a);",
+        "LOCK(b); total = 2; UNLOCK(b);",
+        "",
+    );
+    expect_still_there(&place);
+    build(
+        &place,
+        "LOCK(a); total = 1; UNLOCK(a);",
+        "LOCK(a); total = 2; UNLOCK(a);",
+        "",
+    );
+    expect_fixed(&place);
+    let next = expect(&place, 0, &format!("hunt {EFFORT} -- ./subject"));
+    assert!(next.contains("F1 is fixed"), "{next}");
+}
+
+#[test]
+fn a_deadlock_is_fixed_only_by_one_lock_order() {
+    let place = Place::new("verify-deadlock");
+    let (forward, backward) = (
+        "LOCK(a); LOCK(b); UNLOCK(b); UNLOCK(a);",
+        "LOCK(b); LOCK(a); UNLOCK(a); UNLOCK(b);",
+    );
+    build(&place, forward, backward, "");
+    hunt(&place, "deadlock");
+    build(&place, backward, forward, "");
+    expect_still_there(&place);
+    build(&place, forward, forward, "");
+    expect_fixed(&place);
+}
+
+#[test]
+fn an_atomicity_violation_is_fixed_only_by_one_critical_section() {
+    let place = Place::new("verify-atomicity");
+    let split = "LOCK(a); int old = total; UNLOCK(a); LOCK(a); total = old + 1; UNLOCK(a);";
+    let (whole, check) = ("LOCK(a); total++; UNLOCK(a);", "assert(total == 2);");
+    build(&place, split, split, check);
+    hunt(&place, "atomicity violation");
+    build(&place, whole, split, check);
+    expect_still_there(&place);
+    build(&place, whole, whole, check);
+    expect_fixed(&place);
+}
+
+#[test]
+fn a_fix_in_a_library_is_seen_with_an_unchanged_executable() {
+    let place = Place::new("verify-library");
+    let library = |kind: &str| {
+        let source = format!("{kind} total; void bump(void) {{ total++; }}");
+        place.build_with("cc", "libbump.c", &source, &["-O1", "-shared", "-fPIC"])
+    };
+    let main = "#include <pthread.h>\nvoid bump(void);\nstatic void *work(void *unused) { bump(); return 0; }\n\
+        int main(void) { pthread_t t; pthread_create(&t, 0, work, 0); bump(); pthread_join(t, 0); }";
+    place.build_with("cc", "subject.c", main, &["-O1", library("int").to_str().unwrap()]);
+    hunt(&place, "data race");
+    library("_Atomic int");
+    expect_fixed(&place);
+    let next = expect(&place, 0, &format!("hunt {EFFORT} -- ./subject"));
+    assert!(next.contains("F1 is fixed"), "{next}");
+}
