@@ -7,6 +7,8 @@ use crate::ReadError;
 use crate::cache::{Cache, Key};
 use deadheat_ir::Module;
 use serde::{Deserialize, Serialize};
+use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -22,6 +24,8 @@ pub struct CompileCommand {
     /// It is C++ where the file's name does not say so: the compiler was called as a C++ compiler.
     pub cxx: bool,
 }
+
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 #[derive(Deserialize)]
 struct Entry {
@@ -40,10 +44,16 @@ pub fn parse(path: &Path) -> Result<Vec<CompileCommand>, ReadError> {
         path: path.to_owned(),
         reason,
     };
-    let text = std::fs::read_to_string(path).map_err(|error| refused(error.to_string()))?;
-    let text = text.trim_start_matches('\u{feff}');
+    // It is parsed as it is read, so a file of another kind is refused at its first byte, whatever its size.
+    let mut reader = BufReader::new(File::open(path).map_err(|error| refused(error.to_string()))?);
+    let start = reader.fill_buf().map_err(|error| refused(error.to_string()))?;
+    if start.starts_with(BYTE_ORDER_MARK) {
+        reader.consume(BYTE_ORDER_MARK.len());
+    } else if start.starts_with(&[0xff, 0xfe]) || start.starts_with(&[0xfe, 0xff]) {
+        return Err(refused("the file is UTF-16; save it as UTF-8".into()));
+    }
     let entries: Vec<Entry> =
-        serde_json::from_str(text).map_err(|error| refused(format!("not a compile database: {error}")))?;
+        serde_json::from_reader(reader).map_err(|error| refused(format!("not a compile database: {error}")))?;
     let mut commands = Vec::new();
     for entry in entries {
         if entry

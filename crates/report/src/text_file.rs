@@ -75,11 +75,14 @@ pub fn read_bytes(path: &Path, limit: u64) -> Result<Vec<u8>, TextFileError> {
 
 fn limited(path: &Path, limit: u64) -> Result<Vec<u8>, Problem> {
     let file = File::open(path)?;
-    let length = file.metadata()?.len();
-    if length > limit {
+    let metadata = file.metadata()?;
+    if metadata.len() > limit {
         return Err(Problem::TooLarge { limit });
     }
-    let mut bytes = Vec::with_capacity(length as usize);
+    // Growing would copy a stream and double its memory, whereas reserved pages cost nothing until they are written.
+    let capacity = if metadata.is_file() { metadata.len() } else { limit };
+    let mut bytes = Vec::new();
+    let _ = bytes.try_reserve_exact((capacity as usize).saturating_add(1));
     file.take(limit.saturating_add(1)).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > limit {
         return Err(Problem::TooLarge { limit });

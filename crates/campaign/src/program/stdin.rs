@@ -1,12 +1,13 @@
 //! Reading a program's standard input, within its size limit.
 
 use std::fs::File;
-use std::io::{self, Read, Seek};
+use std::io::{self, BufReader, Read, Seek};
 
 /// The maximum size of a standard input, and of all those of one list together.
 pub const LIMIT: u64 = 1 << 30;
 /// A stream that is longer than this goes to a temporary file until its length is known.
 const IN_MEMORY: u64 = 32 << 20;
+const CHUNK: usize = 256 << 10;
 
 /// The error for more than [`LIMIT`] bytes.
 pub fn too_large() -> io::Error {
@@ -24,7 +25,9 @@ pub fn read(mut file: File, limit: u64) -> io::Result<Vec<u8>> {
     limited.by_ref().take(IN_MEMORY).read_to_end(&mut bytes)?;
     let mut spool = None;
     if bytes.len() as u64 == IN_MEMORY {
-        io::copy(&mut limited, spool.insert(tempfile::tempfile()?))?;
+        // As a trait object it is copied through this large buffer, and not by the kernel a page at a time.
+        let mut chunks = BufReader::with_capacity(CHUNK, &mut limited as &mut dyn Read);
+        io::copy(&mut chunks, spool.insert(tempfile::tempfile()?))?;
     }
     if limited.limit() == 0 {
         return Err(too_large());
