@@ -139,6 +139,8 @@ fn write_summary(out: &mut String, report: &Report, shown: &[&Finding], options:
     out.push('\n');
     if let (Some(why), true) = (&s.stopped, s.complete) {
         writeln!(out, "{why}; only steps that the verdict does not need were cut")?;
+    } else if let Some(why) = s.stopped.as_ref().filter(|_| s.candidates == 0) {
+        writeln!(out, "{why}")?;
     } else if let Some(why) = &s.stopped {
         let untried = match s.untried {
             0 => String::new(),

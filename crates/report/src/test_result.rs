@@ -19,7 +19,7 @@ use std::time::Duration;
 pub struct TestResult {
     /// Its name, unique in the report. A name that several groups have is prefixed with `GROUP::`.
     pub name: String,
-    /// The test executable or cargo target that it belongs to.
+    /// The CTest or Meson test, cargo target or executable that it is a case of.
     pub group: String,
     /// The executable and its arguments.
     pub command: Vec<String>,
@@ -253,7 +253,9 @@ pub fn summary(tests: &[TestResult], all: bool) -> String {
     if tests.is_empty() {
         return out;
     }
-    for test in tests.iter().filter(|test| all || test.status.needs_attention()) {
+    // After an interrupt or `--fail-fast` there may be thousands that never started.
+    let is_listed = |test: &&TestResult| test.status.needs_attention() && test.reason != Some(Reason::NotStarted);
+    for test in tests.iter().filter(|test| all || is_listed(test)) {
         let _ = writeln!(out, "{}", test.line());
         if test.status.needs_attention() {
             for notice in &test.notices {

@@ -133,7 +133,8 @@ impl Discovery {
             Cases::Several(cases) => self.found.tests.extend(cases.into_iter().map(|case| {
                 let mut test = command.clone();
                 framework.expect_one_case(&mut test);
-                (test.name, test.program.args) = (case.name, case.arguments);
+                test.group = std::mem::replace(&mut test.name, case.name);
+                test.program.args = case.arguments;
                 test.obstacle = case.is_disabled.then_some(Reason::Disabled);
                 test
             })),

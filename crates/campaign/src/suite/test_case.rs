@@ -10,7 +10,7 @@ use std::time::Duration;
 pub struct Test {
     /// Its name.
     pub name: String,
-    /// The executable or cargo target that it belongs to.
+    /// The command that it was split from, or else its executable.
     pub group: String,
     /// Its command, working directory and environment.
     pub program: Program,

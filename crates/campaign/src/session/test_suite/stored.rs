@@ -37,8 +37,13 @@ pub(super) fn save(store: &Store, examinations: &[Examination]) -> Result<(), St
                 .collect(),
         });
     }
-    let names: HashSet<_> = new.iter().map(|test| (&test.result.group, &test.result.name)).collect();
     let mut all = store.tests()?;
+    // A test that never started says nothing new about the same build.
+    let known: HashSet<_> = all.iter().map(|old| (old.program, &old.result.name)).collect();
+    new.retain(|test| {
+        test.result.reason != Some(Reason::NotStarted) || !known.contains(&(test.program, &test.result.name))
+    });
+    let names: HashSet<_> = new.iter().map(|test| (&test.result.group, &test.result.name)).collect();
     all.retain(|old| {
         let is_current = builds
             .get(file_of(&old.result))
