@@ -5,6 +5,7 @@ pub mod candidate;
 pub(crate) mod cause;
 pub mod deadlock;
 mod drift;
+mod every_meeting;
 pub mod hang;
 pub mod judge;
 pub(crate) mod moved;

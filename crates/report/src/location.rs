@@ -212,13 +212,23 @@ impl Finding {
         };
         let tiers = [
             self.threads.iter().filter(is_in_cycle).collect::<Vec<_>>(),
-            self.threads.iter().filter(|t| holder(t).is_none()).collect(),
+            self.threads
+                .iter()
+                .filter(|t| holder(t).is_none() && !joins_in_library(&t.stack))
+                .collect(),
+            self.threads.iter().collect(),
         ];
         tiers
             .into_iter()
             .find(|threads| !threads.is_empty())
             .unwrap_or_default()
     }
+}
+
+/// Whether the wait is Rust's `thread::scope` or test harness waiting for other threads to end.
+fn joins_in_library(stack: &[Frame]) -> bool {
+    let mut library = stack.iter().take_while(|frame| !frame.of_user());
+    library.any(|frame| frame.file.ends_with("std/src/thread/scoped.rs") || frame.file.contains("library/test/src/"))
 }
 
 pub(crate) fn is_same_line(a: &Frame, b: &Frame) -> bool {
@@ -272,6 +282,18 @@ mod tests {
         ] {
             assert_eq!(frame(function, "", "a.c").bare_function(), bare);
         }
+    }
+
+    #[test]
+    fn waiting_for_a_scope_is_a_join_but_waiting_inside_it_is_not() {
+        let [park, scope, user] = [
+            "library/std/src/thread/mod.rs",
+            "library/std/src/thread/scoped.rs",
+            "src/lib.rs",
+        ]
+        .map(|file| frame("f", "", file));
+        assert!(joins_in_library(&[park.clone(), scope.clone(), user.clone()]));
+        assert!(!joins_in_library(&[park, user, scope]));
     }
 
     #[test]

@@ -8,6 +8,7 @@ mod always;
 mod early;
 mod failures;
 mod ordinary;
+mod other_callers;
 mod proving;
 mod results;
 mod searching;

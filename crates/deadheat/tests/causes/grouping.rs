@@ -16,7 +16,14 @@ fn assert_findings(report: &Value, count: usize) {
 fn each_bug_is_one_finding() {
     let place = Place::new("causes-count");
     place.build_with("cc", "bugs.c", BUGS, &["-O0"]);
-    for (scenario, bugs) in [("line", 2), ("members", 2), ("forgetful", 2), ("push", 1), ("queue", 1)] {
+    for (scenario, bugs) in [
+        ("line", 2),
+        ("members", 2),
+        ("forgetful", 2),
+        ("both", 2),
+        ("push", 1),
+        ("queue", 1),
+    ] {
         assert_findings(
             &hunt(&place, &format!("--store {scenario} -- ./bugs {scenario}")).1,
             bugs,
@@ -46,6 +53,11 @@ fn bugs_that_end_in_the_same_library_code_are_separate_findings() {
     let (_, report) = hunt(&place, "--inputs inputs --no-select --tries 4 -- ./containers");
     assert_findings(&report, 4);
     assert!(proven(&report).len() > 4, "{report}");
+    // In one run both containers race at the same statements, and suppressing one must not hide the other.
+    place.write("supp", "race:note\n");
+    let (_, report) = hunt(&place, "--suppressions supp --tries 4 -- ./containers 4");
+    assert_findings(&report, 1);
+    assert!(proven(&report)[0].to_string().contains("remember"), "{report}");
 }
 
 #[test]

@@ -129,6 +129,7 @@ impl Work<'_> {
         found.retain(|(f, _)| f.verdict > Verdict::Suspected || !shown.contains(&f.fingerprint));
         let mut seen = HashSet::new();
         found.retain(|(f, _)| seen.insert(f.fingerprint.clone()));
+        self.add_other_callers(candidates, &mut found, &mut names);
         self.suppress_found(&mut found, &mut names, phase);
         let hazards = found.extract_if(.., |(f, _)| f.misuse.as_ref().is_some_and(|m| m.kind.is_hazard()));
         self.notices

@@ -44,6 +44,11 @@ impl Suppressed {
         })
     }
 
+    /// The candidates that were left out.
+    pub(super) fn candidates(&self) -> impl Iterator<Item = &Candidate> {
+        self.candidates.values().map(|(candidate, _)| candidate)
+    }
+
     /// Whether this is a failure that a suppressed race may turn out to cause.
     pub(super) fn may_explain(&self, finding: &Finding) -> bool {
         !self.candidates.is_empty() && bad_end::is_mere_end(finding)

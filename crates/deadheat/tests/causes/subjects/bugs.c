@@ -26,6 +26,8 @@ static void *members(void *p) {
 OUTLINE static void bump(int *counter) { ++*counter; }
 static void *bump_a(void *p) { bump(&a); return p; }
 static void *bump_b(void *p) { bump(&b); return p; }
+// 2: both of them in one run.
+static void *bump_both(void *p) { bump_a(p); return bump_b(p); }
 
 // 1: `push` lacks the lock.
 OUTLINE static void push(int item) {
@@ -72,7 +74,7 @@ static const struct { const char *name; start threads[3]; } scenarios[] = {
     {"push", {producer, producer}}, {"queue", {producer, producer, consumer}},
     {"forgetful", {careful, careless, hasty}},
     {"book", {book, book}},       {"withdraw", {withdraw, withdraw}},
-    {"slot", {fill, use}},
+    {"slot", {fill, use}},        {"both", {bump_both, bump_both}},
 };
 
 int main(int argc, char **argv) {

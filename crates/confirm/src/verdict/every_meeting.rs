@@ -1,0 +1,35 @@
+//! Proves the meetings of a pair one by one. In library code or a helper, each may belong to another caller.
+
+use crate::outcome::Outcome;
+use crate::run::RunError;
+use crate::verdict::candidate::{Shown, meetings};
+use crate::verdict::judge::Judge;
+use deadheat_model::Evidence;
+use deadheat_wire::plan::Targets;
+use std::collections::HashSet;
+
+/// The maximum number of meetings that one run proves.
+const MAX_MEETINGS: usize = 64;
+
+impl Judge<'_> {
+    /// Makes the directed run with this number. If the pair meets and the run repeats, returns the execution and the
+    /// meetings that it proves, one for each two stacks.
+    pub fn every_meeting(&self, pair: &Targets, number: u32) -> Result<Option<(Shown, Vec<u32>)>, RunError> {
+        let plan = self.rules.directed(pair, number);
+        let run = match self.stage.run(&plan) {
+            Err(RunError::NoRuntime(_)) => return Ok(None),
+            other => other?,
+        };
+        let mut seen = HashSet::new();
+        let distinct = meetings(pair, &run).filter(|m| seen.insert((&m.arriving.stack, &m.postponed.stack)));
+        let numbers: Vec<u32> = distinct.map(|m| m.number).take(MAX_MEETINGS).collect();
+        if numbers.is_empty() || Outcome::of(&run).inconclusive() {
+            return Ok(None);
+        }
+        let created = |shown| Shown {
+            evidence: Evidence::Created,
+            ..shown
+        };
+        Ok(self.happened(&plan, &run)?.map(|shown| (created(shown), numbers)))
+    }
+}
