@@ -135,7 +135,11 @@ pub fn is_same_bug(a: &Finding, b: &Finding) -> bool {
 /// Whether two entries blame the same statement, or are the same failure.
 pub fn has_same_origin(a: &Finding, b: &Finding) -> bool {
     if a.accesses.is_empty() != b.accesses.is_empty() {
-        return false;
+        return a
+            .origin
+            .as_ref()
+            .zip(b.origin.as_ref())
+            .is_some_and(|(a, b)| a.key == b.key);
     }
     let (Some(own), Some(other)) = (&a.origin, &b.origin) else {
         let (old, new) = if a.origin.is_none() { (a, b) } else { (b, a) };

@@ -297,16 +297,8 @@ pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
             sets.anchor(index);
         }
     }
-    let statements: HashMap<usize, &Frame> = failures
-        .iter()
-        .filter_map(|&index| Some((index, sole_statement(entries[index].0)?)))
-        .collect();
-    let is_same = |a: usize, b: usize| match (statements.get(&a), statements.get(&b)) {
-        (Some(a), Some(b)) if is_same_place(a, b) => true,
-        _ => entries[a].1.is_same_failure(entries[b].1),
-    };
     for &a in &failures {
-        for &b in failures.iter().filter(|&&b| is_same(a, b)) {
+        for &b in failures.iter().filter(|&&b| entries[a].1.is_same_failure(entries[b].1)) {
             let (root_a, root_b) = (sets.root(a), sets.root(b));
             let has_race = |sets: &mut Sets, root| races.iter().any(|race| sets.root(race.index) == root);
             if root_a != root_b && !has_race(&mut sets, root_a) {
@@ -333,14 +325,6 @@ pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
         }
     }
     (0..entries.len()).map(|index| sets.root(index)).collect()
-}
-
-/// The statement that both decides a failure and fails, as an unlocked `push_back` does.
-fn sole_statement(failure: &Finding) -> Option<&Frame> {
-    let end = user_frame(&failure.ended_at.as_ref()?.stack)?;
-    let swapped = failure.swapped_stacks();
-    let is_there = |stack: &&[Frame]| user_frame(stack).is_some_and(|frame| is_same_place(frame, end));
-    (!swapped.is_empty() && swapped.iter().all(is_there)).then_some(end)
 }
 
 fn link_races(races: &[Race<'_>], sets: &mut Sets) {

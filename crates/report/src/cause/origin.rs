@@ -118,6 +118,12 @@ impl Origin {
             let place = end.as_ref().map_or("", |site| &site.key);
             let how = hash([&harm.unwrap_or_default(), place]);
             origin.failure = Some(hash([&how, command]));
+            if let Some(site) = plain(sole_statement(finding)) {
+                // The key of a race at that statement, which another hunt may prove instead.
+                origin.key = site.hash();
+                origin.sites.push(site);
+                return origin;
+            }
             if let Some(gap) = plain(finding.atomicity_gap()) {
                 origin.sites.push(gap);
                 "atomicity".into()
@@ -151,6 +157,14 @@ impl Origin {
     pub(super) fn shares_site(&self, other: &Origin) -> bool {
         self.sites.iter().any(|a| other.sites.iter().any(|b| a.matches(b)))
     }
+}
+
+/// The statement that both decides a failure and fails, as an unlocked `push_back` does.
+fn sole_statement(failure: &Finding) -> Option<&Frame> {
+    let end = user_frame(&failure.ended_at.as_ref()?.stack)?;
+    let swapped = failure.swapped_stacks();
+    let is_there = |stack: &&[Frame]| user_frame(stack).is_some_and(|frame| is_same_place(frame, end));
+    (!swapped.is_empty() && swapped.iter().all(is_there)).then_some(end)
 }
 
 /// The site of a call on the lock that `description` names in backticks, if it does.
