@@ -132,6 +132,13 @@ impl<'a> Session<'a> {
 
     /// Runs the pipeline for one input.
     fn hunt(&mut self, task: Task) -> Result<Hunt, HuntError> {
+        if task.searches_in_full {
+            self.earlier = Arc::new(Earlier {
+                sites: self.earlier.sites.clone(),
+                shown: self.earlier.shown.clone(),
+                ..Earlier::default()
+            });
+        }
         let options = Options {
             budget: self.shares.next(&self.budget, task.shares),
             functions: task.functions,

@@ -48,6 +48,8 @@ pub struct Task {
     pub warnings: Option<Arc<[Finding]>>,
     /// Whether later inputs may skip the work that this hunt did, and not only what it proved.
     pub shares_work: bool,
+    /// Whether this hunt searches in full, skipping only what earlier inputs proved.
+    pub searches_in_full: bool,
 }
 
 impl Task {
@@ -61,6 +63,7 @@ impl Task {
             walks: None,
             warnings: None,
             shares_work: false,
+            searches_in_full: false,
         }
     }
 }

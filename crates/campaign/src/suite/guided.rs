@@ -74,7 +74,7 @@ fn in_order(inputs: &Inputs, chosen: Vec<Chosen>) -> Vec<(usize, Option<Vec<u32>
     all
 }
 
-/// Inputs that the selection left out are hunted after all only if there are at most this many.
+/// Inputs that the selection left out are hunted after all only if at most this many inputs remain.
 const MAX_ADDED_INPUTS: usize = 16;
 
 /// The inputs of a list, a directory, a store or a test suite, as a source for a session.
@@ -86,6 +86,8 @@ pub struct Suite {
     /// How many of the chosen inputs were yielded.
     yielded: usize,
     is_selected: bool,
+    /// Whether the remaining inputs are hunted as if there were no selection.
+    searches_in_full: bool,
     notices: Vec<Notice>,
 }
 
@@ -137,6 +139,7 @@ impl Suite {
             chosen,
             yielded: 0,
             is_selected: measuring.is_some(),
+            searches_in_full: false,
             notices,
         })
     }
@@ -159,6 +162,7 @@ impl Source for Suite {
                 .as_ref()
                 .map(|chosen| self.inputs.watched(input, chosen).into()),
             shares_work: self.is_selected,
+            searches_in_full: self.searches_in_full,
             ..Task::new(input.program.clone())
         };
         self.yielded += 1;
@@ -166,12 +170,12 @@ impl Source for Suite {
     }
 
     /// The selection covers memory accesses, so it cannot tell apart inputs whose bugs are in the order of their calls.
-    /// Once such a bug has shown, a few inputs that were left out are hunted too.
+    /// Once such a bug has shown and few inputs remain, each of them is hunted in full.
     fn hunted(&mut self, findings: &[Finding]) {
         let is_of_calls = |finding: &Finding| finding.verdict == Verdict::Harmful && finding.accesses.is_empty();
         let left_out =
             (0..self.inputs.inputs.len()).filter(|input| self.chosen.iter().all(|(chosen, _)| chosen != input));
-        let is_few = self.inputs.inputs.len() - self.chosen.len() <= MAX_ADDED_INPUTS;
+        let is_few = self.inputs.inputs.len().saturating_sub(self.yielded) <= MAX_ADDED_INPUTS;
         if is_few && findings.iter().any(is_of_calls) {
             let added: Vec<_> = left_out.map(|input| (input, None)).collect();
             let skipped = Notice::from(InputsNotice::OthersSkipped);
@@ -179,6 +183,7 @@ impl Source for Suite {
                 *notice = InputsNotice::OthersAdded.into();
             }
             self.chosen.extend(added);
+            self.searches_in_full = true;
         }
     }
 
