@@ -36,9 +36,9 @@ check:
 	$(XTASK) cases --smoke
 
 # Lint, every test, and every case once.
-test: all
-	$(XTASK) lint
-	$(CARGO) test --workspace
+test:
+	$(XTASK) deps
+	$(XTASK) test
 	$(XTASK) cases
 
 # The same, with every case at every optimisation level and with nine seeds.

@@ -14,18 +14,28 @@ use std::process::Command;
 use crate::{Outcome, layout, process};
 use exempt::Exempt;
 
+pub use clippy::cargo_with_clippy;
+
 /// Lints, or updates the list of exempt files.
 pub fn run(arguments: &[String]) -> Outcome {
     let root = layout::root();
-    let mut exempt = Exempt::read(&root)?;
     match arguments {
-        [] => {}
-        [option] if option == "--update" => return exempt.update(&root),
-        _ => return Err("usage: cargo xtask lint [--update]".into()),
+        [] => lint(clippy::check()).map(drop),
+        [option] if option == "--update" => Exempt::read(&root)?.update(&root),
+        _ => Err("usage: cargo xtask lint [--update]".into()),
     }
+}
+
+/// Lints by building the tests with clippy as the compiler. Returns cargo's JSON output.
+pub fn while_building_tests() -> Result<String, Box<dyn std::error::Error>> {
+    lint(clippy::build())
+}
+
+fn lint(cargo: Command) -> Result<String, Box<dyn std::error::Error>> {
+    let root = layout::root();
     let mut files = BTreeSet::new();
     collect_rust_files(&root, &root, &mut files)?;
-    let new = exempt.new_files(files)?;
+    let new = Exempt::read(&root)?.new_files(files)?;
     install_components()?;
     let mut problems = 0;
     for file in &new {
@@ -34,7 +44,8 @@ pub fn run(arguments: &[String]) -> Outcome {
             problems += 1;
         }
     }
-    for warning in clippy::warnings(&root, &new)? {
+    let (warnings, output) = clippy::warnings(cargo, &new)?;
+    for warning in warnings {
         eprint!("{warning}");
         problems += 1;
     }
@@ -42,7 +53,7 @@ pub fn run(arguments: &[String]) -> Outcome {
         return Err(format!("{problems} problems").into());
     }
     eprintln!("lint: {} new files pass rustfmt and clippy", new.len());
-    Ok(())
+    Ok(output)
 }
 
 /// Adds the Rust files below a directory, relative to `root`. It does not ask git, so it works in an export too.

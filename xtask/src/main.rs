@@ -15,6 +15,7 @@ mod layout;
 mod lint;
 mod process;
 mod real;
+mod test;
 
 use std::process::ExitCode;
 
@@ -40,6 +41,11 @@ const COMMANDS: &[Command] = &[
         "[--update]: rustfmt and clippy on the files that are new since the first release; \
          --update records moves and deletions of older files",
         lint::run,
+    ),
+    (
+        "test",
+        "builds ./dist, lints, and runs all Rust tests against that build",
+        test::run,
     ),
     (
         "install",

@@ -1,10 +1,11 @@
 //! Runs clippy on the workspace and selects its warnings by file.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde::Deserialize;
+
+use crate::layout;
 
 /// A line of cargo's JSON output that carries a diagnostic.
 #[derive(Deserialize)]
@@ -54,20 +55,50 @@ fn normalized(path: &str) -> String {
     parts.join("/")
 }
 
-/// The warnings in these files and the compile errors in any file, as text, each once.
-pub fn warnings(root: &Path, files: &BTreeSet<String>) -> Result<BTreeSet<String>, String> {
+/// Not `--all-targets`: within the workspace, the runtime's dependencies get `std`, so it compiles only as a test.
+const TARGETS: [&str; 5] = ["--workspace", "--bins", "--tests", "--examples", "--benches"];
+const OUTPUT: [&str; 2] = ["--keep-going", "--message-format=json"];
+/// Without the cap, a deny-by-default lint in an exempt file would stop the build.
+const CAP: &str = "--cap-lints=warn";
+
+fn cargo() -> Command {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
-    // Not `--all-targets`: within the workspace, the runtime's dependencies get `std`, so it compiles only as a test.
-    cargo.args(["clippy", "--workspace", "--bins", "--tests", "--examples", "--benches"]);
-    // Without the cap, a deny-by-default lint in an exempt file would stop the build.
-    cargo.args(["--keep-going", "--message-format=json", "--", "--cap-lints=warn"]);
-    let output = cargo.current_dir(root).stderr(Stdio::inherit()).output();
-    let output = output.map_err(|error| format!("cargo clippy: {error}"))?;
-    let found = select(&String::from_utf8_lossy(&output.stdout), files);
+    cargo.current_dir(layout::root());
+    cargo
+}
+
+/// Cargo with clippy as the compiler of the workspace's crates, set up as `cargo clippy` does it.
+pub fn cargo_with_clippy() -> Command {
+    let mut cargo = cargo();
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
+    cargo.env("CLIPPY_ARGS", CAP);
+    cargo
+}
+
+/// The command that only lints.
+pub fn check() -> Command {
+    let mut cargo = cargo();
+    cargo.arg("clippy").args(TARGETS).args(OUTPUT).args(["--", CAP]);
+    cargo
+}
+
+/// The command that lints and builds.
+pub fn build() -> Command {
+    let mut cargo = cargo_with_clippy();
+    cargo.arg("build").args(TARGETS).args(OUTPUT);
+    cargo
+}
+
+/// The warnings in these files and the compile errors in any file, as text, each once; and all of cargo's output.
+pub fn warnings(mut cargo: Command, files: &BTreeSet<String>) -> Result<(BTreeSet<String>, String), String> {
+    let output = cargo.stderr(Stdio::inherit()).output();
+    let output = output.map_err(|error| format!("clippy: {error}"))?;
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    let found = select(&text, files);
     if !output.status.success() && found.is_empty() {
-        return Err(format!("cargo clippy: {}", output.status));
+        return Err(format!("clippy: {}", output.status));
     }
-    Ok(found)
+    Ok((found, text))
 }
 
 fn select(json_lines: &str, files: &BTreeSet<String>) -> BTreeSet<String> {

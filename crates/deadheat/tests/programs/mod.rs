@@ -47,7 +47,9 @@ impl Place {
 
     /// The tool, to be run in this directory, with an empty standard input.
     pub fn tool(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_deadheat"));
+        // `cargo xtask test` names the release build.
+        let tool = std::env::var_os("DEADHEAT_TEST_TOOL").unwrap_or(env!("CARGO_BIN_EXE_deadheat").into());
+        let mut command = Command::new(tool);
         command.args(arguments).current_dir(&self.0).stdin(Stdio::null());
         command.env("DEADHEAT_LIB", dist().join("lib/deadheat"));
         command
