@@ -51,6 +51,8 @@ pub struct Detecting {
     bounds: Bounds,
     /// The shortest time of a fixed schedule's first run, and of any run.
     price: (Duration, Duration),
+    /// The time of all runs under the first schedule.
+    first_schedule: Duration,
     /// Stays empty while runs are short.
     examined: Examined,
 }
@@ -69,6 +71,7 @@ impl Detecting {
             ),
             bounds,
             price: (Duration::MAX, baseline.elapsed),
+            first_schedule: Duration::ZERO,
             examined: Examined::default(),
         }
     }
@@ -100,10 +103,19 @@ impl Detecting {
         self.effort_at(self.price.0).runs() >= SHORT
     }
 
-    /// Whether directed runs are cheap enough to come between the first schedules. They run without detection, which
-    /// can cost several times as much in a program with many threads.
-    pub fn affords_early_runs(&self) -> bool {
-        self.is_short() || self.effort().runs() >= SHORT / 2
+    /// The effort for runs between the first schedules, if any are affordable. They run without detection, which can cost
+    /// many times as much. So a program `with_suspects` gets as many as take the time of one schedule.
+    pub fn early_effort(&self, with_suspects: bool) -> Option<Effort> {
+        let effort = match self.effort() {
+            Effort::Limited(_) if with_suspects => Effort::within(self.first_schedule, self.price.1),
+            effort => effort,
+        };
+        (self.is_short() || effort.runs() >= SHORT / 2).then_some(effort)
+    }
+
+    /// The time of all runs under the first schedule.
+    pub fn first_schedule(&self) -> Duration {
+        self.first_schedule
     }
 
     /// The schedules within which a run may test a single edge or pair.
@@ -136,8 +148,9 @@ impl Detecting {
         phase.barren >= if independent { FIXED - 1 } else { wanted }
     }
 
-    /// Runs the first schedule without ranking its candidates.
+    /// Runs the baseline's schedule without ranking its candidates.
     pub fn detect_once(&mut self, judge: Judge<'_>, phase: &mut PhaseOne) -> Result<(), RunError> {
+        self.schedules.begin_with_baseline();
         self.run(judge, phase, 1, Passes::Hybrid, 1)
     }
 
@@ -176,6 +189,9 @@ impl Detecting {
         })?;
         for (schedule, detection) in batch {
             let Some(detection) = detection else { continue };
+            if self.schedules.made() == 1 {
+                self.first_schedule = detection.runs().map(|run| run.elapsed).sum();
+            }
             if self.schedules.made() <= FIXED {
                 let elapsed = detection.first.elapsed;
                 self.price = (self.price.0.min(elapsed), self.price.1.min(elapsed));

@@ -30,7 +30,12 @@ pub enum Effort {
 impl Effort {
     /// The effort for runs that take `price` each.
     pub fn at(price: Duration) -> Effort {
-        let runs = (ALLOWANCE.as_micros() / price.as_micros().max(1)).clamp(1, MAX_RUNS.into());
+        Effort::within(ALLOWANCE, price)
+    }
+
+    /// The same for steps that may take `time`, if that is more than usual.
+    pub fn within(time: Duration, price: Duration) -> Effort {
+        let runs = (time.max(ALLOWANCE).as_micros() / price.as_micros().max(1)).clamp(1, MAX_RUNS.into());
         Effort::Limited(1 << runs.ilog2())
     }
 

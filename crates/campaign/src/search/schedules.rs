@@ -1,6 +1,6 @@
 //! The sequence of schedules of one search.
 //!
-//! Four fixed schedules come first: oldest thread first, newest thread first, short time slices, and all threads at
+//! Four fixed schedules come first: newest thread first, oldest thread first, short time slices, and all threads at
 //! their first lock together. Then untested edges are tested, then pairs of locations while runs are cheap, and then
 //! random schedules fill the time until nothing new appears. Every second random schedule pauses at known edges, which
 //! samples further occurrences and combinations of them.
@@ -70,6 +70,8 @@ pub struct Schedules {
     reversals: Reversals,
     /// The time slice of all further schedules, if the program polls.
     quantum: Option<u32>,
+    /// The number of the schedule that runs the newest thread first.
+    newest_at: u32,
     made: u32,
     random: u32,
     /// Whether the last random walk with all untested edges tested several.
@@ -90,12 +92,20 @@ impl Schedules {
                 patience: (policies.steps, 0),
                 ..Reversals::default()
             },
+            // The baseline runs have not failed under the other order. A long run begins with that one all the same, since its
+            // length is known.
+            newest_at: u32::from(policies.steps > MAX_SWITCHES),
             policies,
             quantum: None,
             made: 0,
             random: 0,
             walks_pay: true,
         }
+    }
+
+    /// Makes the baseline's schedule the first.
+    pub fn begin_with_baseline(&mut self) {
+        self.newest_at = 1;
     }
 
     /// The number of schedules made so far.
@@ -118,8 +128,8 @@ impl Schedules {
         let number = self.made;
         self.made += 1;
         let (base, test) = match number {
-            0 | 2 => (Base::Fifo, Test::default()),
-            1 => (Base::Newest, Test::default()),
+            _ if number == self.newest_at => (Base::Newest, Test::default()),
+            0..=2 => (Base::Fifo, Test::default()),
             3 => (Base::Abreast, Test::default()),
             _ => self.next_test(single).unwrap_or_else(|| self.next_random()),
         };

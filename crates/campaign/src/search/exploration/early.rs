@@ -76,7 +76,7 @@ impl Explorer<'_> {
     }
 
     /// Whether threads were seen to come to the busiest object in loops.
-    pub(crate) fn loops(&self) -> bool {
+    fn loops(&self) -> bool {
         let busiest = self.policies.busy.first();
         busiest.is_some_and(|busy| busy.counts.iter().any(|visits| *visits > FEW_VISITS))
     }

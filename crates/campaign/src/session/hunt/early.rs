@@ -17,16 +17,12 @@ use std::collections::HashSet;
 use std::ops::Range;
 use std::time::Instant;
 
-/// Early runs are made in the first 1/N of the budget.
+/// Early runs are made in the first 1/N of the budget, or in up to half of it where the first schedules take that long.
 const BUDGET_DIVISOR: u32 = 10;
 /// Schedules after which phase 1 waits for early runs.
 const LOOKS: u32 = 2;
-/// Most directed runs after the first, the second, and each further schedule.
-const DIRECTED: [usize; 3] = [4, 4, 8];
-/// Least runs after the first and the second, directed ones included.
-const LEAST: [usize; LOOKS as usize] = [3, 8];
-/// Further walks after the first where threads come to an object in loops: the second, their reverse order, seldom fails there.
-const FOR_LOOPS: usize = 2;
+/// Most runs after a schedule; after the first [`LOOKS`], undirected runs fill this number up.
+const RUNS: usize = 4;
 
 /// A statement with more copies, say of a function that is inlined wherever it is called, is no place in what a program
 /// does: pairs of others come first.
@@ -39,6 +35,8 @@ pub(super) struct Early {
     pub explored: Explored,
     /// How many were made.
     made: u32,
+    /// How many may be made.
+    most: u32,
     /// Candidates at which some were directed, by their fingerprints.
     aimed: HashSet<String>,
     /// Places that were delayed.
@@ -53,16 +51,18 @@ impl Work<'_> {
         let found = std::mem::replace(&mut self.early.found, phase.candidates.len());
         let begins = phase.schedules <= LOOKS;
         let is_over = !begins && (found == phase.candidates.len() || self.first_failure().is_some());
-        if is_over || !self.search.affords_early_runs() {
+        let with_suspects = phase.candidates.iter().any(|c| !c.is_ordered);
+        let Some(effort) = self.search.early_effort(with_suspects).filter(|_| !is_over) else {
             return;
-        }
+        };
+        self.early.most = effort.at_most(u32::MAX);
         // Of what an earlier hunt laid to a pair other runs would tell once more.
         if self.is_harmed(&[]) {
             return;
         }
         let mut candidates = phase.candidates.clone().in_order();
         let ordered = candidates.iter().filter(|c| c.is_ordered).count();
-        let tries_ordered = self.search.effort().affords(ordered * DIRECTED[0]);
+        let tries_ordered = self.search.effort().affords(ordered * RUNS);
         candidates.retain(|c| (tries_ordered || !c.is_ordered) && !self.options.earlier.has(c));
         self.suppress(&mut candidates, &mut Vec::new(), phase);
         if let Err(error) = self.early_runs(&candidates, phase) {
@@ -73,7 +73,8 @@ impl Work<'_> {
     fn early_runs(&mut self, candidates: &[Candidate], phase: &PhaseOne) -> Result<(), RunError> {
         let judge = self.judge;
         let budget = self.options.budget.filter(|_| self.options.runs.is_none());
-        let until = budget.map(|b| self.begun + b / BUDGET_DIVISOR);
+        let after_schedule = self.search.first_schedule() * 2 * LOOKS;
+        let until = budget.map(|b| self.begun + (b / BUDGET_DIVISOR).max(after_schedule).min(b / 2));
         let stage = self.stage;
         let stop = || stage.stopped() || until.is_some_and(|until| Instant::now() >= until);
         let order = cause::order(candidates, &phase.sites);
@@ -84,17 +85,10 @@ impl Work<'_> {
         let plain = if few > 0 { &ordered[..few] } else { &ordered[..] };
         let watched = exploration::watched(plain.iter().map(|c| &c.targets));
         let (cycles, _) = phase.cycles.clone().in_order(&mut Names::new(&phase.sites));
-        let most = DIRECTED[(phase.schedules as usize).min(DIRECTED.len()) - 1];
-        let aims = self.aims(plain, &cycles, &watched, most);
-        let numbers = self.early_numbers(match phase.schedules {
-            n @ 1..=LOOKS => aims.len().max(LEAST[n as usize - 1]),
-            _ => aims.len(),
-        });
+        let aims = self.aims(plain, &cycles, &watched, RUNS);
+        let numbers = self.early_numbers(if phase.schedules <= LOOKS { RUNS } else { aims.len() });
         let mut explorer = Explorer::new(judge, &watched, &judge.baseline.run.records, self.jobs(), &stop);
         explorer.early(&aims, numbers, &mut self.early.delayed)?;
-        if phase.schedules == 1 && explorer.loops() {
-            explorer.early(&[], self.early_numbers(FOR_LOOPS), &mut self.early.delayed)?;
-        }
         self.early.explored.take_in(explorer.done());
         Ok(())
     }
@@ -102,7 +96,7 @@ impl Work<'_> {
     /// The numbers of so many further early runs, as far as they are wanted.
     fn early_numbers(&mut self, many: usize) -> Range<u32> {
         let from = self.early.made;
-        self.early.made = self.walks(self.search.effort().at_most(from + many as u32)).max(from);
+        self.early.made = self.walks(self.early.most.min(from + many as u32)).max(from);
         from..self.early.made
     }
 

@@ -66,9 +66,9 @@ impl Work<'_> {
             || self.search.is_finished(phase)
     }
 
-    /// Searches until that is finished, or `until` has come and the fixed schedules have run.
+    /// Searches until that is finished, or `until` has come and a schedule has run.
     pub(super) fn search(&mut self, phase: &mut PhaseOne, until: Option<Instant>) {
-        let is_late = |phase: &PhaseOne| phase.schedules >= FIXED && until.is_some_and(|at| Instant::now() >= at);
+        let is_late = |phase: &PhaseOne| phase.schedules > 0 && until.is_some_and(|at| Instant::now() >= at);
         while !self.has_searched(phase) && !is_late(phase) && !self.stop() && self.trouble.is_none() {
             self.progress.phase("detecting", self.stage.runs());
             if let Err(error) = self.search_batch(phase) {
@@ -91,7 +91,7 @@ impl Work<'_> {
         }
         // A short program's failure mostly shows in its first directed runs, so those come before the proofs.
         let fails_fast = self.options.is_enough(Verdict::Real);
-        let proves_first = fails_fast || !self.search.affords_early_runs() || phase.schedules > FIXED / 2;
+        let proves_first = fails_fast || self.search.early_effort(false).is_none() || phase.schedules > FIXED / 2;
         if proves_first {
             self.prove_new(phase, fails_fast)?;
         }
