@@ -168,6 +168,11 @@ pub enum HuntError {
     /// The budget ended before the ordinary runs did.
     #[error("the budget was used up in the program's ordinary runs; give more: --budget DURATION")]
     Spent,
+    /// Runs would have different addresses, so detection would find nothing.
+    #[error(
+        "the program's addresses change from run to run, so no race can be detected; mount /proc, or allow personality(ADDR_NO_RANDOMIZE) (Docker: --security-opt seccomp=unconfined)"
+    )]
+    RandomAddresses,
     /// A label that cannot be tried.
     #[error("{0}")]
     Label(String),

@@ -1,6 +1,7 @@
 # Commands that gdb runs: start the program, stop at what is to be seen, say which threads stand where, and select
 # the program's innermost frame. Children of the program are debugged too, since the race may be in one.
 # The runtime and the C library have no line information, so the first frame that has is the program's.
+set environment DEADHEAT_DEBUGGER 1
 python
 import os
 

@@ -13,6 +13,7 @@ pub mod program;
 pub mod records;
 pub(crate) mod scratch;
 pub(crate) mod server;
+pub(crate) mod working_copy;
 
 use crate::run::client::ClientEnd;
 use crate::run::output::Output;

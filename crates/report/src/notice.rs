@@ -129,8 +129,6 @@ pub enum BaselineNotice {
     NativeRunFails(Option<Harm>),
     /// They had different schedules.
     NotRepeatable,
-    /// Address randomisation could not be disabled.
-    RandomAddresses,
     /// This many child processes die of a signal.
     ChildrenDie(usize),
     /// They end differently when freed blocks are overwritten.
@@ -378,9 +376,6 @@ impl fmt::Display for BaselineNotice {
             }
             Self::NotRepeatable => {
                 f.write_str("the baseline runs had different schedules, so something outside the program affects them")
-            }
-            Self::RandomAddresses => {
-                f.write_str("address randomisation cannot be disabled here, so replays may depend on addresses")
             }
             Self::ChildrenDie(1) => write!(f, "in baseline runs a child process dies of a signal; {NOT_ATTRIBUTED}"),
             Self::ChildrenDie(n) => write!(

@@ -12,6 +12,7 @@
 //!   [`statements`], [`targets`], [`meeting`], [`unordered`], [`lock_order`], [`spin`], [`heap`], [`stack`], [`unwind`],
 //!   [`memory`], [`misuse`], [`annotations`]: sites, detection, confirmation, calls that break their contract, excuses;
 //! - [`concolic`]: expressions over the input, in a program's symbolic flavour;
+//! - [`reload`]: fixed addresses where the kernel randomises them;
 //! - [`start`]: puts all this to work; [`serve`]: does so again and again, in forks of the program.
 //!
 //! Invariants: exactly one thread holds the token and only it touches scheduler state; no thread
@@ -63,6 +64,7 @@ mod range;
 mod reads_from;
 mod real;
 mod region;
+mod reload;
 mod report;
 mod rest;
 mod search;

@@ -129,9 +129,13 @@ pub fn clear_all() {
 }
 
 fn reserve(at: u64, bytes: u64) -> bool {
-    // SAFETY: a new mapping that replaces nothing; the advice changes no contents.
+    let fixed = match crate::reload::is_abandoned(at) {
+        true => libc::MAP_FIXED,
+        false => libc::MAP_FIXED_NOREPLACE,
+    };
+    // SAFETY: a new mapping that replaces nothing in use; the advice changes no contents.
     unsafe {
-        let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE | libc::MAP_FIXED_NOREPLACE;
+        let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE | fixed;
         let got = sys!(
             libc::SYS_mmap,
             at,

@@ -36,12 +36,18 @@ pub fn plan() -> Option<&'static Plan> {
 #[used]
 static BEFORE_ALL: unsafe extern "C" fn(c_int, *const *const c_char, *const *const c_char) = before_all;
 
-unsafe extern "C" fn before_all(_count: c_int, _arguments: *const *const c_char, environment: *const *const c_char) {
+unsafe extern "C" fn before_all(_count: c_int, arguments: *const *const c_char, environment: *const *const c_char) {
     // SAFETY: the loader's environment.
     let Some(path) = (unsafe { variable(environment, plan::PLAN_VARIABLE) }) else {
         crate::intercept::forward();
         return;
     };
+    // SAFETY: the loader's lists, and nothing else has run.
+    unsafe {
+        if variable(environment, crate::reload::DEBUGGER_VARIABLE).is_none() {
+            crate::reload::ensure_fixed_addresses(arguments);
+        }
+    }
     if crate::serve::asked(path) {
         crate::serve::begin(environment);
     }
@@ -194,19 +200,18 @@ fn restore_stack_limit(limit: u64) {
         now.rlim_cur = limit.min(now.rlim_max);
         sys!(libc::SYS_prlimit64, 0i32, libc::RLIMIT_STACK, &raw const now, 0usize);
     }
+    crate::reload::extend_stack(now.rlim_cur);
 }
 
 /// The first record of a process.
 pub fn started(parent: Option<u32>, opaque_libraries: Vec<String>) {
-    // SAFETY: asks for the personality without changing it.
-    let personality = unsafe { sys!(libc::SYS_personality, 0xffff_ffffu32) };
     report::write(&Record::Started(Started {
         version: deadheat_wire::VERSION,
         pid: crate::sys::getpid() as u32,
         parent,
         name: crate::family::name(),
         program: crate::memory::executable(),
-        fixed_addresses: personality > 0 && personality & 0x0004_0000 != 0,
+        fixed_addresses: crate::reload::has_fixed_addresses(),
         opaque_libraries,
     }));
 }

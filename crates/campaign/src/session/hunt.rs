@@ -164,6 +164,9 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
     if endless == all {
         return Err(HuntError::Endless(stage.limit()));
     }
+    if !baseline.fixed_addresses {
+        return Err(HuntError::RandomAddresses);
+    }
     if options.limit.is_none() {
         let patient = (baseline.elapsed * PATIENCE).max(LEAST_LIMIT);
         stage.set_limit(patient.min(most.max(baseline.elapsed * 2)));

@@ -10,7 +10,7 @@ use crate::run::launch::{self, Namespaces};
 use crate::run::program::Program;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 /// How runs are kept apart.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -114,7 +114,8 @@ impl Isolation {
                 let path = working_directory.join(name);
                 directories.iter().any(|d| path.starts_with(d))
             }
-            Isolation::Copy => name.is_relative(),
+            // What lies beside the copy is the user's own file.
+            Isolation::Copy => name.is_relative() && !name.components().any(|part| part == Component::ParentDir),
             Isolation::Shared(_) => false,
         }
     }

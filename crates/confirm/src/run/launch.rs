@@ -368,7 +368,7 @@ impl Child0 {
             }
         }
         if self.fixed_addresses {
-            // Refused by some container profiles: the runtime then says that addresses are not fixed.
+            // Refused by some container profiles: the runtime then fixes the addresses itself.
             // SAFETY: a system call without pointers.
             unsafe { libc::personality(libc::ADDR_NO_RANDOMIZE as _) };
         }

@@ -2,9 +2,10 @@
 
 use super::{RunError, Stage};
 use crate::run::client::Peer;
-use crate::run::isolation::{self, Isolation};
+use crate::run::isolation::Isolation;
 use crate::run::launch::{self, Launch};
 use crate::run::scratch::RunDirectory;
+use crate::run::working_copy;
 use deadheat_wire::channel::{self, module_key};
 use deadheat_wire::plan::{PLAN_VARIABLE, Plan, RECORD_VARIABLE};
 use deadheat_wire::record::Module;
@@ -86,7 +87,7 @@ impl Stage {
     pub(super) fn files(&self, directory: &RunDirectory, plan: Option<&Plan>) -> io::Result<Option<File>> {
         std::fs::create_dir(directory.join("tmp"))?;
         if matches!(self.isolation, Isolation::Copy) {
-            isolation::copy(&self.program.directory, &directory.join("work"))?;
+            working_copy::make(&self.program.directory, &directory.join("work"))?;
         }
         let Some(plan) = plan else { return Ok(None) };
         let mut plan = Plan {
@@ -135,7 +136,7 @@ impl Stage {
     /// Working directory of a run.
     pub(super) fn directory(&self, run: &RunDirectory) -> PathBuf {
         match self.isolation {
-            Isolation::Copy => run.join("work"),
+            Isolation::Copy => working_copy::path(&self.program.directory, &run.join("work")),
             _ => self.program.directory.clone(),
         }
     }

@@ -141,9 +141,9 @@ A line for each thing that deadheat needs or can use:
   MISSING  deadheat cannot do its job, and says how to get it
 
 It looks at the processor, clang 22, deadheat's own parts (DEADHEAT_LIB names another
-place, DEADHEAT_CLANG another clang), room in /dev/shm, whether address
-randomisation can be switched off (else replays may depend on addresses), whether
-runs can be kept apart (overlays and namespaces), and gdb.
+place, DEADHEAT_CLANG another clang), room in /dev/shm, whether runs can be kept
+apart (overlays and namespaces), and gdb. It also builds a small program, proves its
+race and replays it.
 
 Exit status: 0 nothing is missing, 3 something is.";
 

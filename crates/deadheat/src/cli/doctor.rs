@@ -1,5 +1,7 @@
 //! `doctor`: what this machine has of what deadheat needs, and how to get the rest.
 
+mod self_test;
+
 use crate::driver::installation;
 use crate::driver::rust::command_line::TARGET;
 use crate::driver::rust::toolchain::{Sites, Toolchain};
@@ -30,9 +32,9 @@ pub fn doctor() -> ExitCode {
     tell("processor", Weight::Needed, processor());
     tell("clang 22", Weight::Needed, clang());
     tell("deadheat's parts", Weight::Needed, parts());
+    tell("a hunt in a small racy program", Weight::Needed, self_test::run());
     tell("rustc (for Rust programs)", Weight::Useful, rustc());
     tell("shared memory", Weight::Useful, shared_memory());
-    tell("fixed addresses", Weight::Useful, fixed_addresses());
     tell("isolation of runs", Weight::Useful, isolation());
     tell(
         "gdb (for replay --gdb)",
@@ -48,9 +50,28 @@ pub fn doctor() -> ExitCode {
 
 fn processor() -> Result<String, String> {
     match std::env::consts::ARCH {
+        "x86_64" if !has_fsgsbase() => {
+            Err("no FSGSBASE; it needs Linux 5.9 or later and a processor from 2012 or later".into())
+        }
         "x86_64" => Ok("x86-64".into()),
         other => Err(format!("{other}; deadheat works on x86-64 Linux only")),
     }
+}
+
+/// Whether programs may set the GS base, as detection does.
+fn has_fsgsbase() -> bool {
+    const AT_HWCAP2: u64 = 26;
+    const FSGSBASE: u64 = 2;
+    let vector = std::fs::read("/proc/self/auxv").unwrap_or_default();
+    let words: Vec<u64> = vector
+        .as_chunks()
+        .0
+        .iter()
+        .map(|word| u64::from_ne_bytes(*word))
+        .collect();
+    words
+        .chunks_exact(2)
+        .any(|pair| pair[0] == AT_HWCAP2 && pair[1] & FSGSBASE != 0)
 }
 
 fn version(program: &str, advice: &str) -> Result<String, String> {
@@ -64,7 +85,14 @@ fn version(program: &str, advice: &str) -> Result<String, String> {
 
 fn clang() -> Result<String, String> {
     let path = installation::clang().map_err(|e| e.to_string())?;
-    version(&path.to_string_lossy(), "apt-get install clang-22 lld-22")
+    let found = version(&path.to_string_lossy(), "apt-get install clang-22 lld-22")?;
+    match found.contains("clang version 22.") {
+        true => Ok(found),
+        false => Err(format!(
+            "{} is {found}; apt-get install clang-22 lld-22",
+            path.display()
+        )),
+    }
 }
 
 /// Whether there is a Rust compiler, and one that the plugin fits.
@@ -101,18 +129,6 @@ fn shared_memory() -> Result<String, String> {
         ))
     } else {
         Ok(format!("{free} MiB free"))
-    }
-}
-
-fn fixed_addresses() -> Result<String, String> {
-    let works = Command::new("setarch")
-        .args(["-R", "true"])
-        .status()
-        .is_ok_and(|s| s.success());
-    if works {
-        Ok("address randomisation can be switched off".into())
-    } else {
-        Err("personality() is refused: replays may depend on addresses".into())
     }
 }
 

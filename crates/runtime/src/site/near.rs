@@ -26,6 +26,10 @@ impl Pages {
     /// At least `size` bytes within reach of all of `low..high`.
     pub fn reserve(low: u64, high: u64, size: u64) -> Option<Pages> {
         let len = size.div_ceil(PAGE) * PAGE;
+        let is_near = |at: u64| high.saturating_sub(at) < REACH && (at + len).saturating_sub(low) < REACH;
+        if let Some(start) = crate::reload::map_stubs(len, is_near) {
+            return Some(Pages { start, len, used: 0 });
+        }
         let below = |n: u64| (low & !(PAGE - 1)).checked_sub(n * STEP + len);
         let above = |n: u64| (high.div_ceil(PAGE) * PAGE).checked_add(n * STEP);
         (1..REACH / STEP)
@@ -37,7 +41,7 @@ impl Pages {
                 }
             })
             .flatten()
-            .filter(|&at| at >= PAGE && high.saturating_sub(at) < REACH && (at + len).saturating_sub(low) < REACH)
+            .filter(|&at| at >= PAGE && is_near(at))
             .find_map(|at| Pages::map(at, len))
     }
 

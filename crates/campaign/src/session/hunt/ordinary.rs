@@ -43,9 +43,6 @@ pub(super) fn notices(baseline: &Baseline) -> Vec<Notice> {
     if !baseline.repeatable {
         told.push(BaselineNotice::NotRepeatable.into());
     }
-    if !baseline.fixed_addresses {
-        told.push(BaselineNotice::RandomAddresses.into());
-    }
     if !baseline.opaque_libraries.is_empty() {
         told.push(Limit::UninstrumentedLibraries(baseline.opaque_libraries.clone()).into());
     }

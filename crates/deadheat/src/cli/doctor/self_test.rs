@@ -1,0 +1,45 @@
+//! Builds a program with a data race, hunts in it and replays the finding, as a user would.
+
+use deadheat_campaign::report::exit;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+const RACY_PROGRAM: &str = "#include <pthread.h>
+#include <stdlib.h>
+static void *work(void *counter) { ++*(volatile int *)counter; return 0; }
+int main(void) {
+    pthread_t thread;
+    int *counter = calloc(1, sizeof *counter);
+    pthread_create(&thread, 0, work, counter);
+    work(counter);
+    return pthread_join(thread, 0);
+}
+";
+
+/// Says what worked, or which step did not.
+pub(super) fn run() -> Result<String, String> {
+    let directory = tempfile::tempdir().map_err(|error| format!("no temporary directory: {error}"))?;
+    let directory = directory.path();
+    std::fs::write(directory.join("race.c"), RACY_PROGRAM).map_err(|error| error.to_string())?;
+    step(directory, &["cc", "-g", "-O1", "-pthread", "race.c", "-o", "race"], 0)?;
+    step(directory, &["hunt", "--fail-fast", "--", "./race"], exit::FOUND)?;
+    step(directory, &["replay", "F1"], exit::NOTHING)?;
+    Ok("built, proven and replayed".into())
+}
+
+fn step(directory: &Path, arguments: &[&str], expected: u8) -> Result<(), String> {
+    let tool = std::env::current_exe().map_err(|error| error.to_string())?;
+    let mut command = Command::new(tool);
+    command.args(arguments).current_dir(directory).stdin(Stdio::null());
+    let output = command.output().map_err(|error| error.to_string())?;
+    if output.status.code() == Some(expected.into()) {
+        return Ok(());
+    }
+    let message = String::from_utf8_lossy(&output.stderr);
+    Err(format!(
+        "`deadheat {}` ended with {}, not {expected}: {}",
+        arguments[0],
+        output.status,
+        message.trim()
+    ))
+}
