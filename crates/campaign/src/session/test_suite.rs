@@ -15,6 +15,7 @@ use super::Session;
 use crate::budget::Budget;
 use crate::options::{Extent, Hunt, HuntError, Options};
 use crate::predict::earlier::Earlier;
+use crate::program::site_index::SiteIndex;
 use crate::progress::SuiteProgress;
 use crate::store::Store;
 use crate::suite::test_case::Test;
@@ -23,11 +24,12 @@ use deadheat_report::baseline::Baseline;
 use deadheat_report::finding::{self, ChosenInput};
 use deadheat_report::test_result::{Reason, TestResult, TestStatus};
 use deadheat_report::{Notice, Remaining, Stop, Suppressions, Trouble, cause};
+use deadheat_wire::record::Module;
 use examination::Examination;
 use queue::{Graph, Turn};
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A test may always have 1/N of what is left of the total budget. Most need far less than an equal share, and a few
@@ -83,7 +85,7 @@ struct Runner<'a> {
     /// Whether each test's real run succeeded in this pass; absent if it has had none.
     applied: Mutex<HashMap<usize, bool>>,
     /// The sites of each executable, so that they are read once.
-    sites: Mutex<HashMap<PathBuf, Arc<Earlier>>>,
+    sites: Mutex<HashMap<PathBuf, Arc<OnceLock<Arc<Earlier>>>>>,
     progress: SuiteProgress,
     observer: &'a Observer<'a>,
 }
@@ -322,22 +324,42 @@ impl Runner<'_> {
         if self.is_over() {
             return;
         }
-        let (begun, mut options) = (Instant::now(), self.options(pass, turn, settings));
+        let begun = Instant::now();
         if pass != Pass::Hunts {
-            examination.begin(test, &options, pass == Pass::Detection);
+            examination.begin(test, &self.options(pass, turn, settings), pass == Pass::Detection);
         }
-        options.budget = options.budget.map(|budget| budget.saturating_sub(begun.elapsed()));
-        examination.hunt(test, options);
+        let spent = begun.elapsed();
+        let Some(first) = &examination.first else { return };
+        let earlier = self.sites(test, &first.modules);
+        let rest = Settings {
+            budget: settings.budget.saturating_sub(spent),
+            ..settings.clone()
+        };
+        examination.hunt(
+            test,
+            Options {
+                earlier,
+                ..self.options(pass, turn, &rest)
+            },
+        );
         if let Some(hunt) = &mut examination.hunt {
-            let earlier = Earlier {
-                sites: std::mem::take(&mut hunt.handed_on.sites),
-                ..Earlier::default()
-            };
-            lock(&self.sites).insert(test.program.file.clone(), earlier.into());
+            // A test that loads further libraries has an index of its own, which is large.
+            hunt.handed_on.sites = Arc::default();
             if examination.result.status == TestStatus::Findings {
                 self.session.collector.known(&hunt.report.findings);
             }
         }
+    }
+
+    /// The sites of a test's executable. For a large one this takes seconds, so one worker reads them for all tests, and
+    /// no test's budget pays for it.
+    fn sites(&self, test: &Test, modules: &[Module]) -> Arc<Earlier> {
+        let cell = lock(&self.sites).entry(test.program.file.clone()).or_default().clone();
+        let read = || Earlier {
+            sites: SiteIndex::read(modules).into(),
+            ..Earlier::default()
+        };
+        cell.get_or_init(|| read().into()).clone()
     }
 
     /// The options of one test's hunt.
@@ -373,7 +395,6 @@ impl Runner<'_> {
             store: Some(self.suite.store.clone()),
             store_is_locked: true,
             replay_setup: fixtures::replay_setup(test, &setups),
-            earlier: lock(&self.sites).get(&test.program.file).cloned().unwrap_or_default(),
             ..self.session.options.clone()
         }
     }

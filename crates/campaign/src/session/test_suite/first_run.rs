@@ -10,6 +10,7 @@ use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::{Baseline, Oracle, Outcome, Records, Run, Stage, StageOptions};
 use deadheat_report::test_result::Reason;
 use deadheat_wire::plan::{Mode, Plan, Policy};
+use deadheat_wire::record::Module;
 use std::time::Duration;
 
 /// The limit of a run if neither the user nor the build system gives one, and there is no budget.
@@ -45,6 +46,8 @@ pub(super) struct FirstRun {
     pub passes_natively: bool,
     pub elapsed: Duration,
     pub runs: u64,
+    /// The instrumented files that it loaded.
+    pub modules: Vec<Module>,
     /// Empty unless they were asked for.
     pub pairs: Pairs,
 }
@@ -71,6 +74,7 @@ impl FirstRun {
             passes_natively: false,
             elapsed: run.elapsed,
             runs: 0,
+            modules: run.records.modules.clone(),
             pairs: Pairs::default(),
         };
         // Sleeps take no time under the scheduler, so a test may exceed its timeout only natively.
