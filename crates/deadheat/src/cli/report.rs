@@ -19,17 +19,16 @@ use std::process::ExitCode;
 
 /// `deadheat report`.
 pub fn report(arguments: Arguments) -> ExitCode {
-    if arguments.all {
-        return match Store::read(&arguments.store).and_then(|store| stored::report(&store, &arguments.store)) {
-            Ok(report) => output::several(
-                &[(report.program.file.clone(), report)],
-                &arguments.output,
-                &arguments.store,
-            ),
-            Err(error) => failed(&error),
-        };
-    }
-    match stored(&arguments) {
+    let all = || {
+        let report = stored::report(&Store::read(&arguments.store)?, &arguments.store)?;
+        Ok(vec![(report.program.file.clone(), report)])
+    };
+    let reports = match (!arguments.all).then(|| stored(&arguments)) {
+        // A suite without threaded tests leaves test results, and no hunt.
+        None | Some(Err(StoreError::Empty(_))) => all(),
+        Some(reports) => reports,
+    };
+    match reports {
         Ok(reports) => output::several(&reports, &arguments.output, &arguments.store),
         Err(error) => failed(&error),
     }
