@@ -227,7 +227,7 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
         ..options.clone()
     };
     if target.still_repeats(&program, &options) {
-        return Ok(Verification::unchanged(finding));
+        return Ok(Verification::unchanged(finding, target.runs));
     }
 
     let input = options.input(&program).map_err(HuntError::from)?;
@@ -293,7 +293,7 @@ fn round(
         Notice::StaticWarnings(_) | Notice::Fixed { .. } => false,
         _ => true,
     });
-    let result = Verification::of(&target.entries, &target.unrelated, hunt.report);
+    let result = Verification::of(&target.entries, &target.unrelated, target.runs, hunt.report);
     match hunt.trouble {
         _ if result.answer != Answer::NotReproduced => Ok(result),
         Some(trouble) => Err(VerifyError::Trouble(trouble)),

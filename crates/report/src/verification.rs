@@ -36,6 +36,8 @@ pub struct Verification {
     pub complete: bool,
     /// The finding as it was stored.
     pub before: Finding,
+    /// The runs that hunts made in the old build, with its input.
+    pub runs_before: u64,
     /// The finding that the answer is about, if the new build has one.
     pub now: Option<Finding>,
     /// The other real findings of the new build, one entry each.
@@ -58,11 +60,12 @@ pub fn needs_failure_search(finding: &Finding) -> bool {
 
 impl Verification {
     /// The result for a finding whose recorded run still repeats.
-    pub fn unchanged(finding: &Finding) -> Verification {
+    pub fn unchanged(finding: &Finding, runs_before: u64) -> Verification {
         Verification {
             answer: Answer::Unchanged,
             complete: true,
             before: finding.clone(),
+            runs_before,
             now: Some(finding.clone()),
             others: Vec::new(),
             hidden_by: None,
@@ -73,7 +76,7 @@ impl Verification {
 
     /// Compares a hunt in the new build with the old build's findings: `entries` are those of the bug, with the one that the
     /// user named first, and `unrelated` are the others.
-    pub fn of(entries: &[Finding], unrelated: &[Finding], report: Report) -> Verification {
+    pub fn of(entries: &[Finding], unrelated: &[Finding], runs_before: u64, report: Report) -> Verification {
         let before = &entries[0];
         let mut groups = report.groups();
         groups.retain(|group| group.main().verdict > Verdict::Suspected);
@@ -112,6 +115,7 @@ impl Verification {
             answer,
             complete: report.stats.complete && hiding.is_none() && !left_out,
             before: before.clone(),
+            runs_before,
             hidden_by: hiding
                 .filter(|_| answer != Answer::StillThere)
                 .map(|other| other.id.clone()),
@@ -145,13 +149,15 @@ impl Verification {
         for notice in &self.notices {
             let _ = writeln!(text, "note: {notice}");
         }
-        let (hits, tries) = self.before.share();
+        let frequency = match self.before.share() {
+            // It turned up in the search, so no run was directed at it.
+            (_, ..=1) if self.runs_before > 1 => format!("at least once in {}", count(self.runs_before, "run")),
+            (hits, tries) => format!("in {} of {}", hits.max(1), count(tries.max(1).into(), "run")),
+        };
         let missed = format!(
-            "not reproduced in {} ({} search); before, it showed in {} of {}",
+            "not reproduced in {} ({} search); before, it showed {frequency}",
             count(self.stats.runs, "run"),
             if self.complete { "complete" } else { "INCOMPLETE" },
-            hits.max(1),
-            count(tries.max(1).into(), "run")
         );
         let _ = match self.answer {
             Answer::Unchanged => writeln!(
