@@ -119,7 +119,7 @@ impl Tables<'_> {
     pub fn site(&self, index: u32) -> Option<Site> {
         let at = index as usize * SITE_SIZE;
         let desc = SiteDesc::decode(self.descs.bytes.get(at..at + SITE_SIZE)?)?;
-        let row = self.descs.address + at as u64;
+        let row = self.descs.address.checked_add((at + SITE_SIZE) as u64)? - SITE_SIZE as u64;
         let function = target(row + 8, desc.function).and_then(|a| self.meta.string(a));
         let location = target(row + 12, desc.location).and_then(|a| self.location(a, DEEPEST));
         Some(Site {
@@ -131,7 +131,7 @@ impl Tables<'_> {
 
     fn location(&self, address: u64, depth: usize) -> Option<Location> {
         let row = self.meta.at(address)?.get(..LOCATION_SIZE)?;
-        let reference = |at: usize| target(address + at as u64, word(row, at)? as i32);
+        let reference = |at: usize| target(address.checked_add(at as u64)?, word(row, at)? as i32);
         let string = |at: usize| reference(at).and_then(|a| self.meta.string(a)).unwrap_or_default();
         let inlined_at = match reference(16) {
             Some(next) if depth > 0 => self.location(next, depth - 1).map(Box::new),
@@ -151,8 +151,8 @@ impl Tables<'_> {
     pub fn units(&self) -> Vec<Unit> {
         let rows = self.units.bytes.chunks_exact(UNIT_SIZE).enumerate();
         rows.filter_map(|(n, row)| {
-            let address = self.units.address + (n * UNIT_SIZE) as u64;
-            let name = target(address + 4, word(row, 4)? as i32).and_then(|a| self.meta.string(a));
+            let field = self.units.address.checked_add((n * UNIT_SIZE + 4) as u64)?;
+            let name = target(field, word(row, 4)? as i32).and_then(|a| self.meta.string(a));
             Some(Unit {
                 version: word(row, 0)?,
                 name: name.unwrap_or_default(),
@@ -220,6 +220,21 @@ mod tests {
         );
         assert_eq!(location.function, "deposit");
         assert!(tables.site(1).is_none());
+    }
+
+    #[test]
+    fn sections_at_the_end_of_the_address_space_read_as_nothing() {
+        let (descs, _) = fabricate();
+        let at_end = |bytes| Section {
+            address: u64::MAX - 2,
+            bytes,
+        };
+        let tables = Tables {
+            descs: at_end(&descs),
+            meta: at_end(&descs),
+            units: at_end(&[1; UNIT_SIZE]),
+        };
+        assert!(tables.site(0).is_none() && tables.units().is_empty());
     }
 
     #[test]
