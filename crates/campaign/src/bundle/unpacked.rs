@@ -185,8 +185,8 @@ impl Unpacked {
             ..options.clone()
         };
         let mut stage = Stage::new(self.program(), options)?;
-        if stage.isolation == Isolation::Copy {
-            // A copy of the working directory would lose the files beside it, and this whole tree is a copy already.
+        if matches!(stage.isolation, Isolation::Copy(_)) {
+            // This whole tree is a copy already.
             stage.isolation = Isolation::Shared("the bundle is unpacked for each run".into());
         }
         Ok(stage)

@@ -8,6 +8,7 @@
 
 use crate::run::launch::{self, Namespaces};
 use crate::run::program::Program;
+pub use crate::run::working_copy::Copied;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Component, Path, PathBuf};
@@ -23,15 +24,10 @@ pub enum Isolation {
         namespaces: Namespaces,
     },
     /// Each run works in a copy of the working directory.
-    Copy,
+    Copy(Copied),
     /// Runs share the files; why.
     Shared(String),
 }
-
-/// A working directory is copied up to this size.
-const COPY_BYTES: u64 = 64 << 20;
-/// A working directory is copied up to this number of entries.
-const COPY_ENTRIES: usize = 5_000;
 
 impl Isolation {
     /// The best way that works here for this program. `probe` is a directory for mount points.
@@ -77,8 +73,8 @@ impl Isolation {
                     };
                 }
             }
-            if small(&program.directory) {
-                return Isolation::Copy;
+            if let Some(copied) = Copied::choose(&program.directory) {
+                return Isolation::Copy(copied);
             }
         }
         Isolation::Shared(last)
@@ -115,7 +111,7 @@ impl Isolation {
                 directories.iter().any(|d| path.starts_with(d))
             }
             // What lies beside the copy is the user's own file.
-            Isolation::Copy => name.is_relative() && !name.components().any(|part| part == Component::ParentDir),
+            Isolation::Copy(_) => name.is_relative() && !name.components().any(|part| part == Component::ParentDir),
             Isolation::Shared(_) => false,
         }
     }
@@ -127,7 +123,7 @@ impl Isolation {
             Isolation::Overlay { .. } => {
                 Some("network namespaces are refused here: programs that listen are run one at a time".into())
             }
-            Isolation::Copy => Some(
+            Isolation::Copy(_) => Some(
                 "namespaces are refused here (or the limit on open files, ulimit -n, is below 230): each run works in a copy of the working directory; files elsewhere are shared"
                     .into(),
             ),
@@ -190,49 +186,4 @@ fn mount_points() -> Vec<PathBuf> {
     let table = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
     let fields = table.lines().filter_map(|l| l.split(' ').nth(4));
     fields.map(|f| PathBuf::from(f.replace("\\040", " "))).collect()
-}
-
-fn small(directory: &Path) -> bool {
-    let (mut bytes, mut entries, mut pending) = (0, 0, vec![directory.to_path_buf()]);
-    while let Some(next) = pending.pop() {
-        let Ok(list) = std::fs::read_dir(next) else {
-            return false;
-        };
-        for entry in list.flatten() {
-            entries += 1;
-            let Ok(meta) = entry.metadata() else { continue };
-            bytes += meta.len();
-            if meta.is_dir() && entry.file_name() != ".deadheat" {
-                pending.push(entry.path());
-            }
-            if entries > COPY_ENTRIES || bytes > COPY_BYTES {
-                return false;
-            }
-        }
-    }
-    true
-}
-
-/// Copies a directory's contents; links stay links.
-pub(crate) fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
-    std::fs::create_dir_all(to)?;
-    for entry in std::fs::read_dir(from)?.flatten() {
-        let (kind, target) = (entry.file_type()?, to.join(entry.file_name()));
-        if kind.is_dir() {
-            if entry.file_name() != ".deadheat" {
-                copy(&entry.path(), &target)?;
-            }
-        } else if kind.is_symlink() {
-            std::os::unix::fs::symlink(std::fs::read_link(entry.path())?, target)?;
-        } else if kind.is_file() {
-            std::fs::copy(entry.path(), &target)?;
-            // Files that are older than the run are input, and programs look at their times.
-            std::fs::File::options()
-                .append(true)
-                .open(&target)
-                .and_then(|file| file.set_modified(entry.metadata()?.modified()?))
-                .unwrap_or_default();
-        }
-    }
-    Ok(())
 }

@@ -3,13 +3,97 @@
 //! The copy lies below copies of its ancestors, whose other entries are links to the originals. So a relative path
 //! such as `../data` leads where it does outside a run.
 
-use super::isolation;
-use std::io;
+use std::fs::{self, DirEntry, File};
+use std::io::{self, Read};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 /// Further ancestors get no links once there are this many: each is made and removed in every run.
 const MAX_LINKS: usize = 256;
+
+/// Limits of what is copied for each run.
+const MAX_BYTES: u64 = 64 << 20;
+const MAX_ENTRIES: usize = 5_000;
+/// The store, which no run needs.
+const STORE: &str = ".deadheat";
+/// Directories of version control and of build systems. Others are known by their `CACHEDIR.TAG`, as cargo's `target` is.
+const GENERATED_DIRECTORIES: [&str; 4] = [".git", "CMakeFiles", "_deps", "meson-private"];
+/// How executables, shared libraries, object files and archives begin.
+const BINARY_MAGIC: [&[u8; 4]; 2] = [b"\x7fELF", b"!<ar"];
+
+/// What is copied of a working directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Copied {
+    /// All of it.
+    Everything,
+    /// All but build output, which is linked: it is most of a build directory, and tests do not change it.
+    AllButBuildOutput,
+}
+
+impl Copied {
+    /// The most that fits the limits.
+    pub(crate) fn choose(directory: &Path) -> Option<Copied> {
+        let choices = [Copied::Everything, Copied::AllButBuildOutput];
+        choices.into_iter().find(|copied| copied.fits(directory))
+    }
+
+    fn fits(self, directory: &Path) -> bool {
+        let (mut bytes, mut entries, mut pending) = (0, 0, vec![directory.to_path_buf()]);
+        while let Some(next) = pending.pop() {
+            let Ok(list) = fs::read_dir(next) else {
+                return false;
+            };
+            for entry in list.flatten().filter(|entry| entry.file_name() != STORE) {
+                entries += 1;
+                if let Some(metadata) = entry.metadata().ok().filter(|_| !self.links(&entry)) {
+                    bytes += metadata.len();
+                    pending.extend(metadata.is_dir().then(|| entry.path()));
+                }
+                if entries > MAX_ENTRIES || bytes > MAX_BYTES {
+                    return false;
+                }
+            }
+        }
+        true
+    }
+
+    fn links(self, entry: &DirEntry) -> bool {
+        self == Copied::AllButBuildOutput && is_build_output(entry)
+    }
+
+    /// Copies a directory's contents; links stay links.
+    fn copy(self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::create_dir_all(to)?;
+        for entry in fs::read_dir(from)?.flatten().filter(|entry| entry.file_name() != STORE) {
+            let (kind, target) = (entry.file_type()?, to.join(entry.file_name()));
+            if self.links(&entry) {
+                symlink(entry.path(), target)?;
+            } else if kind.is_dir() {
+                self.copy(&entry.path(), &target)?;
+            } else if kind.is_symlink() {
+                symlink(fs::read_link(entry.path())?, target)?;
+            } else if kind.is_file() {
+                fs::copy(entry.path(), &target)?;
+                // Programs look at the times of their input files.
+                let file = File::open(&target);
+                file.and_then(|file| file.set_modified(entry.metadata()?.modified()?))
+                    .unwrap_or_default();
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_build_output(entry: &DirEntry) -> bool {
+    let Ok(kind) = entry.file_type() else { return false };
+    if kind.is_dir() {
+        let is_named = GENERATED_DIRECTORIES.iter().any(|name| entry.file_name() == *name);
+        return is_named || entry.path().join("CACHEDIR.TAG").exists();
+    }
+    let mut magic = [0; 4];
+    let mut read = || File::open(entry.path()).and_then(|mut file| file.read_exact(&mut magic));
+    kind.is_file() && read().is_ok() && BINARY_MAGIC.contains(&&magic)
+}
 
 /// Where the copy of `directory` lies below `root`.
 pub(crate) fn path(directory: &Path, root: &Path) -> PathBuf {
@@ -21,16 +105,16 @@ fn below(root: &Path, canonical: &Path) -> PathBuf {
 }
 
 /// Makes the copy.
-pub(crate) fn make(directory: &Path, root: &Path) -> io::Result<()> {
+pub(crate) fn make(directory: &Path, root: &Path, copied: Copied) -> io::Result<()> {
     let directory = &directory.canonicalize()?;
-    isolation::copy(directory, &below(root, directory))?;
+    copied.copy(directory, &below(root, directory))?;
     let mut links = 0;
     for (inner, ancestor) in directory.ancestors().zip(directory.ancestors().skip(1)) {
         if links >= MAX_LINKS {
             break;
         }
         // An ancestor that cannot be listed has no names that a copy could offer.
-        let entries = std::fs::read_dir(ancestor).into_iter().flatten().flatten();
+        let entries = fs::read_dir(ancestor).into_iter().flatten().flatten();
         for entry in entries.map(|entry| entry.path()).filter(|entry| entry != inner) {
             symlink(&entry, below(root, &entry))?;
             links += 1;
@@ -42,7 +126,6 @@ pub(crate) fn make(directory: &Path, root: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::fs;
 
     #[test]
     fn files_beside_the_directory_are_reached_and_those_in_it_are_private() {
@@ -52,12 +135,37 @@ mod tests {
         fs::write(directory.join("own"), "before").unwrap();
         fs::write(base.join("project/data"), "parent").unwrap();
         fs::write(base.join("more"), "grandparent").unwrap();
-        make(&directory, &root).unwrap();
+        make(&directory, &root, Copied::Everything).unwrap();
         let copy = path(&directory, &root);
         fs::write(copy.join("own"), "after").unwrap();
         let read = ["../data", "../../more", "../build/own"].map(|name| fs::read_to_string(copy.join(name)).unwrap());
         assert_eq!(read, ["parent", "grandparent", "after"]);
         assert_eq!(fs::read_to_string(directory.join("own")).unwrap(), "before");
+        fs::remove_dir_all(base).unwrap();
+    }
+
+    #[test]
+    fn build_output_is_linked_only_if_a_whole_copy_is_too_large() {
+        let base = std::env::temp_dir().join(format!("deadheat-large-copy-{}", std::process::id()));
+        let (directory, root) = (base.join("package"), base.join("run"));
+        fs::create_dir_all(directory.join("target")).unwrap();
+        for (name, text) in [("target/CACHEDIR.TAG", ""), ("program", "\x7fELF"), ("input", "text")] {
+            fs::write(directory.join(name), text).unwrap();
+        }
+        let grow = |name| {
+            File::create(directory.join(name))
+                .unwrap()
+                .set_len(2 * MAX_BYTES)
+                .unwrap()
+        };
+        assert_eq!(Copied::choose(&directory), Some(Copied::Everything));
+        grow("target/library");
+        assert_eq!(Copied::choose(&directory), Some(Copied::AllButBuildOutput));
+        make(&directory, &root, Copied::AllButBuildOutput).unwrap();
+        let is_link = ["target", "program", "input"].map(|name| path(&directory, &root).join(name).is_symlink());
+        assert_eq!(is_link, [true, true, false]);
+        grow("input");
+        assert_eq!(Copied::choose(&directory), None);
         fs::remove_dir_all(base).unwrap();
     }
 }

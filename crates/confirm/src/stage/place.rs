@@ -86,8 +86,8 @@ impl Stage {
     /// Writes the plan, makes the record file at its full sparse size, and the private directories.
     pub(super) fn files(&self, directory: &RunDirectory, plan: Option<&Plan>) -> io::Result<Option<File>> {
         std::fs::create_dir(directory.join("tmp"))?;
-        if matches!(self.isolation, Isolation::Copy) {
-            working_copy::make(&self.program.directory, &directory.join("work"))?;
+        if let Isolation::Copy(copied) = self.isolation {
+            working_copy::make(&self.program.directory, &directory.join("work"), copied)?;
         }
         let Some(plan) = plan else { return Ok(None) };
         let mut plan = Plan {
@@ -136,7 +136,7 @@ impl Stage {
     /// Working directory of a run.
     pub(super) fn directory(&self, run: &RunDirectory) -> PathBuf {
         match self.isolation {
-            Isolation::Copy => working_copy::path(&self.program.directory, &run.join("work")),
+            Isolation::Copy(_) => working_copy::path(&self.program.directory, &run.join("work")),
             _ => self.program.directory.clone(),
         }
     }

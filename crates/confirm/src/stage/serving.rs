@@ -21,7 +21,7 @@ impl Stage {
                 directories,
                 namespaces,
             } => !namespaces.network && !directories.iter().any(|d| self.scratch.root().starts_with(d)),
-            Isolation::Copy => false,
+            Isolation::Copy(_) => false,
             Isolation::Shared(_) => true,
         };
         let fixed = ordinary.started.as_ref().is_some_and(|s| s.fixed_addresses);
