@@ -39,6 +39,14 @@ impl Effort {
         Effort::Limited(1 << runs.ilog2())
     }
 
+    /// This effort, or that for runs that take `price` each if it is less.
+    pub fn at_price(self, price: Duration) -> Effort {
+        match self {
+            Effort::Limited(runs) => Effort::Limited(runs.min(Effort::at(price).runs())),
+            Effort::Full => Effort::Full,
+        }
+    }
+
     /// The runs of one optional step.
     pub fn runs(self) -> u32 {
         match self {
@@ -86,6 +94,11 @@ impl Effort {
         2 * self.runs()
     }
 
+    /// The runs that look for failures of several of these races together. The longer a run, the fewer races count.
+    pub fn runs_at_accesses(self, races: u32) -> u32 {
+        self.runs_per_object() * races.min(self.runs().div_ceil(2))
+    }
+
     /// Whether tries can run both orders of a race.
     pub fn affords_both_orders(self) -> bool {
         self.runs_per_object() >= RUNS_PER_ORDER_TRY
@@ -119,5 +132,7 @@ mod tests {
         assert_eq!([1, 8, 1000].map(|unproven| at(60_000).tries(20, unproven)), [20, 8, 3]);
         assert_eq!(at(60_000).tries(1, 1000), 1, "never more than the user asked for");
         assert_eq!([at(1), at(10), Effort::Full].map(|e| e.at_most(800)), [800, 32, 800]);
+        let repriced = [at(1), at(1000), Effort::Full].map(|e| e.at_price(Duration::from_millis(100)));
+        assert_eq!(repriced.map(|e| e.runs_at_accesses(12)), [16, 2, 6144]);
     }
 }

@@ -48,7 +48,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Least runs, unless a number is asked for.
 const RUNS: u32 = 40;
@@ -70,6 +70,8 @@ const BATCH: usize = 40;
 /// Chance that a further run shows an order of events that none showed, below which there are no further ones: one in
 /// so many.
 const UNSEEN: usize = 50;
+/// The time of a single run that is shorter than this is mostly noise.
+const RELIABLE_PRICE: Duration = Duration::from_millis(60);
 /// Different bad ends kept.
 const BAD_RUNS: usize = 4;
 
@@ -217,6 +219,8 @@ pub struct Allowed {
     pub undirected: u32,
     /// Runs of the edge search over racing accesses.
     pub at_accesses: u32,
+    /// Proven races.
+    pub races: u32,
     /// Limits the undirected runs and those at groups of objects further.
     pub effort: Effort,
 }
@@ -232,7 +236,19 @@ pub fn explore(
     jobs: usize,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Result<Explored, RunError> {
+    let started = Instant::now();
     let ordinary = ordinary(&judge, watched)?;
+    // All racing statements together can cost much more than any one pair.
+    let price = started.elapsed();
+    let effort = match price > RELIABLE_PRICE {
+        true => allowed.effort.at_price(price),
+        false => allowed.effort,
+    };
+    let allowed = Allowed {
+        at_accesses: allowed.at_accesses.min(effort.runs_at_accesses(allowed.races)),
+        effort,
+        ..allowed
+    };
     let mut explorer = Explorer::new(judge, watched, &ordinary, jobs, stop);
     explorer.known = known;
     // Such runs cost many times the others.

@@ -455,7 +455,8 @@ impl<'a> Work<'a> {
         let races = cases.iter().filter(|case| case.shown.is_some()).count() as u32;
         let allowed = Allowed {
             undirected: self.walks(exploration::runs(&self.baseline.run.records, budget)),
-            at_accesses: self.walks(effort.runs_per_object().saturating_mul(races)),
+            at_accesses: self.walks(u32::MAX),
+            races,
             effort,
         };
         match exploration::explore(
