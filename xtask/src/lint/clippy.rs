@@ -56,7 +56,7 @@ fn normalized(path: &str) -> String {
 }
 
 /// Not `--all-targets`: within the workspace, the runtime's dependencies get `std`, so it compiles only as a test.
-const TARGETS: [&str; 5] = ["--workspace", "--bins", "--tests", "--examples", "--benches"];
+const TARGETS: [&str; 4] = ["--workspace", "--tests", "--examples", "--benches"];
 const OUTPUT: [&str; 2] = ["--keep-going", "--message-format=json"];
 /// Without the cap, a deny-by-default lint in an exempt file would stop the build.
 const CAP: &str = "--cap-lints=warn";
@@ -78,11 +78,12 @@ pub fn cargo_with_clippy() -> Command {
 /// The command that only lints.
 pub fn check() -> Command {
     let mut cargo = cargo();
-    cargo.arg("clippy").args(TARGETS).args(OUTPUT).args(["--", CAP]);
+    cargo.args(["clippy", "--bins"]).args(TARGETS).args(OUTPUT);
+    cargo.args(["--", CAP]);
     cargo
 }
 
-/// The command that lints and builds.
+/// The command that lints and builds. Executables are linted as their unit tests.
 pub fn build() -> Command {
     let mut cargo = cargo_with_clippy();
     cargo.arg("build").args(TARGETS).args(OUTPUT);
