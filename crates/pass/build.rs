@@ -13,8 +13,9 @@ const SOURCES: [&str; 7] = [
 ];
 
 fn main() {
-    // Clippy links nothing.
-    if cfg!(clippy) {
+    println!("cargo:rerun-if-env-changed=DEADHEAT_CLIPPY_LINKS");
+    // Clippy links nothing, unless it is the compiler of the tests.
+    if cfg!(clippy) && std::env::var_os("DEADHEAT_CLIPPY_LINKS").is_none() {
         return;
     }
     println!("cargo:rerun-if-changed=cpp");

@@ -72,6 +72,8 @@ pub fn cargo_with_clippy() -> Command {
     let mut cargo = cargo();
     cargo.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
     cargo.env("CLIPPY_ARGS", CAP);
+    // Otherwise build scripts skip their C++ under clippy.
+    cargo.env("DEADHEAT_CLIPPY_LINKS", "1");
     cargo
 }
 
