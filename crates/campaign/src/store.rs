@@ -8,6 +8,7 @@ pub mod replay;
 pub mod token;
 
 mod explorations;
+mod libraries;
 mod measurements;
 mod migrations;
 mod suites;
@@ -322,7 +323,11 @@ impl Store {
 
     /// All inputs, the latest first.
     pub fn inputs(&self) -> Result<Vec<Input>, StoreError> {
-        self.bodies("SELECT body FROM inputs ORDER BY used DESC", params![])
+        let mut inputs = self.bodies("SELECT body FROM inputs ORDER BY used DESC", params![])?;
+        // An input is also kept with the results for earlier versions of its libraries.
+        let mut seen = std::collections::HashSet::new();
+        inputs.retain(|input| seen.insert((input.program, input.hash())));
+        Ok(inputs)
     }
 
     /// The inputs with a suspicion of this label, the latest first.

@@ -167,6 +167,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
     if !baseline.fixed_addresses {
         return Err(HuntError::RandomAddresses);
     }
+    store.note_libraries(&input, &baseline.run.records.modules)?;
     if options.limit.is_none() {
         let patient = (baseline.elapsed * PATIENCE).max(LEAST_LIMIT);
         stage.set_limit(patient.min(most.max(baseline.elapsed * 2)));

@@ -7,7 +7,7 @@
 //! A command that writes migrates the file, in one transaction. A command that only reads migrates a copy in memory, so
 //! the release that wrote the store can still open it.
 
-use super::tables;
+use super::{libraries, tables};
 use rusqlite::{Connection, OpenFlags, Result};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -18,7 +18,7 @@ pub(super) type Migration = fn(&Connection) -> Result<()>;
 pub(super) const OLDEST: i64 = 7;
 
 /// Step `n` converts version `OLDEST + n` to the next.
-pub(super) const MIGRATIONS: &[Migration] = &[];
+pub(super) const MIGRATIONS: &[Migration] = &[libraries::add_table];
 
 /// The current version.
 pub(super) const VERSION: i64 = latest(MIGRATIONS);

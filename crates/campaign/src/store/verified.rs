@@ -9,7 +9,7 @@ use rusqlite::params;
 use serde::{Deserialize, Serialize};
 use std::sync::{Mutex, PoisonError};
 
-/// A file beside the database, which keeps the database readable by the first release.
+/// A file beside the database.
 const FILE: &str = "verified.json";
 
 /// The hunts of a suite share one store.

@@ -96,18 +96,42 @@ fn an_atomicity_violation_is_fixed_only_by_one_critical_section() {
     expect_fixed(&place);
 }
 
+/// Builds the library with a counter of this type.
+fn library(place: &Place, kind: &str) -> std::path::PathBuf {
+    let source = format!("{kind} total; void bump(void) {{ total++; }}");
+    place.build_with("cc", "libbump.c", &source, &["-O1", "-shared", "-fPIC"])
+}
+
+/// Builds a program with a race in its library, and finds it.
+fn hunt_in_library(place: &Place) {
+    let main = "#include <pthread.h>\nvoid bump(void);\nstatic void *work(void *unused) { bump(); return 0; }\n\
+        int main(void) { pthread_t t; pthread_create(&t, 0, work, 0); bump(); pthread_join(t, 0); }";
+    let library = library(place, "int");
+    place.build_with("cc", "subject.c", main, &["-O1", library.to_str().unwrap()]);
+    hunt(place, "data race");
+}
+
+#[test]
+fn a_hunt_reports_nothing_of_an_earlier_build_of_a_library() {
+    let place = Place::new("rebuilt-library");
+    hunt_in_library(&place);
+    library(&place, "\n\nint");
+    let moved = expect(&place, 1, &format!("hunt {EFFORT} -- ./subject"));
+    assert!(
+        moved.contains("libbump.c:3") && !moved.contains("libbump.c:1"),
+        "{moved}"
+    );
+    library(&place, "_Atomic int");
+    expect(&place, 0, &format!("hunt {EFFORT} -- ./subject"));
+    expect(&place, 0, "report --all");
+    expect(&place, 0, &format!("verify {EFFORT} F1"));
+}
+
 #[test]
 fn a_fix_in_a_library_is_seen_with_an_unchanged_executable() {
     let place = Place::new("verify-library");
-    let library = |kind: &str| {
-        let source = format!("{kind} total; void bump(void) {{ total++; }}");
-        place.build_with("cc", "libbump.c", &source, &["-O1", "-shared", "-fPIC"])
-    };
-    let main = "#include <pthread.h>\nvoid bump(void);\nstatic void *work(void *unused) { bump(); return 0; }\n\
-        int main(void) { pthread_t t; pthread_create(&t, 0, work, 0); bump(); pthread_join(t, 0); }";
-    place.build_with("cc", "subject.c", main, &["-O1", library("int").to_str().unwrap()]);
-    hunt(&place, "data race");
-    library("_Atomic int");
+    hunt_in_library(&place);
+    library(&place, "_Atomic int");
     expect_fixed(&place);
     let next = expect(&place, 0, &format!("hunt {EFFORT} -- ./subject"));
     assert!(next.contains("F1 is fixed"), "{next}");
