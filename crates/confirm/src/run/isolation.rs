@@ -73,7 +73,7 @@ impl Isolation {
                     };
                 }
             }
-            if let Some(copied) = Copied::choose(&program.directory) {
+            if let Some(copied) = Copied::choose(&program.directory, &program.args) {
                 return Isolation::Copy(copied);
             }
         }

@@ -3,6 +3,7 @@
 //! The copy lies below copies of its ancestors, whose other entries are links to the originals. So a relative path
 //! such as `../data` leads where it does outside a run.
 
+use std::ffi::OsString;
 use std::fs::{self, DirEntry, File};
 use std::io::{self, Read};
 use std::os::unix::fs::symlink;
@@ -13,6 +14,8 @@ const MAX_LINKS: usize = 256;
 
 /// Limits of what is copied for each run.
 const MAX_BYTES: u64 = 64 << 20;
+/// Up to this size a whole copy takes no longer than a short run.
+const SMALL_BYTES: u64 = 4 << 20;
 const MAX_ENTRIES: usize = 5_000;
 /// The store, which no run needs.
 const STORE: &str = ".deadheat";
@@ -31,13 +34,24 @@ pub enum Copied {
 }
 
 impl Copied {
-    /// The most that fits the limits.
-    pub(crate) fn choose(directory: &Path) -> Option<Copied> {
-        let choices = [Copied::Everything, Copied::AllButBuildOutput];
-        choices.into_iter().find(|copied| copied.fits(directory))
+    /// What fits the limits. Build output that an argument names is input, and is copied if possible.
+    pub(crate) fn choose(directory: &Path, arguments: &[OsString]) -> Option<Copied> {
+        let is_linked = |path: &Path| path != directory && path.starts_with(directory) && is_build_output(path);
+        let named = |argument: &OsString| directory.join(argument).ancestors().any(is_linked);
+        let whole_up_to = if arguments.iter().any(named) {
+            MAX_BYTES
+        } else {
+            SMALL_BYTES
+        };
+        let choices = [
+            (Copied::Everything, whole_up_to),
+            (Copied::AllButBuildOutput, MAX_BYTES),
+        ];
+        let fitting = choices.into_iter().find(|(copied, most)| copied.fits(directory, *most));
+        fitting.map(|(copied, _)| copied)
     }
 
-    fn fits(self, directory: &Path) -> bool {
+    fn fits(self, directory: &Path, most: u64) -> bool {
         let (mut bytes, mut entries, mut pending) = (0, 0, vec![directory.to_path_buf()]);
         while let Some(next) = pending.pop() {
             let Ok(list) = fs::read_dir(next) else {
@@ -49,7 +63,7 @@ impl Copied {
                     bytes += metadata.len();
                     pending.extend(metadata.is_dir().then(|| entry.path()));
                 }
-                if entries > MAX_ENTRIES || bytes > MAX_BYTES {
+                if entries > MAX_ENTRIES || bytes > most {
                     return false;
                 }
             }
@@ -58,7 +72,7 @@ impl Copied {
     }
 
     fn links(self, entry: &DirEntry) -> bool {
-        self == Copied::AllButBuildOutput && is_build_output(entry)
+        self == Copied::AllButBuildOutput && is_build_output(&entry.path())
     }
 
     /// Copies a directory's contents; links stay links.
@@ -84,14 +98,15 @@ impl Copied {
     }
 }
 
-fn is_build_output(entry: &DirEntry) -> bool {
-    let Ok(kind) = entry.file_type() else { return false };
+fn is_build_output(path: &Path) -> bool {
+    let Ok(kind) = path.symlink_metadata() else {
+        return false;
+    };
     if kind.is_dir() {
-        let is_named = GENERATED_DIRECTORIES.iter().any(|name| entry.file_name() == *name);
-        return is_named || entry.path().join("CACHEDIR.TAG").exists();
+        return GENERATED_DIRECTORIES.iter().any(|name| path.ends_with(name)) || path.join("CACHEDIR.TAG").exists();
     }
     let mut magic = [0; 4];
-    let mut read = || File::open(entry.path()).and_then(|mut file| file.read_exact(&mut magic));
+    let mut read = || File::open(path).and_then(|mut file| file.read_exact(&mut magic));
     kind.is_file() && read().is_ok() && BINARY_MAGIC.contains(&&magic)
 }
 
@@ -152,20 +167,19 @@ mod tests {
         for (name, text) in [("target/CACHEDIR.TAG", ""), ("program", "\x7fELF"), ("input", "text")] {
             fs::write(directory.join(name), text).unwrap();
         }
-        let grow = |name| {
-            File::create(directory.join(name))
-                .unwrap()
-                .set_len(2 * MAX_BYTES)
-                .unwrap()
-        };
-        assert_eq!(Copied::choose(&directory), Some(Copied::Everything));
-        grow("target/library");
-        assert_eq!(Copied::choose(&directory), Some(Copied::AllButBuildOutput));
+        let grow = |name, size| File::create(directory.join(name)).unwrap().set_len(size).unwrap();
+        assert_eq!(Copied::choose(&directory, &[]), Some(Copied::Everything));
+        grow("target/library", 2 * SMALL_BYTES);
+        assert_eq!(
+            Copied::choose(&directory, &["program".into()]),
+            Some(Copied::Everything)
+        );
+        assert_eq!(Copied::choose(&directory, &[]), Some(Copied::AllButBuildOutput));
         make(&directory, &root, Copied::AllButBuildOutput).unwrap();
         let is_link = ["target", "program", "input"].map(|name| path(&directory, &root).join(name).is_symlink());
         assert_eq!(is_link, [true, true, false]);
-        grow("input");
-        assert_eq!(Copied::choose(&directory), None);
+        grow("input", 2 * MAX_BYTES);
+        assert_eq!(Copied::choose(&directory, &[]), None);
         fs::remove_dir_all(base).unwrap();
     }
 }
