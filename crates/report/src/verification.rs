@@ -162,7 +162,7 @@ impl Verification {
         let _ = match self.answer {
             Answer::Unchanged => writeln!(
                 text,
-                "{id}: still there: its recorded run repeats. Was the program rebuilt?"
+                "{id}: still there: its recorded run repeats. Was the program rebuilt? (Rust tests: cargo deadheat test --no-run)"
             ),
             Answer::StillThere => writeln!(text, "{id}: still there"),
             Answer::FailsAlways => writeln!(text, "{id}: still there: the program now fails in every baseline run"),

@@ -203,7 +203,8 @@ fn run(file: &Path, arguments: &Replay) -> Result<ExitCode, BundleError> {
     replayed?;
     anstream::eprintln!(
         "deadheat: error: this run was not the recorded execution. Use the same system libraries, and provide the files \
-         that the program opens by absolute paths of its own"
+         that the program opens by absolute paths of its own. A bug that corrupts memory may also end differently in a \
+         container, where the addresses are others"
     );
     Ok(ExitCode::from(exit::FAILED))
 }

@@ -30,7 +30,7 @@ Usage: cargo deadheat COMMAND [HUNT OPTIONS] [CARGO OPTIONS] [-- ARGUMENTS]
   report  what was found in this workspace: deadheat report
   replay  one finding again: deadheat replay
   bundle  one finding in a file, for another machine: deadheat bundle
-  verify  whether a finding is fixed, after a rebuild: deadheat verify
+  verify  whether a finding is fixed, after a rebuild (build, or test --no-run): deadheat verify
 
 Examples:
 
