@@ -56,7 +56,8 @@ fn normalized(path: &str) -> String {
 }
 
 /// Not `--all-targets`: within the workspace, the runtime's dependencies get `std`, so it compiles only as a test.
-const TARGETS: [&str; 4] = ["--workspace", "--tests", "--examples", "--benches"];
+/// Not `--benches`: that would link the plugin as an executable.
+const TARGETS: [&str; 4] = ["--workspace", "--tests", "--examples", "--bench=*"];
 const OUTPUT: [&str; 2] = ["--keep-going", "--message-format=json"];
 /// Without the cap, a deny-by-default lint in an exempt file would stop the build.
 const CAP: &str = "--cap-lints=warn";
