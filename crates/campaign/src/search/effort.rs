@@ -56,9 +56,12 @@ impl Effort {
     }
 
     /// The schedules of the search up to which it goes beyond what a verdict needs.
-    /// With `few_edges` it can visit a good part of all orders, and gets twice as many.
+    /// With `few_edges` it can visit a good part of all orders, and gets twice as many; and no fewer on a busy machine.
     pub fn search_runs(self, few_edges: bool) -> u32 {
-        (if few_edges { 4 } else { 2 } * self.runs()).min(2 * MAX_RUNS)
+        match few_edges {
+            true => (4 * self.runs()).clamp(MAX_RUNS, 2 * MAX_RUNS),
+            false => 2 * self.runs(),
+        }
     }
 
     /// `wanted` runs, or as many as a step may have. The shortest programs get all.
@@ -132,6 +135,7 @@ mod tests {
         assert_eq!([1, 8, 1000].map(|unproven| at(60_000).tries(20, unproven)), [20, 8, 3]);
         assert_eq!(at(60_000).tries(1, 1000), 1, "never more than the user asked for");
         assert_eq!([at(1), at(10), Effort::Full].map(|e| e.at_most(800)), [800, 32, 800]);
+        assert_eq!([1, 5, 10].map(|price| at(price).search_runs(true)), [512, 256, 256]);
         let repriced = [at(1), at(1000), Effort::Full].map(|e| e.at_price(Duration::from_millis(100)));
         assert_eq!(repriced.map(|e| e.runs_at_accesses(12)), [16, 2, 6144]);
     }
