@@ -42,7 +42,13 @@ fn ctest_properties_are_honoured() {
         "broken_setup|crashes|fails|threaded_crashes|threaded_fails|times_out|will_fail_passes|wrong_output"
     );
     let stored = project.json("report", &["--all", "--store=build/.deadheat"]);
-    assert_eq!(stored.json["tests"], report.json["tests"]);
+    // A duration may change in its last bit when it is read back.
+    let without_times = |report: &serde_json::Value| {
+        let mut tests = report["tests"].as_array().unwrap().clone();
+        tests.iter_mut().for_each(|test| test["seconds"] = 0.into());
+        tests
+    };
+    assert_eq!(without_times(&stored.json), without_times(&report.json));
     let id = report.test("with_variable")["findings"][0].as_str().unwrap();
     let (status, output) = project.0.run(&["replay", "--store=build/.deadheat", id]);
     assert_eq!(status, 0, "{output}");
