@@ -30,6 +30,7 @@ pub use outcome::{bad_end, ends, freed_use, misuse, shown};
 pub use program::{Chosen, Program, ProgramError};
 pub use records::Records;
 pub use run::output::Output;
+pub use run::per_file::PerFile;
 pub use run::{client, isolation, oracle, program, records};
 pub use stage::{End, Run, RunError, Stage, StageError, StageOptions, StopReason};
 pub use verdict::{candidate, deadlock, hang, judge, replay, together};

@@ -9,6 +9,7 @@ pub mod oracle;
 pub(crate) mod output;
 pub(crate) mod plans;
 pub(crate) mod processes;
+pub mod per_file;
 pub mod program;
 pub mod records;
 pub(crate) mod scratch;

@@ -216,8 +216,10 @@ fn frames(loader: &Loader, probe: u64) -> Vec<Frame> {
 
 /// The loaded addresses of a file; none if it is no ELF file.
 fn extent(path: &Path) -> Range<u64> {
-    let bytes = std::fs::read(path).unwrap_or_default();
-    let Ok(file) = object::File::parse(&*bytes) else {
+    let Ok(data) = std::fs::File::open(path).map(object::ReadCache::new) else {
+        return 0..0;
+    };
+    let Ok(file) = object::File::parse(&data) else {
         return 0..0;
     };
     let ends = file.segments().map(|s| s.address().saturating_add(s.size()));

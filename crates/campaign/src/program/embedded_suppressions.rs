@@ -2,6 +2,7 @@
 //!
 //! The function is not called. Its code is searched for the address of the constant string that it returns.
 
+use deadheat_confirm::PerFile;
 use deadheat_report::{Notice, Suppressions};
 use object::{Object, ObjectSection, ObjectSymbol, ReadCache, ReadRef, SectionKind};
 use std::collections::BTreeSet;
@@ -17,6 +18,11 @@ const MAX_FUNCTION_BYTES: u64 = 96;
 
 /// The suppressions of an executable, and a notice if it has some that cannot be used.
 pub fn read(program: &Path) -> (Suppressions, Option<Notice>) {
+    static READ: PerFile<(Suppressions, Option<Notice>)> = PerFile::new();
+    READ.get(program, || parse(program))
+}
+
+fn parse(program: &Path) -> (Suppressions, Option<Notice>) {
     let mut all = Suppressions::default();
     let Ok(cache) = std::fs::File::open(program).map(ReadCache::new) else {
         return (all, None);

@@ -2,7 +2,7 @@
 //! space (the runtime's `switching`): a system call that is hidden in other code would be made for another thread.
 
 use crate::program::site_index::SiteIndex;
-use crate::program::site_index::unordered_proves;
+use deadheat_confirm::PerFile;
 use deadheat_confirm::Records;
 use deadheat_confirm::Stage;
 
@@ -12,7 +12,12 @@ pub fn exchange_threads(stage: &mut Stage, ordinary: &Records) {
     let paths: Vec<String> = ordinary.modules.iter().map(|module| module.path.clone()).collect();
     let Some(program) = paths.first().cloned() else { return };
     let calls = ordinary.modules.iter().any(|module| module.calls);
-    if !calls && unordered_proves(&started.opaque_libraries, &SiteIndex::of_paths(&paths)) {
+    if !calls && started.opaque_libraries.is_empty() && !paths.iter().any(has_opaque_code) {
         stage.exchange_threads(program);
     }
+}
+
+fn has_opaque_code(path: &String) -> bool {
+    static OPAQUE: PerFile<bool> = PerFile::new();
+    OPAQUE.get(path.as_ref(), || SiteIndex::of_paths(std::slice::from_ref(path)).opaque_code())
 }

@@ -24,6 +24,8 @@ struct File {
     foreign: Vec<String>,
     /// Sites that are calls, by index, ascending; such a module has no tables.
     calls: Vec<(u32, Site)>,
+    /// Whether some translation unit has inline assembly that may synchronise.
+    opaque_assembly: bool,
 }
 
 /// Index over the sites of the modules of a run, in the order of [`SiteId::module`].
@@ -55,14 +57,17 @@ fn read(path: &Path) -> File {
             .map(|s| (s.address(), s.data().unwrap_or_default().to_vec()))
             .unwrap_or_default()
     };
-    File {
+    let mut file = File {
         descs: section(DESCS),
         meta: section(META),
         units: section(UNITS),
         variables: variables(&elf),
         foreign: foreign(&elf, path),
-        calls: Vec::new(),
-    }
+        ..File::default()
+    };
+    let units = file.tables().units();
+    file.opaque_assembly = units.iter().any(|u| u.flags & UNIT_OPAQUE_ASSEMBLY != 0);
+    file
 }
 
 /// A module whose sites are calls. Its file's tables, if it has any, are another module's.
@@ -295,7 +300,7 @@ impl SiteIndex {
     /// Whether code without sites in these files may synchronise unseen: inline assembly, or whole objects that
     /// were assembled or built with another compiler.
     pub fn opaque_code(&self) -> bool {
-        let assembly = self.units().iter().any(|u| u.flags & UNIT_OPAQUE_ASSEMBLY != 0);
+        let assembly = self.files.iter().any(|f| f.opaque_assembly);
         assembly || self.foreign().next().is_some() || self.has_calls()
     }
 

@@ -5,8 +5,8 @@
 //! process and whose files call nothing that opens a socket or starts a process unseen. (One that asks the kernel for a
 //! socket by hand shares the network with the other runs.)
 
+use crate::run::program::imports;
 use crate::run::records::Records;
-use object::{Object, ObjectSymbol};
 use std::path::Path;
 
 /// What a program calls that comes to have a socket, or to start another program, in the C library.
@@ -53,10 +53,5 @@ pub(crate) fn is_wanted(program: &Path, records: &Records) -> bool {
 
 /// Whether a file calls one of the [`DOORS`]; one that cannot be read may.
 fn calls_a_door(file: &Path) -> bool {
-    let Ok(bytes) = std::fs::read(file) else { return true };
-    let Ok(elf) = object::File::parse(&*bytes) else {
-        return true;
-    };
-    elf.dynamic_symbols()
-        .any(|symbol| symbol.is_undefined() && symbol.name().is_ok_and(|name| DOORS.contains(&name)))
+    imports(file).is_none_or(|names| names.iter().any(|name| DOORS.contains(&name.as_str())))
 }

@@ -1,10 +1,12 @@
 //! What is run: the file, its arguments, input and environment; and whether it was built with deadheat.
 
+use crate::run::per_file::PerFile;
 use deadheat_wire::object::{UNIT_SIZE, UNITS, VERSION};
-use object::{Object, ObjectSection, ObjectSymbol};
+use object::{Object, ObjectSection, ObjectSymbol, ReadCache};
 use std::ffi::{OsStr, OsString};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// A program with everything that a run of it depends on.
 #[derive(Clone, Debug)]
@@ -110,20 +112,25 @@ impl Program {
 
     /// Whether it calls `listen` itself, so that two runs on one network would clash.
     pub fn listens(&self) -> bool {
-        let Ok(bytes) = std::fs::read(&self.file) else {
-            return false;
-        };
-        let Ok(elf) = object::File::parse(&*bytes) else {
-            return false;
-        };
-        elf.dynamic_symbols()
-            .any(|s| s.is_undefined() && s.name() == Ok("listen"))
+        imports(&self.file).is_some_and(|names| names.iter().any(|name| name == "listen"))
     }
 
     /// Checks that the file can be run under a plan; `Ok` says whether it has symbols.
     pub fn check(&self) -> Result<Build, ProgramError> {
-        check(&self.file)
+        static CHECKED: PerFile<Build> = PerFile::new();
+        CHECKED.try_get(&self.file, || check(&self.file))
     }
+}
+
+/// The undefined dynamic symbols of a file, if it can be read.
+pub(crate) fn imports(file: &Path) -> Option<Arc<[String]>> {
+    static IMPORTS: PerFile<Option<Arc<[String]>>> = PerFile::new();
+    IMPORTS.get(file, || {
+        let data = ReadCache::new(std::fs::File::open(file).ok()?);
+        let elf = object::File::parse(&data).ok()?;
+        let undefined = elf.dynamic_symbols().filter(|symbol| symbol.is_undefined());
+        Some(undefined.filter_map(|s| Some(s.name().ok()?.to_owned())).collect())
+    })
 }
 
 fn locate(name: &OsStr, directory: &Path) -> Result<PathBuf, ProgramError> {
