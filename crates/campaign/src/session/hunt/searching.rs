@@ -20,7 +20,7 @@ use std::time::Instant;
 
 /// Quiet schedules after which the search ends if the budget is longer than usual.
 const QUIET_WITH_LONG_BUDGET: u32 = 100;
-/// Candidates that get a directed run after a batch, when the first proof ends the hunt.
+/// Candidates that get a directed run after a batch, when the first proof ends the hunt or nothing else can prove them.
 const DIRECTED_PER_BATCH: usize = 4;
 
 /// The search of a hunt with these options.
@@ -120,7 +120,9 @@ impl Work<'_> {
         allocation::prove_unordered(judge, &mut cases, &stop)?;
         self.report_proofs(&new, &cases, phase);
         let open = |(_, case): &(&Candidate, &mut Case)| case.shown.is_none() && case.settled.is_none();
-        let tried = if directed { DIRECTED_PER_BATCH } else { 0 };
+        // Beside opaque code, only a directed run can prove a race.
+        let needs_meeting = cases.iter().any(|case| !case.targets.unordered);
+        let tried = if directed || needs_meeting { DIRECTED_PER_BATCH } else { 0 };
         for (candidate, case) in new.iter().zip(&mut cases).filter(open).take(tried) {
             if !stop() {
                 judge.prove(case)?;

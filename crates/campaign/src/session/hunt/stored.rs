@@ -122,7 +122,8 @@ impl Work<'_> {
         let mut targets = candidate.targets.clone();
         targets.unordered = unordered_proves(&self.baseline.opaque_libraries, &phase.sites);
         let mut case = Case::new(targets);
-        if candidate.precise {
+        // That schedule shows the pair as unordered, which is no proof beside opaque code.
+        if candidate.precise && case.targets.unordered {
             case.seen = candidate.context.schedule.clone();
         }
         let known = self
