@@ -67,6 +67,9 @@ impl UnwindContextStorage<usize> for Storage {
 const SLOTS: usize = 1024;
 /// Rules kept; beyond that they are looked up anew.
 const MOST: usize = 1 << 18;
+/// A function whose table entry has more bytes than this gets all its rules at once. Finding one rule reads the entry
+/// from its start, which is quadratic for a function with thousands of calls, such as the one that registers all tests.
+const LONG_ENTRY: usize = 256;
 /// Searches for modules that found nothing are given up after so many.
 const MISSES: u32 = 64;
 
@@ -74,6 +77,8 @@ struct Unwinder {
     modules: Vec<Tables>,
     misses: u32,
     rules: HashMap<u64, Rule, FixedState>,
+    /// The rules of functions with a long entry, by their start: each with the address at which it ends.
+    long_functions: HashMap<u64, Vec<(u64, Rule)>, FixedState>,
     /// Rules used last.
     recent: Vec<(u64, Rule)>,
     context: Option<Box<UnwindContext<usize, Storage>>>,
@@ -83,6 +88,7 @@ static UNWINDER: Held<Unwinder> = Held::new(Unwinder {
     modules: Vec::new(),
     misses: 0,
     rules: HashMap::with_hasher(FixedState),
+    long_functions: HashMap::with_hasher(FixedState),
     recent: Vec::new(),
     context: None,
 });
@@ -92,6 +98,7 @@ pub fn modules_changed() {
     let unwinder = UNWINDER.get();
     unwinder.modules.clear();
     unwinder.rules.clear();
+    unwinder.long_functions.clear();
     unwinder.recent.clear();
     unwinder.misses = 0;
     stacks::rules_changed();
@@ -201,7 +208,24 @@ impl Unwinder {
             return Rule::Unknown;
         };
         let context = self.context.get_or_insert_with(|| Box::new(UnwindContext::new_in()));
-        search(&self.modules[module], context, code).unwrap_or(Rule::Unknown)
+        let Some((entry, frames, bases)) = entry(&self.modules[module], code) else {
+            return Rule::Unknown;
+        };
+        if entry.entry_len() <= LONG_ENTRY {
+            let row = entry.unwind_info_for_address(&frames, &bases, context, code);
+            return row.ok().and_then(rule_of).unwrap_or(Rule::Unknown);
+        }
+        let rules = self.long_functions.entry(entry.initial_address()).or_insert_with(|| {
+            let mut rules = Vec::new();
+            if let Ok(mut rows) = entry.rows(&frames, &bases, context) {
+                while let Ok(Some(row)) = rows.next_row() {
+                    rules.push((row.end_address(), rule_of(row).unwrap_or(Rule::Unknown)));
+                }
+            }
+            rules
+        });
+        let at = rules.partition_point(|(end, _)| *end <= code);
+        rules.get(at).map_or(Rule::Unknown, |(_, rule)| *rule)
     }
 
     /// The place of the tables for a code address.
@@ -251,10 +275,8 @@ fn entry(module: &Tables, code: u64) -> Option<(FrameDescriptionEntry<Bytes>, Eh
     Some((entry.ok()?, frames, bases))
 }
 
-/// What a module's table says of a code address.
-fn search(module: &Tables, context: &mut UnwindContext<usize, Storage>, code: u64) -> Option<Rule> {
-    let (entry, frames, bases) = entry(module, code)?;
-    let row = entry.unwind_info_for_address(&frames, &bases, context, code).ok()?;
+/// The rule in a row of a table.
+fn rule_of(row: &UnwindTableRow<usize, Storage>) -> Option<Rule> {
     let (by_frame, canonical) = match row.cfa() {
         CfaRule::RegisterAndOffset { register, offset } => (*register == RBP, (*register, *offset)),
         CfaRule::Expression(_) => return None,
