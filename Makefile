@@ -35,14 +35,15 @@ check:
 	$(QUICK_TESTS) --quiet
 	$(XTASK) cases --smoke
 
-# Lint, every test, and every case once.
+# Lint, every test, and a cross-section of the cases.
 test:
-	$(XTASK) deps
+	$(XTASK) deps --tests
 	$(XTASK) test
-	$(XTASK) cases
+	$(XTASK) cases --cross-section
 
 # The same, with every case at every optimisation level and with nine seeds.
 test-full: all
+	$(XTASK) deps --tests
 	$(XTASK) lint
 	$(CARGO) test --workspace
 	$(CARGO) test --workspace --test suites -- --ignored

@@ -63,6 +63,25 @@ const PACKAGES: &[Package] = &[
         shows: "/usr/bin/gdb",
         purpose: "`deadheat replay --gdb`",
     },
+];
+
+/// What only `make test` needs.
+const TEST_PACKAGES: &[Package] = &[
+    Package {
+        name: "libjemalloc2",
+        shows: "/usr/lib/x86_64-linux-gnu/libjemalloc.so.2",
+        purpose: "the tests with other allocators",
+    },
+    Package {
+        name: "libmimalloc2.0",
+        shows: "/usr/lib/x86_64-linux-gnu/libmimalloc.so.2",
+        purpose: "the tests with other allocators",
+    },
+    Package {
+        name: "libtcmalloc-minimal4",
+        shows: "/usr/lib/x86_64-linux-gnu/libtcmalloc_minimal.so.4",
+        purpose: "the tests with other allocators",
+    },
     Package {
         name: "cmake",
         shows: "/usr/bin/ctest",
@@ -97,17 +116,19 @@ const PACKAGES: &[Package] = &[
 
 /// Says what is missing and installs it where it may.
 pub fn run(arguments: &[String]) -> Outcome {
-    let only_check = match arguments {
-        [] => false,
-        [option] if option == "--check" => true,
-        _ => return Err("usage: cargo xtask deps [--check]".into()),
+    let (only_check, extra) = match arguments {
+        [] => (false, &[][..]),
+        [option] if option == "--check" => (true, &[][..]),
+        [option] if option == "--tests" => (false, TEST_PACKAGES),
+        _ => return Err("usage: cargo xtask deps [--check|--tests]".into()),
     };
     let missing: Vec<&Package> = PACKAGES
         .iter()
+        .chain(extra)
         .filter(|package| !Path::new(package.shows).exists())
         .collect();
     if missing.is_empty() {
-        eprintln!("deps: all {} packages are there", PACKAGES.len());
+        eprintln!("deps: all {} packages are there", PACKAGES.len() + extra.len());
         return Ok(());
     }
     for package in &missing {

@@ -28,7 +28,7 @@ type Command = (&'static str, &'static str, fn(&[String]) -> Outcome);
 const COMMANDS: &[Command] = &[
     (
         "deps",
-        "[--check]: says what this machine lacks and, as root on Debian, installs it",
+        "[--check|--tests]: says what this machine lacks and, as root on Debian, installs it",
         dependencies::run,
     ),
     (
@@ -61,7 +61,7 @@ const COMMANDS: &[Command] = &[
     ),
     (
         "cases",
-        "[--smoke|--full] [--filter S] [--level O1] [--seeds N] [-j N]: hunts the annotated programs",
+        "[--smoke|--cross-section|--full] [--filter S] [--level O1] [--seeds N] [-j N]: hunts the annotated programs",
         cases::run,
     ),
     (
