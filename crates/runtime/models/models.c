@@ -807,10 +807,13 @@ int dh_model_vsscanf(const char *text, const char *format, va_list list)
     }
 SCAN(scanf, (const char *format, ...), format, dh_model_vfscanf(stdin, format, list))
 SCAN(__isoc99_scanf, (const char *format, ...), format, dh_model_vfscanf(stdin, format, list))
+SCAN(__isoc23_scanf, (const char *format, ...), format, dh_model_vfscanf(stdin, format, list))
 SCAN(fscanf, (FILE * f, const char *format, ...), format, dh_model_vfscanf(f, format, list))
 SCAN(__isoc99_fscanf, (FILE * f, const char *format, ...), format, dh_model_vfscanf(f, format, list))
+SCAN(__isoc23_fscanf, (FILE * f, const char *format, ...), format, dh_model_vfscanf(f, format, list))
 SCAN(sscanf, (const char *text, const char *format, ...), format, dh_model_vsscanf(text, format, list))
 SCAN(__isoc99_sscanf, (const char *text, const char *format, ...), format, dh_model_vsscanf(text, format, list))
+SCAN(__isoc23_sscanf, (const char *text, const char *format, ...), format, dh_model_vsscanf(text, format, list))
 
 // ---- searching and sorting
 

@@ -151,7 +151,7 @@ unsafe fn names(base: Elf64_Addr, mut entry: *const [u64; 2], is_executable: boo
 
 /// How many symbols there are by a GNU hash table: behind its filter the buckets, each the first symbol of a chain, whose
 /// last has an odd hash.
-unsafe fn covered(table: u64) -> u32 {
+pub(crate) unsafe fn covered(table: u64) -> u32 {
     // SAFETY: the loader's table.
     unsafe {
         let header = &*(table as *const [u32; 4]);

@@ -166,6 +166,7 @@ fn take_control(plan: Plan) {
     started(None, opaque);
     libraries(&images);
     self_check(&images);
+    crate::intercept::new_delete::rebind();
     observe::start(plan);
     site::attach_all();
     if seen
@@ -367,7 +368,11 @@ const BENIGN: [(&str, &str); 12] = [
     ("linux-vdso.so", "LINUX_2."),
 ];
 
-/// The same for libraries that define no versions: known by their name in the system's directories.
+/// The first version of libstdc++ that is not benign, that of GCC 16: it makes the load of `atomic::wait` itself. Later
+/// versions define this one too.
+const SYNCHRONISING_VERSION: &str = "GLIBCXX_3.4.35";
+
+/// Benign libraries that define no versions: known by their name in the system's directories.
 const BENIGN_IN_SYSTEM: [&str; 3] = ["libc++abi.so", "libunwind.so", "libnss_"];
 const SYSTEM: [&str; 4] = ["/lib/", "/lib64/", "/usr/lib/", "/usr/lib64/"];
 
@@ -380,7 +385,7 @@ pub fn opaque(images: &[images::Image]) -> Vec<String> {
     let benign = |i: &images::Image| {
         let name = file(&i.name);
         let versioned = |b: &(&str, &str)| begins(name, b.0) && i.versions.iter().any(|v| begins(v, b.1));
-        BENIGN.iter().any(versioned)
+        BENIGN.iter().any(versioned) && !i.versions.contains(&SYNCHRONISING_VERSION)
             || BENIGN_IN_SYSTEM.iter().any(|b| begins(name, b)) && SYSTEM.iter().any(|s| begins(&i.name, s))
     };
     let built = |i: &images::Image| {

@@ -1,5 +1,7 @@
-//! Hunts as in a container without privileges: no `personality`, no namespaces, not root.
+//! Hunts in other environments: as in a container without privileges (no `personality`, no namespaces, not root), and with
+//! other allocators.
 
+mod allocators;
 #[path = "../programs/mod.rs"]
 mod programs;
 
@@ -128,6 +130,30 @@ int main(int count, char **words) {
     let log = fs::read_to_string(log).unwrap();
     let lines: Vec<&str> = log.lines().collect();
     assert!(lines.len() > 3 && lines.iter().all(|line| *line == lines[0]), "{log}");
+}
+
+#[test]
+fn a_hunt_that_cannot_patch_code_says_so_and_exits_3() {
+    let place = Place::new("no-writable-code");
+    place.build("races", THREE_RACES);
+    let source = "#include <sys/prctl.h>
+#include <unistd.h>
+int main(int count, char **words) { return prctl(65 /* PR_SET_MDWE */, 1, 0, 0, 0) ? 77 : execv(words[1], words + 1); }
+";
+    let mut command = Command::new(place.build("deny", source));
+    command
+        .arg(place.tool(&[]).get_program())
+        .args(["hunt", "--", "./races"]);
+    let output = command
+        .current_dir(place.join(""))
+        .stdin(Stdio::null())
+        .output()
+        .unwrap();
+    if output.status.code() == Some(77) {
+        return eprintln!("skipped: PR_SET_MDWE needs Linux 6.3");
+    }
+    assert_eq!(output.status.code(), Some(3), "{}", text(&output));
+    assert!(text(&output).contains("writable and executable"), "{}", text(&output));
 }
 
 #[test]

@@ -77,6 +77,13 @@ fn look_up() -> bool {
     false
 }
 
+/// Calls the real allocator. One that locks mutexes is not preempted, since the records of blocks may be half updated.
+macro_rules! allocator {
+    ($name:ident: fn($($t:ty),*) -> $r:ty; $($argument:expr),*) => {
+        token::without_preemption(|| real!($name: fn($($t),*) -> $r)($($argument),*))
+    };
+}
+
 macro_rules! told {
     ($block:expr, $size:expr) => {{
         let block = $block;
@@ -100,7 +107,7 @@ pub unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
         return early(size);
     }
     // SAFETY: the real function.
-    told!(unsafe { real!(malloc: fn(usize) -> *mut c_void)(size) }, size)
+    told!(unsafe { allocator!(malloc: fn(usize) -> *mut c_void; size) }, size)
 }
 
 /// Allocates zeroed memory.
@@ -111,7 +118,7 @@ pub unsafe extern "C" fn calloc(count: usize, size: usize) -> *mut c_void {
     }
     told!(
         // SAFETY: the real function.
-        unsafe { real!(calloc: fn(usize, usize) -> *mut c_void)(count, size) },
+        unsafe { allocator!(calloc: fn(usize, usize) -> *mut c_void; count, size) },
         count * size
     )
 }
@@ -146,7 +153,7 @@ pub unsafe extern "C" fn free(block: *mut c_void) {
 /// Hands a block to the C library.
 unsafe fn give_back(block: u64) {
     // SAFETY: a block of the program's that it has freed.
-    unsafe { real!(free: fn(*mut c_void) -> ())(block as *mut c_void) }
+    unsafe { allocator!(free: fn(*mut c_void) -> (); block as *mut c_void) }
 }
 
 /// A block of so many usable bytes is the program's no more.
@@ -177,7 +184,7 @@ pub unsafe extern "C" fn realloc(block: *mut c_void, size: usize) -> *mut c_void
             return fresh;
         }
         let Some(t) = token::me() else {
-            let moved = real!(realloc: fn(*mut c_void, usize) -> *mut c_void)(block, size);
+            let moved = allocator!(realloc: fn(*mut c_void, usize) -> *mut c_void; block, size);
             quarantine::allocated(moved as u64);
             return moved;
         };
@@ -198,7 +205,7 @@ unsafe fn resized_by_library(t: &mut Thread, block: *mut c_void, size: usize) ->
     unsafe {
         observe::before_move(t.id, t.frame, block as u64);
         quarantine::gone(block as u64);
-        let moved = real!(realloc: fn(*mut c_void, usize) -> *mut c_void)(block, size);
+        let moved = allocator!(realloc: fn(*mut c_void, usize) -> *mut c_void; block, size);
         if !moved.is_null() {
             quarantine::allocated(moved as u64);
             observe::allocated(t.id, t.frame, moved as u64, size as u64);
@@ -216,7 +223,7 @@ unsafe fn resized(t: &mut Thread, block: *mut c_void, size: usize) -> *mut c_voi
     let free = quarantine::is_kept(block as u64);
     if !free && quarantine::is_free(block as u64) {
         // SAFETY: as the program would by itself.
-        let call = || unsafe { real!(realloc: fn(*mut c_void, usize) -> *mut c_void)(block, size) };
+        let call = || unsafe { allocator!(realloc: fn(*mut c_void, usize) -> *mut c_void; block, size) };
         let moved = quarantine::doubting(FreedUseKind::Resize, t, block as u64, call);
         quarantine::allocated(moved as u64);
         return moved;
@@ -241,7 +248,7 @@ unsafe fn resized(t: &mut Thread, block: *mut c_void, size: usize) -> *mut c_voi
             }
             return core::ptr::null_mut();
         }
-        let fresh = real!(malloc: fn(usize) -> *mut c_void)(size);
+        let fresh = allocator!(malloc: fn(usize) -> *mut c_void; size);
         if fresh.is_null() {
             return fresh;
         }
@@ -273,7 +280,7 @@ pub unsafe extern "C" fn reallocarray(block: *mut c_void, count: usize, size: us
 pub unsafe extern "C" fn posix_memalign(result: *mut *mut c_void, alignment: usize, size: usize) -> c_int {
     // SAFETY: the caller's arguments.
     unsafe {
-        let status = real!(posix_memalign: fn(*mut *mut c_void, usize, usize) -> c_int)(result, alignment, size);
+        let status = allocator!(posix_memalign: fn(*mut *mut c_void, usize, usize) -> c_int; result, alignment, size);
         if status == 0 {
             told!(*result, size);
         }
@@ -286,7 +293,7 @@ pub unsafe extern "C" fn posix_memalign(result: *mut *mut c_void, alignment: usi
 pub unsafe extern "C" fn aligned_alloc(alignment: usize, size: usize) -> *mut c_void {
     told!(
         // SAFETY: the real function.
-        unsafe { real!(aligned_alloc: fn(usize, usize) -> *mut c_void)(alignment, size) },
+        unsafe { allocator!(aligned_alloc: fn(usize, usize) -> *mut c_void; alignment, size) },
         size
     )
 }
@@ -296,7 +303,7 @@ pub unsafe extern "C" fn aligned_alloc(alignment: usize, size: usize) -> *mut c_
 pub unsafe extern "C" fn memalign(alignment: usize, size: usize) -> *mut c_void {
     told!(
         // SAFETY: the real function.
-        unsafe { real!(memalign: fn(usize, usize) -> *mut c_void)(alignment, size) },
+        unsafe { allocator!(memalign: fn(usize, usize) -> *mut c_void; alignment, size) },
         size
     )
 }
@@ -305,12 +312,12 @@ pub unsafe extern "C" fn memalign(alignment: usize, size: usize) -> *mut c_void 
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn valloc(size: usize) -> *mut c_void {
     // SAFETY: the real function.
-    told!(unsafe { real!(valloc: fn(usize) -> *mut c_void)(size) }, size)
+    told!(unsafe { allocator!(valloc: fn(usize) -> *mut c_void; size) }, size)
 }
 
 /// Allocates whole pages.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn pvalloc(size: usize) -> *mut c_void {
     // SAFETY: the real function.
-    told!(unsafe { real!(pvalloc: fn(usize) -> *mut c_void)(size) }, size)
+    told!(unsafe { allocator!(pvalloc: fn(usize) -> *mut c_void; size) }, size)
 }

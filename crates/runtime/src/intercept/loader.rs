@@ -62,6 +62,7 @@ fn inside<R>(t: &mut Thread, call: impl FnOnce() -> R) -> R {
 fn rescan() {
     let images = images::loaded();
     start::self_check(&images);
+    super::new_delete::rebind();
     start::libraries(&images);
     site::attach_all();
     unwind::modules_changed();

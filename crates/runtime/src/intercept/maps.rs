@@ -7,10 +7,14 @@ use super::interpose;
 use crate::concolic::files;
 use crate::held::Held;
 use crate::sys::{c_result, sys};
-use crate::{descriptors, observe, outside, start, unordered};
+use crate::{descriptors, observe, outside, shadow, start, unordered};
 use alloc::vec::Vec;
 use core::ffi::c_void;
 use libc::c_int;
+
+/// Allocators such as mimalloc suggest unusual addresses for their arenas. An anonymous mapping of this size is put where
+/// it has shadow memory instead.
+const SMALLEST_ARENA: usize = 1 << 20;
 
 /// Files and segments that were mapped to be shared.
 static SHARED: Held<Vec<u64>> = Held::new(Vec::new());
@@ -40,9 +44,12 @@ unsafe fn map(hint: *mut c_void, len: usize, prot: c_int, flags: c_int, fd: c_in
         // SAFETY: the caller's arguments.
         c_result(unsafe { sys!(libc::SYS_mmap, hint, len, prot, flags, fd, offset) }) as *mut c_void
     };
+    let insists = flags & (libc::MAP_FIXED | libc::MAP_FIXED_NOREPLACE) != 0;
+    let is_arena = flags & libc::MAP_ANONYMOUS != 0 && len >= SMALLEST_ARENA;
+    let ignores_hint = is_arena && !insists && shadow::covered(hint as u64, 1).is_empty();
+    let hint = if ignores_hint { core::ptr::null_mut() } else { hint };
     let mut address = call(hint);
     if address != libc::MAP_FAILED && outside::clashes(address as u64, len as u64) {
-        let insists = flags & (libc::MAP_FIXED | libc::MAP_FIXED_NOREPLACE) != 0;
         // SAFETY: what was mapped just now.
         unsafe { sys!(libc::SYS_munmap, address, len) };
         address = if insists || hint.is_null() {

@@ -48,6 +48,7 @@ mod maps;
 mod masks;
 mod message_queues;
 mod mutex_entry;
+pub mod new_delete;
 mod openmp;
 mod poll;
 mod read_write;
@@ -125,6 +126,7 @@ const EXPORTS: &str = include_str!("../../exports.txt");
 const HARMLESS: &[&str] = &[
     "pthread_self",
     "pthread_equal",
+    "pthread_gettid_np",
     "pthread_key_create",
     "pthread_key_delete",
     "pthread_getspecific",

@@ -254,8 +254,8 @@ macro_rules! forwarders {
 }
 
 forwarders! {
-    reads: true, file: "0", "scanf" "__isoc99_scanf" "vscanf" "__isoc99_vscanf";
-    reads: true, file: "rdi", "fscanf" "__isoc99_fscanf" "vfscanf" "__isoc99_vfscanf";
+    reads: true, file: "0", "scanf" "__isoc99_scanf" "vscanf" "__isoc99_vscanf" "__isoc23_scanf" "__isoc23_vscanf";
+    reads: true, file: "rdi", "fscanf" "__isoc99_fscanf" "vfscanf" "__isoc99_vfscanf" "__isoc23_fscanf" "__isoc23_vfscanf";
     reads: false, file: "0", "printf" "vprintf" "__printf_chk" "__vprintf_chk" "puts" "putchar";
     reads: false, file: "rdi", "fprintf" "vfprintf" "__fprintf_chk" "__vfprintf_chk";
     reads: false, file: "rsi", "fputs" "fputc" "putc";

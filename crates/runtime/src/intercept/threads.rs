@@ -221,7 +221,10 @@ pub unsafe fn create(
             }
         }
         let create = real!(pthread_create: fn(*mut pthread_t, *mut pthread_attr_t, StartRoutine, *mut c_void) -> c_int);
-        let result = create(pthread, attributes, begin, (&raw mut *child).cast());
+        // It calls `calloc`, which may be the program's and synchronise. The child cannot be scheduled before it exists.
+        child.wait = Wait::Sleep;
+        let result = token::without_preemption(|| create(pthread, attributes, begin, (&raw mut *child).cast()));
+        child.wait = Wait::None;
         if child.detached {
             libc::pthread_attr_setdetachstate(attributes, libc::PTHREAD_CREATE_DETACHED);
         }

@@ -284,6 +284,12 @@ fn attach(module: &mut Module, mode: &Mode) {
 }
 
 fn report_failures(outcome: &patch::Outcome) {
+    if (outcome.skipped > 0 || !outcome.failed.is_empty()) && near::forbids_writable_code() {
+        crate::start::refuse(
+            "this system forbids memory that is both writable and executable, so no race can be detected; run deadheat \
+             without MemoryDenyWriteExecute (systemd) or PR_SET_MDWE, or allow execmem (SELinux)",
+        );
+    }
     for site in &outcome.failed {
         crate::report::write(&Record::Notice(Notice::NotPatched { site: site.id }));
     }

@@ -105,3 +105,17 @@ pub fn protect(start: u64, len: u64, protection: i32) -> bool {
     // SAFETY: changes no contents; callers name pages of a module's text or of their own.
     unsafe { sys!(libc::SYS_mprotect, first, bytes, protection) == 0 }
 }
+
+/// Whether a security policy refuses memory that is writable and executable.
+pub fn forbids_writable_code() -> bool {
+    let protection = libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC;
+    let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
+    // SAFETY: a new page, which is unmapped again.
+    unsafe {
+        let page = sys!(libc::SYS_mmap, 0usize, 4096usize, protection, flags, -1i32, 0usize);
+        if page >= 0 {
+            sys!(libc::SYS_munmap, page, 4096usize);
+        }
+        matches!(-page as i32, libc::EACCES | libc::EPERM) && page < 0
+    }
+}
