@@ -5,7 +5,7 @@ CARGO ?= cargo
 PREFIX ?= /usr/local
 XTASK = $(CARGO) xtask
 
-.PHONY: all demo check test test-full install bench clean
+.PHONY: all demo check test test-full install uninstall package bench clean
 
 all:
 	$(XTASK) deps
@@ -51,6 +51,12 @@ test-full: all
 
 install: all
 	$(XTASK) install $(PREFIX)
+
+uninstall:
+	$(XTASK) uninstall $(PREFIX)
+
+package: all
+	$(XTASK) package
 
 bench: all
 	$(XTASK) bench

@@ -1,7 +1,7 @@
-//! `cargo xtask install PREFIX`: copies the built installation to its place.
+//! `cargo xtask install PREFIX` copies the built installation to its place, and `uninstall` removes it.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::Outcome;
 use crate::layout::{self, part};
@@ -11,6 +11,63 @@ pub fn run(arguments: &[String]) -> Outcome {
     let [prefix] = arguments else {
         return Err("usage: cargo xtask install PREFIX".into());
     };
+    let place = destination(prefix)?;
+    copy_dist(&place)?;
+    eprintln!(
+        "installed below {}: add {}/bin to PATH",
+        place.display(),
+        place.display()
+    );
+    Ok(())
+}
+
+/// Removes what `install` put below the prefix.
+pub fn uninstall(arguments: &[String]) -> Outcome {
+    let [prefix] = arguments else {
+        return Err("usage: cargo xtask uninstall PREFIX".into());
+    };
+    let place = destination(prefix)?;
+    match remove(&place)? {
+        0 => Err(format!("deadheat is not installed below {}", place.display()).into()),
+        _ => {
+            eprintln!("removed from {}", place.display());
+            Ok(())
+        }
+    }
+}
+
+/// Returns how many of the installation's parts were there.
+fn remove(prefix: &Path) -> Result<usize, String> {
+    let mut removed = 0;
+    for name in [part::TOOL, part::HEADER, part::GCC_HEADER, part::LIB]
+        .iter()
+        .chain(&part::DRIVERS)
+    {
+        let path = prefix.join(name);
+        let result = if *name == part::LIB {
+            fs::remove_dir_all(&path)
+        } else {
+            fs::remove_file(&path)
+        };
+        match result {
+            Ok(()) => removed += 1,
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+            Err(error) => return Err(format!("{}: {error}", path.display())),
+        }
+    }
+    Ok(removed)
+}
+
+fn destination(prefix: &str) -> Result<PathBuf, Box<dyn std::error::Error>> {
+    let prefix = std::path::absolute(prefix)?;
+    Ok(match std::env::var_os("DESTDIR").filter(|stage| !stage.is_empty()) {
+        Some(stage) => Path::new(&stage).join(prefix.strip_prefix("/")?),
+        None => prefix,
+    })
+}
+
+/// Copies `./dist` into a directory, if it is complete.
+pub fn copy_dist(place: &Path) -> Outcome {
     let dist = layout::dist();
     for needed in [
         part::TOOL,
@@ -24,22 +81,11 @@ pub fn run(arguments: &[String]) -> Outcome {
             return Err(format!("{needed} is not built: run `cargo xtask build` first").into());
         }
     }
-    let prefix = std::path::absolute(prefix)?;
-    let place = match std::env::var_os("DESTDIR").filter(|stage| !stage.is_empty()) {
-        Some(stage) => Path::new(&stage).join(prefix.strip_prefix("/")?),
-        None => prefix,
-    };
-    copy(&dist, &place)?;
-    eprintln!(
-        "installed below {}: add {}/bin to PATH",
-        place.display(),
-        place.display()
-    );
-    Ok(())
+    copy(&dist, place)
 }
 
 /// Copies a directory; a file is replaced in one step, since it may be running.
-fn copy(from: &Path, to: &Path) -> Outcome {
+pub fn copy(from: &Path, to: &Path) -> Outcome {
     fs::create_dir_all(to).map_err(|error| format!("{}: {error}", to.display()))?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
@@ -62,4 +108,24 @@ fn copy(from: &Path, to: &Path) -> Outcome {
         fs::rename(&near, &target)?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn uninstalling_removes_our_files_and_no_others() {
+        let prefix = std::env::temp_dir().join(format!("dh-uninstall-{}", std::process::id()));
+        let others = ["bin/other", "include/other.h", "lib/libother.so"];
+        for name in [part::TOOL, part::HEADER, part::PASS].iter().chain(&others) {
+            let path = prefix.join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, "").unwrap();
+        }
+        std::os::unix::fs::symlink("deadheat", prefix.join(part::DRIVERS[0])).unwrap();
+        assert_eq!((remove(&prefix), remove(&prefix)), (Ok(4), Ok(0)));
+        assert!(others.iter().all(|name| prefix.join(name).exists()));
+        fs::remove_dir_all(prefix).unwrap();
+    }
 }

@@ -13,6 +13,7 @@ mod install;
 mod layers;
 mod layout;
 mod lint;
+mod package;
 mod process;
 mod real;
 mod test;
@@ -52,6 +53,12 @@ const COMMANDS: &[Command] = &[
         "PREFIX: copies ./dist below PREFIX (DESTDIR is honoured)",
         install::run,
     ),
+    ("uninstall", "PREFIX: removes that copy", install::uninstall),
+    (
+        "package",
+        "writes a .deb and a tarball of ./dist to target/package",
+        package::run,
+    ),
     (
         "bench",
         "[--runs N] [--kernels A,B]: measures the modes against native and ThreadSanitizer; \
@@ -85,7 +92,7 @@ fn main() -> ExitCode {
         eprintln!("usage: cargo xtask COMMAND\n");
         COMMANDS
             .iter()
-            .for_each(|(name, text, _)| eprintln!("  {name:8} {text}"));
+            .for_each(|(name, text, _)| eprintln!("  {name:9} {text}"));
         return ExitCode::from(2);
     };
     match run(&arguments[1..]) {
