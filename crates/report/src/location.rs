@@ -256,16 +256,16 @@ mod tests {
     #[test]
     fn libraries_and_dependencies_are_not_the_users_code() {
         for (directory, file, expected) in [
-            ("/home/a/shop", "src/shop.cpp", true),
+            ("/user/shop", "src/shop.cpp", true),
             ("", "/usr/src/app/src/shop.cpp", true),
             ("", "/usr/include/c++/12/mutex", false),
             ("", "/opt/gcc/include/c++/14/mutex", false),
             (
-                "/home/a/.cargo/registry/src/index/parking_lot-0.12.3",
+                "/user/.cargo/registry/src/index/parking_lot-0.12.3",
                 "src/raw_mutex.rs",
                 false,
             ),
-            ("/home/a/shop/build", "_deps/fmt-src/src/format.cc", false),
+            ("/user/shop/build", "_deps/fmt-src/src/format.cc", false),
         ] {
             assert_eq!(frame("f", directory, file).of_user(), expected, "{file}");
         }

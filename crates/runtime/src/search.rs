@@ -21,7 +21,7 @@ pub fn start(frames: u8) {
 /// The location of the operation that `t` has reached; none if it is no part of an edge.
 #[inline]
 pub fn location(t: &Thread, next: &Operation) -> Option<u64> {
-    // A thread that keeps the token cannot be paused, so the edge could never be tested.
+    // A thread that may not be preempted cannot be paused, so the edge could never be tested.
     if token::scheduler().threads.live.len() == 1 || t.keep > 0 || unlocks_word(t, next) {
         return None;
     }

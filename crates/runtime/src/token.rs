@@ -9,8 +9,10 @@
 mod account;
 mod crowd;
 mod pick;
+mod preemption;
 
 pub use account::forget as forget_passed;
+pub use preemption::without_preemption;
 
 use crate::clock;
 use crate::held::Held;
@@ -181,19 +183,6 @@ pub fn me() -> Option<&'static mut Thread> {
         journal::settle(t);
     }
     Some(t)
-}
-
-/// Runs `call` so that the calling thread keeps the token unless it has to wait.
-#[inline(always)]
-pub fn without_preemption<R>(call: impl FnOnce() -> R) -> R {
-    let Some(t) = me_unsettled() else { return call() };
-    let keep = &raw mut t.keep;
-    // SAFETY: a field of this thread's record, which no other thread changes.
-    unsafe { *keep += 1 };
-    let result = call();
-    // SAFETY: as above.
-    unsafe { *keep -= 1 };
-    result
 }
 
 /// Number of the thread that calls.

@@ -170,7 +170,7 @@ impl Source for Suite {
     }
 
     /// The selection covers memory accesses, so it cannot tell apart inputs whose bugs are in the order of their calls.
-    /// Once such a bug has shown and few inputs remain, each of them is hunted in full.
+    /// Once such a bug has shown and few inputs remain, each of them gets a full hunt.
     fn hunted(&mut self, findings: &[Finding]) {
         let is_of_calls = |finding: &Finding| finding.verdict == Verdict::Harmful && finding.accesses.is_empty();
         let left_out =

@@ -122,7 +122,11 @@ impl Work<'_> {
         let open = |(_, case): &(&Candidate, &mut Case)| case.shown.is_none() && case.settled.is_none();
         // Beside opaque code, only a directed run can prove a race.
         let needs_meeting = cases.iter().any(|case| !case.targets.unordered);
-        let tried = if directed || needs_meeting { DIRECTED_PER_BATCH } else { 0 };
+        let tried = if directed || needs_meeting {
+            DIRECTED_PER_BATCH
+        } else {
+            0
+        };
         for (candidate, case) in new.iter().zip(&mut cases).filter(open).take(tried) {
             if !stop() {
                 judge.prove(case)?;

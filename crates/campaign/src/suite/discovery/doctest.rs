@@ -17,7 +17,7 @@ pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
     if last_filter.is_some_and(|filter| !filter.is_empty() && !filter.replace("\\,", "").contains(['*', '?', ','])) {
         return Cases::One;
     }
-    // A range of test numbers would apply anew to each single case.
+    // A range of test numbers would apply again to each single case.
     if arguments
         .iter()
         .any(|word| value(word, &["first", "f", "last", "l"]).is_some())
