@@ -156,7 +156,10 @@ fn write_summary(out: &mut String, report: &Report, shown: &[&Finding], options:
     for notice in &report.notices {
         writeln!(out, "{} {notice}", paint(BOLD, "note:"))?;
     }
-    if let Some(line) = verdict::line(s) {
+    // A store keeps the verdict of each test, but not its coverage.
+    let lacks_coverage = s.schedules == 0 && report.tests.iter().any(|test| test.threaded);
+    let short = lacks_coverage.then(|| verdict::short(s.complete, &s.remaining));
+    if let Some(line) = short.or_else(|| verdict::line(s)) {
         writeln!(out, "{}", paint(BOLD, line))?;
     }
     Ok(())

@@ -36,7 +36,7 @@ impl Project {
 
     pub fn must(&self, program: impl AsRef<Path>, arguments: &[&str]) {
         let output = self.command(program, arguments).output();
-        let output = output.expect("the program is installed; see `cargo xtask deps`");
+        let output = output.expect("the program is installed; see `cargo xtask deps --tests`");
         assert!(output.status.success(), "{arguments:?}: {}", text(&output));
     }
 

@@ -23,6 +23,18 @@ fn assert_three_findings(report: &Report) {
     }
 }
 
+/// Hunts one test in the rebuilt executable, as `verify` does.
+fn assert_one_new_result_hides_no_other(shop: &Project, before: &Report) {
+    let command = before.test("Account.Deposit")["command"].as_array().unwrap();
+    let mut arguments = vec!["--store=build/.deadheat", "--"];
+    arguments.extend(command.iter().map(|word| word.as_str().unwrap()));
+    assert_eq!(shop.json("hunt", &arguments).status, 0);
+    let stored = shop.json("report", &["--all", "--store=build/.deadheat"]);
+    assert_eq!((stored.status, stored.causes()), (1, before.causes()));
+    assert_eq!(stored.tests().count(), before.tests().count());
+    assert!(stored.json["notices"].to_string().contains("has changed since"));
+}
+
 #[test]
 fn shop_has_three_findings_which_a_baseline_accepts_until_a_fourth_bug() {
     let shop = Project::copy("shop", "shop").cmake();
@@ -54,6 +66,7 @@ fn shop_has_three_findings_which_a_baseline_accepts_until_a_fourth_bug() {
         shop.edit(source, |text| format!("// A comment moves every line.\n{text}"));
     }
     shop.rebuild();
+    assert_one_new_result_hides_no_other(&shop, &first);
     let moved = shop.test(&["build", BUDGET, "--baseline=known.json"]);
     assert_eq!((moved.status, &*moved.with("findings")), (0, ""), "{:#}", moved.json);
 

@@ -57,9 +57,10 @@ pub(super) fn save(store: &Store, examinations: &[Examination]) -> Result<(), St
 }
 
 /// One report of all tests and programs in a store. Of each executable, one build counts: the one on disk if the store
-/// knows it, or else the latest.
+/// knows it, or else the latest. A test of a suite that was not hunted in that build keeps its earlier result.
 pub fn report(store: &Store, directory: &Path) -> Result<Report, StoreError> {
     let mut tests = store.tests()?;
+    let of_suites = tests.len();
     let known: HashSet<_> = tests.iter().map(|test| (test.program, test.input)).collect();
     let inputs = store.inputs()?.into_iter();
     tests.extend(
@@ -82,7 +83,23 @@ pub fn report(store: &Store, directory: &Path) -> Result<Report, StoreError> {
             on_disk.unwrap_or(test.program)
         });
     }
-    tests.retain(|test| builds[file_of(&test.result)] == test.program);
+    let is_current = |test: &StoredTest| builds[file_of(&test.result)] == test.program;
+    let mut others = tests.split_off(of_suites);
+    others.retain(is_current);
+    for test in tests.iter_mut().filter(|test| !is_current(test)) {
+        let outdated = Notice::Outdated(file_of(&test.result).into());
+        match others.iter().position(|new| new.result.command == test.result.command) {
+            Some(at) => {
+                let mut new = others.remove(at);
+                new.result.name.clone_from(&test.result.name);
+                new.result.group.clone_from(&test.result.group);
+                *test = new;
+            }
+            None if !notices.contains(&outdated) => notices.push(outdated),
+            None => {}
+        }
+    }
+    tests.append(&mut others);
     let (mut findings, mut stats, mut remaining) = (Vec::new(), Stats::default(), Vec::new());
     for test in &mut tests {
         findings.extend(findings_of(store, test)?);
