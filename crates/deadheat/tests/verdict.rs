@@ -157,3 +157,27 @@ fn the_search_is_the_same_with_any_number_of_jobs() {
     };
     assert_eq!(search("1"), search("3"));
 }
+
+/// Beside uninstrumented code, repeating the schedule in which a pair was unordered proves nothing.
+#[test]
+fn beside_uninstrumented_code_the_first_try_is_directed() {
+    let place = Place::new("first-try-directed");
+    place.write("other.c", "int other(void) { return 0; }\n");
+    let mut clang = std::process::Command::new("clang-22");
+    clang.args(["-c", "other.c"]).current_dir(place.join(""));
+    assert!(clang.status().unwrap().success());
+    let source = "#include <pthread.h>
+static volatile int shared;
+static void *work(void *unused) { shared = 1; return 0; }
+int main(void) {
+    pthread_t a, b;
+    pthread_create(&a, 0, work, 0);
+    pthread_create(&b, 0, work, 0);
+    pthread_join(a, 0);
+    return pthread_join(b, 0);
+}
+";
+    place.build_with("cc", "race.c", source, &["-O1", "other.o"]);
+    let (status, told) = place.run(&["hunt", "--runs", "1", "--", "./race"]);
+    assert!(status == 1 && told.contains("other.o"), "{told}");
+}
