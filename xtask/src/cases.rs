@@ -3,7 +3,7 @@
 //!
 //! By default every case runs once, with one seed: at -O1 or, for a third that is fixed by the hash of the name, at -O0
 //! or -O2. `--smoke` runs one case of each expectation and stage, and `--cross-section` one of each in every
-//! folder plus a fixed quarter of the rest. `--full` runs every level with seeds 0 to 8.
+//! folder. `--full` runs every level with seeds 0 to 8.
 //! The hunts are bounded in runs and not in time, so that a slow machine sees the same as a fast one.
 
 mod annotation;

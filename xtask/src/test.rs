@@ -59,7 +59,8 @@ pub fn run(arguments: &[String]) -> Outcome {
 /// The test programs in cargo's output. Integration tests take longest, so they come first.
 fn test_programs(json_lines: &str) -> Vec<Artifact> {
     let artifacts = json_lines.lines().filter_map(|line| serde_json::from_str(line).ok());
-    let tests = artifacts.filter(|artifact: &Artifact| artifact.profile.test);
+    // Benchmarks are built for lint only.
+    let tests = artifacts.filter(|artifact: &Artifact| artifact.profile.test && artifact.target.kind != ["bench"]);
     let order = |test: &Artifact| (test.target.kind != ["test"], test.target.src_path.clone());
     let ordered: BTreeMap<_, _> = tests.map(|test| (order(&test), test)).collect();
     ordered.into_values().collect()
@@ -124,6 +125,7 @@ mod tests {
             artifact("lib", None, false),
             artifact("lib", Some("/unit"), true),
             artifact("bin", Some("/tool"), false),
+            artifact("bench", Some("/bench"), true),
             artifact("test", Some("/integration"), true),
             json!({"reason": "build-finished"}).to_string(),
         ];

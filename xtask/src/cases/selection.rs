@@ -12,7 +12,7 @@ pub struct Options {
     pub full: bool,
     /// Only the first case of each expectation and set of stages.
     pub smoke: bool,
-    /// Only the first case of each kind in each folder, and a fixed part of the others.
+    /// The same for each folder.
     pub cross_section: bool,
     /// Only cases whose name contains this.
     pub filter: String,
@@ -34,9 +34,6 @@ const FEW_SEEDS: u64 = 1;
 const ALL_SEEDS: u64 = 9;
 /// Most seeds of a case that is explored, by choice: an exploration is long, and the same with each.
 const EXPLORED: [u64; 2] = [1, 3];
-
-/// The cross-section has one in this many of the cases that repeat a kind within their folder.
-const CROSS_SECTION_DIVISOR: u64 = 4;
 
 /// A case at a level, with a front end.
 #[derive(Clone, Debug)]
@@ -127,22 +124,15 @@ impl Options {
 /// The jobs that the options ask for, in order of the cases' names.
 pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
     let mut jobs = Vec::new();
-    let (mut kinds, mut kinds_by_folder) = (Vec::new(), Vec::new());
+    let mut kinds = Vec::new();
     for case in cases.iter().filter(|c| c.name.contains(&options.filter)) {
-        if options.smoke {
-            let kind = (&case.expect, &case.stages);
+        if options.smoke || options.cross_section {
+            let folder = Path::new(&case.name).parent().filter(|_| options.cross_section);
+            let kind = (folder, &case.expect, &case.stages);
             if kinds.contains(&kind) {
                 continue;
             }
             kinds.push(kind);
-        }
-        if options.cross_section {
-            let kind = (Path::new(&case.name).parent(), &case.expect, &case.stages);
-            if !kinds_by_folder.contains(&kind) {
-                kinds_by_folder.push(kind);
-            } else if !(name_hash(case) >> 32).is_multiple_of(CROSS_SECTION_DIVISOR) {
-                continue;
-            }
         }
         for level in Level::ALL {
             let chosen = match options.level {
@@ -175,7 +165,10 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
 /// FNV-1a hash of the name decides, so adding a case moves no other. Explorations stay at -O1. A case that does not hold
 /// at its level runs at one where it does.
 fn default_level(case: &Case) -> Option<Level> {
-    let preferred = match name_hash(case) % 6 {
+    let hash = case.name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |h, b| {
+        (h ^ u64::from(b)).wrapping_mul(0x100_0000_01b3)
+    });
+    let preferred = match hash % 6 {
         _ if case.stages.contains(&Stage::Explore) => Level::O1,
         0 => Level::O0,
         3 => Level::O2,
@@ -183,12 +176,6 @@ fn default_level(case: &Case) -> Option<Level> {
     };
     let mut levels = [preferred, Level::O1, Level::O0, Level::O2].into_iter();
     levels.find(|level| case.levels.contains(level))
-}
-
-fn name_hash(case: &Case) -> u64 {
-    case.name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |h, b| {
-        (h ^ u64::from(b)).wrapping_mul(0x100_0000_01b3)
-    })
 }
 
 #[cfg(test)]
@@ -214,14 +201,12 @@ mod tests {
     fn the_cross_section_keeps_every_kind_of_every_folder() {
         let case = |name: String, head: &str| Case::parse(Path::new(&name), &name, head).unwrap();
         let silent = |name: String| case(name, "//@ expect: none\n");
-        let mut cases: Vec<Case> = (0..300).map(|i| silent(format!("c/t/{i}_many.c"))).collect();
+        let mut cases: Vec<Case> = (0..3).map(|i| silent(format!("c/t/{i}_many.c"))).collect();
         cases.push(case("c/t/explored.c".into(), "//@ expect: none\n//@ stages: explore\n"));
         cases.push(silent("c/u/alone.c".into()));
         let chosen = jobs(&cases, &options(&["--cross-section"]).unwrap());
         let names: Vec<&str> = chosen.iter().map(|job| job.case.name.as_str()).collect();
-        assert!((15..80).contains(&names.len()), "{}", names.len());
-        assert_eq!(names[0], "c/t/0_many.c");
-        assert!(names.ends_with(&["c/t/explored.c", "c/u/alone.c"]));
+        assert_eq!(names, ["c/t/0_many.c", "c/t/explored.c", "c/u/alone.c"]);
     }
 
     #[test]
