@@ -7,7 +7,7 @@ use crate::program::symbolisers::SymboliserPool;
 use deadheat_model::{SiteId, SiteKind};
 use deadheat_wire::object::{DESCS, META, UNIT_OPAQUE_ASSEMBLY, UNITS};
 use deadheat_wire::record::Module;
-use deadheat_wire::sites::{Section, Site, Tables, Unit};
+use deadheat_wire::sites::{Section, Site, Tables};
 use object::{Object, ObjectSection, ObjectSymbol, SymbolKind};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
@@ -290,11 +290,6 @@ impl SiteIndex {
             let (start, end) = file.variables.get(after.checked_sub(1)?)?;
             (at < *end).then(|| start.wrapping_add(bias))
         })
-    }
-
-    /// The translation units.
-    pub fn units(&self) -> Vec<Unit> {
-        self.files.iter().flat_map(|f| f.tables().units()).collect()
     }
 
     /// Whether code without sites in these files may synchronise unseen: inline assembly, or whole objects that

@@ -57,7 +57,7 @@ pub(super) fn save(store: &Store, examinations: &[Examination]) -> Result<(), St
 }
 
 /// One report of all tests and programs in a store. Of each executable, one build counts: the one on disk if the store
-/// knows it, or else the latest. A test of a suite that was not hunted in that build keeps its earlier result.
+/// knows it, or else the latest. A suite's test without a result for that build keeps its earlier result.
 pub fn report(store: &Store, directory: &Path) -> Result<Report, StoreError> {
     let mut tests = store.tests()?;
     let of_suites = tests.len();
