@@ -12,6 +12,7 @@ all:
 	$(XTASK) build
 
 # A small bank whose books balance in nearly every ordinary run, and a run in which they do not.
+demo: export XTASK_QUIET = 1
 demo: all
 	@mkdir -p target
 	dist/bin/deadheat cc -g -O1 -pthread examples/bank.c -o target/bank

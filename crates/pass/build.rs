@@ -2,16 +2,6 @@
 
 use std::process::Command;
 
-const SOURCES: [&str; 7] = [
-    "cpp/registration.cc",
-    "cpp/function_clone.cc",
-    "cpp/debug_location.cc",
-    "cpp/own_memory.cc",
-    "cpp/loops.cc",
-    "cpp/instructions.cc",
-    "cpp/concolic.cc",
-];
-
 fn main() {
     println!("cargo:rerun-if-env-changed=DEADHEAT_CLIPPY_LINKS");
     // Clippy links nothing, unless it is the compiler of the tests.
@@ -31,12 +21,15 @@ fn main() {
     cc::Build::new()
         .cpp(true)
         .std("c++17")
-        .opt_level(2)
+        .opt_level(u32::from(std::env::var("PROFILE").is_ok_and(|profile| profile == "release")))
+        .debug(false)
         .flag("-fno-rtti")
         .flag("-fno-exceptions")
         .flag("-fvisibility=hidden")
         .flag("-isystem")
         .flag(&include)
-        .files(SOURCES)
+        .file("cpp/all.cc")
+        // The static library is for other versions of LLVM, so it must not contain this.
+        .link_lib_modifier("-bundle")
         .compile("deadheat_pass_shim");
 }

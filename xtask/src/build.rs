@@ -18,56 +18,63 @@ use crate::{Outcome, dependencies, process};
 pub fn run(arguments: &[String]) -> Outcome {
     let (dist, tool) = match arguments {
         [] => (layout::dist(), None),
+        [option, directory] if option == "--parts" => return parts(&std::path::absolute(directory)?, &[]),
         [option, directory] if option == "--dist" => (std::path::absolute(directory)?, None),
         // An installation around a tool that is already built, such as the debug build.
         [option, directory, tool, file] if option == "--dist" && tool == "--tool" => {
             (std::path::absolute(directory)?, Some(PathBuf::from(file)))
         }
-        _ => return Err("usage: cargo xtask build [--dist DIR [--tool FILE]]".into()),
+        _ => return Err("usage: cargo xtask build [--dist DIR [--tool FILE] | --parts DIR]".into()),
     };
-    // One by one: together, cargo would build the crates they share once, with the features of all, and the
-    // runtime has no room for the standard library.
-    cargo("build", &["-p", "deadheat-pass"])?;
+    parts(&dist, if tool.is_none() { &["-p", "deadheat"] } else { &[] })?;
+    let tool = tool.unwrap_or_else(|| layout::target().join("release/deadheat"));
+    place(&tool, &dist.join(part::TOOL))?;
+    eprintln!("built: {}", dist.display());
+    Ok(())
+}
+
+/// Installs everything but the tool. `more` names further packages to build.
+fn parts(dist: &Path, more: &[&str]) -> Outcome {
+    let packages = [&["-p", "deadheat-pass", "-p", "deadheat-lowering"], more].concat();
+    // The runtime is built apart: cargo would give the crates that it shares the features of all, and the runtime
+    // has no room for the standard library.
+    cargo("the tool and the compiler pass", "build", &packages)?;
     // Stacks are followed by frame pointers, from the runtime's own frames on.
-    cargo("rustc", &["-p", "deadheat-runtime", "--", "-Cforce-frame-pointers=yes"])?;
-    cargo("build", &["-p", "deadheat-lowering"])?;
-    if tool.is_none() {
-        cargo("build", &["-p", "deadheat"])?;
-    }
+    cargo("the runtime", "rustc", &["-p", "deadheat-runtime", "--", "-Cforce-frame-pointers=yes"])?;
     let release = layout::target().join("release");
     for directory in ["bin", part::LIB, part::COMPILERS] {
         fs::create_dir_all(dist.join(directory))?;
     }
     place(&release.join("libdeadheat_pass.so"), &dist.join(part::PASS))?;
     place(&release.join("deadheat-lowering"), &dist.join(part::LOWERING))?;
-    module(&dist)?;
-    models(&dist, part::MODELS, &[])?;
-    models(&dist, part::MODELS_WITH_TOUCHES, &["-mllvm", "-deadheat-touches"])?;
+    module(dist)?;
+    models(dist, part::MODELS, &[])?;
+    models(dist, part::MODELS_WITH_TOUCHES, &["-mllvm", "-deadheat-touches"])?;
     fs::create_dir_all(dist.join(part::INCLUDE))?;
     for header in [part::HEADER, part::GCC_HEADER] {
         place(&layout::root().join("crates/runtime").join(header), &dist.join(header))?;
     }
-    runtime(&release, &dist)?;
-    place(
-        &tool.unwrap_or_else(|| release.join("deadheat")),
-        &dist.join(part::TOOL),
-    )?;
-    links(&dist)?;
-    eprintln!("built: {}", dist.display());
-    Ok(())
+    runtime(&release, dist)?;
+    crate::llvm_sources::install(&release, dist)?;
+    links(dist)
 }
 
-fn cargo(job: &str, arguments: &[&str]) -> Result<(), String> {
+fn cargo(what: &str, job: &str, arguments: &[&str]) -> Result<(), String> {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
     command
         .current_dir(layout::root())
         .args([job, "--release"])
-        .args(arguments);
+        .args(arguments)
+        .env("DEADHEAT_SEPARATE_PARTS", "1");
+    if process::is_quiet() {
+        eprintln!("building {what}");
+        command.env("CARGO_TERM_QUIET", "true");
+    }
     process::run(command.env("LLVM_SYS_221_PREFIX", dependencies::LLVM))
 }
 
 /// Puts a file where it belongs in one step.
-fn place(from: &Path, to: &Path) -> Outcome {
+pub fn place(from: &Path, to: &Path) -> Outcome {
     let near = beside(to);
     fs::copy(from, &near).map_err(|error| format!("{}: {error}", from.display()))?;
     fs::rename(&near, to)?;

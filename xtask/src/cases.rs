@@ -3,11 +3,13 @@
 //!
 //! By default every case runs once, with one seed: at -O1 or, for a third that is fixed by the hash of the name, at -O0
 //! or -O2. `--smoke` runs one case of each expectation and stage, and `--cross-section` one of each in every
-//! folder. `--full` runs every level with seeds 0 to 8.
+//! folder, most of them as in a container. `--sample` runs those without the container, and `--restricted` any choice in it.
+//! `--full` runs every level with seeds 0 to 8.
 //! The hunts are bounded in runs and not in time, so that a slow machine sees the same as a fast one.
 
 mod annotation;
 mod comparison;
+mod container;
 mod execution;
 mod reported;
 mod selection;
@@ -19,6 +21,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use annotation::Case;
+use container::Container;
+pub use execution::PRELOAD;
 use execution::Verdict;
 use selection::{Job, Options};
 
@@ -64,12 +68,14 @@ pub fn run(arguments: &[String]) -> Outcome {
     if jobs.is_empty() {
         return Err("no case is chosen".into());
     }
-    let Summary { failed, longest } = run_all(&jobs, &tool, options.parallel);
+    let restricted = jobs.iter().filter(|job| job.restricted).count();
+    let container = (restricted > 0).then(|| Container::new(&tool)).transpose()?;
+    let Summary { failed, longest } = run_all(&jobs, &tool, container.as_ref(), options.parallel);
     println!("longest:");
     for (took, job) in &longest {
         println!("     {:.1}s {job}", took.as_secs_f64());
     }
-    println!("{} passed, {failed} failed", jobs.len() - failed);
+    println!("{} passed, {failed} failed; {restricted} ran as in a container", jobs.len() - failed);
     match failed {
         0 => Ok(()),
         n => Err(format!("{n} of {} did not hold", jobs.len()).into()),
@@ -77,13 +83,13 @@ pub fn run(arguments: &[String]) -> Outcome {
 }
 
 /// Runs the jobs, several at once, and prints what failed as it comes.
-fn run_all(jobs: &[Job<'_>], tool: &Path, parallel: usize) -> Summary {
+fn run_all(jobs: &[Job<'_>], tool: &Path, container: Option<&Container>, parallel: usize) -> Summary {
     let next = AtomicUsize::new(0);
     let summary = Mutex::new(Summary::default());
     let work = || {
         while let Some(job) = jobs.get(next.fetch_add(1, Ordering::Relaxed)) {
             let begun = Instant::now();
-            let verdicts = execution::run(job, tool);
+            let verdicts = execution::run(job, tool, container.filter(|_| job.restricted));
             let took = begun.elapsed();
             let bad: Vec<&Verdict> = verdicts.iter().filter(|v| !v.holds()).collect();
             // Its lock keeps the lines of a job together, too.
@@ -164,5 +170,8 @@ mod tests {
     fn the_repositorys_cases_parse() {
         let cases = read_all(&layout::root().join("cases")).unwrap();
         assert!(cases.len() >= 90);
+        let cross_section = Options::parse(&["--cross-section".into()]).unwrap();
+        let jobs = selection::jobs(&cases, &cross_section);
+        assert!(jobs.iter().filter(|job| job.restricted).count() >= 100);
     }
 }

@@ -83,6 +83,16 @@ const TEST_PACKAGES: &[Package] = &[
         purpose: "the tests with other allocators",
     },
     Package {
+        name: "python3-jsonschema",
+        shows: "/usr/lib/python3/dist-packages/jsonschema",
+        purpose: "the tests of the JSON and SARIF formats",
+    },
+    Package {
+        name: "python3-rfc3987",
+        shows: "/usr/lib/python3/dist-packages/rfc3987.py",
+        purpose: "the tests of the JSON and SARIF formats",
+    },
+    Package {
         name: "cmake",
         shows: "/usr/bin/ctest",
         purpose: "the tests of `deadheat test`",
@@ -150,7 +160,7 @@ pub fn run(arguments: &[String]) -> Outcome {
 
 fn install(names: &[&str]) -> Outcome {
     // A fresh container has no lists; old ones name packages that are gone.
-    process::run(Command::new("apt-get").args(["-q", "update"]))?;
+    process::run(Command::new("apt-get").args(["-qq", "update"]))?;
     let unknown: Vec<&str> = names.iter().copied().filter(|name| !is_offered(name)).collect();
     if !unknown.is_empty() {
         return Err(format!(
@@ -164,6 +174,10 @@ fn install(names: &[&str]) -> Outcome {
     install
         .args(["-q", "-y", "--no-install-recommends", "install"])
         .args(names);
+    if process::is_quiet() {
+        eprintln!("installing {} packages", names.len());
+        install.stdout(std::process::Stdio::null());
+    }
     process::run(install.env("DEBIAN_FRONTEND", "noninteractive"))?;
     Ok(())
 }

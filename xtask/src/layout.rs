@@ -46,6 +46,8 @@ pub mod part {
     pub const COMPILER_NAMES: [&str; 6] = ["cc", "gcc", "clang", "c++", "g++", "clang++"];
     /// The tool by a linker's name, for clang to call.
     pub const LINKER: &str = "lib/deadheat/linker/ld";
+    /// What the pass and the worker are linked from for other versions of LLVM.
+    pub const LLVM_SOURCES: &str = "lib/deadheat/llvm";
     /// The pass plugin.
     pub const PASS: &str = "lib/deadheat/libdeadheat_pass.so";
     /// The worker that lowers bitcode.

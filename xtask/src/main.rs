@@ -13,9 +13,12 @@ mod install;
 mod layers;
 mod layout;
 mod lint;
+mod llvm_sources;
+mod matrix;
 mod package;
 mod process;
 mod real;
+mod symbols;
 mod test;
 
 use std::process::ExitCode;
@@ -68,8 +71,18 @@ const COMMANDS: &[Command] = &[
     ),
     (
         "cases",
-        "[--smoke|--cross-section|--full] [--filter S] [--level O1] [--seeds N] [-j N]: hunts the annotated programs",
+        "[--smoke|--cross-section|--sample|--full] [--restricted] [--filter S] [--level O1] [--seeds N] [-j N]: hunts the annotated programs",
         cases::run,
+    ),
+    (
+        "matrix",
+        "[ROW...] [OPTIONS OF cases]: a sample of the cases with other releases of Debian, clangs and allocators",
+        matrix::run,
+    ),
+    (
+        "symbols",
+        "LIBRARY...: lists the functions of a glibc or libstdc++ that are not classified",
+        symbols::run,
     ),
     (
         "real",

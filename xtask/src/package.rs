@@ -69,7 +69,8 @@ Architecture: amd64
 Maintainer: The deadheat project
 Section: devel
 Priority: optional
-Depends: libc6 (>= {glibc}), clang-22, lld-22, llvm-22, libc6-dev
+Depends: libc6 (>= {glibc}), clang-22 | clang-23 | clang-21 | clang-19, libc6-dev
+Recommends: lld-22 | lld, g++
 Suggests: gdb
 Description: finds, proves and replays concurrency bugs
  deadheat finds data races, deadlocks and atomicity violations in C, C++ and

@@ -2,10 +2,17 @@
 
 use std::process::{Command, Stdio};
 
+/// Whether only steps and errors are printed, as in `make demo`.
+pub fn is_quiet() -> bool {
+    std::env::var_os("XTASK_QUIET").is_some()
+}
+
 /// Runs a command to its end; an error names the command and how it ended.
 pub fn run(command: &mut Command) -> Result<(), String> {
     let text = shown(command);
-    eprintln!("+ {text}");
+    if !is_quiet() {
+        eprintln!("+ {text}");
+    }
     match command.status() {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(format!("{text}: {status}")),

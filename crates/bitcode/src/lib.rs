@@ -19,7 +19,7 @@ pub mod workers;
 use deadheat_ir::Module;
 use deadheat_wire::lowering::Settings;
 use std::collections::HashMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 pub use cache::Cache;
 pub use pieces::{InputKind, Piece};
@@ -186,9 +186,4 @@ impl Reading {
             }
         }
     }
-}
-
-/// The worker beside other parts of an installation.
-pub fn worker_in(parts: &Path) -> PathBuf {
-    parts.join("deadheat-lowering")
 }

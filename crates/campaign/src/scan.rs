@@ -12,7 +12,7 @@ use deadheat_ir::{Instruction, LinkReport, Module, Operation, Program};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-pub use deadheat_bitcode::{Options as ReadOptions, worker_in};
+pub use deadheat_bitcode::Options as ReadOptions;
 pub use deadheat_relay::{Models, Options, Remembered};
 pub use deadheat_wire::lowering::Settings as ReadSettings;
 

@@ -85,7 +85,11 @@ extern "C" int dh_address_parts(LLVMValueRef gep, LLVMValueRef *variables, int64
   auto *I = dyn_cast<Instruction>(unwrap(gep));
   if (!G || !I)
     return -1;
+#if LLVM_VERSION_MAJOR >= 21
   SmallMapVector<Value *, APInt, 4> Variables;
+#else
+  MapVector<Value *, APInt> Variables;
+#endif
   APInt Constant(64, 0);
   if (!G->collectOffset(I->getModule()->getDataLayout(), 64, Variables, Constant))
     return -1;

@@ -66,6 +66,7 @@ extern "C" void *dh_clone(LLVMValueRef function, LLVMValueRef *clone) {
   Body->setLinkage(GlobalValue::InternalLinkage);
   for (GlobalVariable *G : Tables)
     cast<GlobalVariable>((*Map)[G])->setInitializer(MapValue(G->getInitializer(), *Map));
+  dropDebugValues(*Body); // debuggers see the plain body only
   *clone = wrap(Body);
   return Map;
 }

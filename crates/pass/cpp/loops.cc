@@ -26,13 +26,21 @@
 
 using namespace llvm;
 
+static SCEVExpander newExpander(ScalarEvolution &SE) {
+#if LLVM_VERSION_MAJOR >= 22
+  return SCEVExpander(SE, "dh");
+#else
+  return SCEVExpander(SE, SE.getDataLayout(), "dh");
+#endif
+}
+
 namespace {
 constexpr uint64_t FewestTrips = 32; // below, a call for the range costs more than the inlined checks
 constexpr uint64_t Unknown = 1 << 20;
 constexpr int64_t FarthestMerge = 4096;
 
 TargetLibraryInfoImpl &libraryInfo(const Function &F) {
-  static TargetLibraryInfoImpl Info(F.getParent()->getTargetTriple());
+  static TargetLibraryInfoImpl Info{Triple(F.getParent()->getTargetTriple())};
   return Info;
 }
 
@@ -55,7 +63,7 @@ struct Moving {
 class Hoister {
 public:
   Hoister(Function &F, Loops &A, ArrayRef<DhAccess> Accesses, DhHoistedFn Hoisted, void *Context)
-      : A(A), SE(A.SE), Expander(A.SE, "dh"), Accesses(Accesses), Hoisted(Hoisted), Context(Context),
+      : A(A), SE(A.SE), Expander(newExpander(A.SE)), Accesses(Accesses), Hoisted(Hoisted), Context(Context),
         I64(Type::getInt64Ty(F.getContext())), Placed(Accesses.size()) {}
 
   void run() {

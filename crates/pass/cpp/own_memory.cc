@@ -16,12 +16,20 @@
 using namespace llvm;
 
 namespace {
+bool mayBeCaptured(const Value *Pointer) {
+#if LLVM_VERSION_MAJOR >= 21
+  return PointerMayBeCaptured(Pointer, /*ReturnCaptures=*/true);
+#else
+  return PointerMayBeCaptured(Pointer, /*ReturnCaptures=*/true, /*StoreCaptures=*/true);
+#endif
+}
+
 bool threadLocalStaysHome(const GlobalVariable &G) {
   if (!G.hasLocalLinkage())
     return false;
   for (const User *U : G.users()) {
     auto *I = dyn_cast<IntrinsicInst>(U);
-    if (!I || I->getIntrinsicID() != Intrinsic::threadlocal_address || PointerMayBeCaptured(I, true))
+    if (!I || I->getIntrinsicID() != Intrinsic::threadlocal_address || mayBeCaptured(I))
       return false;
   }
   return true;
@@ -36,9 +44,9 @@ bool isOwnObject(const Value *O) {
            (N.starts_with("dh_") && N != "dh_descriptors");
   }
   if (isa<AllocaInst>(O) || isNoAliasCall(O))
-    return !PointerMayBeCaptured(O, true);
+    return !mayBeCaptured(O);
   if (auto *A = dyn_cast<Argument>(O))
-    return A->hasByValAttr() && !PointerMayBeCaptured(A, true);
+    return A->hasByValAttr() && !mayBeCaptured(A);
   return isa<ConstantPointerNull>(O) || isa<UndefValue>(O);
 }
 } // namespace

@@ -6,6 +6,11 @@
 #include "llvm/IR/PassInstrumentation.h"
 #include "llvm/IR/PassManager.h"
 #include "llvm/Passes/PassBuilder.h"
+#if LLVM_VERSION_MAJOR >= 22
+#include "llvm/Plugins/PassPlugin.h"
+#else
+#include "llvm/Passes/PassPlugin.h"
+#endif
 #include "llvm/Support/CommandLine.h"
 #include "llvm/Support/Compression.h"
 #include <cstring>
@@ -17,6 +22,8 @@ using namespace llvm;
 // where it is given, since options are read before pass plugins are.
 static cl::opt<bool> BitcodeOnly("deadheat-bitcode-only", cl::Hidden,
                                  cl::desc("keep the front end's bitcode and change nothing else"));
+static cl::opt<bool> NoDebugValues("deadheat-no-debug-values", cl::Hidden,
+                                   cl::desc("no debug information for variables in registers"));
 
 namespace {
 constexpr StringRef FrontEndLoad = "deadheat.load", MaskedLoad = "deadheat.masked";
@@ -76,12 +83,15 @@ struct KeepBitcode : PassInfoMixin<KeepBitcode> {
       dh_keep_bitcode(wrap(&M));
     if (BitcodeOnly)
       return PreservedAnalyses::all();
+    for_each(M, reportRustBlocks);
     // A load that the optimiser hoists above its condition is a race that the program does not have. This
     // attribute is how LLVM is told not to invent memory accesses; it is taken off again below.
     for (Function &F : M)
       if (!F.isDeclaration())
         F.addFnAttr(Attribute::SanitizeThread);
     markLoads(M);
+    if (NoDebugValues)
+      for_each(M, dropDebugValues);
     return PreservedAnalyses::none();
   }
   static bool isRequired() { return true; }
@@ -94,6 +104,8 @@ struct Instrument : PassInfoMixin<Instrument> {
     }
     for (Function &F : M)
       F.removeFnAttr(Attribute::SanitizeThread);
+    if (NoDebugValues)
+      for_each(M, dropDebugValues);
     dh_instrument(wrap(&M));
     unmarkLoads(M);
     return PreservedAnalyses::none();
@@ -105,8 +117,7 @@ struct Instrument : PassInfoMixin<Instrument> {
 // Whether a load was a masked one.
 extern "C" int dh_was_masked(LLVMValueRef load) { return unwrap<Instruction>(load)->getMetadata(MaskedLoad) != nullptr; }
 
-extern "C" void dh_register(void *pass_builder) {
-  PassBuilder &PB = *static_cast<PassBuilder *>(pass_builder);
+static void registerPasses(PassBuilder &PB) {
   static std::once_flag Once; // backends of one link register side by side
   std::call_once(Once, forbidReads);
   if (auto *Callbacks = PB.getPassInstrumentationCallbacks()) {
@@ -115,7 +126,12 @@ extern "C" void dh_register(void *pass_builder) {
   }
   PB.registerPipelineStartEPCallback([](ModulePassManager &MPM, OptimizationLevel) { MPM.addPass(KeepBitcode()); });
   PB.registerOptimizerLastEPCallback(
-      [](ModulePassManager &MPM, OptimizationLevel, ThinOrFullLTOPhase) { MPM.addPass(Instrument()); });
+      [](ModulePassManager &MPM, auto...) { MPM.addPass(Instrument()); });
+}
+
+// Writes the plugin's description, whose layout depends on the version of LLVM.
+extern "C" void dh_describe_plugin(void *info, const char *version) {
+  new (info) PassPluginLibraryInfo{LLVM_PLUGIN_API_VERSION, "deadheat", version, registerPasses};
 }
 
 // Compresses with zstd into `output`; 0 if this LLVM has no zstd or the result does not fit.

@@ -2,6 +2,7 @@
 // handles are the C API's. Each function is documented where it is defined.
 #pragma once
 #include "llvm-c/Types.h"
+#include "llvm/Config/llvm-config.h"
 #include <cstddef>
 #include <cstdint>
 
@@ -13,7 +14,7 @@ void dh_instrument(LLVMModuleRef module);
 void dh_concolic(LLVMModuleRef module);
 
 // registration.cc
-void dh_register(void *pass_builder);
+void dh_describe_plugin(void *info, const char *version);
 int dh_was_masked(LLVMValueRef load);
 size_t dh_compress(const uint8_t *input, size_t length, uint8_t *output, size_t capacity);
 

@@ -43,30 +43,16 @@ mod used_lanes;
 mod watched_functions;
 mod watched_statements;
 
-use std::ffi::{c_char, c_void};
+use std::ffi::c_void;
 
-/// LLVM's `PassPluginLibraryInfo`.
-#[repr(C)]
-pub struct PluginInfo {
-    api: u32,
-    name: *const c_char,
-    version: *const c_char,
-    register: Option<unsafe extern "C" fn(*mut c_void)>,
-    before_code_generation: Option<unsafe extern "C" fn()>,
-}
-
-/// The plugin interface version of LLVM 22.
-const PLUGIN_API: u32 = 2;
-
-/// What LLVM looks up in a plugin.
+/// What LLVM looks up in a plugin. It returns a structure, so the caller passes the address of the result.
+///
+/// # Safety
+/// `info` has room for this LLVM's `PassPluginLibraryInfo`.
 #[allow(non_snake_case)]
 #[unsafe(no_mangle)]
-pub extern "C" fn llvmGetPassPluginInfo() -> PluginInfo {
-    PluginInfo {
-        api: PLUGIN_API,
-        name: c"deadheat".as_ptr(),
-        version: concat!(env!("CARGO_PKG_VERSION"), "\0").as_ptr().cast(),
-        register: Some(shim::dh_register),
-        before_code_generation: None,
-    }
+pub unsafe extern "C" fn llvmGetPassPluginInfo(info: *mut c_void) -> *mut c_void {
+    // SAFETY: the caller's promise, and a C string.
+    unsafe { shim::dh_describe_plugin(info, concat!(env!("CARGO_PKG_VERSION"), "\0").as_ptr().cast()) };
+    info
 }

@@ -153,8 +153,8 @@ impl Call<'_> {
                 self.read(1, self.bytes(2));
                 self.write(0, self.bytes(2));
             }
-            "memset" if self.shaped("pin") => self.write(0, self.bytes(2)),
-            "bzero" | "explicit_bzero" if self.shaped("pn") => self.write(0, self.bytes(1)),
+            "memset" | "memset_explicit" if self.shaped("pin") => self.write(0, self.bytes(2)),
+            "bzero" | "explicit_bzero" | "dh_block_freed" if self.shaped("pn") => self.write(0, self.bytes(1)),
             "bcopy" if self.shaped("ppn") => {
                 self.read(0, self.bytes(2));
                 self.write(1, self.bytes(2));
@@ -244,12 +244,23 @@ impl Call<'_> {
                 self.may_read(1, self.at_most(2));
                 self.write(0, self.bytes(2));
             }
+            "strlcpy" | "strlcat" if self.shaped("ppn") => {
+                self.read(1, CString);
+                self.ir.position(self.call, self.call);
+                let kept = match name {
+                    "strlcat" => crate::plain_body::bounded_length(self.ir, self.argument(0), self.argument(2)),
+                    _ => self.ir.int(0),
+                };
+                let room = self.ir.add(self.argument(2), self.ir.multiply(kept, self.ir.int(u64::MAX)));
+                let end = self.ir.offset(self.argument(0), kept);
+                self.add(SiteKind::Write, end, Extent::Dynamic(room), FLAG_INEXACT);
+            }
             "strcat" if self.shaped("pp") => {
                 self.read(0, CString);
                 self.read(1, CString);
                 self.write(0, Appended(self.argument(1)));
             }
-            "free" | "cfree" | "realloc" | "reallocarray" if self.shaped("p") => {
+            "free" | "cfree" | "free_sized" | "free_aligned_sized" | "realloc" | "reallocarray" if self.shaped("p") => {
                 self.add(SiteKind::Free, self.argument(0), Extent::None, 0);
             }
             _ if (name.starts_with("_ZdlPv") || name.starts_with("_ZdaPv")) && self.shaped("p") => {
@@ -291,6 +302,8 @@ impl Call<'_> {
         };
         let result = ir::type_of(self.call);
         let operation = operation.split('.').next().unwrap_or_default();
+        // Before LLVM 22 an alignment comes before the mask.
+        let last = ir::argument_count(self.call) - 1;
         match operation {
             "load" | "expandload" => {
                 let size = self.ir.store_size(result) as u32;
@@ -300,10 +313,10 @@ impl Call<'_> {
                 let size = self.ir.store_size(ir::type_of(self.argument(0))) as u32;
                 self.add(SiteKind::Write, self.argument(1), Extent::Bytes(size), FLAG_INEXACT);
             }
-            "gather" => self.lanes(SiteKind::Read, self.argument(0), result, self.argument(1)),
+            "gather" => self.lanes(SiteKind::Read, self.argument(0), result, self.argument(last - 1)),
             "scatter" => {
                 let vector = ir::type_of(self.argument(0));
-                self.lanes(SiteKind::Write, self.argument(1), vector, self.argument(2));
+                self.lanes(SiteKind::Write, self.argument(1), vector, self.argument(last));
             }
             _ => {}
         }

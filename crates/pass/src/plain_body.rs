@@ -147,18 +147,28 @@ pub fn success(ir: &Ir, statement: &Statement) -> Value {
 
 /// Calls `strlen`.
 pub fn string_length(ir: &Ir, string: Value) -> Value {
-    let ty = ir.function_type(ir.i64, &[ir.ptr]);
+    call_length(ir, "strlen", &[string])
+}
+
+/// Calls `strnlen`.
+pub fn bounded_length(ir: &Ir, string: Value, limit: Value) -> Value {
+    call_length(ir, "strnlen", &[string, limit])
+}
+
+fn call_length(ir: &Ir, name: &str, arguments: &[Value]) -> Value {
+    let ty = ir.function_type(ir.i64, &[ir.ptr, ir.i64][..arguments.len()]);
+    let name = c_string(name);
     let function = llvm!({
-        let known = LLVMGetNamedFunction(ir.module, c"strlen".as_ptr());
+        let known = LLVMGetNamedFunction(ir.module, name.as_ptr());
         if known.is_null() {
-            let new = LLVMAddFunction(ir.module, c_string("strlen").as_ptr(), ty);
+            let new = LLVMAddFunction(ir.module, name.as_ptr(), ty);
             LLVMSetLinkage(new, LLVMLinkage::LLVMExternalLinkage);
             new
         } else {
             known
         }
     });
-    ir.call(ty, function, &[string])
+    ir.call(ty, function, arguments)
 }
 
 /// Bytes of a C string with its terminator.

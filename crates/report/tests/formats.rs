@@ -1,5 +1,6 @@
 //! What readers of each format rely on.
 
+mod json_schema;
 mod sample;
 
 use deadheat_model::Verdict;
@@ -67,13 +68,11 @@ fn json_keeps_to_the_schema_and_comes_back() {
     let json = text(Format::Json, false);
     let value: serde_json::Value = serde_json::from_str(&json).expect("JSON");
     let schema: serde_json::Value = serde_json::from_str(&schema::text()).expect("a schema");
-    let validator = jsonschema::validator_for(&schema).expect("a valid schema");
-    let errors: Vec<String> = validator.iter_errors(&value).map(|e| e.to_string()).collect();
-    assert!(errors.is_empty(), "{errors:?}");
+    assert_eq!(json_schema::errors(&schema, &value), "");
     let back: Report = serde_json::from_str(&json).expect("a report");
     assert_eq!(back, sample::report());
     let wrong = serde_json::json!({ "version": 1, "findings": [{ "id": "F1", "kind": "no such kind" }] });
-    assert!(!validator.is_valid(&wrong));
+    assert_ne!(json_schema::errors(&schema, &wrong), "");
 }
 
 #[test]

@@ -147,6 +147,8 @@ fn begin_detection(observer: &mut Observer, purpose: Purpose, keep: Keep) {
     if let Err(why) = shadow::start() {
         crate::start::refuse(&why);
     }
+    crate::coverage::require(OBSERVER.as_ptr() as u64, "the program's static data");
+    crate::coverage::require(stack::frame_pointer(), "the main thread's stack");
     shadow::enter_thread();
     observer.purpose = purpose;
     observer.clocks = Some(HappensBefore::new(keep));
@@ -223,6 +225,7 @@ pub fn thread_created(parent: ThreadId, child: ThreadId) {
 pub fn thread_started(t: ThreadId) {
     if OBSERVER.get().purpose != Purpose::Schedule {
         if check::purpose() != Use::Nothing {
+            crate::coverage::require(stack::frame_pointer(), "a thread's stack");
             shadow::enter_thread();
         }
         memory::thread_started(t);
@@ -469,10 +472,16 @@ fn refresh(t: ThreadId) {
 /// The program got a heap block at a call from this frame. What is forgotten is all that a free of it claims, the
 /// rounding included.
 pub fn allocated(t: ThreadId, at: Frame, ptr: u64, size: u64) {
-    let whole = || size.max(heap::usable(ptr));
+    allocated_within(t, at, ptr, size, || size.max(heap::usable(ptr)));
+}
+
+/// The same for any allocator. `whole` gives the size with the rounding.
+#[inline]
+pub fn allocated_within(t: ThreadId, at: Frame, ptr: u64, size: u64, whole: impl Fn() -> u64) {
     match OBSERVER.get().purpose {
         Purpose::Schedule | Purpose::Functions => {}
         Purpose::Granules => {
+            crate::coverage::require(ptr, "a heap block");
             crate::double_free::allocated(ptr);
             shadow::clear(ptr, whole());
         }

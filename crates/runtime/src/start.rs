@@ -158,7 +158,7 @@ fn take_control(plan: Plan) {
     crate::intercept::fork::start();
     crate::peer::start();
     let images = images::loaded();
-    let opaque = opaque(&images);
+    let opaque = crate::system_libraries::opaque(&images);
     let seen = opaque.is_empty();
     if !seen {
         crate::inside::unseen_code();
@@ -348,53 +348,6 @@ fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
         },
     };
     AnyPolicy::from_plan(kind, pair)
-}
-
-/// Libraries whose synchronisation goes through what we interpose, or that have none worth seeing: the beginning of the
-/// file's name, and of a version that it defines. A project may have a `libutil.so` of its own; it has no such versions.
-/// Not libc++: its `call_once` publishes with an atomic store of its own, which compiled code reads inline.
-const BENIGN: [(&str, &str); 12] = [
-    ("libc.so", "GLIBC_2."),
-    ("libm.so", "GLIBC_2."),
-    ("ld-linux", "GLIBC_2."),
-    ("libpthread.so", "GLIBC_2."),
-    ("libdl.so", "GLIBC_2."),
-    ("librt.so", "GLIBC_2."),
-    ("libutil.so", "GLIBC_2."),
-    ("libresolv.so", "GLIBC_2."),
-    ("libgcc_s.so", "GCC_3."),
-    ("libstdc++.so", "GLIBCXX_3."),
-    ("libatomic.so", "LIBATOMIC_1."),
-    ("linux-vdso.so", "LINUX_2."),
-];
-
-/// The first version of libstdc++ that is not benign, that of GCC 16: it makes the load of `atomic::wait` itself. Later
-/// versions define this one too.
-const SYNCHRONISING_VERSION: &str = "GLIBCXX_3.4.35";
-
-/// Benign libraries that define no versions: known by their name in the system's directories.
-const BENIGN_IN_SYSTEM: [&str; 3] = ["libc++abi.so", "libunwind.so", "libnss_"];
-const SYSTEM: [&str; 4] = ["/lib/", "/lib64/", "/usr/lib/", "/usr/lib64/"];
-
-/// Libraries without sites whose synchronisation would be unseen.
-pub fn opaque(images: &[images::Image]) -> Vec<String> {
-    fn file(path: &str) -> &str {
-        path.rsplit('/').next().unwrap_or_default()
-    }
-    let begins = |name: &str, with: &str| name.starts_with(with);
-    let benign = |i: &images::Image| {
-        let name = file(&i.name);
-        let versioned = |b: &(&str, &str)| begins(name, b.0) && i.versions.iter().any(|v| begins(v, b.1));
-        BENIGN.iter().any(versioned) && !i.versions.contains(&SYNCHRONISING_VERSION)
-            || BENIGN_IN_SYSTEM.iter().any(|b| begins(name, b)) && SYSTEM.iter().any(|s| begins(&i.name, s))
-    };
-    let built = |i: &images::Image| {
-        ["dh_register_module", "__tsan_init"]
-            .iter()
-            .any(|n| i.imports.contains(n))
-    };
-    let unseen = images.iter().filter(|i| !i.name.is_empty() && !benign(i) && !built(i));
-    unseen.map(|i| i.name.clone()).collect()
 }
 
 /// Names of functions that synchronise begin so.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use super::comparison::{Difference, compare};
+use super::container::Container;
 use super::reported;
 use super::selection::Job;
 use super::stage::Stage;
@@ -15,6 +16,9 @@ use crate::layout;
 /// ending. Parts of a hunt may take fixed shares of it (phase 1 a fifth), so it is many times what the longest hunt
 /// takes: then load changes how long a case takes and not what it shows.
 const BUDGET: &str = "10m";
+
+/// The variable that names a library to preload into hunts.
+pub const PRELOAD: &str = "CASES_PRELOAD";
 
 /// More seeds than one hunt takes, so that hunts do not share them.
 const SEEDS_OF_A_HUNT: u64 = 1000;
@@ -44,8 +48,9 @@ impl fmt::Display for Verdict {
 }
 
 /// Builds and hunts; the verdicts are one for each seed, or one alone if the build failed.
-pub fn run(job: &Job<'_>, tool: &Path) -> Vec<Verdict> {
-    let scratch = layout::target().join("cases").join(&job.case.name).join(job.variant());
+pub fn run(job: &Job<'_>, tool: &Path, container: Option<&Container>) -> Vec<Verdict> {
+    let all = container.map_or_else(|| layout::target().join("cases"), Container::scratch);
+    let scratch = all.join(&job.case.name).join(job.variant());
     let program = match build(job, tool, &scratch) {
         Ok(program) => program,
         Err(error) => {
@@ -62,7 +67,7 @@ pub fn run(job: &Job<'_>, tool: &Path) -> Vec<Verdict> {
             if stage == Stage::Scan && seed > 0 {
                 continue;
             }
-            let result = hunt(job, tool, &program, &scratch, stage, seed);
+            let result = hunt(job, (tool, container), &program, &scratch, stage, seed);
             verdicts.push(Verdict {
                 seed: Some(seed),
                 result,
@@ -134,7 +139,7 @@ fn built(compiler: &mut Command) -> Result<(), String> {
 
 fn hunt(
     job: &Job<'_>,
-    tool: &Path,
+    (tool, container): (&Path, Option<&Container>),
     program: &Path,
     scratch: &Path,
     stage: Stage,
@@ -157,10 +162,15 @@ fn hunt(
     }
     // A hunt takes seeds from its first on.
     let first = seed * SEEDS_OF_A_HUNT;
-    let mut command = Command::new(tool);
-    command
+    let start = || {
+        let mut command = container.map_or_else(|| Ok(Command::new(tool)), |c| c.tool(&directory))?;
         // A backtrace costs a Rust program that panics more than all the rest.
-        .env("RUST_BACKTRACE", "0")
+        command.env("RUST_BACKTRACE", "0").current_dir(&directory);
+        command.envs(std::env::var_os(PRELOAD).map(|library| ("LD_PRELOAD", library)));
+        Ok(command)
+    };
+    let mut command = start().map_err(told)?;
+    command
         .args(stage.command())
         .args(["--format", "json", "-j", "1", "--output"])
         .arg(&report);
@@ -193,7 +203,6 @@ fn hunt(
         command.arg("--").arg(program).args(&job.case.args);
     }
     let status = command
-        .current_dir(&directory)
         .stdin(fs::File::open(&input).map_err(told)?)
         .stdout(Stdio::null())
         .stderr(fs::File::create(&log).map_err(told)?)
@@ -216,6 +225,17 @@ fn hunt(
             "{status} with {}",
             if shown { "a finding" } else { "no finding" }
         )));
+    }
+    // The kernel orders a client, and processes that share locks, so their replays need not repeat.
+    let repeats = job.case.client.is_none() && !job.case.name.contains("/process_shared/");
+    if shown && stage == Stage::Hunt && repeats {
+        let mut replay = start().map_err(told)?;
+        replay.args(["replay", "F1", "--store"]).arg(directory.join("store"));
+        let output = replay.stdin(Stdio::null()).output().map_err(told)?;
+        if !output.status.success() {
+            let log = String::from_utf8_lossy(&output.stderr);
+            return Err(format!("the replay ended with {}\n{}", output.status, tail(&log)));
+        }
     }
     Ok(differences)
 }

@@ -14,6 +14,10 @@ pub struct Options {
     pub smoke: bool,
     /// The same for each folder.
     pub cross_section: bool,
+    /// Only the cases that the cross-section runs in a container.
+    pub sample: bool,
+    /// Everything runs in a container.
+    pub restricted: bool,
     /// Only cases whose name contains this.
     pub filter: String,
     /// Only this level, for all cases.
@@ -48,6 +52,8 @@ pub struct Job<'a> {
     pub seeds: u64,
     /// Most undirected runs of a hunt, if there is such a bound.
     pub walks: Option<u32>,
+    /// Whether it runs as in a container without privileges.
+    pub restricted: bool,
 }
 
 /// Most undirected runs of a hunt whose directed runs show what is expected. The time that such a run may take says
@@ -69,6 +75,8 @@ impl Options {
             full: false,
             smoke: false,
             cross_section: false,
+            sample: false,
+            restricted: false,
             filter: String::new(),
             level: None,
             seeds: None,
@@ -87,6 +95,8 @@ impl Options {
                 "--full" => options.full = true,
                 "--smoke" => options.smoke = true,
                 "--cross-section" => options.cross_section = true,
+                "--sample" => (options.cross_section, options.sample) = (true, true),
+                "--restricted" => options.restricted = true,
                 "--filter" => options.filter = value()?.clone(),
                 "--level" => options.level = Some(value()?.parse()?),
                 "--seeds" => options.seeds = Some(number(value()?)?),
@@ -126,6 +136,7 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
     let mut jobs = Vec::new();
     let mut kinds = Vec::new();
     for case in cases.iter().filter(|c| c.name.contains(&options.filter)) {
+        let sampled = case.stages.contains(&Stage::Hunt) && !name_hash(case).is_multiple_of(5);
         if options.smoke || options.cross_section {
             let folder = Path::new(&case.name).parent().filter(|_| options.cross_section);
             let kind = (folder, &case.expect, &case.stages);
@@ -133,6 +144,9 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
                 continue;
             }
             kinds.push(kind);
+        }
+        if options.sample && !sampled {
+            continue;
         }
         for level in Level::ALL {
             let chosen = match options.level {
@@ -146,6 +160,7 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
                     frontend: None,
                     seeds: options.seeds(case),
                     walks: Options::walks(case),
+                    restricted: options.restricted || options.cross_section && sampled && !options.sample,
                 };
                 let frontends = case.frontends.iter().map(|name| Job {
                     frontend: Some(name),
@@ -165,10 +180,7 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
 /// FNV-1a hash of the name decides, so adding a case moves no other. Explorations stay at -O1. A case that does not hold
 /// at its level runs at one where it does.
 fn default_level(case: &Case) -> Option<Level> {
-    let hash = case.name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |h, b| {
-        (h ^ u64::from(b)).wrapping_mul(0x100_0000_01b3)
-    });
-    let preferred = match hash % 6 {
+    let preferred = match name_hash(case) % 6 {
         _ if case.stages.contains(&Stage::Explore) => Level::O1,
         0 => Level::O0,
         3 => Level::O2,
@@ -176,6 +188,12 @@ fn default_level(case: &Case) -> Option<Level> {
     };
     let mut levels = [preferred, Level::O1, Level::O0, Level::O2].into_iter();
     levels.find(|level| case.levels.contains(level))
+}
+
+fn name_hash(case: &Case) -> u64 {
+    case.name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |h, b| {
+        (h ^ u64::from(b)).wrapping_mul(0x100_0000_01b3)
+    })
 }
 
 #[cfg(test)]

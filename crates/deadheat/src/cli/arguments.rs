@@ -140,7 +140,7 @@ A line for each thing that deadheat needs or can use:
   limited  deadheat works without it, and says what you lose
   MISSING  deadheat cannot do its job, and says how to get it
 
-It looks at the processor, clang 22, deadheat's own parts (DEADHEAT_LIB names another
+It looks at the processor, the compiler, deadheat's own parts (DEADHEAT_LIB names another
 place, DEADHEAT_CLANG another clang), room in /dev/shm, whether runs can be kept
 apart (overlays and namespaces), and gdb. It also builds a small program, proves its
 race and replays it.

@@ -2,9 +2,11 @@
 
 mod self_test;
 
-use crate::driver::installation;
+use crate::driver::compiler::Compiler;
+use crate::driver::frontend::Frontend;
+use crate::driver::{Language, installation};
 use crate::driver::rust::command_line::TARGET;
-use crate::driver::rust::toolchain::{Sites, Toolchain};
+use crate::driver::rust::toolchain::Toolchain;
 use deadheat_campaign::confirm::isolation::Isolation;
 use deadheat_campaign::confirm::{Program, Stage, StageOptions};
 use deadheat_campaign::report::exit;
@@ -30,7 +32,11 @@ pub fn doctor() -> ExitCode {
         }
     };
     tell("processor", Weight::Needed, processor());
-    tell("clang 22", Weight::Needed, clang());
+    let compiler = Compiler::choose(Frontend::Pass, Language::C).map_err(|error| error.to_string());
+    match compiler.as_ref().ok().and_then(Compiler::fallback) {
+        Some(loss) => tell("compiler", Weight::Useful, Err(loss)),
+        None => tell("compiler", Weight::Needed, compiler.and_then(|c| clang(&c.program))),
+    }
     tell("deadheat's parts", Weight::Needed, parts());
     tell("a hunt in a small racy program", Weight::Needed, self_test::run());
     tell("rustc (for Rust programs)", Weight::Useful, rustc());
@@ -83,10 +89,9 @@ fn version(program: &str, advice: &str) -> Result<String, String> {
     Ok(text.lines().next().unwrap_or_default().to_string())
 }
 
-fn clang() -> Result<String, String> {
-    let path = installation::clang().map_err(|e| e.to_string())?;
+fn clang(path: &Path) -> Result<String, String> {
     let found = version(&path.to_string_lossy(), "apt-get install clang-22 lld-22")?;
-    match found.contains("clang version 22.") {
+    match found.contains("clang version ") {
         true => Ok(found),
         false => Err(format!(
             "{} is {found}; apt-get install clang-22 lld-22",
@@ -107,11 +112,11 @@ fn rustc() -> Result<String, String> {
             toolchain.libraries.display()
         ));
     }
-    let how = match toolchain.sites().map_err(|e| e.to_string())? {
-        Sites::Plugin => "",
-        Sites::Sanitizer { .. } => ", through ThreadSanitizer's interface (the plugin needs LLVM 22.1)",
-    };
-    Ok(format!("{} with LLVM {}{how}", toolchain.release, toolchain.llvm))
+    toolchain.sites().map_err(|e| e.to_string())?;
+    if let Err(why) = toolchain.plugin() {
+        return Err(format!("{} works through ThreadSanitizer's interface: {why}", toolchain.release));
+    }
+    Ok(format!("{} with LLVM {}", toolchain.release, toolchain.llvm))
 }
 
 fn parts() -> Result<String, String> {

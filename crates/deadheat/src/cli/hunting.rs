@@ -150,7 +150,7 @@ impl<'a> Request<'a> {
         let Some((many, list)) = self.many.and_then(|many| Some((many, many.inputs.as_ref()?))) else {
             return Ok((session.run_one(program)?, None));
         };
-        let measuring = (!many.no_select).then(|| selecting::measuring(&many.measuring, options.jobs));
+        let measuring = (!many.no_select).then(|| selecting::measuring(&many.measuring, &program, options.jobs));
         let mut suite = Suite::open(&program, list, &options, measuring.as_ref(), session.budget())?;
         Ok((session.run(&program, &mut suite)?, None))
     }

@@ -2,12 +2,12 @@
 
 use super::arguments::Scan;
 use super::failed;
-use crate::driver::installation;
+use crate::driver::{installation, llvm_parts};
 use deadheat_campaign::baseline::Baseline;
 use deadheat_campaign::report::Notice;
 use deadheat_campaign::report::text_file;
 use deadheat_campaign::report::{Finding, exit};
-use deadheat_campaign::scan::{self, Linked, Models, ReadOptions, Size, worker_in};
+use deadheat_campaign::scan::{self, Linked, Models, ReadOptions, Size};
 use deadheat_campaign::scan_memory::ScanMemory;
 use deadheat_campaign::static_findings;
 use std::io::Write;
@@ -42,7 +42,7 @@ pub fn scan(mut scan: Scan) -> ExitCode {
     };
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let options = ReadOptions {
-        worker: worker_in(&installation::directory()),
+        worker: llvm_parts::worker(&scan.inputs),
         jobs: scan.jobs.map_or(cores, |jobs| jobs as usize),
         settings: scan::ReadSettings {
             keep: models.names(),
@@ -73,7 +73,7 @@ pub fn warnings(program: &Path, store: &Path, hunt: &deadheat_campaign::Options)
     }
     let models = models(&[])?;
     let options = ReadOptions {
-        worker: worker_in(&installation::directory()),
+        worker: llvm_parts::worker(&[program.to_owned()]),
         jobs: hunt.jobs,
         settings: scan::ReadSettings {
             keep: models.names(),

@@ -3,13 +3,12 @@
 use super::arguments::{Measuring, Select};
 use super::hunting::interrupts;
 use super::{failed, misused};
-use crate::driver::installation;
+use crate::driver::llvm_parts;
 use deadheat_campaign::budget::Budget;
 use deadheat_campaign::confirm::{Oracle, Program};
 use deadheat_campaign::left_out::{Assumptions, Reading};
 use deadheat_campaign::report::selection::SelectionReport;
 use deadheat_campaign::report::text_file;
-use deadheat_campaign::scan::worker_in;
 use deadheat_campaign::selecting::Granularity;
 use deadheat_campaign::{Extent, Options, guided};
 use std::io::Write;
@@ -63,7 +62,7 @@ pub fn select(select: Select) -> ExitCode {
         &program,
         &select.inputs,
         &options,
-        &measuring(&select.measuring, options.jobs),
+        &measuring(&select.measuring, &program, options.jobs),
         &Budget::start(&options),
     ) {
         Ok((_, _, report)) => report,
@@ -92,9 +91,9 @@ pub fn select(select: Select) -> ExitCode {
 }
 
 /// How the options say that inputs are measured.
-pub fn measuring(chosen: &Measuring, jobs: usize) -> guided::Measuring {
-    let reading = Reading {
-        worker: worker_in(&installation::directory()),
+pub fn measuring(chosen: &Measuring, program: &Program, jobs: usize) -> guided::Measuring {
+    let reading = || Reading {
+        worker: llvm_parts::worker(std::slice::from_ref(&program.file)),
         jobs,
         cache: None,
         assumptions: Assumptions {
@@ -102,7 +101,7 @@ pub fn measuring(chosen: &Measuring, jobs: usize) -> guided::Measuring {
         },
     };
     guided::Measuring {
-        leaving_out: chosen.leave_out.then_some(reading),
+        leaving_out: chosen.leave_out.then(reading),
         granularity: match chosen.pairs_only {
             true => Granularity::Functions,
             false => Granularity::Statements,

@@ -9,8 +9,10 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, ExitStatus};
 
+use super::compiler::Compiler;
+use super::frontend::Frontend;
 use super::installation::{self, Parts};
-use super::{build_summary, log};
+use super::{Language, build_summary, log};
 
 /// Runs a build command and says what the drivers did in it. The exit status is the command's.
 pub fn build(command: &[OsString]) -> ExitCode {
@@ -35,7 +37,7 @@ pub fn build(command: &[OsString]) -> ExitCode {
         );
         return ExitCode::from(2);
     }
-    if let Err(error) = installation::clang().and_then(|_| Parts::find()) {
+    if let Err(error) = Frontend::take(&mut Vec::new()).and_then(|wanted| Parts::find().and(Compiler::choose(wanted, Language::C))) {
         eprintln!("deadheat: error: {error}");
         return ExitCode::from(3);
     }
@@ -76,10 +78,7 @@ pub fn build(command: &[OsString]) -> ExitCode {
 
 /// The variables that a build is given.
 fn environment(parts: &Path) -> Vec<(&'static str, OsString)> {
-    let bin = std::env::current_exe()
-        .ok()
-        .and_then(|p| p.parent().map(Path::to_owned))
-        .unwrap_or_default();
+    let bin = installation::bin();
     let compilers = parts.join("compilers");
     let mut variables = Vec::new();
     for (name, driver) in [("CC", "deadheat-cc"), ("CXX", "deadheat-c++")] {

@@ -16,6 +16,7 @@ use std::sync::Mutex;
 use deadheat_campaign::hash::Fnv;
 use object::{Object, ObjectSection};
 
+use super::clang::Clang;
 use super::command_line::{Argument, CommandLine, Content};
 use super::installation::{self, Parts};
 use super::link_record::{self, InputKind, LinkRecord};
@@ -64,7 +65,9 @@ pub fn symbolic(
         move |error| FlavourError::File(path, error)
     };
     let bytes = fs::read(program).map_err(file(program))?;
-    let parts = Parts::find()?;
+    let clang = Clang::for_bitcode(&[program.to_owned()])?;
+    let pass = super::llvm_parts::pass(&clang).map_err(|why| FlavourError::Compiler(why.to_string()))?;
+    let parts = Parts { pass, ..Parts::find()? };
     // A flavour is as good as the plugin and the runtime that it was made with.
     let mut hash = Fnv::default();
     hash.bytes(&bytes);
@@ -99,7 +102,7 @@ pub fn symbolic(
     fs::create_dir_all(&directory).map_err(file(&directory))?;
     let work = tempfile::tempdir_in(&directory).map_err(file(&directory))?;
     announce(pieces.len());
-    let objects = compile(&pieces, work.path(), &parts, jobs, touches)?;
+    let objects = compile(&clang.path, &pieces, work.path(), &parts, jobs, touches)?;
     let near = work.path().join("program");
     link(record, &objects, &parts, &models(touches), &near)?;
     fs::rename(&near, &made).map_err(file(&made))?;
@@ -153,13 +156,13 @@ fn pieces(mut section: &[u8]) -> Vec<Vec<u8>> {
 
 /// Compiles every piece, several at a time.
 fn compile(
+    clang: &Path,
     pieces: &[Vec<u8>],
     work: &Path,
     parts: &Parts,
     jobs: usize,
     touches: bool,
 ) -> Result<Vec<PathBuf>, FlavourError> {
-    let clang = installation::clang()?;
     let next = Mutex::new(0..pieces.len());
     let failed: Mutex<Option<FlavourError>> = Mutex::new(None);
     let one = |n: usize| {
@@ -167,7 +170,7 @@ fn compile(
         fs::write(&source, &pieces[n]).map_err(|e| FlavourError::File(source.clone(), e))?;
         let mut plugin = OsString::from("-fpass-plugin=");
         plugin.push(&parts.pass);
-        let mut command = Command::new(&clang);
+        let mut command = Command::new(clang);
         command
             .arg(plugin)
             .args(["-Xclang", "-load", "-Xclang"])
@@ -245,6 +248,7 @@ fn link_command(
     list.push(&parts.exports);
     command.arg("--start-no-unused-arguments").arg("-pie").arg(list);
     command.args(objects).arg(&parts.runtime).arg(&parts.module).arg(models);
+    command.arg(super::plan::SPLIT_LIBC);
     for argument in &line.arguments {
         match argument {
             Argument::Input(n) => {

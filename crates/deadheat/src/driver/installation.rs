@@ -58,31 +58,20 @@ pub fn directory() -> PathBuf {
     if let Some(directory) = std::env::var_os("DEADHEAT_LIB").filter(|d| !d.is_empty()) {
         return PathBuf::from(directory);
     }
-    let program = std::env::current_exe().unwrap_or_default();
-    let prefix = program.parent().and_then(Path::parent).unwrap_or(Path::new("/"));
-    prefix.join("lib/deadheat")
+    bin().with_file_name("lib").join("deadheat")
 }
 
-/// Finds clang 22: `$DEADHEAT_CLANG`, else `clang-22` on the path, else LLVM's own directory.
-pub fn clang() -> Result<PathBuf, DriverError> {
-    if let Some(named) = std::env::var_os("DEADHEAT_CLANG").filter(|c| !c.is_empty()) {
-        return which(&named).ok_or_else(|| {
-            DriverError::NoClang(format!(
-                "DEADHEAT_CLANG names {}, which is not a program",
-                named.display()
-            ))
-        });
+/// The directory with this program's other names, such as `deadheat-cc`.
+pub fn bin() -> PathBuf {
+    match super::embedded::prefix() {
+        Some(prefix) => prefix.join("bin"),
+        None => std::env::current_exe().unwrap_or_default().parent().unwrap_or(Path::new("/")).to_owned(),
     }
-    let beside_llvm = OsStr::new("/usr/lib/llvm-22/bin/clang");
-    which(OsStr::new("clang-22"))
-        .or_else(|| which(beside_llvm))
-        .ok_or_else(|| {
-            DriverError::NoClang(
-                "clang 22 is not installed. On Debian: apt-get install clang-22 lld-22 llvm-22 \
-             (see https://apt.llvm.org where the release has no such package); or name it by DEADHEAT_CLANG"
-                    .to_owned(),
-            )
-        })
+}
+
+/// The path of the user's clang.
+pub fn clang() -> Result<PathBuf, DriverError> {
+    Ok(super::clang::Clang::find()?.path)
 }
 
 /// The program of this name on the path, or at this path.

@@ -16,6 +16,7 @@ use std::process::Command;
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::command_line::{CommandLine, Content, Stage};
+use super::compiler::Compiler;
 use super::frontend::{Frontend, SPECS};
 use super::installation::{self, Parts};
 use super::link_record::LinkRecord;
@@ -31,21 +32,28 @@ const LONG: usize = 256 * 1024;
 /// Becomes clang. Returns only if that fails.
 pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, DriverError> {
     let mut words = response_file::expand(arguments);
-    let frontend = Frontend::take(&mut words)?;
+    let wanted = Frontend::take(&mut words)?;
     let mut line = CommandLine::parse(language, &words);
+    let chosen = match line.has_work() {
+        true => Compiler::choose(wanted, language)?,
+        false => Compiler::for_questions(wanted, language)?,
+    };
+    let (frontend, fallback, compiler) = (chosen.frontend, chosen.fallback(), chosen.program);
     line.frontend = frontend;
     let directory = std::env::current_dir().unwrap_or_default();
-    let compiler = frontend.compiler(language)?;
     let probe = line.is_probe(&directory);
     // What only asks or preprocesses works without our parts.
     let needs_parts = line.has_work() && line.stage >= Stage::Assembly;
-    let parts = if needs_parts {
+    let mut parts = if needs_parts {
         Parts::find()?
     } else {
         Parts::under(&installation::directory())
     };
     let only_bitcode = std::env::var_os(plan::BITCODE_ONLY).is_some();
-    let planned = if only_bitcode {
+    parts.pass = chosen.pass.unwrap_or(parts.pass);
+    let planned = if let (true, Some(why)) = (only_bitcode, &fallback) {
+        Err(DriverError::Refused(format!("no bitcode can be kept: {why}")))
+    } else if only_bitcode {
         Ok(plan::bitcode_only(&line, &parts, probe))
     } else {
         plan::plan(&line, &parts, probe)
@@ -62,6 +70,9 @@ pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, Dri
             return Err(error);
         }
     };
+    if matches!(plan.links, Some(Output::Executable | Output::SharedLibrary)) {
+        plan.warnings.extend(fallback);
+    }
     if !probe {
         tell(&line, &plan, &directory);
     }

@@ -9,7 +9,11 @@
 
 mod build;
 mod build_summary;
+mod cache;
+pub mod clang;
 pub mod command_line;
+pub mod compiler;
+mod embedded;
 pub mod flavour;
 pub mod frontend;
 mod gcc_only;
@@ -18,6 +22,7 @@ pub mod installation;
 mod invoke;
 pub mod link_record;
 pub mod linker;
+pub mod llvm_parts;
 mod log;
 mod option_table;
 pub mod plan;

@@ -389,6 +389,12 @@ fn add_for_code(line: &CommandLine, parts: &Parts, keep_positions: bool, probe: 
         let mut plugin = OsString::from("-fpass-plugin=");
         plugin.push(&parts.pass);
         plan.ours.push(plugin);
+        if debug_level(line).is_none() {
+            // Reports need less than a debugger does.
+            plan.ours.extend(["-Xclang", "-load", "-Xclang"].map(OsString::from));
+            plan.ours.push(parts.pass.clone().into());
+            plan.ours.extend(["-mllvm", "-deadheat-no-debug-values"].map(OsString::from));
+        }
         // A frame in every path, or a stack lacks the caller of a function that leaves early.
         plan.ours
             .extend(["-mllvm", "-enable-shrink-wrap=false"].map(OsString::from));
@@ -415,6 +421,9 @@ fn debug_level(line: &CommandLine) -> Option<&str> {
     })
 }
 
+/// Before glibc 2.34 these libraries hold functions that the runtime looks up by name. Since then they are empty.
+pub const SPLIT_LIBC: &str = "-Wl,--push-state,--no-as-needed,-lpthread,-ldl,-lrt,-lutil,--pop-state";
+
 /// What the linker is told.
 fn add_for_link(parts: &Parts, plan: &mut Plan) {
     match plan.links {
@@ -426,6 +435,7 @@ fn add_for_link(parts: &Parts, plan: &mut Plan) {
                 list,
                 parts.runtime.clone().into(),
                 parts.module.clone().into(),
+                SPLIT_LIBC.into(),
             ]);
         }
         // Detecting bodies name the module object's words wherever they are linked.

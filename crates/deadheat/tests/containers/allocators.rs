@@ -43,6 +43,7 @@ fn hunt(place: &Place, preload: &str, command: &[&str], status: i32) -> Value {
     let mut tool = place.tool(&[&options, command].concat());
     let output = tool.env("LD_PRELOAD", preload).output().unwrap();
     assert_eq!(output.status.code(), Some(status), "{preload}: {}", text(&output));
+    assert!(!text(&output).contains("cannot be preloaded"), "{}", text(&output));
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(report["stats"]["inconclusive"], 0, "{preload}: {report}");
     report
@@ -50,10 +51,6 @@ fn hunt(place: &Place, preload: &str, command: &[&str], status: i32) -> Value {
 
 fn check(place: &Place, allocator: &str, preload: &str) {
     let correct = hunt(place, preload, &["./blocks"], 0);
-    assert!(
-        correct["notices"].to_string().contains(allocator),
-        "not loaded: {correct}"
-    );
     assert_eq!(correct["stats"]["complete"], true, "{allocator}: {correct}");
     let race = hunt(place, preload, &["./blocks", "race"], 1);
     assert_eq!(real(&race).len(), 1, "{allocator}: {race}");

@@ -2,6 +2,7 @@
 //! other allocators.
 
 mod allocators;
+mod compilers;
 #[path = "../programs/mod.rs"]
 mod programs;
 
@@ -157,6 +158,45 @@ int main(int count, char **words) { return prctl(65 /* PR_SET_MDWE */, 1, 0, 0, 
 }
 
 #[test]
+fn a_heap_without_shadow_memory_ends_the_hunt_with_status_3() {
+    let place = Place::new("no-shadow");
+    let allocator = "#include <stddef.h>
+#include <sys/mman.h>
+void *__libc_malloc(size_t);
+void *malloc(size_t size) {
+    int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED;
+    return size == sizeof(int) ? (size_t *)mmap((void *)0x200000000000, 4096, 3, flags, -1, 0) + 2 : __libc_malloc(size);
+}
+";
+    let library = place.build_with("cc", "far.c", allocator, &["-shared", "-fPIC", "-fno-builtin"]);
+    place.build_with("cc", "races.c", THREE_RACES, &["-O0", library.to_str().unwrap()]);
+    let (status, told) = place.run(&["hunt", "--", "./races"]);
+    assert!(status == 3 && told.contains("no shadow memory"), "{told}");
+}
+
+#[test]
+fn a_library_finds_its_plugins_by_its_own_search_path() {
+    let place = Place::new("runpath");
+    fs::create_dir(place.join("plugins")).unwrap();
+    let shared = ["-shared", "-fPIC"];
+    place.build_with("cc", "plugins/one.c", "int one;\n", &shared);
+    place.build_with("cc", "plugins/two.c", "int two;\n", &shared);
+    let host = r#"#include <dlfcn.h>
+int load(void) { return !dlopen("one", RTLD_NOW) || !dlopen("$ORIGIN/two", RTLD_NOW) || dlopen("none", RTLD_NOW); }
+"#;
+    let host = place.build_with(
+        "cc",
+        "plugins/host.c",
+        host,
+        &["-shared", "-fPIC", "-Wl,-rpath,$ORIGIN"],
+    );
+    let main = "int load(void);\nint main(void) { return load(); }\n";
+    place.build_with("cc", "main.c", main, &[host.to_str().unwrap()]);
+    let (status, told) = place.run(&["hunt", "--", "./main"]);
+    assert!(status == 0 && !told.contains("exit with status"), "{told}");
+}
+
+#[test]
 fn doctor_hunts_a_program_and_fails_if_it_cannot() {
     let place = Place::new("doctor");
     let (status, told) = place.run(&["doctor"]);
@@ -165,7 +205,7 @@ fn doctor_hunts_a_program_and_fails_if_it_cannot() {
     let told = text(&output);
     assert_eq!(output.status.code(), Some(3), "{told}");
     assert!(
-        told.contains("MISSING  clang 22") && told.contains("MISSING  a hunt"),
+        told.contains("MISSING  compiler") && told.contains("MISSING  a hunt"),
         "{told}"
     );
 }

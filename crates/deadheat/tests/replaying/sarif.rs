@@ -1,5 +1,8 @@
 //! SARIF as code hosts need it.
 
+#[path = "../../../report/tests/json_schema/mod.rs"]
+mod json_schema;
+
 use crate::expect;
 use crate::programs::Place;
 use serde_json::Value;
@@ -10,7 +13,7 @@ use std::sync::LazyLock;
 
 /// OASIS's schema, from the sources of the serde-sarif crate. That crate is a dependency only for a target that we never
 /// build, so cargo downloads it and does not compile it.
-static SCHEMA: LazyLock<jsonschema::Validator> = LazyLock::new(|| {
+static SCHEMA: LazyLock<Value> = LazyLock::new(|| {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args([
         "metadata",
@@ -29,18 +32,13 @@ static SCHEMA: LazyLock<jsonschema::Validator> = LazyLock::new(|| {
     let file = Path::new(package["manifest_path"].as_str().unwrap()).with_file_name("src/schema.json");
     // The pattern for `language`, which we do not write, has a stray bracket that strict validators refuse.
     let schema = fs::read_to_string(file).unwrap().replace("{2}]?$", "{2}$");
-    let schema: Value = serde_json::from_str(&schema).unwrap();
-    jsonschema::options()
-        .should_validate_formats(true)
-        .build(&schema)
-        .unwrap()
+    serde_json::from_str(&schema).unwrap()
 });
 
 /// Checks a log against the schema and GitHub's further requirements, and returns its run.
 fn validated(text: &str) -> Value {
     let log: Value = serde_json::from_str(text).unwrap();
-    let errors: Vec<String> = SCHEMA.iter_errors(&log).map(|error| error.to_string()).collect();
-    assert!(errors.is_empty(), "{errors:#?}");
+    assert_eq!(json_schema::errors(&SCHEMA, &log), "");
     let run = &log["runs"][0];
     for result in run["results"].as_array().unwrap() {
         let rule = &run["tool"]["driver"]["rules"][result["ruleIndex"].as_u64().unwrap() as usize];

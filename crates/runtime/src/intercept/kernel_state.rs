@@ -33,10 +33,6 @@ told! {
     fn faccessat(directory: c_int, path: Path, mode: c_int, flags: c_int) -> c_int;
     fn freopen(path: Path, mode: Path, file: File) -> File;
     fn freopen64(path: Path, mode: Path, file: File) -> File;
-    fn fstat(fd: c_int, status: Buffer) -> c_int;
-    fn fstat64(fd: c_int, status: Buffer) -> c_int;
-    fn fstatat(directory: c_int, path: Path, status: Buffer, flags: c_int) -> c_int;
-    fn fstatat64(directory: c_int, path: Path, status: Buffer, flags: c_int) -> c_int;
     fn ftruncate(fd: c_int, len: off_t) -> c_int;
     fn ftruncate64(fd: c_int, len: off_t) -> c_int;
     fn getpeername(fd: c_int, address: Buffer, len: Buffer) -> c_int;
@@ -47,8 +43,6 @@ told! {
     fn linkat(from_directory: c_int, from: Path, to_directory: c_int, to: Path, flags: c_int) -> c_int;
     fn lseek(fd: c_int, offset: off_t, whence: c_int) -> off_t;
     fn lseek64(fd: c_int, offset: off_t, whence: c_int) -> off_t;
-    fn lstat(path: Path, status: Buffer) -> c_int;
-    fn lstat64(path: Path, status: Buffer) -> c_int;
     fn mkdir(path: Path, mode: c_uint) -> c_int;
     fn mkdirat(directory: c_int, path: Path, mode: c_uint) -> c_int;
     fn mkfifo(path: Path, mode: c_uint) -> c_int;
@@ -79,8 +73,6 @@ told! {
     fn shm_unlink(name: Path) -> c_int;
     fn shmctl(segment: c_int, command: c_int, buffer: Buffer) -> c_int;
     fn shmget(key: c_int, size: size_t, flags: c_int) -> c_int;
-    fn stat(path: Path, status: Buffer) -> c_int;
-    fn stat64(path: Path, status: Buffer) -> c_int;
     fn statx(directory: c_int, path: Path, flags: c_int, mask: c_uint, status: Buffer) -> c_int;
     fn symlink(target: Path, path: Path) -> c_int;
     fn symlinkat(target: Path, directory: c_int, path: Path) -> c_int;

@@ -66,7 +66,7 @@ fn rescan() {
     start::libraries(&images);
     site::attach_all();
     unwind::modules_changed();
-    for library in start::opaque(&images) {
+    for library in crate::system_libraries::opaque(&images) {
         let why = "it was not built with deadheat".into();
         report::write(&Record::Notice(Notice::Unwatched { library, why }));
         unordered::stop();
@@ -117,8 +117,9 @@ interpose! {
             switching::stop();
             switching::go_home(t);
         }
+        let caller = t.frame.pc;
         // SAFETY: the caller's arguments.
-        let handle = inside(t, || unsafe { real!(dlopen: fn(*const c_char, c_int) -> *mut c_void)(file, flags) });
+        let handle = inside(t, || unsafe { super::library_search::open_for(caller, file, flags) });
         if !handle.is_null() && !file.is_null() {
             rescan();
         }

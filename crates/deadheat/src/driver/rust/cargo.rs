@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::command_line::TARGET;
-use super::toolchain::{Sites, Toolchain};
-use super::{own_name, standard_library};
+use super::toolchain::Toolchain;
+use super::own_name;
 use crate::driver::DriverError;
-use crate::driver::installation::{self, Parts};
+use crate::driver::installation::Parts;
 
 /// A cargo that builds with deadheat.
 #[derive(Clone, Debug)]
@@ -25,13 +25,11 @@ pub struct Cargo {
 impl Cargo {
     /// Finds cargo and the workspace, checks the toolchain, and makes the standard library's objects.
     pub fn prepare(arguments: &[OsString]) -> Result<Cargo, DriverError> {
-        let parts = Parts::find()?;
-        installation::clang()?;
+        Parts::find()?;
         let toolchain = Toolchain::of(&super::rustc()?)?;
         toolchain.check()?;
-        if toolchain.sites()? == Sites::Plugin {
-            standard_library::prepare(&toolchain, &parts)?;
-        }
+        toolchain.sites()?;
+        super::prepare(&toolchain)?;
         Cargo::find(arguments)
     }
 

@@ -10,8 +10,13 @@ use std::path::{Path, PathBuf};
 
 use super::command_line::{TARGET, WITH_SITES};
 use super::standard_library::Library;
-use crate::driver::installation::{self, Parts};
+use super::toolchain::Plugin;
+use crate::driver::clang::PREBUILT;
+use crate::driver::installation;
 use crate::driver::{DriverError, Language, invoke, response_file};
+
+/// The variable in which the linker gets the major version of rustc's LLVM.
+pub const LLVM_VARIABLE: &str = "DEADHEAT_RUSTC_LLVM";
 
 /// Becomes clang. Returns only if that fails.
 pub fn run(arguments: &[OsString]) -> Result<Infallible, DriverError> {
@@ -19,7 +24,9 @@ pub fn run(arguments: &[OsString]) -> Result<Infallible, DriverError> {
     let before = words.len();
     words.retain(|word| word != WITH_SITES);
     if words.len() != before {
-        words = with_sites(words, &Parts::find()?)?;
+        let major = std::env::var(LLVM_VARIABLE).ok().and_then(|major| major.parse().ok());
+        let plugin = Plugin::of(major.unwrap_or(PREBUILT)).map_err(|why| DriverError::NoClang(why.to_string()))?;
+        words = with_sites(words, &plugin)?;
         if !words.iter().any(|word| word.as_bytes().starts_with(b"-fuse-ld")) && has_lld() {
             words.push("-fuse-ld=lld".into());
         }
@@ -28,11 +35,11 @@ pub fn run(arguments: &[OsString]) -> Result<Infallible, DriverError> {
 }
 
 /// The command line with the standard library's objects that have sites in the place of its archives.
-fn with_sites(words: Vec<OsString>, parts: &Parts) -> Result<Vec<OsString>, DriverError> {
+fn with_sites(words: Vec<OsString>, plugin: &Plugin) -> Result<Vec<OsString>, DriverError> {
     let mut all = Vec::with_capacity(words.len() + 8);
     for word in words {
         let library = Library::at(Path::new(&word)).filter(|library| library.is_watched());
-        match library.map(|library| library.objects(parts)).transpose()? {
+        match library.map(|library| library.objects(plugin)).transpose()? {
             Some(objects) if !objects.is_empty() => all.extend(objects.into_iter().map(PathBuf::into_os_string)),
             _ => all.push(word),
         }

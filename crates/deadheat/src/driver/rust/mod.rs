@@ -22,6 +22,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
 use super::DriverError;
+use super::frontend::Frontend;
 use super::installation::{self, Parts};
 use command_line::RustcLine;
 use toolchain::{Sites, Toolchain};
@@ -62,22 +63,43 @@ fn run(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     if !ours {
         return Err(become_program(Command::new(&rustc).args(rest), &rustc));
     }
-    let parts = Parts::find()?;
+    let mut parts = Parts::find()?;
     let toolchain = Toolchain::of(&rustc)?;
     toolchain.check()?;
     let sites = toolchain.sites()?;
-    if !wrapped && line.links() && sites == Sites::Plugin {
-        standard_library::prepare(&toolchain, &parts)?;
+    let plugin = (sites == Sites::Plugin).then(|| toolchain.plugin().ok()).flatten();
+    if let Some(plugin) = &plugin {
+        parts.pass.clone_from(&plugin.pass);
+    }
+    if !wrapped && line.links() {
+        prepare(&toolchain)?;
     }
     let words = command_line::plan(&line, rest, sites, &parts, &linker()?)?;
     let mut command = Command::new(&rustc);
     command.args(&words);
+    command.envs(plugin.map(|plugin| (link::LLVM_VARIABLE, plugin.clang.major.to_string())));
     // The plugin's option is one of those that rustc keeps to itself; language features stay as they were.
     command.env("RUSTC_BOOTSTRAP", "1");
     if std::env::var_os("RUSTC_BOOTSTRAP").is_none() {
         command.arg("-Zallow-features=");
     }
     Err(become_program(&mut command, &rustc))
+}
+
+/// Instruments the standard library, or says why that cannot be done.
+fn prepare(toolchain: &Toolchain) -> Result<(), DriverError> {
+    if Frontend::take(&mut Vec::new())? != Frontend::Pass {
+        return Ok(());
+    }
+    match toolchain.plugin() {
+        Ok(plugin) => standard_library::prepare(toolchain, &plugin)?,
+        Err(why) => eprintln!(
+            "deadheat: note: {why}, so rustc {} instruments the code for ThreadSanitizer's interface. `scan` and \
+             `explore` do not work then, and races inside the standard library are missed",
+            toolchain.release
+        ),
+    }
+    Ok(())
 }
 
 fn become_program(command: &mut Command, program: &Path) -> DriverError {
@@ -101,7 +123,7 @@ fn version(rustc: &Path, arguments: &[OsString]) -> Result<ExitCode, DriverError
         .output()
         .map_err(failed)?;
     print!("{}", String::from_utf8_lossy(&output.stdout));
-    let frontend = super::frontend::Frontend::take(&mut Vec::new())?;
+    let frontend = (Frontend::take(&mut Vec::new())?, Toolchain::of(rustc)?.sites().ok());
     println!(
         "deadheat: {} {} {frontend:?}",
         env!("CARGO_PKG_VERSION"),
@@ -131,8 +153,7 @@ fn linker() -> Result<PathBuf, DriverError> {
 
 /// A name of this program, beside it.
 fn own_name(name: &'static str) -> Result<PathBuf, DriverError> {
-    let program = std::env::current_exe().unwrap_or_default();
-    let directory = program.parent().unwrap_or(Path::new("/")).to_owned();
+    let directory = installation::bin();
     let path = directory.join(name);
     match path.exists() {
         true => Ok(path),

@@ -24,9 +24,9 @@ use rustix::fs::{FlockOperation, flock};
 
 use super::link::is_toolchain_library;
 use super::pruning;
-use super::toolchain::Toolchain;
+use super::toolchain::{Plugin, Toolchain};
 use crate::driver::DriverError;
-use crate::driver::installation::{self, Parts};
+use crate::driver::installation;
 
 /// What nearly every program or test links, made ahead so that the wait is explained; others are made when a
 /// link asks for them.
@@ -96,13 +96,13 @@ impl Library {
     }
 
     /// Its objects with sites, in order, made now if they are not in the cache. Empty if it has no bitcode.
-    pub fn objects(&self, parts: &Parts) -> Result<Vec<PathBuf>, DriverError> {
+    pub fn objects(&self, plugin: &Plugin) -> Result<Vec<PathBuf>, DriverError> {
         let place = self.place()?;
         if !place.is_dir() {
             let lock = lock(&place)?;
             // Another process may have made it meanwhile.
             if !place.is_dir() {
-                self.make(&place, parts)?;
+                self.make(&place, plugin)?;
             }
             drop(lock);
         }
@@ -113,7 +113,7 @@ impl Library {
     }
 
     /// Makes the objects and puts them in place in one step.
-    fn make(&self, place: &Path, parts: &Parts) -> Result<(), DriverError> {
+    fn make(&self, place: &Path, plugin: &Plugin) -> Result<(), DriverError> {
         let parent = place.parent().unwrap_or(Path::new("/"));
         let near = tempfile::Builder::new().prefix(pruning::MAKING).tempdir_in(parent);
         let near = near.map_err(|e| unusable(parent, &e))?;
@@ -124,7 +124,7 @@ impl Library {
             for (n, member) in members.iter().enumerate() {
                 let output = near.path().join(format!("{n:04}.o"));
                 match member {
-                    Member::Bitcode(bitcode) => compile(bitcode, &output, &self.path, parts)?,
+                    Member::Bitcode(bitcode) => compile(bitcode, &output, &self.path, plugin)?,
                     Member::Object(object) => fs::write(&output, object).map_err(|e| unusable(&output, &e))?,
                 }
             }
@@ -159,17 +159,17 @@ fn members(data: &[u8]) -> Option<Vec<Member<'_>>> {
 }
 
 /// One module, optimised already: the pass plugin at the end of a short pipeline.
-fn compile(bitcode: &[u8], output: &Path, library: &Path, parts: &Parts) -> Result<(), DriverError> {
-    let clang = installation::clang()?;
+fn compile(bitcode: &[u8], output: &Path, library: &Path, plugin: &Plugin) -> Result<(), DriverError> {
+    let clang = &plugin.clang.path;
     let failed = |source| DriverError::Start {
         program: clang.clone(),
         source,
     };
     let mut input = tempfile::Builder::new().suffix(".bc").tempfile().map_err(failed)?;
     input.write_all(bitcode).map_err(failed)?;
-    let mut plugin = std::ffi::OsString::from("-fpass-plugin=");
-    plugin.push(&parts.pass);
-    let mut command = Command::new(&clang);
+    let mut option = std::ffi::OsString::from("-fpass-plugin=");
+    option.push(&plugin.pass);
+    let mut command = Command::new(clang);
     command.args([
         "--target=x86_64-unknown-linux-gnu",
         "-x",
@@ -181,7 +181,7 @@ fn compile(bitcode: &[u8], output: &Path, library: &Path, parts: &Parts) -> Resu
     ]);
     command.args(["-fno-omit-frame-pointer", "-mllvm", "-enable-shrink-wrap=false"]);
     command.args(["-ffunction-sections", "-fdata-sections", "-Wno-override-module"]);
-    command.arg(plugin).arg(input.path()).arg("-o").arg(output);
+    command.arg(option).arg(input.path()).arg("-o").arg(output);
     let made = command.stdin(Stdio::null()).output().map_err(failed)?;
     match made.status.success() {
         true => Ok(()),
@@ -194,7 +194,7 @@ fn compile(bitcode: &[u8], output: &Path, library: &Path, parts: &Parts) -> Resu
 }
 
 /// Makes what a program usually links, several libraries at once, and says so where it takes a while.
-pub fn prepare(toolchain: &Toolchain, parts: &Parts) -> Result<(), DriverError> {
+pub fn prepare(toolchain: &Toolchain, plugin: &Plugin) -> Result<(), DriverError> {
     let entries = fs::read_dir(&toolchain.libraries).map_err(|e| unusable(&toolchain.libraries, &e))?;
     let mut wanted: Vec<Library> = entries.flatten().filter_map(|e| Library::at(&e.path())).collect();
     wanted.retain(|library| USUAL.contains(&library.name().as_str()) && !library.place().is_ok_and(|p| p.is_dir()));
@@ -210,7 +210,7 @@ pub fn prepare(toolchain: &Toolchain, parts: &Parts) -> Result<(), DriverError> 
     let (next, trouble) = (AtomicUsize::new(0), Mutex::new(None));
     let work = || {
         while let Some(library) = wanted.get(next.fetch_add(1, Ordering::Relaxed)) {
-            if let Err(error) = library.objects(parts) {
+            if let Err(error) = library.objects(plugin) {
                 *trouble.lock().unwrap_or_else(|e| e.into_inner()) = Some(error);
             }
         }
@@ -225,11 +225,7 @@ pub fn prepare(toolchain: &Toolchain, parts: &Parts) -> Result<(), DriverError> 
 
 /// The cache for this pass plugin: in `$DEADHEAT_CACHE`, else the user's cache directory.
 fn cache() -> Result<PathBuf, DriverError> {
-    let set = |name: &str| std::env::var_os(name).filter(|v| !v.is_empty()).map(PathBuf::from);
-    let base = set("DEADHEAT_CACHE")
-        .or_else(|| set("XDG_CACHE_HOME").map(|d| d.join("deadheat")))
-        .or_else(|| set("HOME").map(|d| d.join(".cache/deadheat")))
-        .ok_or_else(|| DriverError::Refused("no directory for a cache: set DEADHEAT_CACHE".to_owned()))?;
+    let base = crate::driver::cache::directory().map_err(|error| DriverError::Refused(error.to_string()))?;
     let directory = base.join("rust").join(installation::pass_stamp());
     fs::create_dir_all(&directory).map_err(|e| unusable(&directory, &e))?;
     pruning::note_use(&directory);

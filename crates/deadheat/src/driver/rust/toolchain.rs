@@ -5,10 +5,30 @@ use std::process::Command;
 
 use super::command_line::TARGET;
 use crate::driver::DriverError;
+use crate::driver::clang::{Clang, SUPPORTED};
 use crate::driver::frontend::Frontend;
+use crate::driver::llvm_parts::{self, Unavailable};
 
-/// The LLVM that the plugin is made for.
-const LLVM: &str = "22.1";
+/// The pass for a toolchain, and the clang that instruments its standard library with it.
+#[derive(Clone, Debug)]
+pub struct Plugin {
+    /// A clang of the toolchain's version of LLVM.
+    pub clang: Clang,
+    /// The pass.
+    pub pass: PathBuf,
+}
+
+impl Plugin {
+    /// The one for a major version of LLVM.
+    pub fn of(major: u32) -> Result<Plugin, Unavailable> {
+        if !SUPPORTED.contains(&major) {
+            return Err(Unavailable::Unsupported(major));
+        }
+        let clang = Clang::of_version(major).ok_or(Unavailable::NoHeaders(major))?;
+        let pass = llvm_parts::pass(&clang)?;
+        Ok(Plugin { clang, pass })
+    }
+}
 
 /// The first release 1.N that can leave a sanitizer's runtime to the linker.
 const EXTERNAL_RUNTIME: u32 = 79;
@@ -75,18 +95,26 @@ impl Toolchain {
         Ok(())
     }
 
+    /// The pass that it can load.
+    pub fn plugin(&self) -> Result<Plugin, Unavailable> {
+        let mut numbers = self.llvm.split('.').map(|number| number.parse().unwrap_or(0));
+        match (numbers.next().unwrap_or(0), numbers.next()) {
+            // Releases of LLVM have the minor version 1. Others have another binary interface.
+            (major, Some(1)) => Plugin::of(major),
+            (major, _) => Err(Unavailable::Unsupported(major)),
+        }
+    }
+
     /// How its code gets sites: by the plugin if that fits its LLVM, unless another front end is asked for.
     pub fn sites(&self) -> Result<Sites, DriverError> {
-        let rest = self.llvm.strip_prefix(LLVM);
-        let fits = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
         let minor = self.release.split('.').nth(1).and_then(|minor| minor.parse().ok());
         match minor {
-            _ if fits && Frontend::take(&mut Vec::new())? == Frontend::Pass => Ok(Sites::Plugin),
+            _ if Frontend::take(&mut Vec::new())? == Frontend::Pass && self.plugin().is_ok() => Ok(Sites::Plugin),
             Some(minor @ EXTERNAL_RUNTIME..) => Ok(Sites::Sanitizer {
                 checks_abi: minor >= CHECKS_ABI,
             }),
             _ => Err(DriverError::NoRustc(format!(
-                "rustc {} is too old: deadheat needs 1.{EXTERNAL_RUNTIME}, and does best with LLVM {LLVM}. \
+                "rustc {} is too old: deadheat needs 1.{EXTERNAL_RUNTIME}, and does best with LLVM 22. \
                  For example: rustup toolchain install 1.95.0; cargo +1.95.0 deadheat …",
                 self.release
             ))),
@@ -120,7 +148,7 @@ mod tests {
         };
         assert_eq!(sites("1.95.0", "22.1.2"), Some(Sites::Plugin));
         assert_eq!(sites("1.99.0", "22.10.0"), Some(Sites::Sanitizer { checks_abi: true }));
-        assert_eq!(sites("1.85.0", "19.1.7"), Some(Sites::Sanitizer { checks_abi: false }));
+        assert_eq!(sites("1.87.0", "20.1.1"), Some(Sites::Sanitizer { checks_abi: false }));
         assert_eq!(sites("1.63.0", "14.0.6"), None);
     }
 }

@@ -21,14 +21,15 @@ mod unread;
 
 use deadheat_wire::lowering::{Reply, Request, Settings};
 use std::io::{self, Read, Write};
-use std::process::ExitCode;
 
-fn main() -> ExitCode {
+/// Serves requests until standard input ends, and returns the exit status.
+#[unsafe(no_mangle)]
+pub extern "C" fn dh_lowering_main() -> u8 {
     match serve(&mut io::stdin().lock(), &mut io::stdout().lock()) {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(()) => 0,
         Err(error) => {
             eprintln!("deadheat-lowering: {error} (this program is started by deadheat)");
-            ExitCode::FAILURE
+            1
         }
     }
 }

@@ -1,0 +1,74 @@
+//! Chooses the compiler and the pass, and falls back to the ThreadSanitizer interface where there is no pass.
+
+use std::path::PathBuf;
+
+use super::clang::Clang;
+use super::frontend::Frontend;
+use super::{DriverError, Language, llvm_parts};
+
+/// How code is compiled.
+#[derive(Debug)]
+pub struct Compiler {
+    /// The program to run.
+    pub program: PathBuf,
+    /// The front end in use.
+    pub frontend: Frontend,
+    /// The pass, with [`Frontend::Pass`].
+    pub pass: Option<PathBuf>,
+    /// Why the pass is not used although it was wanted.
+    no_pass: Option<String>,
+}
+
+impl Compiler {
+    /// The compiler for the front end that the user wants.
+    pub fn choose(wanted: Frontend, language: Language) -> Result<Compiler, DriverError> {
+        let without_pass = |frontend: Frontend, no_pass| {
+            Ok(Compiler {
+                program: frontend.compiler(language)?,
+                frontend,
+                pass: None,
+                no_pass,
+            })
+        };
+        if wanted != Frontend::Pass {
+            return without_pass(wanted, None);
+        }
+        let clang = match Clang::find() {
+            Ok(clang) => clang,
+            Err(error) if std::env::var_os("DEADHEAT_CLANG").is_some_and(|name| !name.is_empty()) => return Err(error),
+            Err(error) => return without_pass(Frontend::Gcc, Some("clang is not installed".into())).or(Err(error)),
+        };
+        match llvm_parts::pass(&clang) {
+            Ok(pass) => Ok(Compiler {
+                program: clang.path,
+                frontend: wanted,
+                pass: Some(pass),
+                no_pass: None,
+            }),
+            Err(why) => without_pass(Frontend::Clang, Some(why.to_string())),
+        }
+    }
+
+    /// The compiler that answers options such as `--version`. No pass is built for that.
+    pub fn for_questions(wanted: Frontend, language: Language) -> Result<Compiler, DriverError> {
+        let Ok(program) = wanted.compiler(language) else {
+            return Compiler::choose(wanted, language);
+        };
+        Ok(Compiler {
+            program,
+            frontend: wanted,
+            pass: None,
+            no_pass: None,
+        })
+    }
+
+    /// What the user loses by a fallback.
+    pub fn fallback(&self) -> Option<String> {
+        Some(format!(
+            "{}, so {} instruments the code for ThreadSanitizer's interface. `scan` and `explore` do not work then, \
+             native runs are slower, and races in string functions are missed",
+            self.no_pass.as_ref()?,
+            self.program.display()
+        ))
+    }
+}

@@ -1,0 +1,37 @@
+// Tells the runtime about the blocks of a Rust `#[global_allocator]`, which need not pass through `malloc` and `free`.
+#include "llvm/IR/IRBuilder.h"
+#include "llvm/IR/InstIterator.h"
+#include "llvm/IR/Module.h"
+
+using namespace llvm;
+
+// Whether the function is the default allocator's, which ends in `malloc`.
+static bool isDefaultAllocator(Function &F) {
+  return any_of(instructions(F), [](Instruction &I) {
+    auto *Call = dyn_cast<CallBase>(&I);
+    return Call && Call->getCalledOperand()->getName().contains("__rdl_");
+  });
+}
+
+static void callWithBlock(StringRef Name, Instruction *Before, Value *Block, Value *Size) {
+  IRBuilder<> Builder(Before);
+  if (DISubprogram *Scope = Before->getFunction()->getSubprogram())
+    Builder.SetCurrentDebugLocation(DILocation::get(Builder.getContext(), Scope->getLine(), 0, Scope));
+  auto Callee = Before->getModule()->getOrInsertFunction(Name, Builder.getVoidTy(), Block->getType(), Size->getType());
+  Builder.CreateCall(Callee, {Block, Size})->setDoesNotThrow();
+}
+
+// Runs before inlining, while the four functions that the attribute defines are still whole.
+static void reportRustBlocks(Function &F) {
+  StringRef Name = F.getName();
+  bool Allocates = F.arg_size() == 2 && (Name.ends_with("__rust_alloc") || Name.ends_with("__rust_alloc_zeroed"));
+  bool Frees = F.arg_size() == 3 && Name.ends_with("__rust_dealloc");
+  bool Resizes = F.arg_size() == 4 && Name.ends_with("__rust_realloc");
+  if (F.isDeclaration() || !(Allocates || Frees || Resizes) || isDefaultAllocator(F))
+    return;
+  if (!Allocates)
+    callWithBlock("dh_block_freed", &*F.getEntryBlock().getFirstInsertionPt(), F.getArg(0), F.getArg(1));
+  for (BasicBlock &Block : F)
+    if (auto *Return = dyn_cast<ReturnInst>(Block.getTerminator()); Return && !Frees)
+      callWithBlock("dh_block_allocated", Return, Return->getReturnValue(), F.getArg(Resizes ? 3 : 0));
+}

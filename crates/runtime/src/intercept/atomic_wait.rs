@@ -1,0 +1,49 @@
+//! `std::atomic::wait` in the libstdc++ of GCC 16, which loads the variable inside the shared library and returns
+//! the value to the caller.
+
+use super::interpose;
+use crate::observe;
+use crate::real::real;
+use crate::thread::Thread;
+use core::ffi::c_void;
+
+/// `__ATOMIC_RELAXED`.
+const RELAXED: i32 = 0;
+
+/// `std::__detail::__wait_args_base`.
+#[repr(C)]
+pub struct Arguments {
+    flags: u32,
+    order: i32,
+    old: u64,
+    state: *mut c_void,
+    object: u64,
+    size: u8,
+}
+
+/// `std::__detail::__wait_result_type`.
+#[repr(C)]
+pub struct Waited([u64; 2]);
+
+fn loaded(t: &Thread, arguments: &Arguments) {
+    if arguments.size > 0 && arguments.order != RELAXED {
+        observe::library_load(t.id, arguments.object, arguments.size.into());
+    }
+}
+
+interpose! {
+    fn _ZNSt8__detail11__wait_implEPKvRNS_16__wait_args_baseE(t; address: *const c_void, arguments: *mut Arguments) -> Waited {
+        let waited = real!(_ZNSt8__detail11__wait_implEPKvRNS_16__wait_args_baseE:
+            fn(*const c_void, *mut Arguments) -> Waited)(address, arguments);
+        loaded(t, &*arguments);
+        waited
+    }
+    fn _ZNSt8__detail17__wait_until_implEPKvRNS_16__wait_args_baseERKNSt6chrono8durationIlSt5ratioILl1ELl1000000000EEEE(
+        t; address: *const c_void, arguments: *mut Arguments, until: *const c_void
+    ) -> Waited {
+        let waited = real!(_ZNSt8__detail17__wait_until_implEPKvRNS_16__wait_args_baseERKNSt6chrono8durationIlSt5ratioILl1ELl1000000000EEEE:
+            fn(*const c_void, *mut Arguments, *const c_void) -> Waited)(address, arguments, until);
+        loaded(t, &*arguments);
+        waited
+    }
+}

@@ -1,0 +1,48 @@
+//! The `stat` family. Like the calls in [`super::kernel_state`], they may tell a thread what another one did.
+//!
+//! glibc exports these functions only since 2.33. With an older one they are system calls.
+
+use crate::bytes::c_string;
+use crate::real::real;
+use crate::sys::{c_result, sys};
+use crate::{observe, token};
+use core::ffi::c_void;
+use deadheat_model::ObjectKind;
+use libc::{c_char, c_int};
+
+/// Asks for the version, since a failed look-up would leave a message for the program's `dlerror`.
+fn is_exported() -> bool {
+    // SAFETY: a static C string.
+    let version = unsafe { c_string(libc::gnu_get_libc_version()) };
+    version >= &b"2.33"[..]
+}
+
+macro_rules! system_calls {
+    ($($number:ident: $first:ident $second:ident $parameters:tt;)*) => { $(
+        system_calls!(@one $number $first $parameters);
+        system_calls!(@one $number $second $parameters);
+    )* };
+    (@one $number:ident $name:ident ($($p:ident: $ty:ty),*)) => {
+        /// As the C library's function of this name.
+        #[unsafe(no_mangle)]
+        pub unsafe extern "C" fn $name($($p: $ty),*) -> c_int {
+            if let Some(t) = token::me() {
+                observe::told(t.id, ObjectKind::Descriptor, None);
+            }
+            // SAFETY: the caller's arguments; the kernel's structure is the C library's.
+            unsafe {
+                match is_exported() {
+                    true => real!($name: fn($($ty),*) -> c_int)($($p),*),
+                    false => c_result(sys!(libc::$number, $($p),*)) as c_int,
+                }
+            }
+        }
+    };
+}
+
+system_calls! {
+    SYS_stat: stat stat64 (path: *const c_char, status: *mut c_void);
+    SYS_lstat: lstat lstat64 (path: *const c_char, status: *mut c_void);
+    SYS_fstat: fstat fstat64 (fd: c_int, status: *mut c_void);
+    SYS_newfstatat: fstatat fstatat64 (directory: c_int, path: *const c_char, status: *mut c_void, flags: c_int);
+}

@@ -1,0 +1,181 @@
+//! `cargo xtask matrix`: a sample of the cases, with one factor of the environment changed at a time.
+//!
+//! Other Debian releases are installed into `target/roots` with `mmdebstrap`. That and entering them needs root.
+
+use std::ffi::OsString;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::{Outcome, cases, layout, process, symbols};
+
+/// Each release, and what it needs beside `g++`.
+const RELEASES: [(&str, &str); 3] = [
+    ("bullseye", "make"),
+    ("trixie", "clang-22,lld-22"),
+    ("sid", "clang-22,lld-22,clang-21,llvm-21-dev,clang-23,llvm-23-dev"),
+];
+
+/// What is changed.
+#[derive(Clone, Copy)]
+enum Factor {
+    /// Programs are built for and run with this release's libraries. The tool needs a newer glibc than it has.
+    Sysroot(&'static str),
+    /// Everything runs in this release, with this clang.
+    Root(&'static str, &'static str),
+    /// This machine's clang of this name compiles.
+    Clang(&'static str),
+    /// C++ programs use libc++.
+    Libcxx,
+    /// This allocator is preloaded.
+    Allocator(&'static str),
+}
+
+const ROWS: [(&str, Factor); 10] = [
+    ("debian-11", Factor::Sysroot("bullseye")),
+    ("debian-13", Factor::Root("trixie", "clang-22")),
+    ("debian-sid", Factor::Root("sid", "clang-22")),
+    ("clang-19", Factor::Clang("clang-19")),
+    ("clang-21", Factor::Root("sid", "clang-21")),
+    ("clang-23", Factor::Root("sid", "clang-23")),
+    ("libc++", Factor::Libcxx),
+    ("jemalloc", Factor::Allocator("libjemalloc.so.2")),
+    ("mimalloc", Factor::Allocator("libmimalloc.so.2")),
+    ("tcmalloc", Factor::Allocator("libtcmalloc_minimal.so.4")),
+];
+
+/// Mounts the directories that follow the root at the same paths inside it, then runs the command behind `--` there.
+const ENTER: &str = r#"set -e; root=$1; shift
+while [ "$1" != -- ]; do mkdir -p "$root$1"; mount --rbind "$1" "$root$1"; shift; done; shift
+mount --rbind "$root" "$root"; cd "$root"; mkdir -p old; pivot_root . old; exec "$@""#;
+
+/// Runs the rows that are named, or all. Further options are those of `cases`, in place of its sample.
+pub fn run(arguments: &[String]) -> Outcome {
+    let first_option = arguments.iter().position(|word| word.starts_with('-'));
+    let (names, options) = arguments.split_at(first_option.unwrap_or(arguments.len()));
+    if let Some(unknown) = names.iter().find(|name| ROWS.iter().all(|row| row.0 != *name)) {
+        let known = ROWS.map(|row| row.0).join(", ");
+        return Err(format!("unknown row `{unknown}`; the rows are {known}").into());
+    }
+    let choices: Vec<Vec<&str>> = match options {
+        [] => vec![vec!["--sample"], vec!["--filter", "/environments/"]],
+        options => vec![options.iter().map(String::as_str).collect()],
+    };
+    let mut failed = Vec::new();
+    for (name, factor) in ROWS {
+        if !names.is_empty() && !names.iter().any(|wanted| wanted == name) {
+            continue;
+        }
+        println!("== {name}");
+        if let Factor::Root(release, _) = factor {
+            let directory = root(release)?.join("usr/lib/x86_64-linux-gnu");
+            let libraries = ["libc.so.6", "libstdc++.so.6"].map(|file| directory.join(file).display().to_string());
+            failed.extend(symbols::run(&libraries).is_err().then_some(name));
+        }
+        check_in_effect(factor).map_err(|error| format!("{name}: {error}"))?;
+        for choice in &choices {
+            if process::run(changed(factor, &std::env::current_exe()?)?.arg("cases").args(choice)).is_err()
+                && !failed.contains(&name)
+            {
+                failed.push(name);
+            }
+        }
+    }
+    match failed.is_empty() {
+        true => Ok(()),
+        false => Err(format!("failed: {}", failed.join(", ")).into()),
+    }
+}
+
+/// The loader ignores a missing allocator, and the tool falls back where it has no pass. Either would pass the row untested.
+fn check_in_effect(factor: Factor) -> Outcome {
+    if let Factor::Allocator(library) = factor {
+        let maps = process::output(Command::new("cat").arg("/proc/self/maps").env("LD_PRELOAD", library))?;
+        return match maps.contains(library) {
+            true => Ok(()),
+            false => Err(format!("{library} is not installed; `cargo xtask deps --tests` installs it").into()),
+        };
+    }
+    let mut compiler = changed(factor, &layout::dist().join(layout::part::TOOL))?;
+    let output = compiler.args(["cc", "-###", "-xc", "/dev/null"]).output()?;
+    match String::from_utf8_lossy(&output.stderr) {
+        told if told.contains("-fpass-plugin=") => Ok(()),
+        told => Err(format!("the pass is not used; are clang and its LLVM headers installed?\n{told}").into()),
+    }
+}
+
+/// A program in the changed environment.
+fn changed(factor: Factor, program: &Path) -> Result<Command, Box<dyn std::error::Error>> {
+    let mut command = Command::new(program);
+    match factor {
+        Factor::Sysroot(release) => command.env("DEADHEAT_CLANG", cross_compiler(&root(release)?)?),
+        Factor::Clang(clang) => command.env("DEADHEAT_CLANG", clang),
+        Factor::Libcxx => command.env("DEADHEAT_CLANG", libcxx_compiler()?),
+        Factor::Allocator(library) => command.env(cases::PRELOAD, library),
+        Factor::Root(release, clang) => {
+            let toolchain = process::output(Command::new("rustc").args(["--print", "sysroot"]))?;
+            let toolchain = Path::new(toolchain.trim());
+            command = Command::new("unshare");
+            command.args(["--mount", "sh", "-c", ENTER, "sh"]).arg(root(release)?);
+            command.args(["/proc", "/dev", "/sys"]).arg(toolchain);
+            command.arg(layout::root()).arg(layout::target()).arg(layout::dist());
+            command.arg("--").arg(program).env("RUSTC", toolchain.join("bin/rustc"));
+            command.env("DEADHEAT_CACHE", layout::target().join("matrix-cache"));
+            command.env("DEADHEAT_CLANG", clang)
+        }
+    };
+    Ok(command)
+}
+
+/// The root directory of a release, which is installed if it is missing.
+fn root(release: &str) -> Result<PathBuf, Box<dyn std::error::Error>> {
+    let root = layout::target().join("roots").join(release);
+    if !root.join("usr/bin/g++").is_symlink() {
+        fs::create_dir_all(&root)?;
+        let packages = RELEASES.iter().find(|known| known.0 == release).map_or("", |r| r.1);
+        let mut install = Command::new("mmdebstrap");
+        install.args(["--variant=apt", &format!("--include=g++,{packages}"), release]);
+        process::run(
+            install
+                .arg(&root)
+                .arg(format!("deb http://deb.debian.org/debian {release} main")),
+        )?;
+    }
+    Ok(root.canonicalize()?)
+}
+
+/// A script that runs clang so that programs use the headers, libraries and loader of another root.
+fn cross_compiler(root: &Path) -> Result<OsString, Box<dyn std::error::Error>> {
+    // Absolute links would lead out of the root.
+    for entry in fs::read_dir(root.join("usr/lib/x86_64-linux-gnu"))?.chain(fs::read_dir(root.join("lib64"))?) {
+        let link = entry?.path();
+        if let Some(target) = fs::read_link(&link)
+            .ok()
+            .filter(|to| to.is_absolute() && !to.starts_with(root))
+        {
+            fs::remove_file(&link)?;
+            std::os::unix::fs::symlink(root.join(target.strip_prefix("/")?), &link)?;
+        }
+    }
+    let text = r#"#!/bin/sh
+root=$(dirname "$0"); lib=lib/x86_64-linux-gnu
+exec clang-22 --sysroot="$root" --start-no-unused-arguments "-Wl,--dynamic-linker=$root/$lib/ld-linux-x86-64.so.2" \
+    "-Wl,--disable-new-dtags,-rpath,$root/$lib:$root/usr/$lib" --end-no-unused-arguments "$@"
+"#;
+    script(root.join("cross-clang"), text)
+}
+
+/// A script that runs clang with libc++ as the C++ library. It needs the package `libc++-22-dev`.
+fn libcxx_compiler() -> Result<OsString, Box<dyn std::error::Error>> {
+    let text = r#"#!/bin/sh
+exec clang-22 "$@" --start-no-unused-arguments -stdlib=libc++ --end-no-unused-arguments
+"#;
+    script(layout::target().join("libcxx-clang"), text)
+}
+
+fn script(path: PathBuf, text: &str) -> Result<OsString, Box<dyn std::error::Error>> {
+    fs::write(&path, text)?;
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o755))?;
+    Ok(path.into())
+}
