@@ -44,6 +44,11 @@ const PACKAGES: &[Package] = &[
         purpose: "compiler runtime, and TSan to compare with in the benchmarks",
     },
     Package {
+        name: "libomp-22-dev",
+        shows: "/usr/lib/llvm-22/lib/libomp.so",
+        purpose: "OpenMP programs",
+    },
+    Package {
         name: "g++",
         shows: "/usr/bin/g++",
         purpose: "C++ standard library, and the C++ part of the pass",

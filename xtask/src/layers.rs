@@ -1,18 +1,20 @@
 //! Checks that imports inside a crate only go down its layers.
 //!
-//! The layers of a crate are the list items of its `lib.rs` comment, top to bottom. Each is a top-level module.
+//! The layers of a crate are the list items of its `lib.rs` comment, top to bottom. Each is a top-level module, or
+//! several that may use each other. A module named `hooks` lists the exceptions, and every layer may use it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::layout;
 
-const LAYERED_CRATES: [&str; 2] = ["campaign", "confirm"];
+const LAYERED_CRATES: [&str; 3] = ["campaign", "confirm", "runtime"];
 
 /// The layers that the comment of a `lib.rs` lists.
-fn layers(lib: &str) -> Vec<&str> {
+fn layers(lib: &str) -> Vec<Vec<&str>> {
     let items = lib.lines().filter_map(|line| line.strip_prefix("//! - [`"));
-    items.filter_map(|item| Some(item.split_once("`]")?.0)).collect()
+    let names = items.filter_map(|item| Some(item.split_once("`]:")?.0));
+    names.map(|names| names.split("`], [`").collect()).collect()
 }
 
 fn rust_files(directory: &Path) -> Vec<PathBuf> {
@@ -51,15 +53,18 @@ fn imports(source: &str, depth: usize) -> Vec<&str> {
 }
 
 /// What is wrong with the file at `path`, which is relative to the crate's `src`.
-fn violations(layers: &[&str], path: &Path, source: &str) -> Vec<String> {
+fn violations(layers: &[Vec<&str>], path: &Path, source: &str) -> Vec<String> {
     let own = Path::new(path.iter().next().unwrap()).file_stem().unwrap();
-    let Some(level) = layers.iter().position(|layer| own == *layer) else {
+    if own == "hooks" {
+        return Vec::new();
+    }
+    let Some(level) = layers.iter().position(|layer| layer.iter().any(|name| own == *name)) else {
         return vec![format!("{} is in none of the layers that lib.rs lists", path.display())];
     };
     let depth = path.iter().count() - usize::from(path.ends_with("mod.rs"));
     let imports = imports(source, depth).into_iter();
     imports
-        .filter(|import| !layers[level..].contains(import))
+        .filter(|import| *import != "hooks" && !layers[level..].concat().contains(import))
         .map(|import| {
             format!(
                 "{} uses `crate::{import}`, which is not a layer at or below its own",
@@ -86,7 +91,7 @@ fn imports_go_down_the_layers() {
 
 #[test]
 fn every_way_to_import_upwards_is_found() {
-    let count = |path: &str, source: &str| violations(&["top", "bottom"], Path::new(path), source).len();
+    let count = |path: &str, source: &str| violations(&[vec!["top"], vec!["bottom"]], Path::new(path), source).len();
     assert_eq!(count("top/a.rs", "use crate::bottom::B;\nuse super::Sibling;"), 0);
     assert_eq!(
         count(

@@ -75,9 +75,13 @@ pub fn run(arguments: &[String]) -> Outcome {
         }
         check_in_effect(factor).map_err(|error| format!("{name}: {error}"))?;
         for choice in &choices {
-            if process::run(changed(factor, &std::env::current_exe()?)?.arg("cases").args(choice)).is_err()
-                && !failed.contains(&name)
-            {
+            let mut cases = changed(factor, &std::env::current_exe()?)?;
+            cases.arg("cases").args(choice);
+            if matches!(factor, Factor::Sysroot("bullseye")) {
+                // Its libstdc++ has no `std::barrier`.
+                cases.args(["--skip", "cpp/sync/barrier"]);
+            }
+            if process::run(&mut cases).is_err() && !failed.contains(&name) {
                 failed.push(name);
             }
         }

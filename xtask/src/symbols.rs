@@ -1,6 +1,6 @@
 //! `cargo xtask symbols LIBRARY...`: the functions of a glibc or libstdc++ that nobody has classified.
 //!
-//! The runtime takes these libraries for ones that do not synchronise unseen (`runtime/src/system_libraries.rs`). That was
+//! The runtime takes these libraries for ones that do not synchronise unseen (`runtime/src/base/system_libraries.rs`). That was
 //! checked for Debian 12's versions. Each newer function must be intercepted, or be in `runtime/library_symbols.txt`.
 
 use std::fs;

@@ -6,3 +6,4 @@ pub mod identity;
 pub mod merge;
 pub mod misuse;
 pub mod story;
+pub(crate) mod stuck;

@@ -3,10 +3,13 @@
 //! The run without deadheat may well show a bug by itself: its schedule is anybody's guess. So it has a say only where
 //! those under `fifo` do not repeat; where they do, what they do not show is the schedule's doing.
 
+mod ending;
+
 use crate::outcome::Outcome;
 use crate::run::{End, Run, RunError, StopReason};
 use crate::stage::Stage;
 use deadheat_model::{Harm, HarmKind};
+use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Plan;
 use std::time::Duration;
 
@@ -35,6 +38,8 @@ pub struct Baseline {
     pub poison: bool,
     /// The last `fifo` run that ended.
     pub run: Run,
+    /// Its plan.
+    pub fifo_plan: Plan,
 }
 
 /// Number of ordinary runs under `fifo` where something is to be proven: they tell what differs by itself.
@@ -46,10 +51,8 @@ const LONG_RUN: Duration = Duration::from_millis(100);
 impl Baseline {
     /// Makes the ordinary runs, so many under `fifo`.
     pub fn take(stage: &Stage, fifo_runs: usize) -> Result<Baseline, RunError> {
-        let mut plan = Baseline::plan();
-        let mut runs = fifo(stage, &plan, fifo_runs)?;
-        let native = stage.run_natively()?;
-        ready(&native)?;
+        let first = ending::FirstRuns::take(stage, fifo_runs)?;
+        let (mut plan, mut runs, native) = (first.plan, first.fifo, first.native);
         let end = Outcome::of(&native);
         let as_native = |run: &Run| Outcome::of(run).alike(&end);
         let otherwise = |runs: &[Run]| !runs.iter().any(as_native);
@@ -89,7 +92,25 @@ impl Baseline {
             poison: plan.poison,
             opaque_libraries: started.map(|s| s.opaque_libraries.clone()).unwrap_or_default(),
             run,
+            fifo_plan: plan,
         })
+    }
+
+    /// Whether the program does not end by itself, so that the runtime ends its runs.
+    pub fn is_bounded(&self) -> bool {
+        self.run.records.reached_bound()
+    }
+
+    /// What further runs may assume about the end of the program.
+    pub fn ending(&self) -> Ending {
+        let own_end = self.run.records.ended.as_ref();
+        let own_end = own_end.filter(|_| !matches!(Outcome::of(&self.run), Outcome::Deadlock | Outcome::Hang));
+        match own_end {
+            _ if self.is_bounded() => self.fifo_plan.extension.ending,
+            Some(ended) => Ending::after(ended.virtual_ns),
+            None if self.native.inconclusive() => Ending::Unknown,
+            None => Ending::after(self.native_elapsed.as_nanos() as u64),
+        }
     }
 
     /// The plan of the ordinary runs under `fifo`, as long as no other is needed: with atomics and back edges on, as in phase 2, so that spin loops
@@ -285,6 +306,7 @@ mod tests {
             poison: true,
             opaque_libraries: vec![],
             run,
+            fifo_plan: Baseline::plan(),
         }
     }
 

@@ -90,6 +90,7 @@ impl Outcome {
         match ended.map(|e| e.how) {
             Some(EndKind::Deadlock) => return Outcome::Deadlock,
             Some(EndKind::Hang) => return Outcome::Hang,
+            Some(EndKind::Exit(_)) if run.records.ended_early => return Outcome::Exit(0),
             _ => {}
         }
         let stderr = run.stderr.text();

@@ -96,6 +96,8 @@ pub struct Stage {
     pub ordinary_ends: OrdinaryEnds,
     /// End and standard output of the first run, to which others are compared.
     expected: OnceLock<(End, Output)>,
+    /// The records of the first run that the time limit stopped after it had recorded where its threads were.
+    pub first_stopped: OnceLock<Records>,
     stdin: Input,
     /// [`Plan::exchanges`] of the runs.
     exchanges: Option<String>,
@@ -162,6 +164,7 @@ impl Stage {
             freed_uses: OrdinaryUses::default(),
             ordinary_ends: OrdinaryEnds::default(),
             expected: OnceLock::new(),
+            first_stopped: OnceLock::new(),
             exchanges: None,
             servers,
             checkpoints: Checkpoints::default(),
@@ -301,6 +304,9 @@ impl Stage {
                 .start(Some(given))
                 .inspect(|run| self.checkpoints.note_fresh(given, run))?,
         };
+        if run.end == End::Stopped(StopReason::TimeLimit) && run.records.snapshot.is_some() && !self.past_deadline() {
+            self.first_stopped.get_or_init(|| run.records.clone());
+        }
         if let Ok(mut misuses) = self.misuses.lock() {
             misuses.note(plan, &run);
         }
@@ -487,7 +493,11 @@ impl Stage {
             .and_then(|p| p.symbolic.as_ref())
             .and_then(|_| traced::read(&place.directory).ok());
         let stdout = stdout.finish();
-        let objection = match self.objection(end, &stdout, &place.directory, &place.environment)? {
+        let judged = match records.ended_early {
+            true => Ok(None),
+            false => self.objection(end, &stdout, &place.directory, &place.environment)?,
+        };
+        let objection = match judged {
             Ok(objection) => objection,
             Err(reason) => {
                 end = End::Stopped(reason);

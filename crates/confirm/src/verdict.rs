@@ -13,5 +13,6 @@ pub(crate) mod orders;
 pub(crate) mod ordinary_use;
 mod recorded;
 pub mod replay;
+mod reuse;
 pub(crate) mod seen_misuse;
 pub mod together;

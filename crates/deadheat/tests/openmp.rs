@@ -1,33 +1,31 @@
-//! OpenMP: what LLVM's library orders is ordered, what it does not races. A plain run hears nothing of it.
-//!
-//! Needs clang's OpenMP library; without it the test says so and checks nothing.
+//! OpenMP needs no environment variables: what its constructs order is ordered, and the rest is proven to race.
 
 mod programs;
 
 use programs::{Place, text};
-use std::path::Path;
 use std::process::Command;
 
-const LIBRARY: &str = "/usr/lib/llvm-22/lib";
 const PROGRAM: &str = "#include <omp.h>\n\
-    int sum, counted, lost;\n\
-    int main(void) {\n kmp_set_blocktime(0); omp_set_num_threads(2);\n\
+    int sum, counted, lost, after, produced, consumed, locked;\n\
+    int main(void) {\n omp_lock_t lock; omp_init_lock(&lock);\n\
     #pragma omp parallel for reduction(+ : sum)\n for (int i = 0; i < 4; i++) sum += i;\n\
     #pragma omp parallel\n {\n\
-    #pragma omp critical\n counted++;\n lost++;\n }\n\
-    return sum + counted != 8;\n}\n";
+    #pragma omp critical\n counted++;\n lost++;\n\
+    omp_set_lock(&lock); locked++; omp_unset_lock(&lock);\n\
+    #pragma omp barrier\n\
+    #pragma omp single\n {\n after = counted;\n\
+    #pragma omp task depend(out : produced)\n produced = 1;\n\
+    #pragma omp task depend(in : produced)\n consumed = produced;\n\
+    #pragma omp taskwait\n consumed++;\n }\n }\n\
+    return sum + consumed != 8 || after != locked;\n}\n";
 
 #[test]
 fn what_regions_order_is_not_suspected() {
-    if !Path::new(LIBRARY).join("libomp.so").is_file() {
-        eprintln!("SKIPPED: no libomp in {LIBRARY}");
-        return;
-    }
     let place = Place::new("openmp");
-    let path = format!("-Wl,-rpath,{LIBRARY}");
-    place.build_with("cc", "regions.c", PROGRAM, &["-O1", "-fopenmp", &path]);
+    place.build_with("cc", "regions.c", PROGRAM, &["-O1", "-fopenmp"]);
     let plain = Command::new(place.join("regions")).output().expect("the program runs");
     assert!(plain.status.success() && text(&plain).is_empty(), "{}", text(&plain));
-    let (_, told) = place.run(&["detect", "--", "./regions"]);
-    assert!(told.contains("1 suspected") && told.contains("global `lost`"), "{told}");
+    let (status, told) = place.run(&["hunt", "--", "./regions"]);
+    assert!(status == 1 && told.contains("on global `lost`"), "{told}");
+    assert!(told.contains("\n1 real") && !told.contains("uninstrumented"), "{told}");
 }

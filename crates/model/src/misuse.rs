@@ -46,6 +46,8 @@ pub enum MisuseKind {
     HandlerAllocates,
     /// Such a handler returns with another `errno`.
     HandlerSpoilsErrno,
+    /// A synchronisation object is used on another thread's stack, in a function that has returned.
+    UseAfterReturn,
 }
 
 impl MisuseKind {

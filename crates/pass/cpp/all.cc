@@ -7,5 +7,7 @@
 #include "loops.cc"
 #include "own_memory.cc"
 #include "rust_allocator.cc"
+#include "suspensions.cc"
+#include "variable_lifetime.cc"
 // Last, since it calls the others.
 #include "registration.cc"

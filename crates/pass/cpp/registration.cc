@@ -84,6 +84,7 @@ struct KeepBitcode : PassInfoMixin<KeepBitcode> {
     if (BitcodeOnly)
       return PreservedAnalyses::all();
     for_each(M, reportRustBlocks);
+    for_each(M, reportSuspensions);
     // A load that the optimiser hoists above its condition is a race that the program does not have. This
     // attribute is how LLVM is told not to invent memory accesses; it is taken off again below.
     for (Function &F : M)

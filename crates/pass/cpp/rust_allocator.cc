@@ -1,7 +1,6 @@
 // Tells the runtime about the blocks of a Rust `#[global_allocator]`, which need not pass through `malloc` and `free`.
-#include "llvm/IR/IRBuilder.h"
+#include "runtime_calls.h"
 #include "llvm/IR/InstIterator.h"
-#include "llvm/IR/Module.h"
 
 using namespace llvm;
 
@@ -13,14 +12,6 @@ static bool isDefaultAllocator(Function &F) {
   });
 }
 
-static void callWithBlock(StringRef Name, Instruction *Before, Value *Block, Value *Size) {
-  IRBuilder<> Builder(Before);
-  if (DISubprogram *Scope = Before->getFunction()->getSubprogram())
-    Builder.SetCurrentDebugLocation(DILocation::get(Builder.getContext(), Scope->getLine(), 0, Scope));
-  auto Callee = Before->getModule()->getOrInsertFunction(Name, Builder.getVoidTy(), Block->getType(), Size->getType());
-  Builder.CreateCall(Callee, {Block, Size})->setDoesNotThrow();
-}
-
 // Runs before inlining, while the four functions that the attribute defines are still whole.
 static void reportRustBlocks(Function &F) {
   StringRef Name = F.getName();
@@ -29,9 +20,15 @@ static void reportRustBlocks(Function &F) {
   bool Resizes = F.arg_size() == 4 && Name.ends_with("__rust_realloc");
   if (F.isDeclaration() || !(Allocates || Frees || Resizes) || isDefaultAllocator(F))
     return;
-  if (!Allocates)
-    callWithBlock("dh_block_freed", &*F.getEntryBlock().getFirstInsertionPt(), F.getArg(0), F.getArg(1));
+  DebugLoc Location;
+  if (DISubprogram *Scope = F.getSubprogram())
+    Location = DILocation::get(F.getContext(), Scope->getLine(), 0, Scope);
+  SmallVector<ReturnInst *> Returns;
   for (BasicBlock &Block : F)
     if (auto *Return = dyn_cast<ReturnInst>(Block.getTerminator()); Return && !Frees)
-      callWithBlock("dh_block_allocated", Return, Return->getReturnValue(), F.getArg(Resizes ? 3 : 0));
+      Returns.push_back(Return);
+  if (!Allocates)
+    callRuntime("dh_block_freed", {F.getArg(0), F.getArg(1)}, &*F.getEntryBlock().getFirstNonPHIOrDbgOrAlloca(), Location);
+  for (ReturnInst *Return : Returns)
+    callRuntime("dh_block_allocated", {Return->getReturnValue(), F.getArg(Resizes ? 3 : 0)}, Return, Location);
 }

@@ -175,7 +175,7 @@ impl<'a> Detector<'a> {
         let writes = statement.kind.writes();
         match (statement.kind, statement.extent) {
             (SiteKind::Fence, _) => self.call("dh_fence", C_CONVENTION, &[ir.ptr], &[desc]),
-            (SiteKind::Free, _) => self.call("dh_free", C_CONVENTION, &[ir.ptr, ir.ptr], &[pointer, desc]),
+            (SiteKind::Free, Extent::None) => self.call("dh_free", C_CONVENTION, &[ir.ptr, ir.ptr], &[pointer, desc]),
             (SiteKind::BackEdge, _) => self.back_edge(statement, desc),
             (SiteKind::CompareExchangeResult, _) => self.exchanged(statement),
             (kind, _) if kind.is_atomic() => self.call("dh_atomic", C_CONVENTION, &[ir.ptr, ir.ptr], &[pointer, desc]),

@@ -18,6 +18,7 @@
 mod assembly_operands;
 mod concolic;
 mod covered_checks;
+mod cxx_locks;
 mod debug_location;
 mod descriptors;
 mod detecting_body;
@@ -40,6 +41,7 @@ mod shim;
 mod tables;
 mod units;
 mod used_lanes;
+mod variable_lifetime;
 mod watched_functions;
 mod watched_statements;
 

@@ -154,7 +154,10 @@ impl Call<'_> {
                 self.write(0, self.bytes(2));
             }
             "memset" | "memset_explicit" if self.shaped("pin") => self.write(0, self.bytes(2)),
-            "bzero" | "explicit_bzero" | "dh_block_freed" if self.shaped("pn") => self.write(0, self.bytes(1)),
+            "bzero" | "explicit_bzero" if self.shaped("pn") => self.write(0, self.bytes(1)),
+            "dh_block_freed" if self.shaped("pn") => {
+                self.add(SiteKind::Free, self.argument(0), Extent::Dynamic(self.argument(1)), 0);
+            }
             "bcopy" if self.shaped("ppn") => {
                 self.read(0, self.bytes(2));
                 self.write(1, self.bytes(2));

@@ -25,7 +25,8 @@ const FAMILIES: [&str; 8] = [
 
 /// Adds the access that a call of this function is.
 pub fn of_call(call: Value, name: &str, found: &mut Vec<Statement>) {
-    let Some(operation) = FAMILIES.iter().find_map(|family| name.strip_prefix(family)) else {
+    let of_posix = FAMILIES.iter().find_map(|family| name.strip_prefix(family));
+    let Some(operation) = of_posix.or_else(|| crate::cxx_locks::operation(name)) else {
         return;
     };
     if matches!(operation, "destroy" | "unlock") {

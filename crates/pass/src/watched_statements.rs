@@ -118,6 +118,7 @@ pub fn find(ir: &Ir, function: Value) -> Watched {
         let start = found.statements.len();
         for instruction in ir::instructions(block) {
             if !ir.is_ours(instruction) {
+                crate::variable_lifetime::of_instruction(ir, instruction, &mut found.statements);
                 of_instruction(ir, instruction, &mut found);
             }
             if back_edges.contains(&instruction) {

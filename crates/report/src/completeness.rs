@@ -56,6 +56,8 @@ pub enum Remaining {
         /// How many.
         count: u32,
     },
+    /// The program does not end by itself, so only the beginning of its runs was searched.
+    BoundedRuns,
     /// Fewer than 20 schedules in a row showed nothing new.
     NotQuiet {
         /// How many did.

@@ -15,6 +15,7 @@ use crate::interval::Interval;
 use crate::notice::Notice;
 use crate::schema;
 use crate::stop::Stop;
+use crate::task::Task;
 use crate::test_result::TestResult;
 
 /// Version of the JSON format.
@@ -78,6 +79,9 @@ pub struct Finding {
     /// Further threads that wait, for want of room not in `threads`.
     #[serde(default, skip_serializing_if = "none")]
     pub threads_left_out: u32,
+    /// The async tasks and coroutines that are suspended in a deadlock or hang.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tasks: Vec<Task>,
     /// What a call did, for misuses of synchronisation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub misuse: Option<Misuse>,

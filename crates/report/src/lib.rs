@@ -44,6 +44,7 @@ mod story;
 pub mod suppression;
 pub mod symbol;
 pub mod table;
+pub mod task;
 pub mod terminal;
 pub mod test_result;
 pub mod text_file;

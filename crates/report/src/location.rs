@@ -146,6 +146,7 @@ impl Finding {
             .iter()
             .flat_map(|a| a.user_frames().into_iter().next())
             .collect();
+        frames.extend(self.tasks.iter().filter_map(|task| task.await_point()).cloned());
         let waiting = self.blocked_threads().into_iter().map(|thread| &thread.stack);
         let misused = self.misuse.iter().flat_map(|misuse| [&misuse.stack, &misuse.taken]);
         frames.extend(waiting.chain(misused).filter_map(|s| synchronising_frame(s)).cloned());

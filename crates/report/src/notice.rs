@@ -5,7 +5,7 @@ mod inputs;
 pub use inputs::{AimedWarnings, InputsNotice, Loss};
 
 use crate::as_text::json_as_text;
-use crate::finding::{Frame, FreedBlock, Misuse, Place, own};
+use crate::finding::{Frame, FreedBlock, Misuse, Place, Waiting, own};
 use crate::words::{self, count};
 use deadheat_model::Harm;
 use std::fmt;
@@ -80,6 +80,8 @@ pub enum Notice {
     MoreUnusedSuppressions(usize),
     /// Why the program's `__tsan_default_suppressions` is not applied.
     DefaultSuppressionsUnusable(String),
+    /// Where the threads of the first run that the time limit stopped were last seen.
+    StoppedRun(Vec<Waiting>),
     /// A message from another component (the runtime, the store, the static analysis), or one read from JSON.
     Text(String),
 }
@@ -95,6 +97,11 @@ pub enum BaselineNotice {
         all: usize,
         /// Duration of the longest one that ended.
         longest: Duration,
+    },
+    /// The program does not end by itself.
+    Bounded {
+        /// The scheduling points after which the baseline run was ended.
+        steps: u64,
     },
     /// No thread was started.
     SingleThreaded,
@@ -311,6 +318,15 @@ impl fmt::Display for Notice {
                     "the program's own suppressions are not applied ({why}); put them in a file for --suppressions"
                 )
             }
+            Notice::StoppedRun(threads) => {
+                let describe = |waiting: &Waiting| {
+                    let at = own(&waiting.stack).map(|frame| format!(" at {}", frame.place()));
+                    let (thread, wants) = (waiting.thread.label(), &waiting.wants);
+                    format!("{thread} waited for {wants}{}", at.unwrap_or_default())
+                };
+                let threads: Vec<String> = threads.iter().map(describe).collect();
+                write!(f, "in the first run that the time limit stopped, {}", threads.join("; "))
+            }
             Notice::Text(text) => f.write_str(text),
         }
     }
@@ -328,6 +344,11 @@ impl fmt::Display for BaselineNotice {
                 f,
                 "{stopped} of {all} baseline runs were stopped by the time limit and are ignored (the others took at \
                  most {longest:.1?}); the machine may be busy, or the program may sleep or sometimes hang in a native run"
+            ),
+            Self::Bounded { steps } => write!(
+                f,
+                "the program does not end by itself; its runs are ended after about {}, or when all threads are idle",
+                count(*steps, "scheduling point")
             ),
             Self::SingleThreaded => f.write_str(
                 "the baseline runs never had more than one thread; give arguments that make the program start threads",

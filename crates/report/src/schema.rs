@@ -32,7 +32,7 @@ const HARM_KINDS: [HarmKind; 12] = [
     HarmKind::DoubleFree,
 ];
 
-const MISUSE_KINDS: [MisuseKind; 17] = [
+const MISUSE_KINDS: [MisuseKind; 18] = [
     MisuseKind::UnlockByAnother,
     MisuseKind::UnlockUnlocked,
     MisuseKind::DestroyHeld,
@@ -50,6 +50,7 @@ const MISUSE_KINDS: [MisuseKind; 17] = [
     MisuseKind::EndHolding,
     MisuseKind::ExitHolding,
     MisuseKind::UseUninitialised,
+    MisuseKind::UseAfterReturn,
 ];
 
 /// The schema of [`Report`] as JSON text, as it stands in `docs/schema/findings-1.json`.

@@ -217,6 +217,14 @@ fn write_finding(out: &mut String, f: &Finding, sources: &mut Sources) -> std::f
     {
         created(out, thread, &mut told)?;
     }
+    for task in &f.tasks {
+        let awaits = task.awaits.as_ref().map(|what| format!(" in {what}"));
+        let name = paint(BOLD, format!("task {}", task.function));
+        writeln!(out, "  {name} is suspended{}", awaits.unwrap_or_default())?;
+        let own = task.stack.iter().position(Frame::of_user).unwrap_or_default();
+        stack(out, &task.stack[own..], "    ")?;
+        line(out, &task.stack, sources)?;
+    }
     for waiting in f.threads.iter().take(THREADS) {
         waits(out, waiting, sources)?;
     }

@@ -101,6 +101,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         }
         Remaining::InputsNotHunted { count: n } => format!("{} not hunted", count(n.into(), "input")),
         Remaining::UnexploredBranches { count: n } => format!("{} not tried", count(n.into(), "branch flip")),
+        Remaining::BoundedRuns => "what the program does after its runs were ended".into(),
         Remaining::DetectionLimit => "what detection dropped at an internal limit".into(),
         Remaining::Interrupted => "what the interrupt cut off".into(),
         Remaining::FailFast => "what --fail-fast cut off".into(),
@@ -115,6 +116,7 @@ fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
     let has = |reason| stats.remaining.contains(&reason);
     match reason {
         Remaining::DetectionLimit => "use a smaller input (the notes name the limit)",
+        Remaining::BoundedRuns => "give the program arguments with which it ends, or a client (--with)",
         Remaining::Error => "correct the error",
         Remaining::FailingTests { .. } => "fix the failing tests, or skip them in deadheat.toml",
         Remaining::UninstrumentedTests { .. } => "build those tests with deadheat, or skip them in deadheat.toml",

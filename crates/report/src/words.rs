@@ -186,8 +186,12 @@ pub fn summary(finding: &Finding) -> String {
         .filter_map(|t| own(&t.stack))
         .map(|f| f.place())
         .collect();
+    let awaits = finding.tasks.iter().filter_map(|task| task.await_point());
+    let awaits: Vec<String> = awaits.take(PLACES).map(|frame| frame.place()).collect();
+    if !awaits.is_empty() {
+        text += &format!(" of tasks at {}", awaits.join(", "));
     // Of a race they tell what it leads to.
-    if !places.is_empty() && parts.is_empty() {
+    } else if !places.is_empty() && parts.is_empty() {
         let threads = finding.threads.len() + finding.threads_left_out as usize;
         let more = if threads > PLACES { " and others" } else { "" };
         places.truncate(PLACES);
@@ -217,7 +221,8 @@ pub fn summary(finding: &Finding) -> String {
 
 /// The line that announces the first proof of a hunt.
 pub fn first_proof(finding: &Finding, after: std::time::Duration) -> String {
-    let stacks = finding.threads.iter().map(|waiting| &waiting.stack);
+    let stacks = finding.tasks.iter().map(|task| &task.stack);
+    let stacks = stacks.chain(finding.threads.iter().map(|waiting| &waiting.stack));
     let stacks = stacks.chain(finding.misuse.iter().map(|misuse| &misuse.stack));
     let stacks = stacks.chain(finding.ended_at.iter().map(|place| &place.stack));
     let mut places: Vec<String> = finding.accesses.iter().map(Access::place).collect();

@@ -1,19 +1,17 @@
 //! The library that is linked into programs: it takes control of their threads when a plan asks for
 //! it, and is out of the way when none does.
 //!
-//! Layers, lower ones first; each uses only what stands above it in this list:
-//! - [`sys`], [`region`], [`bytes`], [`tls`], [`real`]: system calls, own memory, own `mem*`, the
-//!   functions that ours stand in front of;
-//! - [`report`]: the record channel; [`images`]: what is loaded into the process;
-//! - [`thread`], [`wait`], [`trail`], [`switching`], [`token`], [`journal`], [`stuck`], [`event_trace`]: the scheduler;
-//! - [`clock`], [`descriptors`], [`signals`], [`ending`]: time, the world outside, signals, how a run ends;
+//! Layers, top to bottom. Those on one line use each other. A layer reaches a higher one only through [`hooks`].
+//! - [`process`]: taking control, and forking further runs;
 //! - [`intercept`]: one file per family of interposed functions;
-//! - [`site`], [`call_sites`], [`shadow`], [`check`], [`outside`], [`thunks`], [`range`], [`memo`], [`observe`], [`granules`],
-//!   [`statements`], [`targets`], [`meeting`], [`unordered`], [`lock_order`], [`spin`], [`heap`], [`stack`], [`unwind`],
-//!   [`memory`], [`misuse`], [`annotations`]: sites, detection, confirmation, calls that break their contract, excuses;
 //! - [`concolic`]: expressions over the input, in a program's symbolic flavour;
-//! - [`reload`]: fixed addresses where the kernel randomises them;
-//! - [`start`]: puts all this to work; [`serve`]: does so again and again, in forks of the program.
+//! - [`direct`], [`detect`], [`site`]: directed runs, detection, and the instrumented statements that both use;
+//! - [`os`], [`sched`]: time, descriptors, signals and processes; threads, waits and switches;
+//! - [`memory`]: heap blocks, stacks and mappings;
+//! - [`base`]: system calls, own memory, the plan, the record file.
+//!
+//! No reference to shared state lives across a thread switch: a thread is a handle ([`sched::thread::Thread`]), and the
+//! scheduler and other statics are fetched again after a call that may switch.
 //!
 //! Invariants: exactly one thread holds the token and only it touches scheduler state; no thread
 //! blocks in the kernel by itself; the program's `malloc` and no interposed function are ever called
@@ -28,70 +26,14 @@
 
 extern crate alloc;
 
-mod annotations;
-mod bytes;
-mod call_sites;
-mod check;
-mod clock;
+mod base;
 mod concolic;
-mod coverage;
-mod descriptors;
-mod double_free;
-mod ending;
-mod event_trace;
-mod family;
-mod functions;
-mod granules;
-mod hand_offs;
-mod hazards;
-mod heap;
-mod held;
-mod images;
-mod inside;
+mod detect;
+mod direct;
+mod hooks;
 mod intercept;
-mod journal;
-mod lock_order;
-mod meeting;
-mod memo;
 mod memory;
-mod misuse;
-mod objects;
-mod observe;
-mod outside;
-mod peer;
-mod processor;
-mod quarantine;
-mod range;
-mod reads_from;
-mod real;
-mod region;
-mod reload;
-mod report;
-mod rest;
-mod search;
-mod serve;
-mod shadow;
-mod signals;
+mod os;
+mod process;
+mod sched;
 mod site;
-mod spin;
-mod stack;
-mod stacks;
-mod start;
-mod start_up;
-mod statements;
-mod stuck;
-mod successions;
-mod suspicions;
-mod switching;
-mod sys;
-mod system_libraries;
-mod targets;
-mod thread;
-mod thunks;
-mod timers;
-mod tls;
-mod token;
-mod trail;
-mod unordered;
-mod unwind;
-mod wait;

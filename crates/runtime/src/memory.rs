@@ -1,8 +1,15 @@
 //! What an address belongs to: a heap block, a thread's stack, thread-local storage, static data, a mapping.
 
-use crate::held::Held;
-use crate::sys::sys;
-use crate::thread::{FixedState, Frame};
+pub mod heap;
+pub mod objects;
+pub mod stack;
+pub mod stacks;
+pub mod unwind;
+
+use crate::base::frames::Frame;
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::base::sys::sys;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
@@ -31,7 +38,7 @@ const STATIC_TLS: u64 = 64 << 10;
 /// Called on that thread.
 pub fn thread_started(thread: ThreadId) {
     let areas = AREAS.get();
-    let (pointer, frame) = (crate::stack::thread_pointer(), crate::stack::frame_pointer());
+    let (pointer, frame) = (crate::memory::stack::thread_pointer(), crate::base::frames::frame_pointer());
     let known = areas
         .iter()
         .find(|a| !a.live && a.pointer == pointer)
@@ -55,7 +62,7 @@ pub fn thread_started(thread: ThreadId) {
         live: true,
     };
     if thread != ThreadId::MAIN {
-        crate::observe::forget(stack.start, end - stack.start);
+        crate::hooks::observe::forget(stack.start, end - stack.start);
     }
 }
 
@@ -82,7 +89,7 @@ pub fn tell(objects: impl IntoIterator<Item = ObjectId>) {
         }
     }
     if !fresh.is_empty() {
-        crate::report::write(&Record::Objects(fresh));
+        crate::base::report::write(&Record::Objects(fresh));
     }
 }
 
@@ -93,7 +100,7 @@ pub fn of(address: u64) -> Memory {
 
 /// The heap block, stack or thread-local storage that an address belongs to.
 pub fn allocated(address: u64) -> Option<Memory> {
-    if let Some(block) = crate::heap::containing(address) {
+    if let Some(block) = crate::memory::heap::containing(address) {
         return Some(block);
     }
     AREAS
@@ -156,12 +163,12 @@ fn enclosing(thread: ThreadId, area: &Area, address: u64) -> Vec<StackFrame> {
         stack: frame.stack,
     };
     let (mut below, mut last, mut found) = (None, None::<Frame>, Vec::new());
-    let at = crate::targets::frame_of(thread);
-    crate::stack::frames(
+    let at = crate::hooks::targets::frame_of(thread);
+    crate::memory::stack::frames(
         at,
         false,
         (area.stack.start, area.stack.end),
-        crate::stack::DEPTH,
+        crate::memory::stack::DEPTH,
         |frame| {
             // A frame ends where its caller's stack pointer stands.
             if let Some(inner) = last
@@ -196,7 +203,7 @@ fn local_size() -> u64 {
     let size = SIZE.get();
     if *size == 0 {
         // SAFETY: the call-back has the right shape.
-        unsafe { crate::images::each(add, (size as *mut u64).cast()) };
+        unsafe { crate::base::images::each(add, (size as *mut u64).cast()) };
     }
     *size
 }
@@ -231,7 +238,7 @@ fn loaded_at(address: u64) -> Option<(String, u64)> {
     }
     let mut search = Search { address, found: None };
     // SAFETY: the call-back has the right shape and gets our search back.
-    unsafe { crate::images::each(visit, (&raw mut search).cast()) };
+    unsafe { crate::base::images::each(visit, (&raw mut search).cast()) };
     search.found
 }
 
@@ -406,7 +413,7 @@ pub fn peek(address: u64, len: u64) -> Vec<u8> {
     let got = unsafe {
         sys!(
             libc::SYS_process_vm_readv,
-            crate::sys::getpid(),
+            crate::base::sys::getpid(),
             &raw const own,
             1i32,
             &raw const there,

@@ -2,6 +2,7 @@
 //!
 //! - [`object`]: what the pass writes into object files, the runtime patches by and the tool reads;
 //! - [`plan`]: what the tool tells the runtime of one run;
+//! - [`extension`]: the settings that plans gained after the first release;
 //! - [`record`]: what the runtime tells the tool;
 //! - [`released`]: plans and records in the layouts of earlier releases, for replay;
 //! - [`sites`]: the reader of those tables in a linked file;
@@ -18,6 +19,7 @@ extern crate alloc;
 
 pub mod calls;
 pub mod channel;
+pub mod extension;
 pub mod flow;
 pub mod lowering;
 pub mod object;

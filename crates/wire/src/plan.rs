@@ -4,6 +4,7 @@
 //! record file in [`RECORD_VARIABLE`]. Without the first a program runs plainly. Both paths must have
 //! the same length in every run of a program, since the environment shifts the stack's addresses.
 
+use crate::extension::Extension;
 use alloc::{boxed::Box, string::String, vec::Vec};
 use deadheat_model::search::{Prefix, Reversals};
 use deadheat_model::{SiteId, ThreadId};
@@ -60,6 +61,9 @@ pub struct Plan {
     pub poison: bool,
     /// The program in which threads may be exchanged in user space: a path without links. Those that it starts are others.
     pub exchanges: Option<String>,
+    /// Encoded behind the other fields by [`Plan::encode`].
+    #[serde(skip)]
+    pub extension: Extension,
 }
 
 /// What a symbolic run is told.
@@ -97,6 +101,8 @@ pub enum StopAt {
     FirstRace,
     /// At the misuse of synchronisation with this number, before its call does anything.
     Misuse(u32),
+    /// At the scheduling point with this number.
+    Step(u64),
 }
 
 /// What is watched during the run.
@@ -534,6 +540,7 @@ impl Plan {
             functions: None,
             poison: true,
             exchanges: None,
+            extension: Extension::default(),
         }
     }
 
@@ -550,6 +557,9 @@ impl Plan {
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
         bytes.extend(postcard::to_allocvec(self).unwrap_or_default());
+        if self.extension != Extension::default() {
+            bytes.extend(postcard::to_allocvec(&self.extension).unwrap_or_default());
+        }
         bytes
     }
 
@@ -561,7 +571,12 @@ impl Plan {
         if version != crate::VERSION {
             return Err(PlanError::Version(version));
         }
-        postcard::from_bytes(body).map_err(|e| PlanError::Damaged(alloc::format!("{e}")))
+        let damaged = |e| PlanError::Damaged(alloc::format!("{e}"));
+        let (mut plan, rest): (Plan, _) = postcard::take_from_bytes(body).map_err(damaged)?;
+        if !rest.is_empty() {
+            plan.extension = postcard::from_bytes(rest).map_err(damaged)?;
+        }
+        Ok(plan)
     }
 }
 

@@ -79,6 +79,37 @@ pub enum Record {
     Sampled,
     /// Run 1: a heap block seems to have been freed twice.
     FreedTwice,
+    /// The runtime ended the run before the program did. Its exit status and output say nothing.
+    EndedEarly,
+    /// Where the threads of a long run are. The last one describes a run that a limit stopped.
+    Snapshot(Snapshot),
+    /// The stacks at which async functions and coroutines are suspended when the run is stuck.
+    Suspended(Vec<Stack>),
+    /// The hand-made locks that the sleeping threads of a stuck run last tried to take.
+    Contended(Vec<Contended>),
+    /// The program named a thread.
+    ThreadName(ThreadId, String),
+}
+
+/// The state of a run that has not ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Snapshot {
+    /// The first of its threads.
+    pub threads: Vec<Waiting>,
+    /// The virtual time so far.
+    pub virtual_ns: u64,
+}
+
+/// A lock word that one thread holds and another touched shortly before it slept. Only the sleeper's stack tells whether
+/// it sleeps for that lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Contended {
+    /// The sleeper.
+    pub thread: ThreadId,
+    /// The holder.
+    pub holder: ThreadId,
+    /// The word.
+    pub lock: ObjectId,
 }
 
 /// The hand-offs that order the suspicious pairs of a process.

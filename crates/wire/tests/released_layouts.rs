@@ -26,7 +26,8 @@ fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
 fn every_plan_of_layout_23_decodes_and_encodes_as_before() {
     for (bytes, text) in samples("plan") {
         let plan = released::decode_plan(&bytes).unwrap_or_else(|error| panic!("{error}: {text}"));
-        assert_eq!(format!("{plan:?}"), text);
+        let later_fields = format!(", extension: {:?}", deadheat_wire::extension::Extension::default());
+        assert_eq!(format!("{plan:?}").replace(&later_fields, ""), text);
         assert_eq!(plan.encode(), bytes, "{text}");
     }
 }

@@ -28,6 +28,8 @@ pub struct Options {
     pub parallel: usize,
     /// The tool, if it is not the one in `dist`.
     pub tool: Option<PathBuf>,
+    /// Cases whose names contain this are left out.
+    pub skip: Option<String>,
     /// This stage alone.
     pub stage: Option<Stage>,
 }
@@ -82,6 +84,7 @@ impl Options {
             seeds: None,
             parallel: std::thread::available_parallelism().map_or(1, usize::from),
             tool: None,
+            skip: None,
             stage: None,
         };
         let mut rest = arguments.iter();
@@ -98,6 +101,7 @@ impl Options {
                 "--sample" => (options.cross_section, options.sample) = (true, true),
                 "--restricted" => options.restricted = true,
                 "--filter" => options.filter = value()?.clone(),
+                "--skip" => options.skip = Some(value()?.clone()),
                 "--level" => options.level = Some(value()?.parse()?),
                 "--seeds" => options.seeds = Some(number(value()?)?),
                 "-j" => options.parallel = number(value()?)? as usize,
@@ -145,7 +149,7 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
             }
             kinds.push(kind);
         }
-        if options.sample && !sampled {
+        if options.sample && !sampled || options.skip.as_ref().is_some_and(|text| case.name.contains(text)) {
             continue;
         }
         for level in Level::ALL {

@@ -1,19 +1,24 @@
 //! Bad ends that no racing pair is the cause of: findings of their own.
 
 use crate::findings::describe::{Described, Names};
+use crate::findings::stuck::Stuck;
 use crate::program::context::Context;
 use crate::program::hash::Fnv;
 use deadheat_confirm::candidate::BadRun;
 use deadheat_confirm::outcome::Outcome;
 use deadheat_model::{Evidence, FindingKind, Harm, HarmKind, ObjectKind, Verdict, WaitReason};
 use deadheat_report::finding::{self, Finding, Frame};
+use deadheat_report::task::Task;
 use deadheat_wire::record::Waiting;
 use std::collections::HashSet;
 
+const STALLED: &str = "these threads wait without a deadline, while all others only repeat the same waits";
+const NEEDS_REUSE: &str = "it needs a new block to get the address of a freed one";
+
 /// The kind of a bad end. A crash or an abort is a crash, wherever it came from; a failed expectation
 /// (assertion, exception, exit status) is an order violation, since other orders fulfil it.
-fn kind(bad: &BadRun) -> FindingKind {
-    let kind = by_harm(bad);
+fn kind(bad: &BadRun, stuck: Option<&Stuck>) -> FindingKind {
+    let kind = by_harm(bad, stuck);
     let failed = matches!(kind, FindingKind::OrderViolation | FindingKind::Crash);
     match &bad.shown.story {
         Some(story) if failed && story.is_unserialisable() => FindingKind::AtomicityViolation,
@@ -21,12 +26,13 @@ fn kind(bad: &BadRun) -> FindingKind {
     }
 }
 
-fn by_harm(bad: &BadRun) -> FindingKind {
+fn by_harm(bad: &BadRun, stuck: Option<&Stuck>) -> FindingKind {
+    let awaits_lock = stuck.is_some_and(|stuck| stuck.tasks.iter().any(Task::awaits_lock));
+    let threads = stuck.map_or(&[][..], |stuck| &stuck.threads);
     match bad.harm.kind {
-        HarmKind::Deadlock => match &bad.shown.run.records.deadlock {
-            Some(d) if lost_wakeup(&d.threads) => FindingKind::LostWakeup,
-            _ => FindingKind::Deadlock,
-        },
+        HarmKind::Deadlock if lost_wakeup(threads) && !awaits_lock => FindingKind::LostWakeup,
+        HarmKind::Deadlock => FindingKind::Deadlock,
+        HarmKind::Hang if !ring(threads).is_empty() => FindingKind::Deadlock,
         HarmKind::Hang => FindingKind::Hang,
         HarmKind::Signal | HarmKind::Abort | HarmKind::Sanitizer => FindingKind::Crash,
         HarmKind::Assertion
@@ -44,7 +50,7 @@ fn lost_wakeup(threads: &[Waiting]) -> bool {
     let signalled = |w: &Waiting| {
         matches!(
             w.reason,
-            WaitReason::Object(ObjectKind::Condition | ObjectKind::Semaphore | ObjectKind::Futex, _)
+            WaitReason::Object(ObjectKind::Condition | ObjectKind::Semaphore | ObjectKind::Futex, _) | WaitReason::External
         )
     };
     let on_lock = |w: &Waiting| {
@@ -187,23 +193,21 @@ pub fn crash(names: &mut Names<'_>, bad: &BadRun) -> Finding {
 
 /// The finding of a bad run.
 pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
-    let kind = kind(bad);
     let records = &bad.shown.run.records;
-    let deadlock = records.deadlock.as_ref().map(|d| (d.process, &d.threads));
-    let stuck = deadlock.or(records.hang.as_ref().map(|h| (h.process, &h.threads)));
-    let (threads, ended_at) = match stuck {
-        Some((process, threads)) => {
-            let context = Context::of(records, process);
-            (names.of(&context).waiting(threads), None)
+    let stuck = Stuck::of(names, records);
+    let (kind, named_kind) = (kind(bad, stuck.as_ref()), by_harm(bad, stuck.as_ref()));
+    let (threads, ended_at) = match &stuck {
+        Some(stuck) => {
+            let context = Context::of(records, stuck.process);
+            (names.of(&context).waiting(&stuck.threads), None)
         }
         None => (Vec::new(), names.end(&bad.shown.run)),
     };
-    let process = stuck
-        .map(|(process, _)| process)
-        .or(records.worst_end().map(|e| e.process));
-    let stuck = stuck.map(|(_, threads)| threads);
+    let process = stuck.as_ref().map(|stuck| stuck.process);
+    let process = process.or(records.worst_end().map(|e| e.process));
     let freed = names.freed(records);
-    let ring = ring(stuck.map_or(&[], Vec::as_slice));
+    let ring = ring(stuck.as_ref().map_or(&[], |stuck| &stuck.threads));
+    let tasks = stuck.filter(|_| ring.is_empty()).map_or_else(Vec::new, |stuck| stuck.tasks);
     let of_ring = threads
         .iter()
         .enumerate()
@@ -215,13 +219,15 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
             .chain(&block.freed)
             .map(|p| &p.stack)
             .collect(),
+        // Which workers of an executor wait, and where, differs between the runs of one bug.
+        None if !tasks.is_empty() => tasks.iter().map(|task| &task.stack).collect(),
         None => of_ring
             .map(|(_, t)| &t.stack)
             .chain(ended_at.iter().map(|p| &p.stack))
             .collect(),
     };
     // The name does not depend on whether the execution was minimised.
-    let fingerprint = fingerprint(by_harm(bad), &stacks, Some(&text_of(&bad.harm, &bad.outcome)));
+    let fingerprint = fingerprint(named_kind, &stacks, Some(&text_of(&bad.harm, &bad.outcome)));
     let (threads, threads_left_out) = bounded(threads, &ring);
     let story = crate::findings::story::of(names, &bad.shown);
     Finding {
@@ -236,12 +242,14 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         orders: Vec::new(),
         threads,
         threads_left_out,
+        tasks,
         misuse: None,
         ended_at,
         freed,
         harm: Some(Harm {
             detail: match kind {
                 FindingKind::LostWakeup => "every thread waits, and nobody is left to wake them".into(),
+                _ if records.has_stalled() => STALLED.into(),
                 _ => bad.harm.detail.clone(),
             },
             ..bad.harm
@@ -256,7 +264,7 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         probability: None,
         replay: None,
         varies: false,
-        reasons: Vec::new(),
+        reasons: Vec::from_iter(bad.shown.plan.extension.reuses_blocks.then(|| NEEDS_REUSE.into())),
         hand_off: None,
         cause: String::new(),
         origin: None,

@@ -360,7 +360,7 @@ impl Described<'_> {
             }
             WaitReason::Join(thread) => format!("the end of thread T{}", thread.0),
             WaitReason::Sleep => "time to pass".into(),
-            WaitReason::External => "the world outside".into(),
+            WaitReason::External => "a file descriptor or a signal".into(),
             WaitReason::Spin(0) => "the end of its loop".into(),
             WaitReason::Spin(address) => format!("a change of {}", self.name(*address, &Memory::Static)),
         }

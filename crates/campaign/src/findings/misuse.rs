@@ -44,6 +44,7 @@ impl Names<'_> {
             orders: Vec::new(),
             threads: Vec::new(),
             threads_left_out: 0,
+            tasks: Vec::new(),
             misuse: Some(misuse),
             ended_at: None,
             freed: None,
@@ -159,6 +160,7 @@ fn what(kind: MisuseKind, objects: &[Lock], who: &dyn Fn(&str) -> String) -> Str
         MisuseKind::EndHolding => format!("ends and still holds {it}"),
         MisuseKind::ExitHolding => format!("still holds {it}, which other processes use, when the process ends"),
         MisuseKind::UseUninitialised => format!("uses {it}, which was not initialised, or was overwritten"),
+        MisuseKind::UseAfterReturn => format!("uses {it} on the stack of {other}, in a function that has returned"),
         MisuseKind::ThreadLeak => "has ended and is neither joined nor detached (a thread leak)".into(),
         MisuseKind::HandlerAllocates => {
             "calls the allocator in a signal's handler, which is not safe if the signal interrupts the allocator".into()

@@ -93,10 +93,11 @@ impl PhaseOne {
         }
     }
 
-    /// The plan of a run of detection under `fifo`. `hang_yields` is the bound of a hang.
-    pub fn plan(&self, hang_yields: u64) -> Plan {
+    /// The plan of a run of detection under `fifo`. It takes its bounds from `bounds`.
+    pub fn plan(&self, bounds: &Plan) -> Plan {
         Plan {
-            hang_yields,
+            hang_yields: bounds.hang_yields,
+            extension: bounds.extension.clone(),
             functions: self.functions.as_ref().map(|f| f.to_vec()),
             ..detection::plan(Policy::Fifo)
         }
@@ -104,7 +105,11 @@ impl PhaseOne {
 
     /// Detects under `fifo` alone.
     pub fn look(&mut self, stage: &Stage, hang_yields: u64) -> Result<(), RunError> {
-        let detection = Detection::run(stage, self.plan(hang_yields), Passes::Hybrid, &Examined::default())?;
+        let bounds = Plan {
+            hang_yields,
+            ..detection::plan(Policy::Fifo)
+        };
+        let detection = Detection::run(stage, self.plan(&bounds), Passes::Hybrid, &Examined::default())?;
         self.take_in(stage, detection, 0)
     }
 

@@ -1,6 +1,7 @@
 //! A candidate and its runs as a finding.
 
 use crate::findings::bad_end;
+use crate::findings::stuck::Stuck;
 use crate::findings::describe::{Described, Names, ending, verdict};
 use crate::predict::candidate::Candidate;
 use crate::program::context::Context;
@@ -26,6 +27,7 @@ impl Names<'_> {
             orders: Vec::new(),
             threads: Vec::new(),
             threads_left_out: 0,
+            tasks: Vec::new(),
             misuse: None,
             ended_at: None,
             freed: None,
@@ -103,7 +105,7 @@ impl Names<'_> {
         if finding.harm.is_some() {
             finding.ended_at = self.end(&shown.run);
             finding.freed = self.freed(records);
-            if let Some(stuck) = &records.deadlock {
+            if let Some(stuck) = Stuck::of(self, records).filter(|_| records.deadlock.is_some() || records.has_stalled()) {
                 let context = Context::of(records, stuck.process);
                 let mut described = self.of(&context);
                 (finding.threads, finding.threads_left_out) = bad_end::waiting(&mut described, &stuck.threads);

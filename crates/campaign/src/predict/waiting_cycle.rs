@@ -199,6 +199,7 @@ impl WaitingCycle {
             orders: Vec::new(),
             threads: names.of(&self.context).waiting(&threads),
             threads_left_out: 0,
+            tasks: Vec::new(),
             misuse: None,
             ended_at: None,
             freed: None,

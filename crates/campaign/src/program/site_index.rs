@@ -5,7 +5,7 @@ use crate::program::linked_files;
 use crate::program::statement::Statement;
 use crate::program::symbolisers::SymboliserPool;
 use deadheat_model::{SiteId, SiteKind};
-use deadheat_wire::object::{DESCS, META, UNIT_OPAQUE_ASSEMBLY, UNITS};
+use deadheat_wire::object::{FLAG_DYNAMIC, DESCS, META, UNIT_OPAQUE_ASSEMBLY, UNITS};
 use deadheat_wire::record::Module;
 use deadheat_wire::sites::{Section, Site, Tables};
 use object::{Object, ObjectSection, ObjectSymbol, SymbolKind};
@@ -42,6 +42,8 @@ pub struct SiteIndex {
     of_site: HashMap<SiteId, u32>,
     /// Directories of compilation.
     directories: BTreeSet<String>,
+    /// Whether some site frees a heap block. One that ends a variable's life has a size of its own.
+    frees: bool,
 }
 
 fn read(path: &Path) -> File {
@@ -211,6 +213,7 @@ impl SiteIndex {
     }
 
     fn add_site(&mut self, id: SiteId, site: &Site) {
+        self.frees |= site.desc.kind == SiteKind::Free && site.desc.flags & FLAG_DYNAMIC == 0;
         let next = self.statements.len() as u32;
         let number = *self.numbers.entry(Statement::of(site)).or_insert_with_key(|statement| {
             self.statements.push((statement.clone(), Vec::new()));
@@ -267,7 +270,7 @@ impl SiteIndex {
 
     /// Whether some statement frees a block.
     pub fn frees(&self) -> bool {
-        self.all().any(|statement| statement.kind == SiteKind::Free)
+        self.frees
     }
 
     /// The number of a site's statement: equal for all its copies, meaningful in this index only.

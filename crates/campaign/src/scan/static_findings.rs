@@ -329,6 +329,7 @@ fn blank(kind: FindingKind, fingerprint: String) -> Finding {
         orders: vec![],
         threads: vec![],
         threads_left_out: 0,
+        tasks: Vec::new(),
         misuse: None,
         ended_at: None,
         freed: None,

@@ -177,7 +177,7 @@ impl Detecting {
         passes: Passes,
         jobs: usize,
     ) -> Result<(), RunError> {
-        let (single, plan) = (self.single(), phase.plan(judge.rules.plan.hang_yields));
+        let (single, plan) = (self.single(), phase.plan(&judge.rules.plan));
         let mut batch: Vec<(Schedule, Option<Detection>)> =
             (0..size).map(|_| (self.schedules.next(single), None)).collect();
         // A batch that has begun is finished unless the hunt itself ends: the frontier waits for its tests.

@@ -354,10 +354,12 @@ impl<'a> Explorer<'a> {
                         mode: Mode::Confirm(all.clone()),
                         ..self.plan(self.policies.stale(number))
                     },
-                    _ => Plan {
-                        places: number == 0,
-                        ..self.plan(self.policies.undirected(number))
-                    },
+                    _ => {
+                        let mut plan = self.plan(self.policies.undirected(number));
+                        plan.places = number == 0;
+                        plan.extension.reuses_blocks = reuses_blocks(number);
+                        plan
+                    }
                 })
             };
             if self.batch((from..to).map(walk).collect())? {
@@ -469,6 +471,12 @@ impl<'a> Explorer<'a> {
         if self.explored.bad.len() >= BAD_RUNS {
             return Ok(false);
         }
+        // With the quarantine, a use of a freed block is reported as that.
+        if plan.extension.reuses_blocks
+            && let Some(bad) = self.judge.failure_with_reuse(plan, false)?
+        {
+            return self.keep_failure(&bad.shown.plan, bad.harm, &bad.shown.run);
+        }
         let Some(shown) = self.judge.happened(plan, run)? else {
             return Ok(false);
         };
@@ -510,6 +518,11 @@ impl<'a> Explorer<'a> {
         walk.failed = judge.baseline.harm(&outcome).map(|harm| (harm, run));
         Ok(())
     }
+}
+
+/// A third of the undirected runs reuse freed blocks at once, spread evenly over the policies, which take turns.
+fn reuses_blocks(run: u32) -> bool {
+    (run.wrapping_mul(0x9E37_79B9) >> 16) % 3 == 1
 }
 
 /// Whether a policy has some objects or statements in view: what it shows is no sample of all orders.

@@ -101,6 +101,8 @@ struct Work<'a> {
     endings_judged: usize,
     /// The same of [`PhaseOne::double_frees`].
     double_frees_judged: usize,
+    /// Whether the baseline schedule has run with immediate reuse of freed blocks.
+    tried_reuse: bool,
     /// What the user does not want to hear of.
     suppressed: suppressed::Suppressed,
 }
@@ -154,6 +156,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
     stage.ends.count_anew();
     rules.plan.hang_yields = baseline.hang_yields(&rules.plan);
     rules.plan.poison = baseline.poison;
+    rules.plan.extension.ending = baseline.ending();
     if stage.interrupted() {
         return Err(HuntError::Interrupted);
     }
@@ -161,7 +164,8 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
     if endless > 0 && deadline.is_some_and(|d| Instant::now() >= d) {
         return Err(HuntError::Spent);
     }
-    if endless == all {
+    let is_alone = baseline.run.records.ended.as_ref().is_some_and(|ended| ended.threads == 1);
+    if endless == all || baseline.is_bounded() && is_alone {
         return Err(HuntError::Endless(stage.limit()));
     }
     if !baseline.fixed_addresses {
@@ -218,6 +222,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
         failures_found: Vec::new(),
         endings_judged: 0,
         double_frees_judged: 0,
+        tried_reuse: false,
         suppressed: suppressed::Suppressed::default(),
     };
     Ok(work.go())

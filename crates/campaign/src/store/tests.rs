@@ -31,6 +31,7 @@ fn finding(fingerprint: &str, verdict: Verdict) -> Finding {
         orders: vec![],
         threads: vec![],
         threads_left_out: 0,
+        tasks: Vec::new(),
         misuse: None,
         ended_at: None,
         freed: None,

@@ -89,6 +89,7 @@ impl Sightings {
         };
         let usual = Plan {
             poison: plan.poison,
+            extension: plan.extension.clone(),
             ..plans::baseline()
         };
         let ordinary = u32::from(*plan == usual);

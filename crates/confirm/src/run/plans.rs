@@ -22,6 +22,7 @@ pub(crate) fn schedule_free(plan: &Plan, policy: Policy) -> Plan {
         values: plan.values.clone(),
         stack_limit: plan.stack_limit,
         follow: plan.follow,
+        extension: plan.extension.clone(),
         ..usual
     }
 }

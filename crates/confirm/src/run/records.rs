@@ -1,11 +1,11 @@
 //! The records of one run, sorted by kind.
 
 use deadheat_model::search::Observed;
-use deadheat_model::{ObjectId, ObjectKind, ThreadId};
+use deadheat_model::{MisuseKind, ObjectId, ObjectKind, ThreadId};
 use deadheat_wire::channel::{self, COMMITTED_AT, Damage, HEADER_SIZE, LOST_AT, STEPS_AT};
 use deadheat_wire::plan::{ProcessName, Switch};
 use deadheat_wire::record::{
-    Busy, CycleLink, Deadlock, EndKind, Ended, FreedUse, Functions, Granules, HandOffs, Hang, Held, Meeting, Memory,
+    Busy, Contended, Snapshot, Stack, CycleLink, Deadlock, EndKind, Ended, FreedUse, Functions, Granules, HandOffs, Hang, Held, Meeting, Memory,
     Misuse, Module, Notice, Pair, Reached, Record, Started, Step, ThreadCreated, Unordered, Visited,
 };
 use std::collections::hash_map::Entry;
@@ -54,6 +54,8 @@ pub struct Process {
     pub libraries: Vec<(String, u64)>,
     /// Threads, in order of creation, but for its parent's.
     pub threads: Vec<ThreadCreated>,
+    /// The names that the program gave to threads.
+    pub thread_names: HashMap<ThreadId, String>,
     /// What objects lie in, as far as they are named and not static.
     pub objects: HashMap<ObjectId, Memory>,
     /// Its events, if the plan asked for them.
@@ -91,6 +93,14 @@ pub struct Records {
     pub deadlock: Option<Of<Deadlock>>,
     /// The hang that ended the run.
     pub hang: Option<Of<Hang>>,
+    /// The stacks of the functions that were suspended when it got stuck.
+    pub suspended: Vec<Of<Stack>>,
+    /// The hand-made locks that its sleeping threads may wait for.
+    pub contended: Vec<Of<Contended>>,
+    /// Where its threads were last seen, if it was long.
+    pub snapshot: Option<Of<Snapshot>>,
+    /// See [`Record::EndedEarly`].
+    pub ended_early: bool,
     /// From which places objects of synchronisation were come to, see [`Record::Places`].
     pub places: Vec<Visited>,
     /// The objects that were come to most often.
@@ -238,6 +248,11 @@ impl Records {
             Record::FreedUse(record) => self.freed_uses.push(Of { process, record }),
             Record::Deadlock(record) => self.deadlock = Some(Of { process, record }),
             Record::Hang(record) => self.hang = Some(Of { process, record }),
+            Record::Suspended(all) => self.suspended.extend(all.into_iter().map(|record| Of { process, record })),
+            Record::Contended(all) => self.contended.extend(all.into_iter().map(|record| Of { process, record })),
+            Record::Snapshot(record) => self.snapshot = Some(Of { process, record }),
+            Record::EndedEarly => self.ended_early = true,
+            Record::ThreadName(thread, name) => drop(own.thread_names.insert(thread, name)),
             Record::Switches(s) => self.switches.extend(s),
             Record::Places(places) => self.places.extend(places),
             Record::Search(record) => self.searches.push(Of { process, record }),
@@ -342,6 +357,16 @@ impl Records {
                 _ => {}
             },
         }
+    }
+
+    /// Whether the run ended as a partial deadlock: some threads were blocked while others repeated themselves.
+    pub fn has_stalled(&self) -> bool {
+        self.hang.as_ref().is_some_and(|hang| hang.yields == 0)
+    }
+
+    /// Whether the runtime ended the run because the program does not end by itself.
+    pub fn reached_bound(&self) -> bool {
+        self.ended_early && self.misuses.iter().all(|misuse| misuse.kind != MisuseKind::UseAfterReturn)
     }
 
     /// The end of the process that ended badly, if one did, else of the program's own.

@@ -124,17 +124,14 @@ impl Judge<'_> {
     pub fn ordinary_deadlock(&self) -> Result<Option<BadRun>, RunError> {
         let run = &self.baseline.run;
         let outcome = Outcome::of(run);
-        if outcome != Outcome::Deadlock || self.stage.freed_uses.blocks(&run.records) {
+        let is_stuck = outcome == Outcome::Deadlock || outcome == Outcome::Hang && run.records.has_stalled();
+        if !is_stuck || self.stage.freed_uses.blocks(&run.records) {
             return Ok(None);
         }
         let Some(harm) = outcome.as_harm() else {
             return Ok(None);
         };
-        let plan = Plan {
-            poison: self.baseline.poison,
-            ..crate::baseline::Baseline::plan()
-        };
-        let shown = self.happened(&plan, run)?;
+        let shown = self.happened(&self.baseline.fifo_plan, run)?;
         Ok(shown.map(|shown| BadRun {
             outcome,
             harm,

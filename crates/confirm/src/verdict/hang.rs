@@ -7,6 +7,7 @@
 
 use crate::run::{Run, RunError};
 use crate::stage::Stage;
+use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Plan;
 use deadheat_wire::record::EndKind;
 
@@ -16,7 +17,12 @@ const PATIENCE: u64 = 8;
 const SLACK: u32 = 3;
 
 /// The plan with the larger bound.
-pub fn patient(plan: Plan) -> Plan {
+pub fn patient(mut plan: Plan) -> Plan {
+    match &mut plan.extension.ending {
+        Ending::Expected { patience, .. } => *patience = patience.saturating_mul(PATIENCE),
+        Ending::Bounded { steps } => *steps = steps.saturating_mul(PATIENCE),
+        Ending::Unknown => {}
+    }
     Plan {
         hang_yields: plan.hang_yields.saturating_mul(PATIENCE),
         ..plan

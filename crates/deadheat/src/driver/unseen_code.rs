@@ -46,7 +46,9 @@ fn is_toolchains(path: &Path) -> bool {
     let known = TOOLCHAINS.contains(&&*name) || name.starts_with("libclang_rt.") && name.ends_with(".a");
     let place = path.canonicalize().unwrap_or_default();
     let system = ["/usr/lib", "/usr/lib64", "/usr/lib32", "/lib", "/lib64"];
-    known && system.iter().any(|directory| place.starts_with(directory))
+    // A toolchain in a sysroot or under /opt keeps these files beside its start files.
+    let has_start_files = || ["crti.o", "crtbegin.o"].iter().any(|file| place.with_file_name(file).exists());
+    known && (system.iter().any(|directory| place.starts_with(directory)) || has_start_files())
 }
 
 /// The parts of a file that have code without sites, named by file and member. A file that cannot be read is one.

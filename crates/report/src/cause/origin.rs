@@ -107,6 +107,10 @@ impl Origin {
                 .sites
                 .extend(plain(user_frame(&block.freed.as_ref().unwrap_or(&block.used).stack)));
             "freed".into()
+        } else if !finding.tasks.is_empty() {
+            let sites = finding.tasks.iter().filter_map(|task| plain(task.await_point()));
+            origin.sites.extend(sites.collect::<BTreeSet<_>>());
+            "blocked".into()
         } else if !finding.threads.is_empty() {
             let blocked = finding.blocked_threads().into_iter();
             let sites = blocked.filter_map(|t| Some(lock_site(synchronising_frame(&t.stack)?, &t.wants, sources)));

@@ -169,7 +169,7 @@ fn misused_calls(misuse: &Misuse) -> Vec<String> {
     let mut names = match misuse.kind {
         UnlockByAnother | UnlockUnlocked => calls(object, &RELEASING),
         DestroyHeld | DestroyAwaited => calls(object, &DESTROYING),
-        UseDestroyed | UseUninitialised => [calls(object, &TAKING), calls(object, &RELEASING)].concat(),
+        UseDestroyed | UseUninitialised | UseAfterReturn => [calls(object, &TAKING), calls(object, &RELEASING)].concat(),
         WaitUnheld | TwoMutexes => vec!["pthread_cond_wait".into(), "pthread_cond_timedwait".into()],
         JoinJoined | JoinJoining | JoinDetached => vec!["pthread_join".into()],
         DetachDetached | DetachJoined => vec!["pthread_detach".into()],
@@ -201,6 +201,7 @@ fn stacks(finding: &Finding) -> Vec<&Vec<Frame>> {
     let freed = freed.flat_map(|block| std::iter::once(&block.used).chain(&block.freed));
     accesses
         .chain(waiting)
+        .chain(finding.tasks.iter().map(|task| &task.stack))
         .chain(misuse)
         .chain(freed.map(|place| &place.stack))
         .collect()

@@ -58,6 +58,7 @@ fn finding(id: &str, kind: FindingKind, verdict: Verdict) -> Finding {
         orders: vec![],
         threads: vec![],
         threads_left_out: 0,
+        tasks: Vec::new(),
         misuse: None,
         ended_at: None,
         freed: None,

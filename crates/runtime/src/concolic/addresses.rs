@@ -8,7 +8,7 @@
 use super::memory;
 use super::nodes::{self, apply, constant, constrain, make, mask, node, signed, valid};
 use super::touches;
-use crate::sys::sys;
+use crate::base::sys::sys;
 use deadheat_wire::trace::{self, Node, constraint, op};
 use libc::iovec;
 
@@ -123,7 +123,7 @@ unsafe fn table(address: u64, width: u32, number: u32) -> Option<u32> {
     let got = unsafe {
         sys!(
             libc::SYS_process_vm_readv,
-            crate::sys::getpid(),
+            crate::base::sys::getpid(),
             &raw const to,
             1usize,
             &raw const from,

@@ -7,8 +7,8 @@
 
 use super::nodes::on;
 use super::sources::supply_from;
-use crate::descriptors::file;
-use crate::held::Held;
+use crate::base::held::Held;
+use crate::os::descriptors::file;
 use alloc::vec::Vec;
 use deadheat_wire::trace::source;
 use libc::{c_int, iovec};
@@ -57,8 +57,8 @@ pub fn forked() {
 pub fn accepted(fd: c_int) -> c_int {
     let all = CONNECTIONS.get();
     let of_connection = |(number, _): &(u32, _)| source::split(*number).0 == source::CONNECTION;
-    let is_wanted = on() || crate::start::plan().is_some_and(|plan| plan.values.iter().any(of_connection));
-    let is_client = crate::peer::present() && !all.connects;
+    let is_wanted = on() || crate::base::settings::plan().is_some_and(|plan| plan.values.iter().any(of_connection));
+    let is_client = crate::os::peer::present() && !all.connects;
     if fd >= 0 && is_wanted && is_client && all.accepted.len() < MOST {
         all.accepted.push((file(fd), 0));
     }
@@ -72,7 +72,7 @@ pub fn accepted(fd: c_int) -> c_int {
 pub unsafe fn received(fd: c_int, parts: &[iovec], got: isize, flags: c_int) {
     let accepted = &mut CONNECTIONS.get().accepted;
     let is_stream = flags & (libc::MSG_OOB | libc::MSG_ERRQUEUE) == 0;
-    if accepted.is_empty() || got <= 0 || !is_stream || crate::token::scheduler().others {
+    if accepted.is_empty() || got <= 0 || !is_stream || crate::sched::token::scheduler().others {
         return;
     }
     let socket = file(fd);

@@ -5,7 +5,7 @@
 //! precision and never soundness, and with addresses fixed it does not happen.
 
 use super::nodes::{self, constant, extract, mask, node, valid};
-use crate::sys::sys;
+use crate::base::sys::sys;
 use deadheat_wire::trace::{self, op};
 
 const SPAN: u64 = 1 << 43;

@@ -1,8 +1,8 @@
 //! The trace in the making: nodes and constraints.
 
 use super::touches;
-use crate::held::Held;
-use crate::sys::sys;
+use crate::base::held::Held;
+use crate::base::sys::sys;
 use core::ptr::null_mut;
 use deadheat_wire::plan::Symbolic;
 use deadheat_wire::trace::{self, Constraint, Node, constraint, op};
@@ -280,7 +280,7 @@ pub fn constrain(site: u64, id: u32, taken: bool, kind: u8) {
         touches::input_went(site, taken);
     }
     // SAFETY: the thread's record is ours or null.
-    let thread = unsafe { crate::tls::thread().as_ref() }.map_or(0, |t| t.id.0 as u16);
+    let thread = unsafe { crate::sched::tls::thread().as_ref() }.map_or(0, |t| t.id.0 as u16);
     // SAFETY: below the bound, within the mapped file.
     unsafe {
         let rows = t.file.add(trace::CONSTRAINTS_AT) as *mut Constraint;

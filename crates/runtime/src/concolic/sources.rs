@@ -7,9 +7,9 @@ use super::addresses::symbol;
 use super::memory;
 use super::nodes::{self, apply, constant, constrain, name, on};
 use super::touches;
-use crate::bytes::c_string;
-use crate::held::Held;
-use crate::sys::sys;
+use crate::base::bytes::c_string;
+use crate::base::held::Held;
+use crate::base::sys::sys;
 use alloc::vec::Vec;
 use deadheat_wire::trace::{constraint, op, source};
 use libc::{c_char, c_int};
@@ -43,7 +43,7 @@ pub fn finish() {
 
 /// What the plan says of a symbolic run.
 pub fn symbolic() -> Option<&'static deadheat_wire::plan::Symbolic> {
-    crate::start::plan()?.symbolic.as_ref()
+    crate::base::settings::plan()?.symbolic.as_ref()
 }
 
 /// The next `len` bytes of a source: their first offset.
@@ -59,7 +59,7 @@ fn advance(source: u32, len: u32) -> u32 {
 
 /// The plan's value of a byte.
 fn given(source: u32, offset: u32) -> Option<u8> {
-    let values = &crate::start::plan()?.values;
+    let values = &crate::base::settings::plan()?.values;
     let own = values.iter().find(|v| v.0 == source)?;
     own.1.get(offset as usize).copied().flatten()
 }
@@ -142,7 +142,7 @@ pub fn epoch_seconds(values: &[(u32, Vec<Option<u8>>)]) -> Option<u64> {
 
 /// The expression of a time in seconds: the start, which is input, and what has passed.
 fn seconds(now: u64) -> u32 {
-    let start = crate::clock::base(libc::CLOCK_REALTIME).unwrap_or(0) / 1_000_000_000;
+    let start = crate::os::clock::base(libc::CLOCK_REALTIME).unwrap_or(0) / 1_000_000_000;
     if start > u64::from(u32::MAX) {
         return 0;
     }
@@ -180,7 +180,7 @@ mod slot {
 
 /// `function` returns a value with this expression.
 fn returns(function: usize, number: u32) {
-    let slots = crate::tls::symbolic_slots();
+    let slots = crate::sched::tls::symbolic_slots();
     // SAFETY: this thread's own block.
     unsafe {
         (slots.add(slot::RETURNED) as *mut usize).write(if number == 0 { 0 } else { function });
@@ -190,7 +190,7 @@ fn returns(function: usize, number: u32) {
 
 /// The expression of this function's n-th argument.
 fn argument(function: usize, n: usize) -> u32 {
-    let slots = crate::tls::symbolic_slots();
+    let slots = crate::sched::tls::symbolic_slots();
     // SAFETY: this thread's own block.
     unsafe {
         let callee = slots.add(slot::CALLEE) as *mut usize;
@@ -223,7 +223,7 @@ pub fn readable(address: u64, len: u64) -> bool {
         unsafe {
             sys!(
                 libc::SYS_process_vm_readv,
-                crate::sys::getpid(),
+                crate::base::sys::getpid(),
                 &raw const to,
                 1usize,
                 &raw const from,
@@ -314,7 +314,7 @@ fn assume(function: usize, holds: c_int) {
 /// The program's own inputs: bytes that the tool may choose.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn deadheat_symbolic(at: *mut u8, len: usize, label: *const c_char) {
-    if crate::token::me().is_none() {
+    if crate::sched::token::me().is_none() {
         return;
     }
     // SAFETY: the caller's name.
@@ -330,12 +330,12 @@ unsafe extern "C" fn deadheat_symbolic(at: *mut u8, len: usize, label: *const c_
 /// Inputs for which this does not hold are of no interest: the run ends.
 #[unsafe(no_mangle)]
 extern "C" fn deadheat_assume(holds: c_int) {
-    if crate::token::me().is_none() {
+    if crate::sched::token::me().is_none() {
         return;
     }
     assume(deadheat_assume as *const () as usize, holds);
     if holds == 0 {
         // SAFETY: ends the process.
-        unsafe { crate::intercept::leave(0) };
+        unsafe { crate::hooks::intercept::leave(0) };
     }
 }

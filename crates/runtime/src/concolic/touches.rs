@@ -8,8 +8,8 @@
 
 use super::memory;
 use super::nodes::{self, file, segment};
-use crate::held::Held;
-use crate::sys::sys;
+use crate::base::held::Held;
+use crate::base::sys::sys;
 use deadheat_wire::trace::{self, OPAQUE, SHARED, Touch};
 
 /// Bytes of the program's that numbers exist for, as of the other shadows.
@@ -72,7 +72,7 @@ fn mixed(hash: u64, with: u64) -> u64 {
 
 fn thread() -> u16 {
     // SAFETY: the thread's record is ours or null.
-    unsafe { crate::tls::thread().as_ref() }.map_or(0, |t| t.id.0 as u16)
+    unsafe { crate::sched::tls::thread().as_ref() }.map_or(0, |t| t.id.0 as u16)
 }
 
 /// Whether an input went on is part of where its reader stands.

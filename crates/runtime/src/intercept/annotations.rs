@@ -5,11 +5,12 @@
 //! bring along for ordinary builds. A lock that is told of is a read-write lock to us. What its own code does is not
 //! looked at between `pre` and `post`, as in ThreadSanitizer. `Annotate…` calls that only tools of the past used do nothing.
 
-use super::frame;
-use crate::held::Held;
-use crate::thread::{FixedState, Thread};
-use crate::token::{self, point};
-use crate::{annotations, observe};
+use crate::base::frames::frame;
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::detect::{annotations, observe};
+use crate::sched::thread::Thread;
+use crate::sched::token::{self, point};
 use core::ffi::{c_char, c_int, c_void};
 use deadheat_model::{LockMode, ObjectKind, Operation, ThreadId};
 use hashbrown::HashMap;

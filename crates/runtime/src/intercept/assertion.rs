@@ -1,10 +1,12 @@
 //! Failed assertions: the message is kept for the record.
 
-use super::{exits, frame};
-use crate::bytes::c_string;
-use crate::real::real;
-use crate::thread::Thread;
-use crate::{ending, token};
+use super::exits;
+use crate::base::bytes::c_string;
+use crate::base::frames::frame;
+use crate::base::real::real;
+use crate::os::ending;
+use crate::sched::thread::Thread;
+use crate::sched::token;
 use alloc::format;
 use alloc::string::String;
 use libc::{c_char, c_int, c_uint};

@@ -3,12 +3,13 @@
 //! thread of the program that lets it complete. On x86-64 the names that end in 64 take the same.
 
 use super::{cancel, interpose, not_modelled, notification, unmodelled};
-use crate::real::real;
-use crate::sys::fail;
-use crate::thread::{NEVER, Thread};
-use crate::token::{give_way, wait};
-use crate::wait::{Outcome, Wait};
-use crate::{clock, unordered};
+use crate::base::real::real;
+use crate::base::sys::fail;
+use crate::direct::unordered;
+use crate::os::clock;
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{give_way, wait};
+use crate::sched::wait::{Outcome, Wait};
 use core::iter::once;
 use deadheat_model::Operation;
 use libc::{aiocb, c_int, sigevent, timespec};

@@ -4,8 +4,8 @@
 //! Orders are told to the detector as they were given; the machine's operations are the strongest, except for stores
 //! that are not sequentially consistent, which would cost a plain run most.
 
-use super::frame;
-use crate::call_sites::{self, Atomic, Code};
+use crate::base::frames::frame;
+use crate::site::call_sites::{self, Atomic, Code};
 use core::arch::asm;
 use core::sync::atomic::Ordering::{AcqRel, Acquire, Release, SeqCst};
 use core::sync::atomic::{AtomicU8, AtomicU16, AtomicU32, AtomicU64, compiler_fence};

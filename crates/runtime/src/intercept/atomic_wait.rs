@@ -2,9 +2,9 @@
 //! the value to the caller.
 
 use super::interpose;
-use crate::observe;
-use crate::real::real;
-use crate::thread::Thread;
+use crate::base::real::real;
+use crate::detect::observe;
+use crate::sched::thread::Thread;
 use core::ffi::c_void;
 
 /// `__ATOMIC_RELAXED`.

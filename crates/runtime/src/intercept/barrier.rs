@@ -4,11 +4,10 @@
 //! nothing to those that still leave the last one.
 
 use super::{interpose, shared};
-use crate::misuse;
-use crate::observe;
-use crate::thread::NEVER;
-use crate::token::{point, progress, wait};
-use crate::wait::{Wait, word};
+use crate::detect::{misuse, observe};
+use crate::sched::thread::NEVER;
+use crate::sched::token::{point, progress, wait};
+use crate::sched::wait::{Wait, word};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::{Relaxed, Release};
 use deadheat_model::{ObjectKind, Operation};

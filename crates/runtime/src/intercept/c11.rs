@@ -1,10 +1,10 @@
 //! C11 threads: `thrd_*`, `mtx_*`, `cnd_*`, `call_once`. glibc's types are the POSIX ones.
 
 use super::{condition, interpose, mutex, threads};
-use crate::clock;
-use crate::real::real;
-use crate::thread::{NEVER, StartRoutine};
-use crate::token;
+use crate::base::real::real;
+use crate::os::clock;
+use crate::sched::thread::{NEVER, StartRoutine};
+use crate::sched::token;
 use core::ffi::c_void;
 use libc::{c_int, pthread_t, timespec};
 
@@ -82,7 +82,7 @@ pub unsafe extern "C" fn thrd_exit(result: c_int) {
 pub unsafe extern "C" fn thrd_yield() {
     match token::me() {
         Some(t) => {
-            t.frame = super::frame!();
+            t.frame = crate::base::frames::frame!();
             token::give_way(t);
         }
         // SAFETY: the real function.
@@ -109,7 +109,7 @@ pub unsafe extern "C" fn cnd_destroy(cond: *mut c_void) {
 pub unsafe extern "C" fn call_once(control: *mut c_void, routine: extern "C" fn()) {
     match token::me() {
         Some(t) => {
-            t.frame = super::frame!();
+            t.frame = crate::base::frames::frame!();
             // SAFETY: the caller's control.
             unsafe { super::once::once(t, control as u64, routine) };
         }

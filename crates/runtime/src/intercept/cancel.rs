@@ -1,10 +1,10 @@
 //! Cancellation: requests are noted here too, so that a wait ends for them; libc does the rest.
 
 use super::interpose;
-use crate::observe;
-use crate::real::real;
-use crate::thread::Thread;
-use crate::token::{point, scheduler};
+use crate::base::real::real;
+use crate::detect::observe;
+use crate::sched::thread::Thread;
+use crate::sched::token::{point, scheduler};
 use deadheat_model::Operation;
 use libc::{c_int, pthread_t};
 

@@ -1,15 +1,13 @@
 //! Waiting for child processes by their pidfds; where there are none, by trying again now and then.
 
 use super::interpose;
-use crate::clock;
-use crate::family;
-use crate::inside::{self, Kind};
-use crate::observe;
-use crate::rest;
-use crate::sys::{c_result, fail, getpid, sys};
-use crate::thread::{NEVER, Thread};
-use crate::token::{self, point, progress};
-use crate::wait::{Outcome, Wait};
+use crate::base::sys::{c_result, fail, getpid, sys};
+use crate::detect::observe;
+use crate::os::inside::{self, Kind};
+use crate::os::{clock, family, rest};
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{self, point, progress};
+use crate::sched::wait::{Outcome, Wait};
 use alloc::vec::Vec;
 use core::ffi::c_void;
 use deadheat_model::{ObjectKind, Operation};
@@ -44,7 +42,7 @@ fn waits(t: &mut Thread, pid: pid_t, returns: bool, attempt: impl Fn(c_int) -> O
         return result;
     }
     let alone = token::scheduler().threads.live.len() == 1;
-    if pid > 0 && alone && !crate::signals::may_come() && crate::timers::signal_deadline() == NEVER {
+    if pid > 0 && alone && !crate::os::signals::may_come() && crate::os::timers::signal_deadline() == NEVER {
         family::settle();
         let foreign = family::has_foreign();
         family::waits_outside(NEVER);
@@ -91,7 +89,7 @@ fn waits(t: &mut Thread, pid: pid_t, returns: bool, attempt: impl Fn(c_int) -> O
             progress();
             return c_result(result) as c_int;
         }
-        if outcome == Outcome::Interrupted && !crate::signals::restarts(t) {
+        if outcome == Outcome::Interrupted && !crate::os::signals::restarts(t) {
             return fail(libc::EINTR);
         }
     }

@@ -1,11 +1,11 @@
 //! Clock reads, from the virtual clock. Many in a row are a wait for time: the thread yields.
 
 use super::interpose;
-use crate::clock;
+use crate::base::sys::{c_result, sys};
 use crate::concolic::sources;
-use crate::sys::{c_result, sys};
-use crate::thread::Thread;
-use crate::token;
+use crate::os::clock;
+use crate::sched::thread::Thread;
+use crate::sched::token;
 use core::ffi::c_void;
 use libc::{c_int, c_long, time_t, timespec, timeval};
 

@@ -1,9 +1,9 @@
 //! Calls other than `close` by which a descriptor's number becomes another's.
 
 use super::interpose;
-use crate::descriptors::closed;
-use crate::inside;
-use crate::real::real;
+use crate::base::real::real;
+use crate::os::descriptors::closed;
+use crate::os::inside;
 use core::ffi::c_void;
 use deadheat_wire::object::DESCRIPTORS;
 use libc::{c_int, c_uint};

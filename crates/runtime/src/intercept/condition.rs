@@ -3,14 +3,12 @@
 //! and waiters ([`shared`]).
 
 use super::{interpose, mutex, shared};
-use crate::clock;
-use crate::held::Held;
-use crate::lock_order;
-use crate::misuse;
-use crate::observe;
-use crate::thread::{NEVER, Thread};
-use crate::token::{point, scheduler, wait, waiting, wake};
-use crate::wait::{Outcome, Wait, word};
+use crate::base::held::Held;
+use crate::detect::{lock_order, misuse, observe};
+use crate::os::clock;
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{point, scheduler, wait, waiting, wake};
+use crate::sched::wait::{Outcome, Wait, word};
 use core::ffi::c_void;
 use core::sync::atomic::AtomicI32;
 use core::sync::atomic::Ordering::Relaxed;
@@ -41,7 +39,7 @@ fn flags_offset() -> u64 {
         let (mut attributes, mut probe) = (core::mem::zeroed(), libc::PTHREAD_COND_INITIALIZER);
         libc::pthread_condattr_init(&mut attributes);
         libc::pthread_condattr_setclock(&mut attributes, libc::CLOCK_MONOTONIC);
-        crate::real::real!(pthread_cond_init: fn(*mut libc::pthread_cond_t, *const libc::pthread_condattr_t) -> c_int)(
+        crate::base::real::real!(pthread_cond_init: fn(*mut libc::pthread_cond_t, *const libc::pthread_condattr_t) -> c_int)(
             &mut probe,
             &attributes,
         );
@@ -49,7 +47,7 @@ fn flags_offset() -> u64 {
     };
     match words.iter().position(|word| *word == MONOTONIC) {
         Some(at) => at as u64 * 4,
-        None => crate::start::refuse("the condition variables of this C library have a layout that is not known"),
+        None => crate::os::ending::refuse("the condition variables of this C library have a layout that is not known"),
     }
 }
 
@@ -168,7 +166,7 @@ interpose! {
     }
     // A reference without a version would get the C library's oldest function, whose variables are others.
     fn pthread_cond_init(_t; cond: *mut c_void, attributes: *const c_void) -> c_int {
-        crate::real::real!(pthread_cond_init: fn(*mut c_void, *const c_void) -> c_int)(cond, attributes)
+        crate::base::real::real!(pthread_cond_init: fn(*mut c_void, *const c_void) -> c_int)(cond, attributes)
     }
     fn pthread_cond_signal(t; cond: *mut c_void) -> c_int {
         signal(t, cond as u64, false);

@@ -1,9 +1,10 @@
 //! The program's handlers of crashes, which the kernel calls: ours stands before them, since such a handler has to
 //! return in the kernel thread where it began (see `switching/faults.rs`).
 
-use crate::held::Held;
-use crate::real::real;
-use crate::{ending, switching};
+use crate::base::held::Held;
+use crate::base::real::real;
+use crate::os::ending;
+use crate::sched::switching;
 use core::ffi::c_void;
 use libc::{c_int, siginfo_t};
 

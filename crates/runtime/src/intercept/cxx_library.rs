@@ -6,9 +6,10 @@
 //! suspicions alone.
 
 use super::interpose;
-use crate::real::real;
-use crate::thread::Thread;
-use crate::{observe, unordered};
+use crate::base::real::real;
+use crate::detect::observe;
+use crate::direct::unordered;
+use crate::sched::thread::Thread;
 use core::ffi::c_void;
 use core::sync::atomic::AtomicU32;
 use deadheat_model::{LockMode, ObjectKind};

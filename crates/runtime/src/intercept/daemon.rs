@@ -3,9 +3,9 @@
 
 use super::exits;
 use super::fork::fork;
-use crate::real::real;
-use crate::sys::sys;
-use crate::token;
+use crate::base::real::real;
+use crate::base::sys::sys;
+use crate::sched::token;
 use libc::c_int;
 
 /// Makes the process a daemon: it goes on in a child, in a session of its own.

@@ -2,10 +2,10 @@
 
 use super::fork::{leaves, stays};
 use super::interpose;
-use crate::held::Held;
-use crate::real::real;
-use crate::start;
-use crate::thread::Thread;
+use crate::base::held::Held;
+use crate::base::real::real;
+use crate::base::settings;
+use crate::sched::thread::Thread;
 use alloc::vec::Vec;
 use core::arch::global_asm;
 use deadheat_wire::plan::{PLAN_VARIABLE, RECORD_VARIABLE};
@@ -23,10 +23,10 @@ unsafe fn replace(t: &mut Thread, environment: Strings, call: impl FnOnce(String
     // SAFETY: the caller's environment.
     let own = unsafe { followed(environment) };
     let environment = own.as_ref().map_or(environment, |list| list.as_ptr());
-    crate::switching::go_home(t);
-    crate::token::scheduler().others = true;
+    crate::sched::switching::go_home(t);
+    crate::sched::token::scheduler().others = true;
     leaves();
-    let result = crate::processor::lent(|| call(environment));
+    let result = crate::base::processor::lent(|| call(environment));
     stays();
     result
 }
@@ -43,7 +43,7 @@ pub unsafe fn start(mut environment: Strings) {
     unsafe {
         while !(*environment).is_null() {
             if names_plan(*environment).is_some() {
-                let mut text = crate::bytes::c_string(*environment).to_vec();
+                let mut text = crate::base::bytes::c_string(*environment).to_vec();
                 text.push(0);
                 OWN.get().push(text);
             }
@@ -55,7 +55,7 @@ pub unsafe fn start(mut environment: Strings) {
 /// Which of the two variables that name the plan and the record file a string of an environment gives.
 unsafe fn names_plan(string: *const c_char) -> Option<usize> {
     // SAFETY: the caller's string.
-    let text = unsafe { crate::bytes::c_string(string) };
+    let text = unsafe { crate::base::bytes::c_string(string) };
     let is = |name: &&str| {
         text.strip_prefix(name.as_bytes())
             .is_some_and(|rest| rest.starts_with(b"="))
@@ -66,7 +66,7 @@ unsafe fn names_plan(string: *const c_char) -> Option<usize> {
 /// The environment as the new program is to have it, if that is not the one given: with the plan if it is followed (the
 /// caller may give one of its own making, without what it does not know), else without.
 pub unsafe fn followed(environment: Strings) -> Option<Vec<*const c_char>> {
-    let follows = start::plan().is_some_and(|p| p.follow);
+    let follows = settings::plan().is_some_and(|p| p.follow);
     // SAFETY: a string of an environment.
     let of = |string: *const c_char| unsafe { names_plan(string) };
     // SAFETY: an environment ends in a null pointer.

@@ -6,10 +6,12 @@
 //! Before any of that, where `main` returns or `exit` is called, is a scheduling point: other threads may go on as long as
 //! nothing has been torn down.
 
-use super::{frame, interpose};
-use crate::ending::{self, Place};
-use crate::real::real;
-use crate::{observe, stuck, token};
+use super::interpose;
+use crate::base::frames::frame;
+use crate::base::real::real;
+use crate::detect::observe;
+use crate::os::ending::{self, Place};
+use crate::sched::{stuck, token};
 use core::ffi::{c_char, c_void};
 use core::sync::atomic::{AtomicU32, AtomicUsize, Ordering::Relaxed};
 use deadheat_model::ObjectKind;
@@ -29,7 +31,7 @@ extern "C" fn before(_: *mut c_void) {
 }
 
 /// The running thread registered a function for the end of this module.
-fn registered(t: &crate::thread::Thread, module: *mut c_void) {
+fn registered(t: &crate::sched::thread::Thread, module: *mut c_void) {
     observe::release_edge(t.id, ObjectKind::Once, &raw const REGISTERED as u64);
     // SAFETY: a function that lives as long as the process.
     unsafe {
@@ -77,7 +79,7 @@ pub unsafe extern "C" fn __libc_start_main(
 ) -> c_int {
     MAIN.store(main as usize, Relaxed);
     // SAFETY: the loader's: behind the arguments and a null pointer lies the environment.
-    let controlled = unsafe { crate::start::is_controlled(arguments.add(count as usize + 1).cast()) };
+    let controlled = unsafe { crate::hooks::start::is_controlled(arguments.add(count as usize + 1).cast()) };
     let start =
         real!(__libc_start_main: fn(Main, c_int, *mut *mut c_char, Function, Function, Function, *mut c_void) -> c_int);
     let main = if controlled { main_of_run } else { main };
@@ -108,7 +110,7 @@ pub unsafe extern "C" fn _exit(status: c_int) -> ! {
     if token::active() {
         ending::finish(EndKind::Exit(status & 255), None);
     }
-    crate::sys::exit_group(status)
+    crate::base::sys::exit_group(status)
 }
 
 /// Ends the process at once.
@@ -140,7 +142,7 @@ pub unsafe extern "C" fn abort() {
 }
 
 /// Records that the thread aborts here, unless the program handles SIGABRT by itself.
-pub fn aborts(t: &mut crate::thread::Thread) {
+pub fn aborts(t: &mut crate::sched::thread::Thread) {
     if crate::intercept::signal_calls::kernel_handler(libc::SIGABRT).is_none_or(ending::is_ours) {
         let mut stack = stuck::stack(t);
         // A place in the call: what follows one that does not return may be another function.

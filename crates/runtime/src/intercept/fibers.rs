@@ -4,10 +4,11 @@
 //! thread than it began in: what it did before orders what it does now, and so, unless the program says otherwise
 //! (flag 1), a switch orders what was done before it by whoever switches.
 
-use crate::held::Held;
-use crate::stack::thread_pointer;
-use crate::thread::FixedState;
-use crate::{observe, token};
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::detect::observe;
+use crate::memory::stack::thread_pointer;
+use crate::sched::token;
 use core::ffi::c_char;
 use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use deadheat_model::{ObjectKind, ThreadId};

@@ -4,12 +4,12 @@
 //! files (`flock`, `F_OFD_SETLK`) their holders. Locks of POSIX belong to the process, so they order no threads.
 
 use super::interpose;
-use crate::descriptors::{OTHERS, file, tells_by, told_by};
-use crate::observe;
-use crate::sys::{c_result, fail, sys};
-use crate::thread::{NEVER, Thread};
-use crate::token::{point, progress, wait};
-use crate::wait::{Outcome, Wait};
+use crate::base::sys::{c_result, fail, sys};
+use crate::detect::observe;
+use crate::os::descriptors::{OTHERS, file, tells_by, told_by};
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{point, progress, wait};
+use crate::sched::wait::{Outcome, Wait};
 use core::ffi::c_void;
 use deadheat_model::{ObjectKind, Operation};
 use libc::{c_int, c_long};
@@ -25,7 +25,7 @@ fn until(t: &mut Thread, busy: &[c_int], deadline: u64, attempt: impl Fn() -> is
         }
         match wait(t, Wait::Retry, Operation::External, deadline) {
             Outcome::TimedOut => return c_result(attempt()),
-            Outcome::Interrupted if !crate::signals::restarts(t) => return fail(libc::EINTR) as isize,
+            Outcome::Interrupted if !crate::os::signals::restarts(t) => return fail(libc::EINTR) as isize,
             _ => {}
         }
     }
@@ -44,9 +44,9 @@ unsafe fn semaphores(t: &mut Thread, set: c_int, operations: *mut libc::sembuf, 
         } else {
             list.iter_mut().for_each(|o| o.sem_flg |= flag);
             let result = until(t, &[libc::EAGAIN], deadline, call) as c_int;
-            let error = crate::sys::errno();
+            let error = crate::base::sys::errno();
             list.iter_mut().for_each(|o| o.sem_flg &= !flag);
-            crate::sys::set_errno(error);
+            crate::base::sys::set_errno(error);
             result
         }
     };
@@ -70,7 +70,7 @@ fn locks(t: &mut Thread, fd: c_int, call: impl FnOnce(&mut Thread) -> c_int) -> 
 unsafe fn lock_rest(t: &mut Thread, fd: c_int, command: c_int, len: i64) -> c_int {
     if command != libc::F_LOCK {
         // SAFETY: the real function.
-        return unsafe { crate::real::real!(lockf: fn(c_int, c_int, i64) -> c_int)(fd, command, len) };
+        return unsafe { crate::base::real::real!(lockf: fn(c_int, c_int, i64) -> c_int)(fd, command, len) };
     }
     // SAFETY: zeroed is a valid lock.
     unsafe {
@@ -97,7 +97,7 @@ unsafe fn control(t: &mut Thread, fd: c_int, command: c_int, argument: usize) ->
         _ => {
             let result = c_result(call(command)) as c_int;
             if matches!(command, libc::F_DUPFD | libc::F_DUPFD_CLOEXEC) {
-                crate::inside::copied(fd, result);
+                crate::os::inside::copied(fd, result);
             }
             observe::told(t.id, ObjectKind::Descriptor, None);
             return result;
@@ -123,7 +123,7 @@ interpose! {
         semaphores(t, set, operations, count, NEVER)
     }
     fn semtimedop(t; set: c_int, operations: *mut libc::sembuf, count: usize, time: *const libc::timespec) -> c_int {
-        let deadline = if time.is_null() { Some(NEVER) } else { crate::clock::relative(time) };
+        let deadline = if time.is_null() { Some(NEVER) } else { crate::os::clock::relative(time) };
         deadline.map_or_else(|| fail(libc::EINVAL), |d| semaphores(t, set, operations, count, d))
     }
     fn msgrcv(t; queue: c_int, message: *mut c_void, len: usize, kind: c_long, flags: c_int) -> isize {

@@ -2,14 +2,14 @@
 //! from the plan's seed.
 
 use super::interpose;
-use crate::bytes::c_string;
-use crate::descriptors::{self, tells};
-use crate::held::Held;
-use crate::observe;
-use crate::sys::{c_result, fail, sys};
-use crate::thread::{NEVER, Thread};
-use crate::token::{point, wait};
-use crate::wait::{Outcome, Wait};
+use crate::base::bytes::c_string;
+use crate::base::held::Held;
+use crate::base::sys::{c_result, fail, sys};
+use crate::detect::observe;
+use crate::os::descriptors::{self, tells};
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{point, wait};
+use crate::sched::wait::{Outcome, Wait};
 use deadheat_model::{ObjectKind, Operation};
 use libc::{c_char, c_int, c_uint};
 
@@ -91,7 +91,7 @@ unsafe fn open_at(t: &mut Thread, directory: c_int, path: *const c_char, flags: 
             if reads && fd >= 0 && !has_writer(fd as c_int) {
                 opened = fd;
                 if wait(t, Wait::Retry, Operation::External, NEVER) == Outcome::Interrupted
-                    && !crate::signals::restarts(t)
+                    && !crate::os::signals::restarts(t)
                 {
                     sys!(libc::SYS_close, opened);
                     return fail(libc::EINTR);
@@ -111,7 +111,7 @@ unsafe fn open_at(t: &mut Thread, directory: c_int, path: *const c_char, flags: 
             if fd != -(libc::ENXIO as isize) {
                 return c_result(fd) as c_int;
             }
-            if wait(t, Wait::Retry, Operation::External, NEVER) == Outcome::Interrupted && !crate::signals::restarts(t)
+            if wait(t, Wait::Retry, Operation::External, NEVER) == Outcome::Interrupted && !crate::os::signals::restarts(t)
             {
                 return fail(libc::EINTR);
             }
@@ -132,9 +132,9 @@ interpose! {
     }
     fn close(t; fd: c_int) -> c_int {
         note(fd, false);
-        crate::timers::closes(fd);
+        crate::os::timers::closes(fd);
         tells(t, fd);
-        crate::peer::stirred();
+        crate::os::peer::stirred();
         let result = c_result(sys!(libc::SYS_close, fd)) as c_int;
         descriptors::closed(fd);
         result

@@ -1,9 +1,14 @@
 //! `fork` and its kind: the child goes on under control with its one thread, as a process of its own in the record.
 
-use super::{frame, interpose};
-use crate::real::real;
-use crate::token::{self, me, point};
-use crate::{ending, observe, report, signals, start as plan, switching};
+use super::interpose;
+use crate::base::frames::frame;
+use crate::base::real::real;
+use crate::base::{report, settings};
+use crate::detect::observe;
+use crate::hooks::start::started;
+use crate::os::{ending, signals};
+use crate::sched::switching;
+use crate::sched::token::{self, me, point};
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use deadheat_model::{ObjectKind, Operation};
@@ -22,7 +27,7 @@ static REGISTERED: AtomicU32 = AtomicU32::new(0);
 
 /// Sees to every fork, also those within libc. Registered first, so it runs first in the child.
 pub fn start() {
-    OWN.store(crate::sys::getpid() as u32, Relaxed);
+    OWN.store(crate::base::sys::getpid() as u32, Relaxed);
     // SAFETY: functions that live as long as the process.
     unsafe {
         real!(__register_atfork: fn(Handler, Handler, Handler, *const c_void) -> i32)(
@@ -43,14 +48,14 @@ interpose! {
 
 extern "C" fn before() {
     if me().is_some() {
-        crate::family::forks();
+        crate::os::family::forks();
     }
 }
 
 /// A fork that libc makes within, whose child's id is not seen.
 extern "C" fn in_parent() {
     if me().is_some() && !OURS.load(Relaxed) {
-        crate::family::born();
+        crate::os::family::born();
     }
 }
 
@@ -61,34 +66,34 @@ fn made(child: pid_t) {
     }
     match u32::try_from(child) {
         Ok(0) => {}
-        Ok(child) => crate::family::made(child),
-        Err(_) => crate::family::born(),
+        Ok(child) => crate::os::family::made(child),
+        Err(_) => crate::os::family::born(),
     }
 }
 
 extern "C" fn in_child() {
     let Some(t) = me() else { return };
-    t.kernel_id = crate::sys::gettid();
+    t.kernel_id = crate::base::sys::gettid();
     switching::forked(t);
-    crate::processor::forked();
+    crate::base::processor::forked();
     OURS.store(false, Relaxed);
-    if !plan::plan().is_some_and(|p| p.follow) {
+    if !settings::plan().is_some_and(|p| p.follow) {
         token::stop();
         return;
     }
     // The parent may have ended already.
-    let parent = OWN.swap(crate::sys::getpid() as u32, Relaxed);
-    crate::family::forked();
+    let parent = OWN.swap(crate::base::sys::getpid() as u32, Relaxed);
+    crate::os::family::forked();
     token::forked(t);
     signals::forked(t);
-    crate::clock::set_timer(0, 0);
-    crate::timers::forked();
+    crate::os::clock::set_timer(0, 0);
+    crate::os::timers::forked();
     report::forked();
-    crate::peer::forked(parent);
-    crate::family::start();
-    plan::started(Some(parent), alloc::vec::Vec::new());
+    crate::os::peer::forked(parent);
+    crate::os::family::start();
+    started(Some(parent), alloc::vec::Vec::new());
     observe::forked(t.id);
-    crate::event_trace::forked();
+    crate::direct::event_trace::forked();
     crate::concolic::forked();
     crate::concolic::connections::forked();
 }
@@ -140,7 +145,7 @@ pub fn without_handlers(call: impl FnOnce() -> pid_t) -> pid_t {
         switching::go_home(t);
         token::scheduler().others = true;
         token::scheduler().trail.flush();
-        crate::family::forks();
+        crate::os::family::forks();
     }
     let child = call();
     made(child);
@@ -191,7 +196,7 @@ pub unsafe extern "C" fn clone(
         token::scheduler().others = true;
         token::scheduler().trail.flush();
         if flags & libc::CLONE_VM == 0 {
-            crate::family::forks();
+            crate::os::family::forks();
             (begins, with) = (first, (&raw mut own).cast());
         } else {
             super::not_modelled("clone");
@@ -213,11 +218,11 @@ pub unsafe extern "C" fn clone(
 /// Records that the process replaces itself; to be undone by [`stays`] if that fails.
 pub fn leaves() {
     ending::finish(deadheat_wire::record::EndKind::Exec, None);
-    crate::clock::leave_timer();
+    crate::os::clock::leave_timer();
 }
 
 /// The process did not replace itself after all.
 pub fn stays() {
-    crate::clock::take_timer_back();
+    crate::os::clock::take_timer_back();
     ending::not_yet();
 }

@@ -1,13 +1,13 @@
 //! `syscall`: futex operations are modelled (C++20 waits, Rust's std and others sleep by them), likewise
 //! `sched_yield` and `getrandom`; everything else goes to the kernel.
 
-use super::frame;
-use crate::clock;
-use crate::observe;
-use crate::sys::{c_result, fail, syscall6};
-use crate::thread::{NEVER, Thread};
-use crate::token::{first_waiting, me, point, progress, wait, wake};
-use crate::wait::{Outcome, Wait, word};
+use crate::base::frames::frame;
+use crate::base::sys::{c_result, fail, syscall6};
+use crate::detect::observe;
+use crate::os::clock;
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{first_waiting, me, point, progress, wait, wake};
+use crate::sched::wait::{Outcome, Wait, word};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{ObjectKind, Operation};
@@ -82,7 +82,7 @@ fn futex_wake(address: u64, count: u32, mask: u32) -> c_int {
         Wait::Futex(a, bits) => a == address && bits & mask != 0,
         _ => false,
     };
-    for waiter in crate::token::waiting(count as usize, meets) {
+    for waiter in crate::sched::token::waiting(count as usize, meets) {
         waiter.woken_by = Some(address);
         wake(waiter);
         woken += 1;
@@ -353,7 +353,7 @@ pub unsafe extern "C" fn syscall(number: usize, a: usize, b: usize, c: usize, d:
             }
             libc::SYS_exit => super::threads::exits_by_itself(t, a as c_int),
             libc::SYS_sched_yield => {
-                crate::token::give_way(t);
+                crate::sched::token::give_way(t);
                 return 0;
             }
             libc::SYS_getrandom => {

@@ -1,11 +1,11 @@
 //! `__cxa_guard_*`: initialisation of function-local statics in C++. First byte: done; second: in progress.
 
-use super::frame;
-use crate::observe;
-use crate::real::find as find_real;
-use crate::thread::NEVER;
-use crate::token::{me, point, progress, wait};
-use crate::wait::Wait;
+use crate::base::frames::frame;
+use crate::base::real::find as find_real;
+use crate::detect::observe;
+use crate::sched::thread::NEVER;
+use crate::sched::token::{me, point, progress, wait};
+use crate::sched::wait::Wait;
 use core::sync::atomic::{AtomicU8, AtomicUsize, Ordering::*};
 use deadheat_model::{ObjectKind, Operation};
 use libc::c_int;
@@ -46,7 +46,7 @@ pub unsafe extern "C" fn __cxa_guard_acquire(guard: Guard) -> c_int {
                 return 1;
             }
             // SAFETY: no arguments.
-            unsafe { crate::sys::sys!(libc::SYS_sched_yield) };
+            unsafe { crate::base::sys::sys!(libc::SYS_sched_yield) };
         }
     };
     t.frame = frame!();

@@ -5,13 +5,12 @@
 //! These are called by the loader before anything is set up, and by `dlsym` while it looks for the real
 //! `malloc`: such early calls are served from a small static buffer, which is never freed.
 
-use super::frame;
-use crate::hazards;
-use crate::observe;
-use crate::quarantine;
-use crate::real::{find, real, resolving};
-use crate::thread::Thread;
-use crate::token;
+use crate::base::frames::frame;
+use crate::base::real::{find, real, resolving};
+use crate::detect::{hazards, observe};
+use crate::direct::quarantine;
+use crate::sched::thread::Thread;
+use crate::sched::token;
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use deadheat_wire::record::FreedUseKind;
@@ -106,8 +105,10 @@ pub unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
     if too_early() {
         return early(size);
     }
+    let reused = crate::direct::reuse::take(size as u64).map(|block| block as *mut c_void);
     // SAFETY: the real function.
-    told!(unsafe { allocator!(malloc: fn(usize) -> *mut c_void; size) }, size)
+    let fresh = || unsafe { allocator!(malloc: fn(usize) -> *mut c_void; size) };
+    told!(reused.unwrap_or_else(fresh), size)
 }
 
 /// Allocates zeroed memory.
@@ -160,8 +161,10 @@ unsafe fn give_back(block: u64) {
 unsafe fn release(len: u64, block: *mut c_void) {
     // SAFETY: blocks whose time is over are handed back once; this one by us only if it is not kept.
     unsafe {
-        if !quarantine::keep(block as u64, len, |old| give_back(old)) {
-            give_back(block as u64);
+        if !quarantine::keep(block as u64, len, |old| give_back(old))
+            && let Some(unwanted) = crate::direct::reuse::keep(block as u64, len)
+        {
+            give_back(unwanted);
         }
     }
 }
@@ -234,7 +237,7 @@ unsafe fn resized(t: &mut Thread, block: *mut c_void, size: usize) -> *mut c_voi
     let old = if free {
         0
     } else {
-        crate::heap::usable(block as u64) as usize
+        crate::memory::heap::usable(block as u64) as usize
     };
     // SAFETY: the caller's block, which holds `old` bytes if it is not free; the fresh one holds `size`.
     unsafe {
@@ -269,7 +272,7 @@ pub unsafe extern "C" fn reallocarray(block: *mut c_void, count: usize, size: us
         // SAFETY: the caller's block.
         Some(bytes) => unsafe { realloc(block, bytes) },
         None => {
-            crate::sys::set_errno(libc::ENOMEM);
+            crate::base::sys::set_errno(libc::ENOMEM);
             core::ptr::null_mut()
         }
     }

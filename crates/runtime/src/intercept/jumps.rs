@@ -2,9 +2,9 @@
 //! a handler is a plain return to the program as far as the model goes: nothing of the interrupted wait is left.
 
 use super::interpose;
-use crate::real::real;
-use crate::thread::{NEVER, Thread};
-use crate::wait::Wait;
+use crate::base::real::real;
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::wait::Wait;
 use core::ffi::c_void;
 use libc::c_int;
 
@@ -17,7 +17,7 @@ unsafe fn jumps(t: &mut Thread, buffer: *const c_void) {
     // SAFETY: the caller's buffer, filled by `setjmp` or `sigsetjmp`.
     unsafe {
         if *buffer.byte_add(MASK_SAVED_AT).cast::<c_int>() != 0 {
-            crate::switching::go_home(t);
+            crate::sched::switching::go_home(t);
             t.mask = *buffer.byte_add(MASK_AT).cast::<u64>();
         }
     }

@@ -4,8 +4,8 @@
 //! told by the kernel, whether it succeeds or not.
 
 use super::interpose;
-use crate::observe;
-use crate::real::real;
+use crate::base::real::real;
+use crate::detect::observe;
 use core::ffi::c_void;
 use deadheat_model::ObjectKind;
 use libc::{c_char, c_int, c_uint, c_ulong, iovec, off_t, size_t, ssize_t};

@@ -3,9 +3,9 @@
 //! The C library takes the search path and `$ORIGIN` from the file that calls it. Under control that is the executable,
 //! which holds the runtime, so the caller's own directories are searched here.
 
-use crate::bytes::c_string;
-use crate::real::real;
-use crate::sys::sys;
+use crate::base::bytes::c_string;
+use crate::base::real::real;
+use crate::base::sys::sys;
 use alloc::vec::Vec;
 use core::ffi::c_void;
 use core::ptr::null_mut;

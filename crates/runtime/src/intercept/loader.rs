@@ -3,14 +3,20 @@
 //! for it in the model.
 
 use super::interpose;
-use crate::held::Held;
-use crate::images::Visitor;
-use crate::real::real;
-use crate::sys::sys;
-use crate::thread::{NEVER, Thread};
-use crate::token::{self, point, wait};
-use crate::wait::Wait;
-use crate::{images, observe, report, site, start, switching, unordered, unwind};
+use crate::base::held::Held;
+use crate::base::images::Visitor;
+use crate::base::real::real;
+use crate::base::sys::sys;
+use crate::base::{images, report};
+use crate::detect::observe;
+use crate::direct::unordered;
+use crate::hooks::start;
+use crate::memory::unwind;
+use crate::sched::switching;
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{self, point, wait};
+use crate::sched::wait::Wait;
+use crate::site;
 use alloc::format;
 use alloc::vec::Vec;
 use core::ffi::c_void;
@@ -66,11 +72,11 @@ fn rescan() {
     start::libraries(&images);
     site::attach_all();
     unwind::modules_changed();
-    for library in crate::system_libraries::opaque(&images) {
+    for library in crate::base::system_libraries::opaque(&images) {
         let why = "it was not built with deadheat".into();
         report::write(&Record::Notice(Notice::Unwatched { library, why }));
         unordered::stop();
-        crate::inside::unseen_code();
+        crate::os::inside::unseen_code();
     }
     token::progress();
 }

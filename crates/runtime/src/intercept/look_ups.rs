@@ -3,8 +3,10 @@
 //! What `RTLD_NEXT` finds depends on who asks, which the C library reads from the return address. So ours only looks at
 //! the question and jumps on. A synchronising function that is not ours orders threads unseen.
 
-use crate::bytes::c_string;
-use crate::{real, start, unordered};
+use crate::base::bytes::c_string;
+use crate::base::{real, settings};
+use crate::direct::unordered;
+use crate::hooks::start;
 use core::arch::global_asm;
 use core::ffi::{CStr, c_char, c_void};
 
@@ -35,7 +37,7 @@ global_asm!(
 
 /// Notes what is asked for; returns the C library's `dlsym`.
 unsafe extern "C" fn asked(handle: *mut c_void, name: *const c_char) -> usize {
-    if !name.is_null() && start::plan().is_some() {
+    if !name.is_null() && settings::plan().is_some() {
         // SAFETY: the caller's string.
         let (text, name) = unsafe { (c_string(name), CStr::from_ptr(name)) };
         let passes_us = || {

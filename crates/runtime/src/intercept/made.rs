@@ -1,8 +1,8 @@
-//! Calls that make descriptors which nobody outside has: they are passed through, and noted ([`crate::inside`]).
+//! Calls that make descriptors which nobody outside has: they are passed through, and noted ([`crate::os::inside`]).
 
 use super::interpose;
-use crate::inside::{self, Kind};
-use crate::real::real;
+use crate::base::real::real;
+use crate::os::inside::{self, Kind};
 use libc::{c_int, c_uint};
 
 /// The two of a pair, if the call made them.

@@ -4,10 +4,12 @@
 //! the kernel, it gets another; if it insists, the run is refused.
 
 use super::interpose;
+use crate::base::held::Held;
+use crate::base::sys::{c_result, sys};
 use crate::concolic::files;
-use crate::held::Held;
-use crate::sys::{c_result, sys};
-use crate::{descriptors, observe, outside, shadow, start, unordered};
+use crate::detect::{observe, outside, shadow};
+use crate::direct::unordered;
+use crate::os::{descriptors, ending};
 use alloc::vec::Vec;
 use core::ffi::c_void;
 use libc::c_int;
@@ -58,7 +60,7 @@ unsafe fn map(hint: *mut c_void, len: usize, prot: c_int, flags: c_int, fd: c_in
             call(core::ptr::null_mut())
         };
         if address == libc::MAP_FAILED || outside::clashes(address as u64, len as u64) {
-            start::refuse("the program maps memory where detection needs the addresses for itself");
+            ending::refuse("the program maps memory where detection needs the addresses for itself");
         }
     }
     if address != libc::MAP_FAILED && flags & libc::MAP_SHARED != 0 && fd >= 0 && observe::looks_for_unordered() {
@@ -74,7 +76,7 @@ unsafe fn map(hint: *mut c_void, len: usize, prot: c_int, flags: c_int, fd: c_in
 interpose! {
     fn shmat(_t; id: c_int, hint: *const c_void, flags: c_int) -> *mut c_void {
         shares(id as u64);
-        crate::real::real!(shmat: fn(c_int, *const c_void, c_int) -> *mut c_void)(id, hint, flags)
+        crate::base::real::real!(shmat: fn(c_int, *const c_void, c_int) -> *mut c_void)(id, hint, flags)
     }
     fn mmap(_t; hint: *mut c_void, len: usize, prot: c_int, flags: c_int, fd: c_int, offset: i64) -> *mut c_void {
         map(hint, len, prot, flags, fd, offset)

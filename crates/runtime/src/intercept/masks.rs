@@ -1,9 +1,9 @@
 //! Signal masks and pending signals.
 
 use super::interpose;
-use crate::signals;
-use crate::sys::fail;
-use crate::thread::Thread;
+use crate::base::sys::fail;
+use crate::os::signals;
+use crate::sched::thread::Thread;
 use libc::c_int;
 
 unsafe fn change(t: &mut Thread, how: c_int, new: *const u64, old: *mut u64) -> c_int {
@@ -35,8 +35,8 @@ interpose! {
         }
     }
     fn sigpending(t; set: *mut u64) -> c_int {
-        crate::switching::go_home(t);
-        let status = crate::real::real!(sigpending: fn(*mut u64) -> c_int)(set);
+        crate::sched::switching::go_home(t);
+        let status = crate::base::real::real!(sigpending: fn(*mut u64) -> c_int)(set);
         if status == 0 {
             *set |= signals::pending(t) & t.mask;
         }

@@ -1,12 +1,12 @@
 //! POSIX message queues. Their descriptors can be polled like any other on Linux.
 
 use super::interpose;
-use crate::clock;
-use crate::descriptors::{QUEUES, ready, tells_by, told_by};
-use crate::sys::{c_result, fail, sys};
-use crate::thread::{NEVER, Thread};
-use crate::token::{point, progress, wait};
-use crate::wait::{Outcome, Wait};
+use crate::base::sys::{c_result, fail, sys};
+use crate::os::clock;
+use crate::os::descriptors::{QUEUES, ready, tells_by, told_by};
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{point, progress, wait};
+use crate::sched::wait::{Outcome, Wait};
 use core::ffi::c_void;
 use deadheat_model::Operation;
 use libc::{c_int, c_uint, timespec};
@@ -32,7 +32,7 @@ fn until(
         return fail(libc::EINVAL) as isize;
     };
     while !ready(queue, events) {
-        if crate::descriptors::nonblocking(queue) {
+        if crate::os::descriptors::nonblocking(queue) {
             break;
         }
         t.descriptors.clear();
@@ -43,7 +43,7 @@ fn until(
         });
         match wait(t, Wait::Descriptors, Operation::External, deadline) {
             Outcome::TimedOut => return fail(libc::ETIMEDOUT) as isize,
-            Outcome::Interrupted if !crate::signals::restarts(t) => return fail(libc::EINTR) as isize,
+            Outcome::Interrupted if !crate::os::signals::restarts(t) => return fail(libc::EINTR) as isize,
             _ => {}
         }
         super::cancel::test(t);

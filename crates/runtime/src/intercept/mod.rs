@@ -74,8 +74,7 @@ pub use exits::leave;
 pub use heap::{brings_its_own as own_allocations, is_passed_by as passes_allocations};
 pub use mutex_entry::forward;
 
-use crate::held::Held;
-use crate::thread::Frame;
+use crate::base::held::Held;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::ffi::{CStr, c_void};
@@ -88,11 +87,11 @@ macro_rules! interpose {
         $(#[$m])*
         #[unsafe(no_mangle)]
         pub unsafe extern "C" fn $name($($p: $ty),*) -> $r {
-            let Some($t) = $crate::token::me() else {
+            let Some($t) = $crate::sched::token::me() else {
                 // SAFETY: the arguments are the caller's for this very function.
-                return unsafe { $crate::real::real!($name: fn($($ty),*) -> $r)($($p),*) };
+                return unsafe { $crate::base::real::real!($name: fn($($ty),*) -> $r)($($p),*) };
             };
-            $t.frame = $crate::intercept::frame!();
+            $t.frame = $crate::base::frames::frame!();
             // SAFETY: as the C library's function of this name demands.
             #[allow(unused_unsafe)]
             unsafe { $body }
@@ -100,28 +99,6 @@ macro_rules! interpose {
     )* };
 }
 pub(crate) use interpose;
-
-/// Where the function that expands this was called from.
-macro_rules! frame {
-    () => {
-        $crate::intercept::frame_at($crate::stack::frame_pointer())
-    };
-}
-pub(crate) use frame;
-
-/// The caller's frame, given the frame pointer of the callee.
-#[inline(always)]
-pub fn frame_at(base: u64) -> Frame {
-    // SAFETY: the saved frame pointer and return address of a frame on our own stack; the runtime is compiled
-    // with frame pointers.
-    unsafe {
-        Frame {
-            frame: *(base as *const u64),
-            pc: *((base + 8) as *const u64),
-            stack: base + 16,
-        }
-    }
-}
 
 /// Names of all interposed functions and exported entries, as the build makes them global.
 const EXPORTS: &str = include_str!("../../exports.txt");
@@ -214,7 +191,7 @@ pub fn not_modelled(call: &'static str) {
 /// Records what was let through.
 pub fn notices() {
     for (call, count) in core::mem::take(NOT_MODELLED.get()) {
-        crate::report::write(&Record::Notice(Notice::NotModelled {
+        crate::base::report::write(&Record::Notice(Notice::NotModelled {
             call: call.to_string(),
             count,
         }));

@@ -4,16 +4,15 @@
 //! or one of the two marks of a robust mutex whose owner died.
 
 pub use super::mutex_entry::{pthread_mutex_lock, pthread_mutex_unlock};
-use super::{frame, interpose, shared};
-use crate::clock;
-use crate::journal;
-use crate::lock_order;
-use crate::misuse;
-use crate::observe;
-use crate::real::real;
-use crate::thread::{Frame, NEVER, Thread};
-use crate::token::{self, point, released, wait};
-use crate::wait::{Outcome, Wait, word};
+use super::{interpose, shared};
+use crate::base::frames::Frame;
+use crate::base::frames::frame;
+use crate::base::real::real;
+use crate::detect::{journal, lock_order, misuse, observe};
+use crate::os::clock;
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{self, point, released, wait};
+use crate::sched::wait::{Outcome, Wait, word};
 use core::ffi::c_void;
 use core::sync::atomic::AtomicI32;
 use core::sync::atomic::Ordering::{Relaxed, Release};
@@ -200,7 +199,7 @@ pub unsafe fn unlock(t: &mut Thread, a: u64, waits: Option<u64>) -> Result<i32, 
         if owner > 0 && owner != own(t, kind) && kind & SHARED == 0 {
             // Given back by a thread that did not take it: a misuse that glibc lets pass.
             misuse::mutex_of_another(t, a, kind, waits);
-            crate::stuck::given_back_by_another();
+            crate::sched::stuck::given_back_by_another();
             if let Some(taker) = token::thread(ThreadId(owner as u32 - 1)) {
                 taker.locks.retain(|l| l.1 != a);
             }

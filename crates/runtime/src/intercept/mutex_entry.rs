@@ -2,14 +2,14 @@
 //!
 //! Programs with short critical sections spend their time here, and what counts then is less how long a call
 //! takes than whether the processor still sees the program's next load behind it: some two hundred instructions
-//! ahead. So a free lock of the default kind that may be passed without a decision ([`crate::journal`]) and needs
+//! ahead. So a free lock of the default kind that may be passed without a decision ([`crate::detect::journal`]) and needs
 //! nothing but a few words there is taken or given back in some twenty instructions, without a frame; a plain
 //! run goes straight on to the C library. Everything else is a tail call of the long way. A mutex that is held says by
 //! whom in its first word, so giving it back need not ask who calls.
 
 use super::mutex::{locks, unlocks};
-use crate::journal;
-use crate::real::resolve;
+use crate::base::real::resolve;
+use crate::detect::journal;
 use core::arch::global_asm;
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};

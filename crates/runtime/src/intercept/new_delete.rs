@@ -4,9 +4,9 @@
 //! controlled run, every reference to them is bound to the C++ library's definitions instead. Those call our `malloc` and
 //! `free`, which call the same allocator, so a block may still be freed either way.
 
-use crate::bytes::c_string;
-use crate::sys::sys;
-use crate::{images, real};
+use crate::base::bytes::c_string;
+use crate::base::sys::sys;
+use crate::base::{images, real};
 use alloc::vec::Vec;
 use core::ffi::c_void;
 use core::ops::Range;

@@ -2,10 +2,10 @@
 //! thread that nobody controls; here a thread of the model waits from the request on, and calls it when that is complete.
 
 use super::{asynchronous, threads, unmodelled};
-use crate::held::Held;
-use crate::thread::{NEVER, Thread};
-use crate::token::{me, wait};
-use crate::wait::Wait;
+use crate::base::held::Held;
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{me, wait};
+use crate::sched::wait::Wait;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ffi::c_void;
@@ -110,7 +110,7 @@ impl Notification {
 
     /// Starts the thread, which takes no signals.
     fn begin(self: Arc<Self>, t: &mut Thread) {
-        crate::unordered::stop();
+        crate::direct::unordered::stop();
         unmodelled::takes_real_time();
         let mask = core::mem::replace(&mut t.mask, u64::MAX);
         let mut thread = 0;

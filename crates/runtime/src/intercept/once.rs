@@ -2,12 +2,12 @@
 //! an exception or cancellation leaves it; the word is 1 (in its low two bits) while it runs, 2 after.
 
 use super::interpose;
-use crate::held::Held;
-use crate::observe;
-use crate::real::real;
-use crate::thread::{NEVER, Thread};
-use crate::token::{me, point, progress, wait};
-use crate::wait::{Wait, word};
+use crate::base::held::Held;
+use crate::base::real::real;
+use crate::detect::observe;
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{me, point, progress, wait};
+use crate::sched::wait::{Wait, word};
 use alloc::vec::Vec;
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;

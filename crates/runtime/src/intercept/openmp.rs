@@ -1,11 +1,69 @@
-//! OpenMP: how LLVM's library (`libomp`) comes to say how it synchronises.
+//! OpenMP: the runtime is the tool (OMPT) that LLVM's `libomp` reports its synchronisation to.
 //!
-//! `libomp` looks for a tool that wants to hear of it (OMPT); its own is `libarcher`, which passes it on by annotations
-//! (`AnnotateHappensBefore` and so on) where it finds `__tsan_init`. That is what we export. In a plain run nobody is to
-//! hear: there a tool of ours that declines ends the search. Tools of the user's own come first in any run.
+//! In a plain run a tool that declines ends the library's search, or it would load `libarcher`, since we export `__tsan_init`.
+//! Tools of the user's own come first in any run.
 
-use crate::token;
-use core::ffi::{c_char, c_int, c_uint, c_void};
+mod regions;
+
+use crate::base::held::Held;
+use crate::base::real::real;
+use crate::direct::unordered;
+use crate::sched::token;
+use core::ffi::{CStr, c_char, c_int, c_uint, c_void};
+
+/// Defaults of controlled runs, each with the variables that must be unset. Idle threads sleep instead of spinning, and
+/// the team's size does not depend on the machine.
+const DEFAULTS: [(&[&CStr], &CStr); 3] = [
+    (&[c"KMP_BLOCKTIME"], c"0"),
+    (&[c"OMP_NUM_THREADS"], c"3"),
+    (&[c"KMP_AFFINITY", c"OMP_PROC_BIND", c"OMP_PLACES", c"GOMP_CPU_AFFINITY"], c"disabled"),
+];
+/// `ompt_set_sometimes`. Lower answers mean that a callback is never made.
+const SOMETIMES: c_int = 3;
+
+/// Whether the library reports to us.
+static ATTACHED: Held<bool> = Held::new(false);
+
+/// The code at this address creates a thread. If that is a library which does not report to us, its order is unknown.
+pub fn creates_thread(caller: u64) {
+    if !*ATTACHED.get() && crate::base::system_libraries::is_openmp(caller) {
+        unordered::stop();
+    }
+}
+
+static LISTENS: Tool = Tool {
+    initialize: attach,
+    finalize: ends,
+    data: 0,
+};
+
+extern "C" fn attach(look_up: *const c_void, _: c_int, _: *mut c_void) -> c_int {
+    type LookUp = unsafe extern "C" fn(*const c_char) -> *const c_void;
+    type SetCallback = unsafe extern "C" fn(c_int, *const c_void) -> c_int;
+    // SAFETY: the interface gives these functions these types.
+    unsafe {
+        let look_up = core::mem::transmute::<*const c_void, LookUp>(look_up);
+        let set = core::mem::transmute::<*const c_void, Option<SetCallback>>(look_up(c"ompt_set_callback".as_ptr()));
+        let memory = look_up(c"ompt_get_task_memory".as_ptr());
+        if let (Some(set), Some(memory)) = (set, core::mem::transmute::<*const c_void, Option<regions::TaskMemory>>(memory)) {
+            let mut callbacks = regions::callbacks(memory).into_iter();
+            *ATTACHED.get() = callbacks.all(|(event, callback)| set(event, callback) >= SOMETIMES);
+        }
+    }
+    1
+}
+
+/// The library reads its settings after it has looked for a tool.
+fn set_defaults() {
+    for (names, value) in DEFAULTS {
+        // SAFETY: C strings.
+        unsafe {
+            if names.iter().all(|name| libc::getenv(name.as_ptr()).is_null()) {
+                real!(setenv: fn(*const c_char, *const c_char, c_int) -> c_int)(names[0].as_ptr(), value.as_ptr(), 0);
+            }
+        }
+    }
+}
 
 /// `ompt_start_tool_result_t`.
 #[repr(C)]
@@ -32,18 +90,21 @@ type Start = unsafe extern "C" fn(c_uint, *const c_char) -> *const Tool;
 /// Asked by an OpenMP library at its start.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ompt_start_tool(version: c_uint, library: *const c_char) -> *const Tool {
+    if token::active() {
+        set_defaults();
+    }
     // SAFETY: the next function of this name, which has this type; the caller's arguments.
     unsafe {
-        let next = crate::real::find(c"ompt_start_tool");
+        let next = crate::base::real::find(c"ompt_start_tool");
         if next != 0 {
             let tool = core::mem::transmute::<usize, Start>(next)(version, library);
             if !tool.is_null() {
                 return tool;
             }
         }
-        if token::active() || !libc::getenv(c"OMP_TOOL_LIBRARIES".as_ptr()).is_null() {
+        if !libc::getenv(c"OMP_TOOL_LIBRARIES".as_ptr()).is_null() {
             return core::ptr::null();
         }
     }
-    &DECLINES
+    if token::active() { &LISTENS } else { &DECLINES }
 }

@@ -2,12 +2,12 @@
 //! descriptors with the deadline. An epoll descriptor can itself be polled.
 
 use super::interpose;
-use crate::clock;
-use crate::descriptors::{settle, told};
-use crate::sys::{c_result, fail, sys};
-use crate::thread::{NEVER, Thread};
-use crate::token::{point, progress, wait};
-use crate::wait::{Outcome, Wait};
+use crate::base::sys::{c_result, fail, sys};
+use crate::os::clock;
+use crate::os::descriptors::{settle, told};
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{point, progress, wait};
+use crate::sched::wait::{Outcome, Wait};
 use alloc::vec::Vec;
 use deadheat_model::Operation;
 use libc::{c_int, epoll_event, pollfd, timespec, timeval};
@@ -33,7 +33,7 @@ fn until(t: &mut Thread, deadline: u64, mut attempt: impl FnMut() -> isize, fill
         let result = attempt();
         if result != 0 {
             if result > 0 {
-                crate::peer::busy();
+                crate::os::peer::busy();
                 progress();
                 t.idle_calls = 0;
                 all_told(t, &fill);
@@ -84,11 +84,11 @@ unsafe fn masked(t: &mut Thread, mask: *const u64, call: impl FnOnce(&mut Thread
         return call(t);
     }
     // SAFETY: the caller's mask.
-    let old = crate::signals::set_mask(t, unsafe { *mask });
+    let old = crate::os::signals::set_mask(t, unsafe { *mask });
     let result = call(t);
-    let error = crate::sys::errno();
-    crate::signals::set_mask(t, old);
-    crate::sys::set_errno(error);
+    let error = crate::base::sys::errno();
+    crate::os::signals::set_mask(t, old);
+    crate::base::sys::set_errno(error);
     result
 }
 
@@ -156,7 +156,7 @@ unsafe fn epoll_until(t: &mut Thread, epoll: c_int, events: *mut epoll_event, ro
     // SAFETY: the caller's array.
     let attempt = || unsafe {
         let got = sys!(libc::SYS_epoll_wait, epoll, events, room, 0i32);
-        if crate::peer::present() && got > 1 {
+        if crate::os::peer::present() && got > 1 {
             // The kernel gives them in the order in which they came, which it does not promise.
             let data = |event: &epoll_event| event.u64;
             core::slice::from_raw_parts_mut(events, got as usize).sort_unstable_by_key(data);

@@ -1,11 +1,11 @@
 //! The processors of threads, as the program asks for them and sets them: see `processor.rs`.
 
 use super::interpose;
-use crate::processor::{self, Mask};
-use crate::real::real;
-use crate::switching;
-use crate::sys::sys;
-use crate::thread::Thread;
+use crate::base::processor::{self, Mask};
+use crate::base::real::real;
+use crate::base::sys::sys;
+use crate::sched::switching;
+use crate::sched::thread::Thread;
 use core::ffi::{c_char, c_void};
 use libc::{c_int, c_uint, pid_t, pthread_t, size_t};
 

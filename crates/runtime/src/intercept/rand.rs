@@ -1,8 +1,8 @@
 //! `rand` and `random`: the C library's numbers, or the plan's; input in the symbolic flavour.
 
 use super::interpose;
+use crate::base::real::real;
 use crate::concolic::sources;
-use crate::real::real;
 use libc::{c_int, c_long, c_uint};
 
 interpose! {

@@ -1,7 +1,7 @@
 //! Randomness that the program asks the system for: from the plan's seed.
 
 use super::interpose;
-use crate::held::Held;
+use crate::base::held::Held;
 use core::ffi::c_void;
 use libc::{c_int, c_uint};
 
@@ -44,7 +44,7 @@ interpose! {
     }
     fn getentropy(_t; buffer: *mut c_void, len: usize) -> c_int {
         if len > 256 {
-            return crate::sys::fail(libc::EIO);
+            return crate::base::sys::fail(libc::EIO);
         }
         fill(buffer, len);
         0
@@ -61,11 +61,11 @@ interpose! {
 /// Fills a buffer with random bytes.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn arc4random_buf(buffer: *mut c_void, len: usize) {
-    if crate::token::running() {
+    if crate::sched::token::running() {
         // SAFETY: the caller's buffer.
         unsafe { fill(buffer, len) }
     } else {
         // SAFETY: as above.
-        unsafe { crate::real::real!(arc4random_buf: fn(*mut c_void, usize) -> ())(buffer, len) }
+        unsafe { crate::base::real::real!(arc4random_buf: fn(*mut c_void, usize) -> ())(buffer, len) }
     }
 }

@@ -5,13 +5,13 @@
 //! kernel: otherwise the speed of whoever reads the output would become an input of the schedule.
 
 use super::interpose;
+use crate::base::sys::{c_result, fail, sys};
 use crate::concolic::connections::{received, received_at};
 use crate::concolic::files as input;
-use crate::descriptors::{Gate, contents, file_type, nonblocking, tells, told, until_ready};
-use crate::observe;
-use crate::sys::{c_result, fail, sys};
-use crate::thread::Thread;
-use crate::token::{point, progress};
+use crate::detect::observe;
+use crate::os::descriptors::{Gate, contents, file_type, nonblocking, tells, told, until_ready};
+use crate::sched::thread::Thread;
+use crate::sched::token::{point, progress};
 use core::ffi::c_void;
 use deadheat_model::{ObjectKind, Operation};
 use libc::{c_int, c_uint, iovec};
@@ -37,9 +37,9 @@ pub fn reads(t: &mut Thread, fd: c_int, call: impl FnOnce() -> isize) -> isize {
         Gate::TimedOut => return fail(libc::EAGAIN) as isize,
     }
     let result = call();
-    crate::peer::stirred();
+    crate::os::peer::stirred();
     if result > 0 {
-        crate::peer::busy();
+        crate::os::peer::busy();
         progress();
     }
     told(t, fd);
@@ -65,7 +65,7 @@ pub fn writes(t: &mut Thread, fd: c_int, len: usize, pieces: bool, call: impl Fn
             Gate::Interrupted => libc::EINTR,
             Gate::TimedOut => libc::EAGAIN,
         };
-        crate::peer::stirred();
+        crate::os::peer::stirred();
         let result = if error == 0 {
             call(done, piece.min(len - done))
         } else {
@@ -134,7 +134,7 @@ interpose! {
         }
         let got = reads(t, fd, || sys!(libc::SYS_read, fd, buffer, len));
         if got == size_of::<u64>() as isize {
-            crate::timers::was_read(fd);
+            crate::os::timers::was_read(fd);
         }
         input::was_read(fd, buffer.cast(), got, len);
         received_at(fd, buffer, len, got, 0)

@@ -2,8 +2,9 @@
 //!
 //! Such blocks are not quarantined, since an allocator that counts its blocks would notice the delay.
 
-use super::frame;
-use crate::{observe, token};
+use crate::base::frames::frame;
+use crate::detect::observe;
+use crate::sched::token;
 
 /// The allocator returns this block, or null.
 #[unsafe(no_mangle)]
@@ -13,7 +14,7 @@ pub extern "C" fn dh_block_allocated(block: u64, size: u64) {
     }
 }
 
-/// The allocator is about to take this block back. The pass counts the call as a write of the block.
+/// The allocator is about to take this block back. The pass gives the call a site that frees the block.
 #[unsafe(no_mangle)]
 pub extern "C" fn dh_block_freed(block: u64, size: u64) {
     if token::running() {

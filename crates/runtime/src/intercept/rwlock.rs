@@ -2,13 +2,11 @@
 //! destroyed and not initialised since has a mark at 16, where glibc has nothing.
 
 use super::{interpose, shared};
-use crate::clock;
-use crate::lock_order;
-use crate::misuse;
-use crate::observe;
-use crate::thread::{NEVER, Thread};
-use crate::token::{self, point, released, scheduler, wait};
-use crate::wait::{Outcome, Wait, word};
+use crate::detect::{lock_order, misuse, observe};
+use crate::os::clock;
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{self, point, released, scheduler, wait};
+use crate::sched::wait::{Outcome, Wait, word};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{LockMode, ObjectKind, Operation};

@@ -1,12 +1,14 @@
 //! The calls of ThreadSanitizer's instrumentation before plain accesses: `__tsan_read4` and its kin, as gcc, clang and
-//! rustc emit them. What they mean is told in [`crate::call_sites`].
+//! rustc emit them. What they mean is told in [`crate::site::call_sites`].
 //!
 //! A call that writes a virtual-table pointer that is there already counts as none, as in ThreadSanitizer: destructors
 //! of every class on the way do that. The `mem` functions do their work, also in a plain run.
 
-use super::{frame, frame_at};
-use crate::call_sites::{self, Code, PURPOSE, accessed};
-use crate::{annotations, token};
+use crate::base::frames::frame;
+use crate::base::frames::frame_at;
+use crate::detect::annotations;
+use crate::sched::token;
+use crate::site::call_sites::{self, Code, PURPOSE, accessed};
 use core::arch::global_asm;
 use core::ffi::{c_char, c_int, c_void};
 use deadheat_model::SiteKind;
@@ -127,7 +129,7 @@ global_asm!(
     left = sym call_sites::left,
 );
 
-/// A module that was compiled so announces itself; `libarcher`, too, looks for this name (`openmp.rs`).
+/// A module that was compiled so announces itself.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn __tsan_init() {
     call_sites::announced(frame!().pc);
@@ -197,7 +199,7 @@ macro_rules! copies {
             // SAFETY: the caller's blocks, as `memmove` demands.
             unsafe {
                 if call_sites::active() {
-                    copied(to, from, len, crate::stack::frame_pointer());
+                    copied(to, from, len, crate::base::frames::frame_pointer());
                 }
                 libc::memmove(to, from, len)
             }

@@ -1,9 +1,9 @@
 //! The segment registers: GS holds the offset of the shadow, so a program that sets it cannot be watched.
 
 use super::interpose;
-use crate::real::real;
-use crate::switching;
-use crate::thread::Thread;
+use crate::base::real::real;
+use crate::sched::switching;
+use crate::sched::thread::Thread;
 use libc::c_int;
 
 /// `arch_prctl`'s code for setting GS (`asm/prctl.h`).
@@ -24,7 +24,7 @@ pub fn refuse_gs(code: c_int) {
 }
 
 fn refuse(by: &str) -> ! {
-    crate::start::refuse(&alloc::format!(
+    crate::os::ending::refuse(&alloc::format!(
         "the program sets the register GS ({by}), which deadheat needs itself: it can be run, but not hunted in"
     ))
 }
@@ -32,7 +32,7 @@ fn refuse(by: &str) -> ! {
 /// Instrumented code is about to set GS by an instruction.
 #[unsafe(no_mangle)]
 extern "C" fn dh_sets_gs() {
-    if crate::token::active() {
+    if crate::sched::token::active() {
         refuse("wrgsbase");
     }
 }

@@ -1,13 +1,12 @@
 //! `sem_*`: the value in the low word, as glibc has it, so that `sem_init` and `sem_open` are its own.
 
 use super::interpose;
-use crate::clock;
-use crate::lock_order;
-use crate::observe;
-use crate::sys::fail;
-use crate::thread::{NEVER, Thread};
-use crate::token::{point, progress, wait};
-use crate::wait::{Outcome, Wait, word};
+use crate::base::sys::fail;
+use crate::detect::{lock_order, observe};
+use crate::os::clock;
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{point, progress, wait};
+use crate::sched::wait::{Outcome, Wait, word};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{LockMode, ObjectKind, Operation};
@@ -25,7 +24,7 @@ fn acquire(a: u64) -> Operation {
 unsafe fn must_be_initialised(t: &Thread, a: u64) {
     // SAFETY: the caller's semaphore.
     if unsafe { word(a + SHARED) }.load(Relaxed) & !libc::FUTEX_PRIVATE_FLAG != 0 {
-        crate::misuse::uses_uninitialised(t, ObjectKind::Semaphore, a);
+        crate::detect::misuse::uses_uninitialised(t, ObjectKind::Semaphore, a);
     }
 }
 
@@ -72,7 +71,7 @@ unsafe fn wait_for(t: &mut Thread, a: u64, deadline: Option<u64>) -> c_int {
             Outcome::TimedOut => return fail(libc::ETIMEDOUT),
             Outcome::Interrupted => {
                 super::cancel::test(t);
-                if !crate::signals::restarts(t) {
+                if !crate::os::signals::restarts(t) {
                     return fail(libc::EINTR);
                 }
             }
@@ -122,7 +121,7 @@ interpose! {
         0
     }
     fn sem_destroy(t; sem: *mut c_void) -> c_int {
-        crate::misuse::destroys_semaphore(t, sem as u64, word(sem as u64).load(Relaxed));
+        crate::detect::misuse::destroys_semaphore(t, sem as u64, word(sem as u64).load(Relaxed));
         observe::destroyed(sem as u64, SIZE);
         0
     }

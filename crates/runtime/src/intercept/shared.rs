@@ -5,10 +5,11 @@
 //! the same numbers, so owners are named by process and thread. What another process orders in between is not seen: in
 //! runs that look for pairs that nothing orders, whoever takes such an object is ordered after all that was done so far.
 
-use crate::thread::{NEVER, Thread};
-use crate::token::wait;
-use crate::wait::{Wait, word};
-use crate::{observe, sys};
+use crate::base::sys;
+use crate::detect::observe;
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::wait;
+use crate::sched::wait::{Wait, word};
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{ObjectKind, Operation, ThreadId};
 

@@ -1,17 +1,14 @@
-//! Installing handlers, changing masks' owners, sending signals within the process. See `crate::signals`.
+//! Installing handlers, changing masks' owners, sending signals within the process. See `crate::os::signals`.
 
 use super::{crash_handlers, interpose};
-use crate::clock;
-use crate::ending;
-use crate::observe;
-use crate::outside;
-use crate::real::real;
-use crate::signals::{self, Handler, bit};
-use crate::switching;
-use crate::sys::{c_result, fail, getpid, sys};
-use crate::thread::Thread;
-use crate::timers;
-use crate::token::{self, point, scheduler};
+use crate::base::real::real;
+use crate::base::sys::{c_result, fail, getpid, sys};
+use crate::detect::{observe, outside};
+use crate::os::signals::{self, Handler, bit};
+use crate::os::{clock, ending, timers};
+use crate::sched::switching;
+use crate::sched::thread::Thread;
+use crate::sched::token::{self, point, scheduler};
 use core::ffi::c_void;
 use deadheat_model::{ObjectKind, Operation, ThreadId};
 use libc::{c_int, c_uint, itimerval, pthread_t, timeval};
@@ -120,7 +117,7 @@ interpose! {
     fn sigaction(_t; signal: c_int, new: *const libc::sigaction, old: *mut libc::sigaction) -> c_int {
         if signals::synchronous(signal) {
             if !new.is_null() {
-                crate::unordered::publishes_handler();
+                crate::direct::unordered::publishes_handler();
             }
             return set_crash(signal, new, old);
         }

@@ -1,13 +1,12 @@
 //! Waiting for signals: the model's pending set, then what the kernel holds, then a signalfd.
 
 use super::interpose;
-use crate::clock;
-use crate::inside::{self, Kind};
-use crate::signals;
-use crate::sys::{fail, sys};
-use crate::thread::{NEVER, Thread};
-use crate::token::{point, wait};
-use crate::wait::{Outcome, Wait};
+use crate::base::sys::{fail, sys};
+use crate::os::inside::{self, Kind};
+use crate::os::{clock, signals};
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{point, wait};
+use crate::sched::wait::{Outcome, Wait};
 use deadheat_model::{ObjectKind, Operation};
 use libc::{c_int, siginfo_t, timespec};
 
@@ -27,11 +26,11 @@ unsafe fn wait_in(t: &mut Thread, set: u64, info: *mut siginfo_t, deadline: Opti
             }
             return Ok(signal);
         }
-        crate::switching::go_home(t);
+        crate::sched::switching::go_home(t);
         // SAFETY: the caller's buffer, our set.
         let signal = unsafe { sys!(libc::SYS_rt_sigtimedwait, &raw const set, info, &raw const zero, 8usize) };
         if signal > 0 {
-            crate::observe::told(t.id, ObjectKind::Descriptor, None);
+            crate::detect::observe::told(t.id, ObjectKind::Descriptor, None);
             return Ok(signal as c_int);
         }
         if deadline <= clock::now() {
@@ -74,7 +73,7 @@ unsafe fn deadline(time: *const timespec) -> Option<u64> {
 
 interpose! {
     fn signalfd(_t; fd: c_int, set: *const u64, flags: c_int) -> c_int {
-        let result = crate::sys::c_result(sys!(libc::SYS_signalfd4, fd, set, 8usize, flags)) as c_int;
+        let result = crate::base::sys::c_result(sys!(libc::SYS_signalfd4, fd, set, 8usize, flags)) as c_int;
         if result >= 0 {
             inside::made(result, Kind::Own);
             signals::watch(*set);
@@ -101,7 +100,7 @@ interpose! {
     }
     fn sigsuspend(t; mask: *const u64) -> c_int {
         point(Operation::External);
-        crate::switching::go_home(t);
+        crate::sched::switching::go_home(t);
         let old = t.mask;
         t.mask = *mask;
         signals::collect();
@@ -112,7 +111,7 @@ interpose! {
         let result = if (t.pending | held) & !t.mask != 0 { fail(libc::EINTR) } else { pauses(t) };
         signals::deliver(t);
         signals::set_mask(t, old);
-        crate::sys::set_errno(libc::EINTR);
+        crate::base::sys::set_errno(libc::EINTR);
         result
     }
     fn pause(t;) -> c_int {

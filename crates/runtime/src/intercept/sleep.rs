@@ -1,11 +1,11 @@
 //! Sleeping and yielding, in virtual time.
 
 use super::interpose;
-use crate::clock;
-use crate::sys::{fail, set_errno};
-use crate::thread::Thread;
-use crate::token::{self, wait};
-use crate::wait::{Outcome, Wait};
+use crate::base::sys::{fail, set_errno};
+use crate::os::clock;
+use crate::sched::thread::Thread;
+use crate::sched::token::{self, wait};
+use crate::sched::wait::{Outcome, Wait};
 use deadheat_model::Operation;
 use libc::{c_int, c_uint, timespec};
 

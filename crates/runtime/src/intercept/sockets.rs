@@ -2,14 +2,14 @@
 
 use super::interpose;
 use super::read_write::{reads, stream, writes};
+use crate::base::sys::{c_result, fail, sys};
 use crate::concolic::connections::{self, accepted, received, received_at};
-use crate::descriptors::{Gate, nonblocking, tells, told, until_ready};
-use crate::inside;
-use crate::observe;
-use crate::sys::{c_result, fail, sys};
-use crate::thread::{NEVER, Thread};
-use crate::token::{point, wait};
-use crate::wait::Wait;
+use crate::detect::observe;
+use crate::os::descriptors::{Gate, nonblocking, tells, told, until_ready};
+use crate::os::inside;
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{point, wait};
+use crate::sched::wait::Wait;
 use core::ffi::c_void;
 use deadheat_model::{ObjectKind, Operation};
 use libc::c_int;
@@ -19,8 +19,8 @@ fn receive(t: &mut Thread, fd: c_int, flags: c_int, call: impl FnOnce() -> isize
     connections::used(fd, flags);
     if flags & libc::MSG_DONTWAIT != 0 {
         point(Operation::External);
-        crate::descriptors::settle();
-        crate::peer::stirred();
+        crate::os::descriptors::settle();
+        crate::os::peer::stirred();
         let result = call();
         told(t, fd);
         return c_result(result);
@@ -70,7 +70,7 @@ unsafe fn send_to(
     if flags & libc::MSG_DONTWAIT != 0 {
         point(Operation::External);
         tells(t, fd);
-        crate::peer::stirred();
+        crate::os::peer::stirred();
         let result = call(0, len);
         observe::told(t.id, ObjectKind::Descriptor, None);
         return c_result(result);
@@ -161,7 +161,7 @@ interpose! {
         if flags & libc::MSG_DONTWAIT != 0 {
             point(Operation::External);
             tells(t, fd);
-            crate::peer::stirred();
+            crate::os::peer::stirred();
             let result = sys!(libc::SYS_sendmsg, fd, message, flags);
             observe::told(t.id, ObjectKind::Descriptor, None);
             return c_result(result);
@@ -186,7 +186,7 @@ interpose! {
     fn shutdown(t; fd: c_int, how: c_int) -> c_int {
         point(Operation::External);
         tells(t, fd);
-        crate::peer::stirred();
+        crate::os::peer::stirred();
         c_result(sys!(libc::SYS_shutdown, fd, how)) as c_int
     }
     fn connect(t; fd: c_int, address: *const c_void, len: u32) -> c_int { connect_to(t, fd, address, len) }

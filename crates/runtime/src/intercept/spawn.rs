@@ -4,8 +4,8 @@
 
 use super::exec::followed;
 use super::{children, interpose, masks};
-use crate::real::real;
-use crate::token::{point, scheduler};
+use crate::base::real::real;
+use crate::sched::token::{point, scheduler};
 use core::ffi::c_void;
 use deadheat_model::Operation;
 use libc::{c_char, c_int, pid_t};
@@ -16,22 +16,22 @@ macro_rules! spawn {
     ($($name:ident),*) => { interpose! { $(
         fn $name(t; pid: *mut pid_t, file: *const c_char, actions: *const c_void, attributes: *const c_void, arguments: Strings, environment: Strings) -> c_int {
             point(Operation::External);
-            crate::switching::go_home(t);
+            crate::sched::switching::go_home(t);
             scheduler().others = true;
             scheduler().trail.flush();
             let own = followed(environment);
             let environment = own.as_ref().map_or(environment, |list| list.as_ptr());
             let call = real!($name: fn(*mut pid_t, *const c_char, *const c_void, *const c_void, Strings, Strings) -> c_int);
             let mut child = 0;
-            crate::family::forks();
-            let result = crate::processor::lent(|| call(&mut child, file, actions, attributes, arguments, environment));
+            crate::os::family::forks();
+            let result = crate::base::processor::lent(|| call(&mut child, file, actions, attributes, arguments, environment));
             if result == 0 {
-                crate::family::started(child as u32);
+                crate::os::family::started(child as u32);
                 if !pid.is_null() {
                     *pid = child;
                 }
             }
-            crate::family::born();
+            crate::os::family::born();
             point(Operation::Continue);
             result
         }
@@ -50,13 +50,13 @@ const NO_SHELL: c_int = 127 << 8;
 interpose! {
     fn popen(t; command: *const c_char, mode: *const c_char) -> *mut c_void {
         point(Operation::External);
-        crate::switching::go_home(t);
+        crate::sched::switching::go_home(t);
         scheduler().others = true;
         scheduler().trail.flush();
         let call = real!(popen: fn(*const c_char, *const c_char) -> *mut c_void);
-        crate::family::forks();
-        let stream = crate::processor::lent(|| call(command, mode));
-        crate::family::born();
+        crate::os::family::forks();
+        let stream = crate::base::processor::lent(|| call(command, mode));
+        crate::os::family::born();
         stream
     }
     fn system(_t; command: *const c_char) -> c_int {
@@ -69,10 +69,10 @@ interpose! {
         if posix_spawn(&mut pid, shell, core::ptr::null(), core::ptr::null(), arguments.as_ptr(), environ) != 0 {
             return NO_SHELL;
         }
-        let (blocked, mut before) = (crate::signals::bit(libc::SIGCHLD), 0);
+        let (blocked, mut before) = (crate::os::signals::bit(libc::SIGCHLD), 0);
         masks::sigprocmask(libc::SIG_BLOCK, &blocked, &mut before);
         while children::waitpid(pid, &mut status, 0) < 0 {
-            if crate::sys::errno() != libc::EINTR {
+            if crate::base::sys::errno() != libc::EINTR {
                 status = -1;
                 break;
             }

@@ -1,12 +1,10 @@
 //! `pthread_spin_*`: one word, 0 when free.
 
 use super::interpose;
-use crate::lock_order;
-use crate::misuse;
-use crate::observe;
-use crate::thread::NEVER;
-use crate::token::{self, point, released, wait};
-use crate::wait::{Wait, word};
+use crate::detect::{lock_order, misuse, observe};
+use crate::sched::thread::NEVER;
+use crate::sched::token::{self, point, released, wait};
+use crate::sched::wait::{Wait, word};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{LockMode, ObjectKind, Operation};

@@ -2,10 +2,11 @@
 //!
 //! glibc exports these functions only since 2.33. With an older one they are system calls.
 
-use crate::bytes::c_string;
-use crate::real::real;
-use crate::sys::{c_result, sys};
-use crate::{observe, token};
+use crate::base::bytes::c_string;
+use crate::base::real::real;
+use crate::base::sys::{c_result, sys};
+use crate::detect::observe;
+use crate::sched::token;
 use core::ffi::c_void;
 use deadheat_model::ObjectKind;
 use libc::{c_char, c_int};

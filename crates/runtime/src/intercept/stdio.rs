@@ -3,13 +3,16 @@
 //! Calls that read wait for the descriptor when the buffer is empty and it is a pipe, socket or
 //! terminal; what libc reads beyond its first fill blocks with the token held.
 
-use super::{frame, frame_at, interpose};
-use crate::descriptors::{file_type, told, until_ready};
-use crate::held::Held;
-use crate::observe;
-use crate::thread::{FixedState, NEVER, Thread};
-use crate::token::{self, me, point, wait};
-use crate::wait::Wait;
+use super::interpose;
+use crate::base::frames::frame;
+use crate::base::frames::frame_at;
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::detect::observe;
+use crate::os::descriptors::{file_type, told, until_ready};
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token::{self, me, point, wait};
+use crate::sched::wait::Wait;
 use alloc::boxed::Box;
 use core::arch::global_asm;
 use core::ffi::{CStr, c_void};
@@ -64,7 +67,7 @@ fn take(t: &Thread, lock: &mut FileLock) -> bool {
 pub unsafe extern "C" fn flockfile(file: File) {
     let Some(t) = me() else {
         // SAFETY: the real function.
-        return unsafe { crate::real::real!(flockfile: fn(File) -> ())(file) };
+        return unsafe { crate::base::real::real!(flockfile: fn(File) -> ())(file) };
     };
     t.frame = frame!();
     point(Operation::Continue);
@@ -92,7 +95,7 @@ fn lock(t: &mut Thread, file: File) {
 pub unsafe extern "C" fn funlockfile(file: File) {
     let Some(t) = me() else {
         // SAFETY: the real function.
-        return unsafe { crate::real::real!(funlockfile: fn(File) -> ())(file) };
+        return unsafe { crate::base::real::real!(funlockfile: fn(File) -> ())(file) };
     };
     t.frame = frame!();
     unlock(t, file);
@@ -148,7 +151,7 @@ macro_rules! readers {
                 pass_lock(t, $file);
             }
             before_read(t, $file);
-            crate::real::real!($name: fn($($ty),*) -> $r)($($p),*)
+            crate::base::real::real!($name: fn($($ty),*) -> $r)($($p),*)
         }
     )* } };
 }
@@ -188,8 +191,8 @@ pub struct Functions([usize; 4]);
 interpose! {
     // Its functions are the program's own, and run under the lock that each call in libc takes, which is not seen.
     fn fopencookie(_t; cookie: *mut c_void, mode: *const c_char, functions: Functions) -> File {
-        crate::unordered::stop();
-        crate::real::real!(fopencookie: fn(*mut c_void, *const c_char, Functions) -> File)(cookie, mode, functions)
+        crate::direct::unordered::stop();
+        crate::base::real::real!(fopencookie: fn(*mut c_void, *const c_char, Functions) -> File)(cookie, mode, functions)
     }
     fn ftrylockfile(t; file: File) -> c_int {
         point(Operation::Continue);
@@ -223,7 +226,7 @@ unsafe extern "C" fn before_call(file: File, reads: bool, name: *const c_char, r
         // SAFETY: a literal below; `%m` prints this thread's `errno`.
         unsafe {
             let errno = *libc::__errno_location();
-            real.store(crate::real::resolve(CStr::from_ptr(name)), Relaxed);
+            real.store(crate::base::real::resolve(CStr::from_ptr(name)), Relaxed);
             *libc::__errno_location() = errno;
         }
     }

@@ -5,8 +5,8 @@ use super::{
     children, clocks, exec, exits, file_locks, files, fork, masks, poll, read_write, signal_calls, signal_waits, sleep,
     sockets, timers,
 };
-use crate::processor;
-use crate::sys::sys;
+use crate::base::processor;
+use crate::base::sys::sys;
 use core::ffi::c_void;
 use libc::{c_char, c_int, c_long};
 
@@ -53,7 +53,7 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
                 if error == 0 {
                     0
                 } else {
-                    crate::sys::fail(error) as isize
+                    crate::base::sys::fail(error) as isize
                 }
             }
             libc::SYS_clock_gettime => clocks::clock_gettime(fd, b as *mut _) as isize,
@@ -82,7 +82,7 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
             libc::SYS_sched_getaffinity | libc::SYS_sched_setaffinity => return processors(number, fd, b, c),
             libc::SYS_kill => signal_calls::kill(fd, b as c_int) as isize,
             libc::SYS_tgkill => signal_calls::tgkill(fd, b as c_int, c as c_int) as isize,
-            libc::SYS_tkill => signal_calls::tgkill(crate::sys::getpid(), fd, b as c_int) as isize,
+            libc::SYS_tkill => signal_calls::tgkill(crate::base::sys::getpid(), fd, b as c_int) as isize,
             libc::SYS_rt_sigprocmask => masks::sigprocmask(fd, b as *const u64, c as *mut u64) as isize,
             libc::SYS_fcntl => file_locks::fcntl(fd, b as c_int, c) as isize,
             libc::SYS_shutdown => sockets::shutdown(fd, b as c_int) as isize,
@@ -90,12 +90,13 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
             libc::SYS_splice => read_write::splice(fd, b as *mut i64, c as c_int, d as *mut i64, e, f as u32),
             libc::SYS_io_uring_setup => {
                 // What completes there is read from memory that the kernel shares.
-                crate::unordered::stop();
+                crate::direct::unordered::stop();
+                crate::os::inside::unseen_code();
                 super::not_modelled("io_uring_setup");
                 return None;
             }
             libc::SYS_arch_prctl => {
-                if let Some(t) = crate::token::me() {
+                if let Some(t) = crate::sched::token::me() {
                     super::segments::comes(t, fd);
                 }
                 return None;
@@ -110,14 +111,14 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
 unsafe fn copy(number: c_long, arguments: [usize; 5]) -> c_int {
     let [a, b, c, d, e] = arguments;
     // SAFETY: the caller's arguments; the child has memory of its own, this frame among it.
-    crate::sys::c_result(unsafe { sys!(number, a, b, c, d, e) }) as c_int
+    crate::base::sys::c_result(unsafe { sys!(number, a, b, c, d, e) }) as c_int
 }
 
 /// The kernel's calls about processors: the one that asks returns how many bytes it wrote.
 unsafe fn processors(number: c_long, thread: c_int, size: usize, mask: usize) -> Option<isize> {
     if number == libc::SYS_sched_setaffinity {
         processor::release();
-        crate::switching::stop();
+        crate::sched::switching::stop();
         return None;
     }
     // SAFETY: the caller's arguments; what succeeds had a mask of so many bytes.
@@ -126,6 +127,6 @@ unsafe fn processors(number: c_long, thread: c_int, size: usize, mask: usize) ->
         if result > 0 {
             super::processors::tell(thread, mask as *mut u8, result as usize);
         }
-        Some(crate::sys::c_result(result))
+        Some(crate::base::sys::c_result(result))
     }
 }

@@ -4,8 +4,8 @@
 //! One word: the low bits hold how many threads meet, the others how many came. A round is over when the number of
 //! those that came, divided by the number that meet, has grown.
 
-use crate::sys::sys;
-use crate::token;
+use crate::base::sys::sys;
+use crate::sched::token;
 use core::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 const BITS: u32 = 10;

@@ -2,10 +2,10 @@
 //! ([`switching`]). What others must not have as well (credentials, filters, name spaces) binds it to that.
 
 use super::interpose;
+use crate::base::real::real;
 use crate::memory;
-use crate::real::real;
-use crate::switching::{bind, exchanges, go_home, stop};
-use crate::thread::Thread;
+use crate::sched::switching::{bind, exchanges, go_home, stop};
+use crate::sched::thread::Thread;
 use core::ffi::c_void;
 use libc::{c_char, c_int, c_long, c_uint, c_ulong, gid_t, id_t, pid_t, pthread_t, size_t, uid_t};
 
@@ -53,18 +53,18 @@ at_home! { bind:
 
 interpose! {
     fn getpid(_t;) -> pid_t {
-        crate::serve::checkpoint::system_call(libc::SYS_getpid);
+        crate::hooks::serve::checkpoint::system_call(libc::SYS_getpid);
         real!(getpid: fn() -> pid_t)()
     }
     fn gettid(t;) -> pid_t {
         go_home(t);
-        crate::serve::checkpoint::system_call(libc::SYS_gettid);
+        crate::hooks::serve::checkpoint::system_call(libc::SYS_gettid);
         real!(gettid: fn() -> pid_t)()
     }
     fn unshare(t; flags: c_int) -> c_int {
         bind(t);
         if flags & libc::CLONE_FILES != 0 {
-            crate::descriptors::unshared();
+            crate::os::descriptors::unshared();
         }
         real!(unshare: fn(c_int) -> c_int)(flags)
     }
@@ -98,7 +98,7 @@ fn protects(address: *mut c_void, size: size_t, protection: c_int) {
     // Code that cannot be run any more is not measured either.
     if protection & (libc::PROT_EXEC | libc::PROT_WRITE) == libc::PROT_EXEC {
         let end = (address as u64).saturating_add(size as u64);
-        crate::functions::protects(address as u64..end.saturating_add(4095) & !4095);
+        crate::detect::functions::protects(address as u64..end.saturating_add(4095) & !4095);
     }
 }
 
@@ -155,7 +155,7 @@ pub fn comes(t: &mut Thread, number: c_long, first: c_int) {
     } else {
         go_home(t)
     }
-    crate::serve::checkpoint::system_call(number);
+    crate::hooks::serve::checkpoint::system_call(number);
 }
 
 /// A thread is about to open a file: the kernel has some that tell of who opens them.

@@ -5,13 +5,17 @@
 //! A thread gives the token up in the last round of its key destructors, since those run user code.
 
 use super::{interpose, mutex};
-use crate::held::Held;
-use crate::real::real;
-use crate::sys::{gettid, sys};
-use crate::thread::{FixedState, NEVER, StartRoutine, Thread};
-use crate::token::{self, point, scheduler, wait};
-use crate::wait::{Outcome, Wait};
-use crate::{clock, journal, lock_order, misuse, observe, report, stuck, switching, tls};
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::base::real::real;
+use crate::base::report;
+use crate::base::sys::{gettid, sys};
+use crate::detect::{journal, lock_order, misuse, observe};
+use crate::os::clock;
+use crate::sched::thread::{NEVER, StartRoutine, Thread};
+use crate::sched::token::{self, point, scheduler, wait};
+use crate::sched::wait::{Outcome, Wait};
+use crate::sched::{stuck, switching, tls};
 use alloc::vec::Vec;
 use core::ffi::c_void;
 use core::sync::atomic::AtomicU32;
@@ -58,7 +62,7 @@ pub fn adopt_main(main: &mut Thread) {
         let top = (__libc_stack_end as u64 | 0xfff) + 1;
         main.stack = (top.saturating_sub(stack_limit()), top + (1 << 16));
     }
-    main.alternate = crate::ending::new_stack();
+    main.alternate = crate::os::ending::new_stack();
     adopt(main);
 }
 
@@ -81,7 +85,7 @@ fn adopt(t: &mut Thread) {
     if unsafe { sys!(libc::SYS_prctl, PR_GET_TID_ADDRESS, &raw mut word) } == 0 {
         t.gone_word = word;
     }
-    crate::ending::alternate_stack(t, t.alternate);
+    crate::os::ending::alternate_stack(t, t.alternate);
     switching::adopt(t);
 }
 
@@ -117,7 +121,7 @@ extern "C" fn last_destructor(record: *mut c_void) {
     }
     misuse::thread_ends(t);
     mutex::abandon(t);
-    crate::ending::give_back_stack(t);
+    crate::os::ending::give_back_stack(t);
     if t.detached {
         ENDED.get().push(t.pthread);
         forget(t);
@@ -152,7 +156,7 @@ fn comes_again_behind_others(t: &mut Thread) -> bool {
 /// The running thread is about to end by the system call itself.
 pub fn exits_by_itself(t: &mut Thread, status: c_int) -> ! {
     if scheduler().threads.live.len() == 1 {
-        crate::ending::finish(EndKind::Exit(status & 255), None);
+        crate::os::ending::finish(EndKind::Exit(status & 255), None);
     } else {
         vanished(t);
     }
@@ -170,7 +174,7 @@ pub fn vanished(t: &mut Thread) {
     t.gone_word = core::ptr::null();
     // The kernel clears a word and wakes who waits there; the thread may have named one of its own.
     super::futex::wake_all();
-    crate::unordered::stop();
+    crate::direct::unordered::stop();
     mutex::abandon(t);
     if t.detached {
         forget(t);
@@ -195,10 +199,10 @@ pub unsafe fn create(
     start: StartRoutine,
     argument: *mut c_void,
 ) -> c_int {
-    crate::start_up::before_thread(t);
+    crate::hooks::start_up::before_thread(t);
     point(Operation::Create);
     switching::go_home(t);
-    crate::functions::creates();
+    crate::detect::functions::creates();
     reap();
     let stamp = token::next_stamp();
     let stack = stuck::stack(t);
@@ -208,7 +212,7 @@ pub unsafe fn create(
         child.start = Some(start);
         child.argument = argument;
         child.mask = t.mask;
-        child.alternate = crate::ending::new_stack();
+        child.alternate = crate::os::ending::new_stack();
         switching::make_room(child);
         let mut size = stack_limit() as usize;
         if !attributes.is_null() {
@@ -229,13 +233,13 @@ pub unsafe fn create(
             libc::pthread_attr_setdetachstate(attributes, libc::PTHREAD_CREATE_DETACHED);
         }
         if result == libc::EAGAIN && room_for(size) {
-            crate::start::refuse(&alloc::format!(
+            crate::os::ending::refuse(&alloc::format!(
                 "the system gave no thread number {} (limits on processes: ulimit -u, pids.max): such a run depends on what else runs; raise the limit, or use fewer jobs: -j 1",
                 child.id.0
             ));
         }
         if result != 0 {
-            crate::ending::give_back_stack(child);
+            crate::os::ending::give_back_stack(child);
             switching::give_room_back(child);
             scheduler().threads.remove_last();
             return result;
@@ -244,6 +248,7 @@ pub unsafe fn create(
         GONE.get().remove(&*pthread);
         // The thread's descriptor lies at the top of its stack.
         child.stack = ((*pthread).saturating_sub(size as u64), *pthread);
+        super::openmp::creates_thread(t.frame.pc);
         observe::thread_created(t.id, child.id);
         lock_order::created(t.id, child.id);
         report::write(&Record::Thread(ThreadCreated {

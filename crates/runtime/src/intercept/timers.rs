@@ -1,15 +1,15 @@
-//! `timerfd_create` and `timer_create`: timers on the virtual clock, see `crate::timers`. Those that go by a clock that is
+//! `timerfd_create` and `timer_create`: timers on the virtual clock, see `crate::os::timers`. Those that go by a clock that is
 //! not virtual are the kernel's.
 
 use super::{interpose, threads, unmodelled};
-use crate::clock;
-use crate::observe;
-use crate::real::real;
-use crate::sys::{c_result, fail, sys};
-use crate::thread::{NEVER, StartRoutine, Thread};
-use crate::timers::{self, Tells, Timer};
-use crate::token::{me, point, scheduler, wait};
-use crate::wait::{Wait, word};
+use crate::base::real::real;
+use crate::base::sys::{c_result, fail, sys};
+use crate::detect::observe;
+use crate::os::clock;
+use crate::os::timers::{self, Tells, Timer};
+use crate::sched::thread::{NEVER, StartRoutine, Thread};
+use crate::sched::token::{me, point, scheduler, wait};
+use crate::sched::wait::{Wait, word};
 use alloc::boxed::Box;
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicI32, Ordering::Relaxed};
@@ -72,7 +72,7 @@ unsafe fn tells(event: *const sigevent, timer: usize) -> Option<Tells> {
         ),
         _ => return None,
     };
-    let known = signal == 0 || !crate::signals::synchronous(signal);
+    let known = signal == 0 || !crate::os::signals::synchronous(signal);
     known.then_some(Tells::Signal {
         timer,
         to,

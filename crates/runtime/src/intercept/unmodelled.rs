@@ -5,7 +5,7 @@
 //! on, threads that all wait may be woken from outside.
 
 use super::{interpose, not_modelled, notification};
-use crate::real::real;
+use crate::base::real::real;
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use libc::{SIGEV_THREAD, c_int, sigevent};
@@ -40,7 +40,7 @@ pub unsafe fn timer(event: *const sigevent) {
     // SAFETY: as our caller promises.
     if unsafe { event.as_ref() }.is_some_and(|event| event.sigev_notify == SIGEV_THREAD) {
         MAY_WAKE.store(true, Relaxed);
-        crate::unordered::stop();
+        crate::direct::unordered::stop();
     }
 }
 

@@ -7,7 +7,7 @@ use super::decode::{self, MAX_LEN};
 use super::near::{self, Pages};
 use super::patch::{self, Jump, Outcome, Switch};
 use super::{Module, Site, stub, synchronises};
-use crate::functions;
+use crate::detect::functions;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::cell::Cell;
@@ -46,7 +46,7 @@ pub fn all(module: &Module) -> Outcome {
     sites.dedup_by_key(|s| s.nop);
     let entries = entries(module);
     let entry_of = |index: u32| entries[..entries.partition_point(|e| *e <= index)].last().copied();
-    let plan = crate::start::plan();
+    let plan = crate::base::settings::plan();
     let left_out = plan.and_then(|p| p.functions.as_deref()).unwrap_or_default();
     let mut entry: Option<(SiteId, u32)> = None;
     let mut chosen: Vec<&'static mut FunctionSite> = Vec::new();

@@ -24,7 +24,7 @@ impl Part {
                 start: first,
                 len: self.size,
             };
-            return (crate::statements::mask(bytes, granule), bytes);
+            return (crate::detect::statements::mask(bytes, granule), bytes);
         }
         let (mut mask, mut found) = (0, ByteRange { start: first, len: 0 });
         let behind = granule
@@ -36,7 +36,7 @@ impl Part {
                 start: at,
                 len: self.size,
             };
-            let here = crate::statements::mask(bytes, granule);
+            let here = crate::detect::statements::mask(bytes, granule);
             if here != 0 && mask == 0 {
                 found = bytes;
             }

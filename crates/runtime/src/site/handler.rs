@@ -12,7 +12,7 @@
 //! debuggers look at the byte before a return address.
 
 use super::Site;
-use crate::thread::Frame;
+use crate::base::frames::Frame;
 use core::arch::global_asm;
 use core::mem::offset_of;
 use deadheat_model::SiteKind;
@@ -147,12 +147,12 @@ unsafe extern "C" fn dispatch(address: u64, len: u64, site: *const Site, frame: 
     };
     if matches!(site.kind, SiteKind::Entry | SiteKind::Exit) {
         // SAFETY: sites of these kinds are switched on by `site::functions` alone, as the first field of a `FunctionSite`.
-        return crate::functions::at_site(unsafe { &*row.cast() }, &at);
+        return crate::detect::functions::at_site(unsafe { &*row.cast() }, &at);
     }
     /// What stub and entry saved lies below the red zone.
     const SAVED: u64 = 224;
     if site.kind.is_atomic() {
-        crate::spin::Locals::note(stack, SAVED, unsaved);
+        crate::detect::spin::Locals::note(stack, SAVED, unsaved);
     }
-    crate::targets::at_site(site, address, len, at);
+    crate::direct::targets::at_site(site, address, len, at);
 }

@@ -15,10 +15,14 @@
 //! It leaves out repetitions of one address between two synchronisations, and statements that were reported already.
 
 use super::Site;
-use crate::held::Held;
-use crate::targets::Place;
-use crate::thread::{FixedState, Frame};
-use crate::{meeting, observe, quarantine, stack, start, start_up, unordered};
+use crate::base::frames::Frame;
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::base::settings;
+use crate::detect::observe;
+use crate::direct::targets::Place;
+use crate::direct::{meeting, quarantine, unordered};
+use crate::memory::stack;
 use alloc::vec::Vec;
 use core::ops::Range;
 use deadheat_model::{Access, SiteKind, ThreadId};
@@ -108,8 +112,8 @@ pub fn is_sampled(site: &Site) -> bool {
 /// point of a target. Otherwise the caller calls [`left`] once the thread may go on.
 pub fn skips(site: &Site, access: Access, frame: Frame) -> bool {
     // Without back edges, the targets are what takes the turn from a loop that polls.
-    let synchronises = matches!(start::mode(), Some(Mode::Confirm(targets)) if targets.atomics);
-    let starting = start_up::is_running();
+    let synchronises = matches!(settings::mode(), Some(Mode::Confirm(targets)) if targets.atomics);
+    let starting = settings::in_start_up();
     if starting && site.kind.is_atomic() {
         return !synchronises;
     }
@@ -217,7 +221,7 @@ impl State {
         let (address, bounds) = (access.bytes.start, stack::bounds(frame.stack));
         quarantine::accessed(&access, frame, bounds);
         let mut range = self.heats[number].range.clone().unwrap_or(address..address + 1);
-        if !start_up::is_running() && unordered::wants(site.id) {
+        if !settings::in_start_up() && unordered::wants(site.id) {
             self.recorded += 1;
             if self.recorded <= RECORDED {
                 unordered::executed(&Place { access, frame, bounds }, site.kind);

@@ -4,8 +4,8 @@
 //! one of another version cannot be used in part, since its descriptors are rows of one table.
 
 use super::ModuleTables;
-use crate::report;
-use crate::start::refuse;
+use crate::base::report;
+use crate::os::ending::refuse;
 use alloc::format;
 use alloc::string::String;
 use deadheat_wire::object::{UNIT_SIZE, VERSION};
@@ -49,5 +49,5 @@ pub fn object_to(at: u64, objection: &str) {
         why: format!("{objection}; build it again, all of it"),
     }));
     // What it does may synchronise unseen.
-    crate::unordered::stop();
+    crate::direct::unordered::stop();
 }

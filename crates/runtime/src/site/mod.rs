@@ -5,6 +5,7 @@
 //! descriptor). The executable registers first. A module loaded later is switched on when it registers,
 //! before any of its code but that constructor ran.
 
+pub mod call_sites;
 mod decode;
 mod functions;
 mod group;
@@ -20,7 +21,7 @@ pub use functions::FunctionSite;
 pub use group::parts as group;
 pub use patch::Switch;
 
-use crate::held::Held;
+use crate::base::held::Held;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::arch::{asm, global_asm};
@@ -110,7 +111,7 @@ pub struct Module {
     nops: Vec<(u32, u64)>,
     /// The sites that have stubs, in a run that confirms.
     stubs: Vec<*mut Site>,
-    /// Whether its sites are calls ([`crate::call_sites`]).
+    /// Whether its sites are calls ([`crate::site::call_sites`]).
     calls: bool,
 }
 
@@ -134,7 +135,7 @@ static REGISTRY: Held<Registry> = Held::new(Registry {
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn dh_register_module(tables: *const ModuleTables) {
     // A plain run is decided upon before any constructor runs, so it needs no modules.
-    if crate::start::mode().is_some() {
+    if crate::base::settings::mode().is_some() {
         // SAFETY: as the caller promises.
         register(unsafe { &*tables });
         attach_all();
@@ -179,7 +180,7 @@ fn register(tables: &ModuleTables) {
         return;
     }
     if opaque(range(tables.units)) {
-        crate::switching::stop();
+        crate::sched::switching::stop();
     }
     if let Some(module) = Module::named(tables.own, false) {
         registry.modules.push(Module {
@@ -217,7 +218,7 @@ pub fn register_calls(own: u64, budget: *mut i64) -> Option<u16> {
 
 /// Whether the plan switches the site on that a call is, and whether as a target.
 pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
-    match crate::start::mode()? {
+    match crate::base::settings::mode()? {
         Mode::Confirm(targets) => wanted(targets, id, kind),
         Mode::Schedule | Mode::Functions => synchronises(kind).then_some(false),
         Mode::Granules { .. }
@@ -225,7 +226,7 @@ pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
         | Mode::ReadsFromGranules { .. }
         | Mode::SampledStatements { .. }
         | Mode::ReadsFromStatements { .. } => {
-            let chosen = crate::start::plan()?.functions.as_ref();
+            let chosen = crate::base::settings::plan()?.functions.as_ref();
             chosen
                 .is_none_or(|sites| sites.binary_search(&id).is_ok())
                 .then_some(false)
@@ -236,7 +237,7 @@ pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
 /// Switches on what the plan wants in every module that is not yet; called by start-up once the plan
 /// is read, and for modules that come later.
 pub fn attach_all() {
-    let Some(mode) = crate::start::mode() else { return };
+    let Some(mode) = crate::base::settings::mode() else { return };
     let registry = REGISTRY.get();
     for module in &mut registry.modules {
         if !module.attached {
@@ -251,22 +252,22 @@ pub fn detach(gone: &[Range<u64>]) {
     REGISTRY.get().modules.retain(|module| {
         let stays = !gone.iter().any(|range| range.contains(&module.own));
         if !stays {
-            crate::check::module_gone(module.context);
+            crate::detect::check::module_gone(module.context);
         }
         stays
     });
-    crate::call_sites::forget(gone);
-    crate::functions::forget(gone);
+    crate::site::call_sites::forget(gone);
+    crate::detect::functions::forget(gone);
 }
 
 fn attach(module: &mut Module, mode: &Mode) {
-    crate::report::write(&Record::Module(module.number, module.record()));
+    crate::base::report::write(&Record::Module(module.number, module.record()));
     let outcome = match mode {
         Mode::Granules { .. }
         | Mode::Statements { .. }
         | Mode::ReadsFromGranules { .. }
         | Mode::SampledStatements { .. }
-        | Mode::ReadsFromStatements { .. } => match crate::start::plan().and_then(|p| p.functions.as_ref()) {
+        | Mode::ReadsFromStatements { .. } => match crate::base::settings::plan().and_then(|p| p.functions.as_ref()) {
             None => patch::variants(module, |_| true),
             Some(chosen) => functions::only(module, chosen),
         },
@@ -280,21 +281,21 @@ fn attach(module: &mut Module, mode: &Mode) {
     };
     report_failures(&outcome);
     module.refill(REGISTRY.get().budget);
-    crate::check::module_added(module.context);
+    crate::detect::check::module_added(module.context);
 }
 
 fn report_failures(outcome: &patch::Outcome) {
     if (outcome.skipped > 0 || !outcome.failed.is_empty()) && near::forbids_writable_code() {
-        crate::start::refuse(
+        crate::os::ending::refuse(
             "this system forbids memory that is both writable and executable, so no race can be detected; run deadheat \
              without MemoryDenyWriteExecute (systemd) or PR_SET_MDWE, or allow execmem (SELinux)",
         );
     }
     for site in &outcome.failed {
-        crate::report::write(&Record::Notice(Notice::NotPatched { site: site.id }));
+        crate::base::report::write(&Record::Notice(Notice::NotPatched { site: site.id }));
     }
     if outcome.skipped > 0 {
-        crate::report::write(&Record::Notice(Notice::Cut {
+        crate::base::report::write(&Record::Notice(Notice::Cut {
             what: "sites or functions that could not be switched on".into(),
             count: outcome.skipped as u64,
         }));
@@ -308,7 +309,7 @@ pub fn has_calls() -> bool {
 
 /// Switches on the targets of a plan that replaced one without targets.
 pub fn attach_targets() {
-    if let Some(Mode::Confirm(targets)) = crate::start::mode() {
+    if let Some(Mode::Confirm(targets)) = crate::base::settings::mode() {
         for module in &mut REGISTRY.get().modules {
             report_failures(&patch_targets(module, targets));
         }
@@ -365,8 +366,8 @@ impl Module {
     /// The module of the file that holds an address, still without tables.
     fn named(own: u64, calls: bool) -> Option<Module> {
         let (path, bias) = crate::memory::module_of(own);
-        let Some(number) = crate::report::module_number(module_key(&path, calls)) else {
-            crate::report::write(&Record::Notice(Notice::Cut {
+        let Some(number) = crate::base::report::module_number(module_key(&path, calls)) else {
+            crate::base::report::write(&Record::Notice(Notice::Cut {
                 what: "files with sites, beyond the most that a run may have, not watched".into(),
                 count: 1,
             }));
@@ -423,7 +424,7 @@ impl Module {
             return 0;
         }
         let each = if self.calls {
-            crate::call_sites::PER_BACK_EDGE
+            crate::site::call_sites::PER_BACK_EDGE
         } else {
             1
         };
@@ -448,7 +449,7 @@ impl Module {
 pub fn of_desc(desc: u64) -> Option<Site> {
     match REGISTRY.get().modules.iter().find(|m| m.descs.contains(&desc)) {
         Some(module) => module.site(desc),
-        None => crate::call_sites::known(desc),
+        None => crate::site::call_sites::known(desc),
     }
 }
 

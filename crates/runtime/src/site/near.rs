@@ -5,7 +5,7 @@
 //! below), with `MAP_FIXED_NOREPLACE`: so it is the same in every run, and the kernel's choice for the
 //! program's own mappings stays what it would have been.
 
-use crate::sys::sys;
+use crate::base::sys::sys;
 
 /// Distance between two tries.
 const STEP: u64 = 32 << 20;
@@ -27,7 +27,7 @@ impl Pages {
     pub fn reserve(low: u64, high: u64, size: u64) -> Option<Pages> {
         let len = size.div_ceil(PAGE) * PAGE;
         let is_near = |at: u64| high.saturating_sub(at) < REACH && (at + len).saturating_sub(low) < REACH;
-        if let Some(start) = crate::reload::map_stubs(len, is_near) {
+        if let Some(start) = crate::hooks::reload::map_stubs(len, is_near) {
             return Some(Pages { start, len, used: 0 });
         }
         let below = |n: u64| (low & !(PAGE - 1)).checked_sub(n * STEP + len);

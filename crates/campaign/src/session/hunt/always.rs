@@ -8,7 +8,7 @@ use crate::prove::minimisation;
 use crate::search::exploration::Explored;
 use deadheat_confirm::candidate::BadRun;
 use deadheat_confirm::minimise::Minimiser;
-use deadheat_confirm::{BadEnd, Baseline, Case, Outcome};
+use deadheat_confirm::{BadEnd, Case, Outcome};
 use deadheat_model::Harm;
 use deadheat_report::Trouble;
 use deadheat_report::notice::BaselineNotice;
@@ -92,7 +92,7 @@ impl Work<'_> {
     /// The end of the ordinary runs as an execution that shows itself.
     fn always_bad(&mut self, outcome: Outcome, harm: Harm) -> Option<BadRun> {
         let judge = self.judge;
-        match judge.happened(&Baseline::plan(), &self.baseline.run) {
+        match judge.happened(&self.baseline.fifo_plan, &self.baseline.run) {
             Ok(None) if self.stop() && !matches!(outcome, Outcome::Exit(_)) => {
                 self.trouble
                     .get_or_insert(Trouble::BaselineFailureNotExamined { detail: harm.detail });

@@ -7,7 +7,10 @@ use deadheat_report::notice::{BaselineNotice, Limit, Notice};
 pub(super) fn notices(baseline: &Baseline) -> Vec<Notice> {
     let mut told = Vec::new();
     let stopped = baseline.stopped();
-    if stopped > 0 {
+    if baseline.is_bounded() {
+        let steps = baseline.run.records.ended.as_ref().map_or(0, |ended| ended.steps);
+        told.push(BaselineNotice::Bounded { steps }.into());
+    } else if stopped > 0 {
         let (all, longest) = (baseline.endless().1, baseline.elapsed);
         told.push(BaselineNotice::Stopped { stopped, all, longest }.into());
     }
@@ -32,12 +35,13 @@ pub(super) fn notices(baseline: &Baseline) -> Vec<Notice> {
     let bad = baseline.fifo.iter().find_map(|o| match o {
         // A deadlock is a finding though the ordinary runs show it.
         deadheat_confirm::Outcome::Exit(_) | deadheat_confirm::Outcome::Deadlock => None,
+        deadheat_confirm::Outcome::Hang if baseline.run.records.has_stalled() => None,
         other => other.as_harm(),
     });
     if let (Some(harm), None) = (bad, baseline.always_fails()) {
         told.push(BaselineNotice::SomeFail(harm).into());
     }
-    if let Some(outcome) = baseline.fails_natively() {
+    if let Some(outcome) = baseline.fails_natively().filter(|_| !baseline.is_bounded()) {
         told.push(BaselineNotice::NativeRunFails(outcome.as_harm()).into());
     }
     if !baseline.repeatable {

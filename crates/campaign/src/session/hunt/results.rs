@@ -151,6 +151,13 @@ impl Work<'_> {
             BaselineNotice::FreedUse(Box::new(names.of(&context).freed_use(&seen.freed_use))).into()
         }));
         let mut stats = self.stats(&judged, phase);
+        if let Some(records) = self.stage.first_stopped.get().filter(|_| stats.inconclusive > 0)
+            && let Some(snapshot) = &records.snapshot
+        {
+            let context = Context::of(records, snapshot.process);
+            let threads = names.of(&context).waiting(&snapshot.threads);
+            self.notices.push(Notice::StoppedRun(threads));
+        }
         stats.commands.push((command, stats.complete));
         stats.suppressions.extend(&self.options.suppressions);
         self.notices.extend(self.suppressed.told());
@@ -399,6 +406,7 @@ impl Work<'_> {
                     count: stats.inconclusive,
                 },
             ),
+            (self.baseline.is_bounded(), Remaining::BoundedRuns),
             (untested > 0, Remaining::UntestedEdges { count: untested }),
             (!quiet, Remaining::NotQuiet { quiet: phase.barren }),
             (phase.limits.cut_detection(), Remaining::DetectionLimit),

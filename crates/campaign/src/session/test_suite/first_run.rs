@@ -9,6 +9,7 @@ use crate::suite::test_case::{Judgement, Test};
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::{Baseline, Oracle, Outcome, Records, Run, Stage, StageOptions};
 use deadheat_report::test_result::Reason;
+use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 use deadheat_wire::record::Module;
 use std::time::Duration;
@@ -60,7 +61,7 @@ impl FirstRun {
         let limits = [options.limit, timeout, budget].into_iter().flatten();
         let limit = limits.min().unwrap_or(DEFAULT_LIMIT);
         let stage = Stage::new(test.program.clone(), stage_options(options, limit))?;
-        let mut run = stage.run(&plan(options, measures_pairs))?;
+        let mut run = stage.run(&plan(options, measures_pairs).with_ending(Ending::after(0)))?;
         // The child of a death test dies on purpose.
         stage.ordinary_ends.learn(&mut run);
         let has_own_findings = !run.records.misuses.is_empty() || !run.records.freed_uses.is_empty();
@@ -88,7 +89,7 @@ impl FirstRun {
             (first.next, first.failure) = (Next::Failed, Some(Reason::TimedOut(limit)));
         } else if outcome.inconclusive() {
             first.next = if may_time_out { Next::Hunt } else { Next::Stopped(limit) };
-        } else {
+        } else if !run.records.has_stalled() && !run.records.ended_early {
             let output = output_of(&run);
             match test.expected.judge(&outcome, &output) {
                 Judgement::Skipped => first.next = Next::Skipped,

@@ -1,0 +1,73 @@
+//! The threads and tasks of a run that ended in a deadlock or a hang.
+
+use crate::findings::describe::{Described, Names};
+use crate::program::context::Context;
+use deadheat_confirm::Records;
+use deadheat_model::{LockMode, ObjectKind, WaitReason};
+use deadheat_report::finding::Frame;
+use deadheat_report::task::Task;
+use deadheat_wire::record::{Contended, Held, Waiting};
+
+/// Parts of the names of functions in which a library's lock puts its waiters to sleep.
+const LOCK_SLOW_PATHS: [&str; 8] = [
+    "RawMutex",
+    "RawRwLock",
+    "lock_contended",
+    "read_contended",
+    "write_contended",
+    "lock_exclusive_slow",
+    "lock_shared_slow",
+    "LockSlow",
+];
+/// The most tasks that a finding lists.
+const MAX_TASKS: usize = 32;
+
+/// What a stuck run left.
+pub(crate) struct Stuck {
+    pub process: usize,
+    pub threads: Vec<Waiting>,
+    pub tasks: Vec<Task>,
+}
+
+impl Stuck {
+    /// None if the run is not stuck.
+    pub fn of(names: &mut Names<'_>, records: &Records) -> Option<Stuck> {
+        let deadlock = records.deadlock.as_ref().map(|d| (d.process, &d.threads));
+        let (process, threads) = deadlock.or(records.hang.as_ref().map(|h| (h.process, &h.threads)))?;
+        let context = Context::of(records, process);
+        let mut described = names.of(&context);
+        let mut threads = threads.clone();
+        for contended in records.contended.iter().filter(|of| of.process == process) {
+            name_lock(&mut described, &mut threads, contended);
+        }
+        let suspended = records.suspended.iter().filter(|of| of.process == process);
+        let mut tasks = Task::all(suspended.map(|stack| described.stack(stack, false)));
+        tasks.truncate(MAX_TASKS);
+        Some(Stuck {
+            process,
+            threads,
+            tasks,
+        })
+    }
+}
+
+/// If the thread sleeps in the slow path of a lock, it waits for that lock and not for the futex below it.
+fn name_lock(described: &mut Described<'_>, threads: &mut [Waiting], contended: &Contended) {
+    let is_slow_path = |frame: &Frame| LOCK_SLOW_PATHS.iter().any(|name| frame.function.contains(name));
+    let Some(sleeper) = threads.iter_mut().find(|t| t.thread == contended.thread) else {
+        return;
+    };
+    if sleeper.holder.is_some() || !described.stack(&sleeper.stack, false).iter().any(is_slow_path) {
+        return;
+    }
+    sleeper.reason = WaitReason::Object(ObjectKind::LockWord, contended.lock);
+    sleeper.holder = Some(contended.holder);
+    let holder = threads.iter_mut().find(|t| t.thread == contended.holder);
+    if let Some(holder) = holder.filter(|holder| holder.held.iter().all(|held| held.object != contended.lock)) {
+        holder.held.push(Held {
+            kind: ObjectKind::LockWord,
+            object: contended.lock,
+            mode: LockMode::Write,
+        });
+    }
+}

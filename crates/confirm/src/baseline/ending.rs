@@ -1,0 +1,88 @@
+//! The first runs of a program, and what they show about its end.
+//!
+//! The first run assumes that the program ends, so that a stuck one is not left to the time limit. If it is stuck, the
+//! assumption is checked: by a longer run without it, then by the native run.
+
+use super::{LONG_RUN, fifo, ready};
+use crate::outcome::Outcome;
+use crate::run::{Run, RunError, plans};
+use crate::stage::Stage;
+use deadheat_wire::extension::Ending;
+use deadheat_wire::plan::Plan;
+use std::time::Duration;
+
+/// The run that checks a stuck one may have this many times its scheduling points.
+const LONGER: u64 = 16;
+/// The scheduling points of a run of a program that does not end, at most and at least.
+const MOST_STEPS: u64 = 1 << 16;
+const LEAST_STEPS: u64 = 1 << 10;
+/// The native run of a stuck program gets this part of the time limit, and [`LEAST_NATIVE`] at least.
+const NATIVE_DIVISOR: u32 = 4;
+const LEAST_NATIVE: Duration = Duration::from_secs(2);
+
+/// The baseline runs and their plan.
+pub(super) struct FirstRuns {
+    pub plan: Plan,
+    pub fifo: Vec<Run>,
+    pub native: Run,
+}
+
+impl FirstRuns {
+    pub fn take(stage: &Stage, count: usize) -> Result<FirstRuns, RunError> {
+        let under = |ending: Ending| -> Result<(Plan, Vec<Run>), RunError> {
+            let plan = plans::baseline().with_ending(ending);
+            fifo(stage, &plan, count).map(|runs| (plan, runs))
+        };
+        let (mut plan, mut runs) = under(Ending::after(0))?;
+        let is_stuck = |run: &&Run| matches!(Outcome::of(run), Outcome::Hang | Outcome::Deadlock);
+        let stuck_after = runs.iter().find(is_stuck).and_then(|run| run.records.worst_end());
+        let stuck_after = stuck_after.map(|ended| ended.steps);
+        if let Some(steps) = stuck_after {
+            let steps = steps.saturating_mul(LONGER).max(MOST_STEPS);
+            (plan, runs) = under(Ending::Bounded { steps })?;
+        }
+        let is_cut = |run: &Run| run.records.reached_bound();
+        let has_ended = runs.iter().any(|run| !is_cut(run) && !Outcome::of(run).inconclusive());
+        let limit = stage.limit();
+        if stuck_after.is_some() && !has_ended {
+            stage.set_limit(limit.min((limit / NATIVE_DIVISOR).max(LEAST_NATIVE)));
+        }
+        let native = stage.run_natively();
+        stage.set_limit(limit);
+        let native = native?;
+        ready(&native)?;
+        let threads = |run: &Run| run.records.processes.iter().flat_map(|p| &p.threads).any(|t| t.thread.0 > 0);
+        if has_ended || stage.stopped() {
+        } else if !Outcome::of(&native).inconclusive() {
+            if stuck_after.is_some() {
+                (plan, runs) = under(Ending::after(native.elapsed.as_nanos() as u64))?;
+            }
+        } else if runs.iter().any(threads) && !stage.has_client() {
+            let steps = affordable_steps(stage, &runs)?;
+            (plan, runs) = under(Ending::Bounded { steps })?;
+        }
+        Ok(FirstRuns {
+            plan,
+            fifo: runs,
+            native,
+        })
+    }
+}
+
+/// A bound with which runs are short.
+fn affordable_steps(stage: &Stage, endless: &[Run]) -> Result<u64, RunError> {
+    let reached = endless.iter().map(|run| run.records.steps).max().unwrap_or_default();
+    let was_stopped = endless.iter().any(|run| Outcome::of(run).inconclusive());
+    let mut steps = match was_stopped {
+        true => (reached / LONGER).next_power_of_two().clamp(LEAST_STEPS, MOST_STEPS),
+        false => MOST_STEPS,
+    };
+    let is_long = |steps: u64| {
+        let run = stage.run(&plans::baseline().with_ending(Ending::Bounded { steps }));
+        run.map(|run| run.elapsed > LONG_RUN)
+    };
+    while steps > LEAST_STEPS && is_long(steps)? {
+        steps = (steps / 8).max(LEAST_STEPS);
+    }
+    Ok(steps)
+}

@@ -1,0 +1,14 @@
+//! System calls, own memory, the plan and the record file.
+
+pub mod bytes;
+pub mod frames;
+pub mod hash;
+pub mod held;
+pub mod images;
+pub mod processor;
+pub mod real;
+pub mod region;
+pub mod report;
+pub mod settings;
+pub mod sys;
+pub mod system_libraries;

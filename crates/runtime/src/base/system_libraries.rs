@@ -1,0 +1,126 @@
+//! Which uninstrumented libraries are known not to synchronise threads unseen.
+//!
+//! Beside any other library, the lack of a happens-before edge proves nothing. `cargo xtask symbols` lists what must be
+//! classified before a newer version is added here.
+
+use crate::base::held::Held;
+use crate::base::images::{self, Image};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::ops::Range;
+
+/// The start of a file's name, and of a symbol version that the file defines. A project may have a `libutil.so` of its
+/// own, but that has no such version. libc++ is missing: its `call_once` publishes with an atomic store of its own.
+const KNOWN: [(&str, &str); 12] = [
+    ("libc.so", "GLIBC_2."),
+    ("libm.so", "GLIBC_2."),
+    ("ld-linux", "GLIBC_2."),
+    ("libpthread.so", "GLIBC_2."),
+    ("libdl.so", "GLIBC_2."),
+    ("librt.so", "GLIBC_2."),
+    ("libutil.so", "GLIBC_2."),
+    ("libresolv.so", "GLIBC_2."),
+    ("libgcc_s.so", "GCC_3."),
+    ("libstdc++.so", "GLIBCXX_3."),
+    ("libatomic.so", "LIBATOMIC_1."),
+    ("linux-vdso.so", "LINUX_2."),
+];
+
+/// The last versions that were checked: glibc 2.43 and the libstdc++ of GCC 16.
+const LAST_CHECKED: [(&str, u32); 3] = [("GLIBC_2.", 43), ("GLIBCXX_3.4.", 36), ("CXXABI_1.3.", 17)];
+
+/// Functions of those versions that can order threads and have no model.
+const UNMODELLED: [&str; 3] = ["openat2", "pidfd_spawn", "pidfd_spawnp"];
+
+/// Libraries without symbol versions, known by their names in the system's directories.
+const KNOWN_IN_SYSTEM: [&str; 6] = [
+    "libc++abi.so",
+    "libunwind.so",
+    "libnss_",
+    "libjemalloc.so",
+    "libmimalloc.so",
+    "libtcmalloc_minimal.so",
+];
+const SYSTEM: [&str; 4] = ["/lib/", "/lib64/", "/usr/lib/", "/usr/lib64/"];
+
+/// The starts of the names of `libomp`'s functions, without `__kmpc_`, whose synchronisation its tool interface reports.
+const REPORTED_BY_OPENMP: [&str; 25] = [
+    "barrier",
+    "copyprivate",
+    "critical",
+    "dispatch_",
+    "doacross_",
+    "end_",
+    "flush",
+    "for_static_",
+    "fork_call",
+    "global_thread_num",
+    "masked",
+    "master",
+    "omp_task_alloc",
+    "omp_task_begin_if0",
+    "omp_task_complete_if0",
+    "omp_task_with_deps",
+    "omp_taskwait",
+    "omp_taskyield",
+    "ordered",
+    "push_",
+    "reduce",
+    "serialized_parallel",
+    "single",
+    "taskgroup",
+    "taskloop",
+];
+/// Functions of its public interface that order threads or recycle memory without a report.
+const UNREPORTED_BY_OPENMP: [&str; 6] = ["omp_fulfill_event", "omp_free", "omp_realloc", "omp_target_", "GOMP_", "kmp_free"];
+
+/// The addresses of `libomp`, once it is loaded.
+static OPENMP: Held<Range<u64>> = Held::new(0..0);
+
+/// Whether this code address is in `libomp`.
+#[inline]
+pub fn is_openmp(address: u64) -> bool {
+    OPENMP.get().contains(&address)
+}
+
+fn is_unreported_by_openmp(import: &&str) -> bool {
+    match import.strip_prefix("__kmpc_") {
+        Some(name) => name != "omp_task" && !REPORTED_BY_OPENMP.iter().any(|known| name.starts_with(known)),
+        None => UNREPORTED_BY_OPENMP.iter().any(|start| import.starts_with(start)),
+    }
+}
+
+/// The paths of the uninstrumented libraries that may synchronise unseen.
+pub fn opaque(images: &[Image]) -> Vec<String> {
+    let imports = |image: &Image, names: &[&str]| names.iter().any(|name| image.imports.contains(name));
+    let calls_unmodelled = images.iter().any(|image| imports(image, &UNMODELLED));
+    let is_opaque = |image: &&Image| {
+        if file_name(image).starts_with("libomp.so") {
+            let extent = images::extents().into_iter().find(|extent| extent.contains(&image.bias));
+            *OPENMP.get() = extent.unwrap_or_default();
+            return images.iter().flat_map(|image| &image.imports).any(is_unreported_by_openmp);
+        }
+        let instrumented = image.name.is_empty() || imports(image, &["dh_register_module", "__tsan_init"]);
+        !instrumented && (!is_known(image) || calls_unmodelled && file_name(image).starts_with("libc.so"))
+    };
+    let opaque = images.iter().filter(is_opaque);
+    opaque.map(|image| image.name.clone()).collect()
+}
+
+fn file_name(image: &Image) -> &str {
+    image.name.rsplit('/').next().unwrap_or_default()
+}
+
+fn is_known(image: &Image) -> bool {
+    let (name, versions) = (file_name(image), &image.versions);
+    let defines = |prefix: &str| versions.iter().any(|version| version.starts_with(prefix));
+    let in_system = SYSTEM.iter().any(|directory| image.name.starts_with(directory));
+    KNOWN.iter().any(|known| name.starts_with(known.0) && defines(known.1)) && !versions.iter().any(is_unchecked)
+        || in_system && KNOWN_IN_SYSTEM.iter().any(|known| name.starts_with(known))
+}
+
+fn is_unchecked(version: &&str) -> bool {
+    let number = |prefix| version.strip_prefix(prefix)?.parse::<u32>().ok();
+    let mut checked = LAST_CHECKED.into_iter();
+    checked.any(|(prefix, last)| number(prefix).is_some_and(|number| number > last))
+}

@@ -1,0 +1,22 @@
+//! Refuses detection where the program's globals, heap or stacks have no shadow memory.
+//!
+//! Other mappings without a shadow only make a hunt incomplete ([`crate::detect::outside`]).
+
+use crate::detect::shadow;
+
+/// Ends the run unless `address` has a shadow. `what` names the memory.
+#[inline]
+pub fn require(address: u64, what: &str) {
+    if shadow::covered(address, 1).is_empty() {
+        refuse(address, what);
+    }
+}
+
+#[cold]
+fn refuse(address: u64, what: &str) -> ! {
+    crate::os::ending::refuse(&alloc::format!(
+        "{what} is at {address:#x}, where deadheat has no shadow memory, so races in it cannot be detected; link the \
+         program as position-independent, use the default address space layout (not `setarch -L` or \
+         vm.legacy_va_layout), and do not ask for memory at fixed addresses"
+    ))
+}

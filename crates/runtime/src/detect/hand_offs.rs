@@ -1,0 +1,47 @@
+//! Run 2: the release and the acquire that order each pair that is not precise.
+
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::base::report;
+use crate::detect::observe;
+use crate::memory::stacks;
+use crate::sched::token;
+use deadheat_detect::{HandOffs, StatementPair};
+use deadheat_model::{SiteId, ThreadId};
+use deadheat_wire::record::{self, Record};
+use hashbrown::HashMap;
+
+static LOG: Held<Option<HandOffs>> = Held::new(None);
+
+/// Switches the log on.
+pub fn start() {
+    *LOG.get() = Some(HandOffs::default());
+}
+
+/// The thread may have synchronised.
+pub fn update(thread: ThreadId) {
+    if let (Some(log), Some(clocks), Some(t)) = (LOG.get(), observe::clocks(), token::thread(thread)) {
+        log.update(clocks, thread, || stacks::last_of(t, false));
+    }
+}
+
+/// Records the hand-offs of these pairs; `site` decodes the detector's numbers.
+pub fn finish<W>(pairs: &[StatementPair<W>], site: fn(u64) -> SiteId) {
+    let Some(log) = LOG.get() else { return };
+    let mut found = record::HandOffs::default();
+    let mut numbers = HashMap::with_hasher(FixedState);
+    for pair in pairs.iter().filter(|pair| !pair.precise) {
+        if let Some((release, acquire)) = log.between(pair.first.thread, pair.epoch, pair.second.thread) {
+            let number = *numbers.entry((release, acquire)).or_insert_with(|| {
+                found.stacks.push((stacks::get(release), stacks::get(acquire)));
+                found.stacks.len() as u32 - 1
+            });
+            found
+                .pairs
+                .push((site(pair.first.site), site(pair.second.site), number));
+        }
+    }
+    if !found.pairs.is_empty() {
+        report::write(&Record::HandOffs(found));
+    }
+}

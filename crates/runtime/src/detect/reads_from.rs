@@ -1,0 +1,58 @@
+//! Reads-from edges in run 1, and the granules that run 2 must watch to find the same edges.
+//!
+//! Contexts are not shared between critical sections in this mode, so the first read of a granule in a section always
+//! fails the inline check, and the cell names the section of the last write.
+
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::detect::observe;
+use crate::site;
+use deadheat_detect::ReadEdge;
+use deadheat_model::SiteKind;
+use hashbrown::HashSet;
+
+/// Granules of edges that were already known are kept up to this number. Run 2 may need them, because it knows the
+/// hand-made locks from the start and so has fewer other edges.
+const MAX_KNOWN: usize = 4096;
+
+static ENABLED: Held<bool> = Held::new(false);
+static CARRIERS: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
+
+/// Switches reads-from edges on.
+pub fn start() {
+    *ENABLED.get() = true;
+    if let Some(clocks) = observe::clocks() {
+        clocks.follow_reads();
+    }
+}
+
+/// Whether this run takes reads-from edges.
+#[inline(always)]
+pub fn enabled() -> bool {
+    *ENABLED.get()
+}
+
+/// Whether a statement of this kind uses the value that it finds.
+pub fn reads(kind: SiteKind) -> bool {
+    !matches!(kind, SiteKind::Write | SiteKind::AtomicStore | SiteKind::Free)
+}
+
+/// An access in context `current` finds a value written in context `writer`. `store` is the descriptor of a write check,
+/// which may stand for a read too. Returns whether the running thread's clock has advanced.
+pub fn accessed(granule: u64, current: u32, writer: u32, store: Option<u64>) -> bool {
+    let Some(clocks) = observe::clocks() else { return false };
+    let thread = clocks.context_of(current).thread;
+    if !clocks.may_read_from(thread, writer) || store.and_then(site::of_desc).is_some_and(|site| !reads(site.kind)) {
+        return false;
+    }
+    let (edge, carriers) = (clocks.read_from(thread, writer), CARRIERS.get());
+    if edge == ReadEdge::New || edge == ReadEdge::Known && carriers.len() < MAX_KNOWN {
+        carriers.insert(granule);
+    }
+    edge == ReadEdge::New
+}
+
+/// The granules that carried edges.
+pub fn carriers() -> impl Iterator<Item = u64> {
+    CARRIERS.get().iter().copied()
+}

@@ -1,0 +1,8 @@
+//! Directed runs: targets, meetings, unordered pairs and freed blocks.
+
+pub mod event_trace;
+pub mod meeting;
+pub mod quarantine;
+pub mod reuse;
+pub mod targets;
+pub mod unordered;

@@ -1,0 +1,174 @@
+//! The events of a run in order, for the story of a finding: only in runs that the plan asks it of.
+
+use crate::base::held::Held;
+use crate::memory;
+use crate::sched::stuck;
+use crate::sched::thread::Thread;
+use crate::site::Site;
+use alloc::vec::Vec;
+use deadheat_model::{Operation, WaitReason};
+use deadheat_wire::plan::Mode;
+use deadheat_wire::record::{Memory, Notice, Record, Step, StepKind};
+
+/// Most events kept.
+const MOST: u64 = 20_000;
+/// Most events kept in a run that watches further sites. Such a log is compared and never shown, so it has no stacks.
+const MOST_COMPARED: u64 = 200_000;
+/// Events are written in chunks of this many.
+const CHUNK: usize = 64;
+/// Frames kept of each event's stack: enough to get out of a standard library that was not optimised.
+const FRAMES: usize = 14;
+
+struct Trace {
+    on: bool,
+    compared: bool,
+    steps: Vec<Step>,
+    count: u64,
+}
+
+static TRACE: Held<Trace> = Held::new(Trace {
+    on: false,
+    compared: false,
+    steps: Vec::new(),
+    count: 0,
+});
+
+/// Events are kept from now on.
+pub fn start() {
+    TRACE.get().on = true;
+    TRACE.get().compared = matches!(crate::base::settings::mode(), Some(Mode::Confirm(targets)) if targets.stop.is_some());
+}
+
+/// Whether events are kept.
+pub fn on() -> bool {
+    TRACE.get().on
+}
+
+/// A thread comes to an operation.
+#[inline]
+pub fn comes(t: &Thread, step: u64, next: &Operation) {
+    if TRACE.get().on {
+        note(t, step, next);
+    }
+}
+
+#[cold]
+fn note(t: &Thread, step: u64, next: &Operation) {
+    let (kind, object, access) = match *next {
+        Operation::Acquire(kind, object) => (StepKind::Takes, Some((kind, object)), None),
+        Operation::Part(part) => (StepKind::Takes, Some((part.kind, part.object)), None),
+        Operation::Release(kind, object) => (StepKind::Gives, Some((kind, object)), None),
+        Operation::Access(access) | Operation::Atomic(access) => (StepKind::Accesses, None, Some(access)),
+        Operation::Create => (StepKind::Creates, None, None),
+        Operation::Join(thread) => {
+            let object = deadheat_detect::Resource::end_of(thread);
+            (StepKind::Takes, Some((object.kind, object.object)), None)
+        }
+        Operation::Start | Operation::Continue | Operation::Yield | Operation::External | Operation::End => return,
+    };
+    push(t, step, kind, object, access);
+}
+
+/// The running thread makes an access at a watched site, which is no scheduling point. Once the log is full, the site is
+/// switched off.
+pub fn watched_access(site: &Site, address: u64, len: u64) {
+    let Some(t) = crate::sched::token::me().filter(|_| TRACE.get().compared) else {
+        return;
+    };
+    if TRACE.get().count >= MOST_COMPARED {
+        return site.switch_off();
+    }
+    let access = site.access(t.id, address, len);
+    push(
+        t,
+        crate::sched::token::scheduler().step,
+        StepKind::Accesses,
+        None,
+        Some(access),
+    );
+}
+
+/// A thread waits.
+pub fn waits(t: &Thread, step: u64) {
+    if !TRACE.get().on {
+        return;
+    }
+    let object = match t.wait.reason() {
+        WaitReason::Object(kind, object) => Some((kind, object)),
+        WaitReason::Join(thread) => {
+            let end = deadheat_detect::Resource::end_of(thread);
+            Some((end.kind, end.object))
+        }
+        WaitReason::Spin(_) => return,
+        WaitReason::Sleep | WaitReason::External => None,
+    };
+    push(t, step, StepKind::Waits, object, None);
+}
+
+/// A thread ends.
+pub fn ends(t: &Thread, step: u64) {
+    if TRACE.get().on {
+        push(t, step, StepKind::Ends, None, None);
+    }
+}
+
+fn push(
+    t: &Thread,
+    step: u64,
+    kind: StepKind,
+    object: Option<(deadheat_model::ObjectKind, deadheat_model::ObjectId)>,
+    access: Option<deadheat_model::Access>,
+) {
+    let trace = TRACE.get();
+    trace.count += 1;
+    if trace.count > if trace.compared { MOST_COMPARED } else { MOST } {
+        return;
+    }
+    let mut event = Step {
+        step,
+        thread: t.id,
+        kind,
+        object,
+        access,
+        memory: Memory::Static,
+        stack: Default::default(),
+    };
+    if !trace.compared {
+        event.stack = stuck::stack(t);
+        event.stack.truncate(FRAMES);
+        memory::tell(object.map(|(_, object)| object));
+        event.memory = access
+            .and_then(|access| memory::allocated(access.bytes.start))
+            .unwrap_or(Memory::Static);
+    }
+    trace.steps.push(event);
+    if trace.steps.len() == CHUNK {
+        flush();
+    }
+}
+
+fn flush() {
+    let steps = core::mem::take(&mut TRACE.get().steps);
+    if !steps.is_empty() {
+        crate::base::report::write(&Record::Steps(steps));
+    }
+}
+
+/// A child process has events of its own.
+pub fn forked() {
+    let trace = TRACE.get();
+    trace.steps.clear();
+    trace.count = 0;
+}
+
+/// The run ends.
+pub fn finish() {
+    let count = TRACE.get().count.saturating_sub(MOST);
+    flush();
+    if count > 0 && !TRACE.get().compared {
+        crate::base::report::write(&Record::Notice(Notice::Cut {
+            what: "events of a story".into(),
+            count,
+        }));
+    }
+}

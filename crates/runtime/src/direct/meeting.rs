@@ -1,0 +1,202 @@
+//! Meetings: two threads at once about to make conflicting accesses.
+//!
+//! The scheduler says that two threads met and which goes first; here the record is made, with both stacks
+//! and the memory before. It is written once both accesses are made, with the memory after them, or at the
+//! end of the run without. A thread has made its access when it was let go and then came to any other event.
+//! A meeting whose only write is a compare-exchange that then fails is none: it is dropped.
+
+use crate::base::held::Held;
+use crate::detect::{annotations, observe};
+use crate::direct::targets;
+use crate::direct::targets::Place;
+use crate::memory;
+use crate::memory::stack;
+use alloc::collections::btree_map::{BTreeMap, Entry};
+use alloc::vec::Vec;
+use deadheat_model::{Access, AccessKind, SiteKind, ThreadId};
+use deadheat_schedule::Met;
+use deadheat_wire::plan::StopAt;
+use deadheat_wire::record::{Meeting, Record, Witness};
+
+struct Open {
+    meeting: Meeting,
+    /// How many of its two accesses are still to be made.
+    to_come: u8,
+}
+
+/// The open meetings of a thread's access, by their keys. One that stands for long is met again and again.
+#[derive(Clone, Default)]
+struct Part {
+    standing: Vec<u32>,
+    let_go: Vec<u32>,
+}
+
+struct Meetings {
+    open: BTreeMap<u32, Open>,
+    /// The last key. Meetings' own numbers may begin anew in a child process.
+    key: u32,
+    /// By thread.
+    parts: Vec<Part>,
+    stop_at: Option<StopAt>,
+}
+
+static MEETINGS: Held<Meetings> = Held::new(Meetings {
+    open: BTreeMap::new(),
+    key: 0,
+    parts: Vec::new(),
+    stop_at: None,
+});
+
+/// Where to stop for a debugger.
+pub fn start(stop_at: Option<StopAt>) {
+    MEETINGS.get().stop_at = stop_at;
+}
+
+/// Two threads, both at target sites, met. Called by the scheduler before either goes on.
+pub fn met(met: &Met, step: u64) {
+    let Met {
+        arriving,
+        postponed,
+        arriving_first,
+        number,
+    } = *met;
+    let (Some(a), Some(p)) = (targets::place(arriving), targets::place(postponed)) else {
+        return;
+    };
+    let excused = |a: &Access| annotations::excuse(a.thread, a.kind.writes(), a.bytes);
+    if excused(&a.access) || excused(&p.access) {
+        return;
+    }
+    let low = a.access.bytes.start.max(p.access.bytes.start);
+    let meeting = Meeting {
+        number,
+        step,
+        arriving: witness(&a),
+        postponed: witness(&p),
+        arriving_first,
+        torn: false,
+        memory: memory::of(low),
+        after: Vec::new(),
+    };
+    let held = meeting.arriving.held.iter().chain(&meeting.postponed.held);
+    memory::tell(held.map(|h| h.object));
+    let meetings = MEETINGS.get();
+    meetings.key += 1;
+    meetings.open.insert(meetings.key, Open { meeting, to_come: 2 });
+    for thread in [arriving, postponed].map(ThreadId::index) {
+        let threads = meetings.parts.len().max(thread + 1);
+        meetings.parts.resize(threads, Part::default());
+        meetings.parts[thread].standing.push(meetings.key);
+    }
+    if matches!(meetings.stop_at, Some(StopAt::FirstRace)) || meetings.stop_at == Some(StopAt::Meeting(number)) {
+        stop();
+    }
+}
+
+/// A pair that happens-before does not order: the running thread is about to make the second access.
+pub fn unordered() {
+    if MEETINGS.get().stop_at == Some(StopAt::FirstRace) {
+        stop();
+    }
+}
+
+/// The misuse of synchronisation with this number is about to happen.
+pub fn misuse(number: u32) {
+    if MEETINGS.get().stop_at == Some(StopAt::Misuse(number)) {
+        stop();
+    }
+}
+
+/// Stops here in a debugger, once.
+fn stop() {
+    MEETINGS.get().stop_at = None;
+    // SAFETY: signals this thread.
+    unsafe {
+        crate::base::sys::sys!(
+            libc::SYS_tgkill,
+            crate::base::sys::getpid(),
+            crate::base::sys::gettid(),
+            libc::SIGTRAP
+        );
+    }
+}
+
+/// Whether no meeting is being recorded.
+pub fn none() -> bool {
+    MEETINGS.get().open.is_empty()
+}
+
+/// What is known of a thread's access where it stands.
+pub fn witness(place: &Place) -> Witness {
+    let bytes = place.access.bytes;
+    Witness {
+        access: place.access,
+        stack: stack::walk(place.frame, true, place.bounds),
+        held: observe::held(place.access.thread),
+        before: memory::peek(bytes.start, bytes.len),
+    }
+}
+
+/// The statement of the thread that was let go comes apart: it works on the value from before the meeting.
+pub fn torn(thread: ThreadId) {
+    for Open { meeting, .. } in MEETINGS.get().open.values_mut() {
+        meeting.torn |= [&meeting.arriving, &meeting.postponed]
+            .iter()
+            .any(|w| w.access.thread == thread);
+    }
+}
+
+/// The thread may make its access.
+pub fn left(thread: ThreadId) {
+    if let Some(part) = MEETINGS.get().parts.get_mut(thread.index()) {
+        part.let_go.append(&mut part.standing);
+    }
+}
+
+/// The thread came to another event, so its last access is made.
+#[inline]
+pub fn event(thread: ThreadId) {
+    let part = MEETINGS.get().parts.get_mut(thread.index());
+    if let Some(part) = part.filter(|part| !part.let_go.is_empty()) {
+        core::mem::take(&mut part.let_go).into_iter().for_each(made);
+    }
+}
+
+/// One access of this meeting is made.
+fn made(key: u32) {
+    let Entry::Occupied(mut open) = MEETINGS.get().open.entry(key) else {
+        return;
+    };
+    open.get_mut().to_come -= 1;
+    if open.get().to_come == 0 {
+        let mut meeting = open.remove().meeting;
+        let (a, p) = (meeting.arriving.access.bytes, meeting.postponed.access.bytes);
+        let start = a.start.max(p.start);
+        let end = (a.start + a.len).min(p.start + p.len);
+        meeting.after = memory::peek(start, end.saturating_sub(start));
+        crate::base::report::write(&Record::Meeting(meeting));
+    }
+}
+
+/// The thread's compare-exchange at a target did or did not write.
+pub fn exchanged(thread: ThreadId, success: bool) {
+    if success {
+        return;
+    }
+    MEETINGS.get().open.retain(|_, open| {
+        let m = &open.meeting;
+        let (mine, other) = match thread {
+            t if m.arriving.access.thread == t => (&m.arriving.access, &m.postponed.access),
+            t if m.postponed.access.thread == t => (&m.postponed.access, &m.arriving.access),
+            _ => return true,
+        };
+        mine.kind != SiteKind::AtomicCompareExchange || other.access_kind() != AccessKind::Read
+    });
+}
+
+/// The run ends: writes what is open.
+pub fn finish() {
+    for open in core::mem::take(&mut MEETINGS.get().open).into_values() {
+        crate::base::report::write(&Record::Meeting(open.meeting));
+    }
+}

@@ -1,0 +1,40 @@
+//! Immediate reuse of freed blocks, in the runs whose plan asks for it. Bugs of the ABA kind need it.
+//!
+//! Any thread's next `malloc` of the same size gets the block that was freed last, as with an allocator that has one cache
+//! for each processor.
+
+use crate::base::held::Held;
+use alloc::vec::Vec;
+
+/// Freed blocks that wait for reuse.
+const BLOCKS: usize = 16;
+/// The usable size of the largest of them.
+const LARGEST: u64 = 4096;
+/// A block serves a request that is less than this many bytes smaller.
+const ROUNDING: u64 = 24;
+
+/// The start and usable size of each block, the newest last. `None` if blocks are not reused.
+static FREED: Held<Option<Vec<(u64, u64)>>> = Held::new(None);
+
+/// Switches reuse on.
+pub fn start() {
+    *FREED.get() = Some(Vec::new());
+}
+
+/// Keeps a freed block. Returns the block that must go back to the allocator instead, if there is one.
+#[inline]
+pub fn keep(block: u64, usable: u64) -> Option<u64> {
+    let Some(freed) = FREED.get().as_mut().filter(|_| usable <= LARGEST) else {
+        return Some(block);
+    };
+    freed.push((block, usable));
+    (freed.len() > BLOCKS).then(|| freed.remove(0).0)
+}
+
+/// A kept block for a request of this size.
+#[inline]
+pub fn take(size: u64) -> Option<u64> {
+    let freed = FREED.get().as_mut().filter(|_| crate::sched::token::me_unsettled().is_some())?;
+    let fits = |&(_, usable): &(u64, u64)| usable.checked_sub(size).is_some_and(|spare| spare < ROUNDING);
+    Some(freed.remove(freed.iter().rposition(fits)?).0)
+}

@@ -1,0 +1,418 @@
+//! What happens when a thread comes to a site that is switched on, and the atomics of detecting bodies.
+//!
+//! A target of phase 2 asks the scheduler, which may make the thread wait there for another ([`meeting`]);
+//! an atomic operation is a scheduling point, a place to notice spin loops, and an event of happens-before.
+//! The order is: the scheduler lets the thread go on, then the event takes effect, then the program's own
+//! instruction runs; no other thread runs in between. What a compare-exchange did is known only afterwards,
+//! so its event waits for its result site.
+//!
+//! [`meeting`]: crate::direct::meeting
+
+use crate::base::frames::Frame;
+use crate::base::held::Held;
+use crate::detect::observe;
+use crate::detect::spin::{Locals, Lost, Spin};
+use crate::direct::{meeting, quarantine, unordered};
+use crate::sched::{tls, token};
+use crate::site::{self, Site};
+use alloc::vec::Vec;
+use deadheat_model::{Access, ByteRange, Operation, SiteKind, ThreadId};
+use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC, FLAG_INEXACT, FLAG_SENT};
+use deadheat_wire::plan::{Mode, Stop};
+
+/// Where a thread is, or was last, at a site.
+#[derive(Clone, Copy, Debug)]
+pub struct Place {
+    /// What it does there.
+    pub access: Access,
+    /// The site's frame; its code address is the site's own.
+    pub frame: Frame,
+    /// What may be read of its stack.
+    pub bounds: (u64, u64),
+}
+
+#[derive(Clone, Copy, Default)]
+struct State {
+    place: Option<Place>,
+    spin: Spin,
+    /// A compare-exchange whose result is not known, and the value before it.
+    exchange: Option<(Site, u64, u64)>,
+    /// The addresses of its last atomic operations, the newest first.
+    recent: [u64; 8],
+}
+
+struct Targets {
+    threads: Vec<State>,
+    hits: u64,
+    stop: Option<Stop>,
+    stopped: bool,
+    spent: bool,
+}
+
+static TARGETS: Held<Targets> = Held::new(Targets {
+    threads: Vec::new(),
+    hits: 0,
+    stop: None,
+    stopped: false,
+    spent: false,
+});
+
+fn state(thread: ThreadId) -> &'static mut State {
+    let threads = &mut TARGETS.get().threads;
+    if threads.len() <= thread.index() {
+        threads.resize(thread.index() + 1, State::default());
+    }
+    &mut threads[thread.index()]
+}
+
+/// At the start of a run that is directed.
+pub fn start(stop: &Option<Stop>) {
+    TARGETS.get().stop.clone_from(stop);
+}
+
+/// Whether a thread stopped beside the targets.
+pub fn has_stopped() -> bool {
+    TARGETS.get().stopped
+}
+
+/// Whether the one meeting that the plan asks for has taken place. Plain targets count for nothing from then on, under every
+/// policy alike, and each is switched off when it is come to.
+#[inline]
+pub fn are_spent() -> bool {
+    TARGETS.get().spent
+}
+
+/// Whether the thread's last atomic operation read what it had waited for.
+pub fn waited(thread: ThreadId) -> bool {
+    state(thread).spin.waited
+}
+
+/// The addresses of the thread's last atomic operations, the newest first; 0 where there was none.
+pub fn recent_atomics(thread: ThreadId) -> [u64; 8] {
+    state(thread).recent
+}
+
+/// Accesses at target sites so far.
+pub fn hits() -> u64 {
+    TARGETS.get().hits
+}
+
+/// Where the thread is at a site.
+pub fn place(thread: ThreadId) -> Option<Place> {
+    state(thread).place
+}
+
+/// The innermost frame that is known of a thread's code.
+pub fn frame_of(thread: ThreadId) -> Frame {
+    token::thread(thread).map_or(Frame::default(), |t| t.frame)
+}
+
+/// Two threads at target sites met: called by the scheduler before either goes on.
+pub fn met(met: &deadheat_schedule::Met, step: u64) {
+    meeting::met(met, step);
+    TARGETS.get().spent = matches!(crate::base::settings::mode(), Some(Mode::Confirm(targets)) if targets.once);
+}
+
+/// Target accesses so far do not count.
+pub fn forget_hits() {
+    TARGETS.get().hits = 0;
+}
+
+/// The running thread comes to a site that is switched on.
+pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
+    if !token::running() {
+        return;
+    }
+    let thread = token::current();
+    meeting::event(thread);
+    match site.kind {
+        SiteKind::BackEdge => {
+            note_frame(frame);
+            back_edge();
+        }
+        SiteKind::CompareExchangeResult => exchanged(thread, address & 1 != 0),
+        SiteKind::Fence => observe::fence(thread, site.order),
+        kind if kind.is_access() => {
+            let sure = extent(site, address, len);
+            // An operation that perhaps is none orders all the same: too much of that costs finds, too little truth.
+            let len = if site.kind.is_atomic() && sure == 0 {
+                u64::from(site.size)
+            } else {
+                sure
+            };
+            if len == 0 {
+                return;
+            }
+            note_frame(frame);
+            if site.target && are_spent() && !kind.is_atomic() {
+                return site.switch_off();
+            }
+            let is_target = site.target && sure > 0;
+            TARGETS.get().hits += u64::from(is_target);
+            if is_target && site::hot::skips(site, site.access(thread, address, len), frame) {
+                return;
+            }
+            if is_target && !crate::base::settings::in_start_up() {
+                target(thread, site, address, len, frame);
+                site::hot::left(thread);
+            } else if kind.is_atomic() {
+                atomic(thread, site, address, len, frame);
+                quarantine::accessed(
+                    &site.access(thread, address, len),
+                    frame,
+                    crate::memory::stack::bounds(frame.stack),
+                );
+            } else {
+                stop();
+                crate::direct::event_trace::watched_access(site, address, len);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// A statement beside the targets: the thread that is to stop there has a scheduling point, if it is its turn.
+fn stop() {
+    let (Some(stop), Some(t)) = (&TARGETS.get().stop, token::me()) else {
+        return;
+    };
+    let here = t.points + token::scheduler().step.saturating_sub(t.since) + 1;
+    if (t.id, here) == (stop.thread, stop.point) && crate::os::family::name() == stop.process {
+        TARGETS.get().stopped = true;
+        token::point(Operation::Continue);
+    }
+}
+
+/// Bytes that a site's statement touches, where it may touch fewer than it claims those that it surely does: nothing is
+/// proven by a byte that was not touched. A function that may stop early reads the first byte; of masked lanes none is
+/// sure.
+fn extent(site: &Site, address: u64, len: u64) -> u64 {
+    match site.kind {
+        SiteKind::Free if site.flags & FLAG_DYNAMIC == 0 => crate::memory::heap::usable(address),
+        _ if site.flags & FLAG_SENT != 0 => crate::os::descriptors::takes((len >> 32) as i32, len as u32).into(),
+        _ if site.flags & FLAG_INEXACT != 0 => match site.flags & (FLAG_CSTRING | FLAG_DYNAMIC) {
+            0 => 0,
+            FLAG_DYNAMIC => len.min(1),
+            _ => 1,
+        },
+        _ if site.flags & FLAG_CSTRING != 0 => string_len(address),
+        _ if site.flags & FLAG_DYNAMIC != 0 => len,
+        _ => u64::from(site.size),
+    }
+}
+
+/// Bytes of a C string, its end included.
+pub fn string_len(address: u64) -> u64 {
+    // SAFETY: the program is about to read this string.
+    unsafe { core::ffi::CStr::from_ptr(address as *const _).to_bytes_with_nul().len() as u64 }
+}
+
+/// Notes where the thread leaves the program's code.
+pub fn note_frame(frame: Frame) {
+    let thread = tls::thread();
+    if !thread.is_null() {
+        // SAFETY: the running thread's own record.
+        unsafe { (&mut *thread).frame = frame };
+    }
+}
+
+fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
+    // Written field by field into its place: a copy would wait for the stores that it reads.
+    state(thread).place = Some(Place {
+        access: site.access(thread, address, len),
+        frame,
+        bounds: crate::memory::stack::bounds(frame.stack),
+    });
+    if site.kind.is_atomic()
+        && let Some(lost) = state(thread).spin.operation(site.kind, address, value(address, len))
+    {
+        spins(thread, lost, frame);
+    }
+    let found = torn(site).then(|| value(address, len));
+    token::arrive(site.access(thread, address, len));
+    meeting::left(thread);
+    if let Some(found) = found.filter(|found| *found != value(address, len)) {
+        put_back(address, len, found);
+        meeting::torn(thread);
+    }
+    if site.kind.is_atomic() {
+        take_effect(thread, site, address, len);
+    } else if let Some(place) = &state(thread).place {
+        unordered::executed(place, site.kind);
+    }
+    if site.kind != SiteKind::Free
+        && let Some(place) = &state(thread).place
+    {
+        quarantine::accessed(&place.access, place.frame, place.bounds);
+    }
+}
+
+/// The thread's atomic operations see nothing new: it loses its turn.
+fn spins(thread: ThreadId, lost: Lost, frame: Frame) {
+    let Some(t) = token::me() else { return };
+    t.computes = state(thread).spin.computes(frame.stack);
+    token::yield_spin(lost);
+    t.computes = false;
+}
+
+fn atomic(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
+    let found = value(address, len);
+    match state(thread).spin.operation(site.kind, address, found) {
+        Some(lost) => {
+            spins(thread, lost, frame);
+            // What it waited for has come while others ran.
+            state(thread).spin.waited = site.kind == SiteKind::AtomicLoad && value(address, len) != found;
+        }
+        None => {
+            let bytes = ByteRange { start: address, len };
+            token::point(Operation::Atomic(Access {
+                thread,
+                site: site.id,
+                kind: site.kind,
+                bytes,
+            }));
+        }
+    }
+    take_effect(thread, site, address, len);
+}
+
+/// The atomic operation is made now.
+fn take_effect(thread: ThreadId, site: &Site, address: u64, len: u64) {
+    let before = value(address, len);
+    let recent = &mut state(thread).recent;
+    if recent[0] != address {
+        let known = recent.iter().position(|a| *a == address).unwrap_or(recent.len() - 1);
+        recent[..=known].rotate_right(1);
+        recent[0] = address;
+    }
+    if site.kind == SiteKind::AtomicCompareExchange {
+        state(thread).exchange = Some((*site, address, before));
+    } else {
+        observe::atomic(thread, site, address, len, before, false);
+    }
+}
+
+/// The result of the thread's last compare-exchange.
+fn exchanged(thread: ThreadId, success: bool) {
+    let Some((site, address, before)) = state(thread).exchange.take() else {
+        return;
+    };
+    observe::atomic(thread, &site, address, u64::from(site.size), before, success);
+    if success {
+        state(thread).spin.progress();
+    }
+    if site.target {
+        meeting::exchanged(thread, success);
+    }
+}
+
+/// The thread makes its atomic target access.
+pub fn made(thread: ThreadId, site: &Site, success: bool) {
+    let kind = match site.kind {
+        SiteKind::AtomicCompareExchange if !success => SiteKind::AtomicLoad,
+        kind => kind,
+    };
+    if let Some(place) = &state(thread).place {
+        unordered::executed(place, kind);
+    }
+}
+
+/// Whether a statement that reads and writes may come apart into its read and its write.
+fn torn(site: &Site) -> bool {
+    site.kind == SiteKind::ReadWrite
+        && matches!(site.size, 1 | 2 | 4 | 8)
+        && matches!(crate::base::settings::mode(), Some(Mode::Confirm(targets)) if targets.torn)
+}
+
+/// The statement that comes next works on the value that it found when its thread came to it: what was written since
+/// is lost, as it is when another thread runs between a load and its store. The instruction itself is no more than
+/// that: without a lock prefix, two processors may do it at once.
+fn put_back(address: u64, len: u64, found: u64) {
+    // SAFETY: the program's own instruction reads and writes these bytes next, and no other thread runs.
+    unsafe { core::ptr::copy_nonoverlapping(found.to_le_bytes().as_ptr(), address as *mut u8, len as usize) };
+}
+
+/// A loop went round often without a scheduling point.
+pub fn back_edge() {
+    token::yield_spin(None);
+    observe::refill();
+}
+
+/// The value at an address that the program is about to access atomically (a mix of it if it is large).
+fn value(address: u64, len: u64) -> u64 {
+    // SAFETY: the program's own instruction reads or writes these bytes next.
+    unsafe {
+        match len {
+            1 => (address as *const u8).read_volatile().into(),
+            2 => (address as *const u16).read_unaligned().into(),
+            4 => (address as *const u32).read_unaligned().into(),
+            8 => (address as *const u64).read_unaligned(),
+            16 => {
+                let [low, high] = (address as *const [u64; 2]).read_unaligned();
+                low ^ high.rotate_left(32)
+            }
+            _ => 0,
+        }
+    }
+}
+
+/// A detecting body is about to make an atomic operation.
+#[unsafe(no_mangle)]
+#[unsafe(naked)]
+unsafe extern "C" fn dh_atomic(address: u64, desc: u64) {
+    core::arch::naked_asm!(
+        ".cfi_startproc",
+        "lea rdx, [r12 + r13 * 2]",
+        "lea rdx, [rdx + r14 * 4]",
+        "lea rdx, [rdx + r15 * 8]",
+        "add rdx, rbx",
+        "jmp {}",
+        ".cfi_endproc",
+        sym detecting_atomic,
+    )
+}
+
+/// The same, with a sum of the registers that calls keep.
+unsafe extern "C" fn detecting_atomic(address: u64, desc: u64, registers: u64) {
+    if !token::running() {
+        return;
+    }
+    if let Some(site) = site::of_desc(desc) {
+        let frame = crate::base::frames::frame!();
+        Locals::note(frame.stack, 0, registers);
+        before_atomic(&site, address, frame);
+    }
+}
+
+/// A call in the place of an atomic operation is about to make it, in a run that detects.
+pub fn before_atomic(site: &Site, address: u64, frame: Frame) {
+    if token::running() {
+        note_frame(frame);
+        atomic(token::current(), site, address, u64::from(site.size), frame);
+    }
+}
+
+/// The compare-exchange that the running thread was about to make did or did not write.
+pub fn after_exchange(success: bool) {
+    if token::running() {
+        exchanged(token::current(), success);
+    }
+}
+
+/// A detecting body is about to make a fence.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn dh_fence(desc: u64) {
+    if token::running()
+        && let Some(site) = site::of_desc(desc)
+    {
+        observe::fence(token::current(), site.order);
+    }
+}
+
+/// A detecting body made a compare-exchange.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn dh_exchanged(success: i32) {
+    if token::running() {
+        exchanged(token::current(), success & 1 != 0);
+    }
+}

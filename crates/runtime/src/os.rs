@@ -1,0 +1,11 @@
+//! Time, descriptors, signals, other processes and the end of a run.
+
+pub mod clock;
+pub mod descriptors;
+pub mod ending;
+pub mod family;
+pub mod inside;
+pub mod peer;
+pub mod rest;
+pub mod signals;
+pub mod timers;

@@ -1,0 +1,166 @@
+//! Fixed addresses without `personality`, which containers refuse.
+//!
+//! Runs are compared by their addresses, so every run needs the same ones. If the kernel has randomised them, the
+//! process loads its own executable and the dynamic loader a second time, at fixed addresses, and starts again on a new
+//! stack. That happens before any constructor has run. It stays the same process, so `/proc/self/exe` is still right.
+//!
+//! The kernel puts a new mapping into the highest gap below a random base. All gaps above [`MAPPINGS_END`] are therefore
+//! reserved, which also blocks the program break and so makes `malloc` use mappings too. From low to high:
+//!
+//! | from | holds |
+//! |---|---|
+//! | the start of the shadowed range | libraries, heap and thread stacks: 320 GiB, growing down |
+//! | [`MAPPINGS_END`] | stubs of patched sites |
+//! | [`EXECUTABLE`] | the executable |
+//! | below [`STACK_END`] | the main thread's stack |
+//! | [`STACK_END`] | the first copies, which are never used again; the kernel puts nothing of an executable below this |
+//!
+//! Nothing here allocates, since the second copy of the runtime maps its own memory.
+
+mod elf;
+mod initial_stack;
+
+use crate::base::held::Held;
+use crate::base::sys::sys;
+use core::ops::Range;
+use elf::File;
+use initial_stack::InitialStack;
+use libc::c_char;
+
+/// `replay --gdb` sets this variable, because a debugger loses track of a program that loads itself again.
+pub const DEBUGGER_VARIABLE: &str = "DEADHEAT_DEBUGGER";
+const PAGE: u64 = 4096;
+const MAPPINGS_END: u64 = 0x5550_0000_0000;
+const EXECUTABLE: u64 = MAPPINGS_END + (1 << 30);
+const STACK_END: u64 = 0x5555_0000_0000;
+const MAX_STACK: u64 = 8 << 30;
+/// The kernel keeps more than this free below the first stack, and puts no mapping there.
+const STACK_GAP: u64 = 32 << 20;
+/// Gaps between the mappings of a process that has just been linked.
+const MAX_GAPS: usize = 256;
+
+static RELOADED: Held<bool> = Held::new(false);
+static NEXT_STUBS: Held<u64> = Held::new(MAPPINGS_END);
+
+/// Starts the program again at fixed addresses, unless it has them. Returns only in the process that goes on.
+///
+/// # Safety
+/// `arguments` is the dynamic loader's, and no code of the program has run.
+pub unsafe fn ensure_fixed_addresses(arguments: *const *const c_char) {
+    *RELOADED.get() = (MAPPINGS_END..STACK_END).contains(&(arguments as u64));
+    if !has_fixed_addresses() {
+        // SAFETY: the caller's promise.
+        unsafe { reload(InitialStack::at(arguments)) };
+    }
+}
+
+/// Whether every run of this program has the same addresses.
+pub fn has_fixed_addresses() -> bool {
+    // SAFETY: asks for the personality without changing it.
+    let personality = unsafe { sys!(libc::SYS_personality, 0xffff_ffffu32) };
+    *RELOADED.get() || personality > 0 && personality & libc::ADDR_NO_RANDOMIZE as isize != 0
+}
+
+/// Whether this address is reserved by the reload and holds nothing that is in use.
+pub fn is_abandoned(address: u64) -> bool {
+    *RELOADED.get() && address >= STACK_END
+}
+
+/// Maps `len` writable bytes for stubs, if that area exists and `is_near` accepts their address.
+pub fn map_stubs(len: u64, is_near: impl Fn(u64) -> bool) -> Option<u64> {
+    let at = *NEXT_STUBS.get();
+    if !*RELOADED.get() || at + len > EXECUTABLE || !is_near(at) {
+        return None;
+    }
+    *NEXT_STUBS.get() += len;
+    protect(at..at + len, libc::PROT_READ | libc::PROT_WRITE).then_some(at)
+}
+
+/// Lets the main thread's stack grow to `limit` bytes.
+pub fn extend_stack(limit: u64) {
+    if *RELOADED.get() {
+        protect(stack(limit), libc::PROT_READ | libc::PROT_WRITE);
+    }
+}
+
+fn stack(limit: u64) -> Range<u64> {
+    STACK_END - limit.min(MAX_STACK).next_multiple_of(PAGE)..STACK_END
+}
+
+/// Returns if the addresses cannot be fixed. The tool then refuses to hunt.
+unsafe fn reload(old: InitialStack) -> Option<()> {
+    // Without a base, the dynamic loader was started as the program.
+    old.auxiliary(libc::AT_BASE).filter(|base| *base != 0)?;
+    let program = File::open(c"/proc/self/exe".as_ptr())?;
+    let loader = File::open(program.interpreter(old.auxiliary(libc::AT_PHDR)?)?)?;
+    if !program.is_position_independent() || program.end() > STACK_END - MAX_STACK - EXECUTABLE {
+        return None;
+    }
+    reserve_gaps(old.start() - STACK_GAP);
+    let loader_bias = map(0, loader.end(), 0)?;
+    if loader_bias + loader.end() != MAPPINGS_END {
+        return None;
+    }
+
+    let executable = if program.wants_executable_stack() {
+        libc::PROT_EXEC
+    } else {
+        0
+    };
+    protect(stack(stack_limit()), libc::PROT_READ | libc::PROT_WRITE | executable).then_some(())?;
+    let changed = [
+        (libc::AT_PHDR, EXECUTABLE + program.headers_address()?),
+        (libc::AT_ENTRY, EXECUTABLE + program.entry()),
+        (libc::AT_BASE, loader_bias),
+    ];
+    // SAFETY: the new stack has the size of the old one, and both files go into reserved ranges.
+    let stack_pointer = unsafe {
+        loader.map(loader_bias)?;
+        program.map(EXECUTABLE)?;
+        old.copy_below(STACK_END, &changed)
+    };
+    let entry = loader_bias + loader.entry();
+    drop((program, loader));
+    // SAFETY: the state in which the kernel starts a dynamic loader.
+    unsafe {
+        core::arch::asm!("mov rsp, rdi", "xor ebp, ebp", "xor edx, edx", "jmp rsi",
+            in("rdi") stack_pointer, in("rsi") entry, options(noreturn))
+    }
+}
+
+/// Reserves all that is not mapped between [`MAPPINGS_END`] and `end`.
+fn reserve_gaps(end: u64) {
+    let mut gaps = [(0, 0); MAX_GAPS];
+    let (mut count, mut free) = (0, MAPPINGS_END);
+    crate::memory::any_mapping(|mapping| {
+        let taken = mapping.start.min(end & !(PAGE - 1));
+        if free < taken {
+            gaps[count] = (free, taken - free);
+            count += 1;
+        }
+        free = free.max(mapping.end);
+        count == MAX_GAPS
+    });
+    for (at, len) in &gaps[..count] {
+        map(*at, *len, libc::MAP_FIXED_NOREPLACE);
+    }
+}
+
+/// Maps inaccessible memory, which costs address space only.
+fn map(at: u64, len: u64, flags: i32) -> Option<u64> {
+    let flags = flags | libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
+    // SAFETY: a new mapping that replaces nothing.
+    u64::try_from(unsafe { sys!(libc::SYS_mmap, at, len, libc::PROT_NONE, flags, -1i32, 0usize) }).ok()
+}
+
+fn protect(range: Range<u64>, protection: i32) -> bool {
+    // SAFETY: callers name parts of the reservation.
+    unsafe { sys!(libc::SYS_mprotect, range.start, range.end - range.start, protection) == 0 }
+}
+
+fn stack_limit() -> u64 {
+    let mut limits = [8u64 << 20; 2];
+    // SAFETY: a buffer of ours.
+    unsafe { sys!(libc::SYS_getrlimit, libc::RLIMIT_STACK, limits.as_mut_ptr()) };
+    limits[0]
+}

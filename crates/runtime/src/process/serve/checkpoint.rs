@@ -1,0 +1,240 @@
+//! A server of runs at the end of the start-up ([`crate::process::start_up`]), so that a long start-up is executed once.
+//!
+//! The server is an ordinary run until it is about to create its first thread. Its forks keep its files: the tool resets
+//! the record file and the outputs between runs, and each fork resets the file offsets that it shares with the server.
+//! The server exits instead of serving if the process has state that a fork would lose or share with the next run.
+//!
+//! A fork has another process id than the start-up had. A start-up that asked for the process id is not served. One that
+//! asked only for its thread id (Rust's does) is served until a run asks again in a way that could show the change.
+
+use super::Connection;
+use crate::base::held::Held;
+use crate::base::sys::{exit_group, gettid, sys};
+use crate::base::{processor, report, settings};
+use crate::os::{family, signals};
+use crate::process::start;
+use crate::sched::thread::Thread;
+use crate::sched::{switching, token};
+use crate::site;
+use alloc::vec::Vec;
+use core::ffi::{CStr, c_long};
+use core::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
+use deadheat_wire::server::{NOTE_FILE, SOCKET_FILE};
+
+/// The run's directory with a final slash, if this process is to serve.
+static DIRECTORY: Held<Option<Vec<u8>>> = Held::new(None);
+/// Descriptors above the standard ones that the tool inherited and passed on, with device and inode. Runs from scratch
+/// share them too.
+static INHERITED: Held<Vec<(i32, u64, u64)>> = Held::new(Vec::new());
+/// Whether the program asked for its process id, and for its thread id.
+static KNOWS_PROCESS_ID: AtomicBool = AtomicBool::new(false);
+static KNOWS_THREAD_ID: AtomicBool = AtomicBool::new(false);
+/// In a fork whose start-up asked for its thread id: the server's id. Otherwise 0.
+static STALE_ID: AtomicI32 = AtomicI32::new(0);
+
+/// An open file as it is at the checkpoint.
+struct OpenFile {
+    fd: i32,
+    flags: isize,
+    offset: isize,
+}
+
+/// This process serves at the end of its start-up. `plan` is the path of its plan.
+pub fn prepare(plan: &[u8]) {
+    let name = plan.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1);
+    *DIRECTORY.get() = Some(plan[..name].to_vec());
+    let inherited = descriptors()
+        .into_iter()
+        .flatten()
+        .filter(|(fd, _)| *fd > libc::STDERR_FILENO);
+    INHERITED
+        .get()
+        .extend(inherited.map(|(fd, file)| (fd, file.st_dev, file.st_ino)));
+}
+
+/// The program makes this system call.
+pub fn system_call(number: c_long) {
+    let knows = match number {
+        libc::SYS_getpid => &KNOWS_PROCESS_ID,
+        libc::SYS_gettid => &KNOWS_THREAD_ID,
+        _ => return,
+    };
+    knows.store(true, Relaxed);
+    let server = STALE_ID.load(Relaxed);
+    if server != 0 && (number == libc::SYS_getpid || gettid() == crate::base::sys::getpid()) {
+        // SAFETY: signals our own server. The tool then makes this run again from scratch.
+        unsafe { sys!(libc::SYS_kill, server, libc::SIGKILL) };
+        exit_group(settings::REFUSED);
+    }
+}
+
+/// Serves if this process was started for that. Returns in each fork, with the plan of its run in force.
+pub fn serve(main: &mut Thread) {
+    let Some(directory) = DIRECTORY.get().take() else {
+        return;
+    };
+    let path = |name: &str| [&directory, name.as_bytes(), b"\0"].concat();
+    let outputs = ["stdout", "stderr"].map(|name| status(libc::AT_FDCWD, &path(name)));
+    let Some(files) = open_files(&outputs).filter(|_| can_be_forked()) else {
+        exit_group(settings::REFUSED)
+    };
+    let connection = Connection {
+        socket: connect(&path(SOCKET_FILE)),
+        note: open(&path(NOTE_FILE), libc::O_WRONLY),
+        environment: core::ptr::null(),
+    };
+    if connection.socket < 0 || connection.note < 0 {
+        exit_group(settings::REFUSED);
+    }
+    let (server, pinned) = (crate::base::sys::getpid(), processor::unpin());
+    super::on_own_stack(&connection);
+    // SAFETY: plain calls on descriptors that are open.
+    unsafe {
+        sys!(libc::SYS_close, connection.socket);
+        sys!(libc::SYS_close, connection.note);
+        for file in files {
+            sys!(libc::SYS_fcntl, file.fd, libc::F_SETFL, file.flags);
+            sys!(libc::SYS_lseek, file.fd, file.offset, libc::SEEK_SET);
+        }
+    }
+    if pinned {
+        processor::start();
+    }
+    if KNOWS_THREAD_ID.load(Relaxed) {
+        STALE_ID.store(server, Relaxed);
+    }
+    main.kernel_id = gettid();
+    switching::forked(main);
+    signals::clear_event();
+    report::continue_as(server);
+    family::replaces(server as u32);
+    start::replace_plan(&path("plan"));
+    site::attach_targets();
+}
+
+/// Whether a fork has all the state of this process, apart from its open files, and shares none.
+fn can_be_forked() -> bool {
+    let mut pending = 0u64;
+    // SAFETY: a buffer of ours.
+    unsafe { sys!(libc::SYS_rt_sigpending, &raw mut pending, 8usize) };
+    // A directory has two links and one for each directory in it.
+    let one_thread = status(libc::AT_FDCWD, b"/proc/self/task\0").is_some_and(|task| task.st_nlink == 3);
+    one_thread
+        && pending == 0
+        && !signals::came()
+        && !token::scheduler().others
+        && !KNOWS_PROCESS_ID.load(Relaxed)
+        && !site::has_calls()
+        && contents(c"/proc/self/timers").is_none_or(|timers| timers.is_empty())
+        && contents(c"/proc/self/smaps").is_some_and(|maps| has_private_memory(&maps))
+}
+
+/// Whether, by `/proc/self/smaps`, a fork gets a copy of all writable memory but the record file.
+fn has_private_memory(maps: &[u8]) -> bool {
+    let mut shared = 0;
+    for flags in maps
+        .split(|byte| *byte == b'\n')
+        .filter_map(|line| line.strip_prefix(b"VmFlags:"))
+    {
+        let has = |flag: &[u8]| flags.split(|byte| *byte == b' ').any(|word| word == flag);
+        // Not copied to a fork, or wiped in it.
+        if has(b"dc") || has(b"wf") {
+            return false;
+        }
+        shared += usize::from(has(b"sh") && has(b"mw"));
+    }
+    shared == 1
+}
+
+/// The open files, if offsets and flags are all that a run can change in them. The tool resets the `outputs`.
+fn open_files(outputs: &[Option<libc::stat>]) -> Option<Vec<OpenFile>> {
+    /// `/dev/null`, `/dev/zero`, `/dev/urandom` and their kind.
+    const MEMORY_DEVICES: u32 = 1;
+    let mut files = Vec::new();
+    for (fd, file) in descriptors()? {
+        if fd == signals::event_descriptor() || INHERITED.get().contains(&(fd, file.st_dev, file.st_ino)) {
+            continue;
+        }
+        // SAFETY: plain calls on an open descriptor.
+        let (flags, offset) = unsafe {
+            let flags = sys!(libc::SYS_fcntl, fd, libc::F_GETFL);
+            (flags, sys!(libc::SYS_lseek, fd, 0i64, libc::SEEK_CUR))
+        };
+        let is_it = |output: &libc::stat| (output.st_dev, output.st_ino) == (file.st_dev, file.st_ino);
+        let resettable = match file.st_mode & libc::S_IFMT {
+            libc::S_IFREG => flags as i32 & libc::O_ACCMODE == libc::O_RDONLY || outputs.iter().flatten().any(is_it),
+            libc::S_IFCHR => libc::major(file.st_rdev) == MEMORY_DEVICES,
+            kind => kind == libc::S_IFDIR,
+        };
+        files.push(resettable.then_some(OpenFile { fd, flags, offset })?);
+    }
+    Some(files)
+}
+
+/// The open descriptors and their files.
+fn descriptors() -> Option<impl Iterator<Item = (i32, libc::stat)>> {
+    let text = contents(c"/proc/self/status")?;
+    let size = text
+        .split(|byte| *byte == b'\n')
+        .find_map(|line| line.strip_prefix(b"FDSize:"))?;
+    let size: i32 = core::str::from_utf8(size).ok()?.trim().parse().ok()?;
+    Some((0..size).filter_map(|fd| Some((fd, status(fd, b"\0")?))))
+}
+
+/// The status of the file at `path`, which ends in NUL, or of the descriptor if the path is empty.
+fn status(fd: i32, path: &[u8]) -> Option<libc::stat> {
+    // SAFETY: the kernel fills a buffer of ours, for which zeroes are valid.
+    unsafe {
+        let mut status: libc::stat = core::mem::zeroed();
+        (sys!(
+            libc::SYS_newfstatat,
+            fd,
+            path.as_ptr(),
+            &raw mut status,
+            libc::AT_EMPTY_PATH
+        ) == 0)
+            .then_some(status)
+    }
+}
+
+/// Opens a file whose path ends in NUL; negative if that fails.
+fn open(path: &[u8], flags: i32) -> i32 {
+    // SAFETY: a path with its end.
+    unsafe { sys!(libc::SYS_open, path.as_ptr(), flags | libc::O_CLOEXEC, 0i32) as i32 }
+}
+
+/// The contents of a file that does not know its size.
+fn contents(path: &CStr) -> Option<Vec<u8>> {
+    const CHUNK: usize = 16 << 10;
+    let fd = open(path.to_bytes_with_nul(), libc::O_RDONLY);
+    let mut text = Vec::new();
+    let complete = loop {
+        let len = text.len();
+        text.resize(len + CHUNK, 0);
+        // SAFETY: the room that was just made.
+        let got = unsafe { sys!(libc::SYS_read, fd, text.as_mut_ptr().add(len), CHUNK) };
+        text.truncate(len + got.max(0) as usize);
+        if got <= 0 {
+            break got == 0;
+        }
+    };
+    // SAFETY: our descriptor, or a negative number.
+    unsafe { sys!(libc::SYS_close, fd) };
+    complete.then_some(text)
+}
+
+/// Connects to the socket at a path that ends in NUL; negative if that fails.
+fn connect(path: &[u8]) -> i32 {
+    let address = [&(libc::AF_UNIX as u16).to_ne_bytes(), path].concat();
+    // SAFETY: a `sockaddr_un` with its length.
+    unsafe {
+        let fd = sys!(
+            libc::SYS_socket,
+            libc::AF_UNIX,
+            libc::SOCK_STREAM | libc::SOCK_CLOEXEC,
+            0i32
+        ) as i32;
+        let connected = sys!(libc::SYS_connect, fd, address.as_ptr(), address.len()) == 0;
+        if connected { fd } else { -1 }
+    }
+}

@@ -1,0 +1,43 @@
+//! The start-up of a run: everything before the program creates its first thread or process.
+//!
+//! One thread has nothing to decide and nobody to race with, so the start-up runs under `fifo`, records no switches,
+//! has no scheduling points at targets and watches no granules. It is therefore the same for all plans that have the
+//! same [`start_up_plan`](deadheat_wire::server::start_up_plan), and their runs can be forked at its end
+//! ([`checkpoint`]). Whatever depends on a field that function clears must be set up in [`end`], not before.
+//!
+//! Targets still report uses of freed blocks during the start-up, for programs that never create a thread.
+
+use crate::base::settings;
+use crate::detect::observe;
+use crate::direct::targets;
+use crate::process::serve::checkpoint;
+use crate::process::start;
+use crate::sched::thread::Thread;
+use crate::sched::token;
+use crate::site;
+use deadheat_model::ThreadId;
+
+/// The running thread is about to create a thread.
+#[inline]
+pub fn before_thread(t: &mut Thread) {
+    if settings::in_start_up() {
+        checkpoint::serve(t);
+        end();
+    }
+    if token::scheduler().threads.count() == 1 {
+        token::scheduler().bound_from_here();
+    }
+}
+
+/// Ends the start-up, if it is still running: the whole plan applies from here on.
+pub fn end() {
+    let Some(plan) = settings::plan().filter(|_| settings::leave_start_up()) else {
+        return;
+    };
+    site::hot::reset();
+    targets::forget_hits();
+    let policy = start::policy(plan, ThreadId::MAIN);
+    token::follow(policy, start::is_recorded(plan), plan.places);
+    token::scheduler().trail.record_switches(plan.record_schedule);
+    observe::start_up_ended(plan);
+}

@@ -1,0 +1,67 @@
+//! The runtime's side of the policy `search`: reports operations with their locations, and records the result.
+
+use crate::base::held::Held;
+use crate::base::report;
+use crate::hooks::observe;
+use crate::memory::stacks;
+use crate::sched::thread::Thread;
+use crate::sched::token;
+use alloc::vec::Vec;
+use deadheat_model::{ObjectKind, Operation, SiteKind};
+use deadheat_schedule::Search;
+use deadheat_wire::record::Record;
+
+/// Stack frames that make a location.
+static FRAMES: Held<usize> = Held::new(0);
+/// Locations by the number of their stack; 0 until computed.
+static LOCATIONS: Held<Vec<u64>> = Held::new(Vec::new());
+
+/// Locations are made of this many frames.
+pub fn start(frames: u8) {
+    *FRAMES.get() = frames.into();
+}
+
+/// The location of the operation that `t` has reached; none if it is no part of an edge.
+#[inline]
+pub fn location(t: &Thread, next: &Operation) -> Option<u64> {
+    // A thread that may not be preempted cannot be paused, so the edge could never be tested.
+    if token::scheduler().threads.live.len() == 1 || t.keep > 0 || unlocks_word(t, next) {
+        return None;
+    }
+    // The OpenMP library's own locks only put its threads to sleep.
+    let is_internal = !matches!(next, Operation::Acquire(ObjectKind::Atomic, _));
+    if is_internal && crate::base::system_libraries::is_openmp(t.frame.pc) {
+        return None;
+    }
+    let exact = matches!(next, Operation::Access(_));
+    let number = stacks::last_of(t, exact);
+    let locations = LOCATIONS.get();
+    if locations.len() <= number as usize {
+        locations.resize(number as usize + 1, 0);
+    }
+    let location = &mut locations[number as usize];
+    if *location == 0 {
+        let mix = |hash: u64, pc: &u64| (hash.rotate_left(5) ^ pc).wrapping_mul(0x517c_c1b7_2722_0a95);
+        *location = stacks::get(number).iter().take(*FRAMES.get()).fold(0, mix) | 1;
+    }
+    Some(*location)
+}
+
+/// Whether the operation releases the hand-made lock that the thread took last. Like a mutex's unlock, it is no edge.
+fn unlocks_word(t: &Thread, next: &Operation) -> bool {
+    let (Operation::Atomic(access), Some(clocks)) = (next, observe::clocks()) else {
+        return false;
+    };
+    let innermost = clocks.held(t.id).last().and_then(|held| clocks.lock_object(held.lock));
+    let is_word = |(kind, object): (ObjectKind, deadheat_model::ObjectId)| {
+        kind == ObjectKind::LockWord && object.address == access.bytes.start
+    };
+    access.kind != SiteKind::AtomicLoad && innermost.is_some_and(is_word)
+}
+
+/// The run ends.
+pub fn finish() {
+    if let Some(observed) = token::scheduler().search().map(Search::finish) {
+        report::write(&Record::Search(observed));
+    }
+}

@@ -1,0 +1,101 @@
+//! Partial deadlocks: some threads wait without a deadline, while the others only repeat themselves.
+//!
+//! A thread that ticks or polls keeps such a run alive. It is called a hang once virtual time is far beyond that of the
+//! baseline runs, and for a long time no thread has waited or yielded at a new call stack.
+
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::memory::stacks;
+use crate::os::{clock, timers};
+use crate::sched::thread::{NEVER, Thread};
+use crate::sched::token;
+use crate::sched::wait::Wait;
+use alloc::vec::Vec;
+use deadheat_model::{Operation, ThreadId};
+use deadheat_wire::extension::Ending;
+use hashbrown::{HashMap, HashSet};
+
+const SECOND: u64 = 1_000_000_000;
+/// The threads must repeat themselves for this multiple of a baseline run, and for [`SHORTEST`] at least.
+const BASELINE_RUNS: u64 = 10;
+const SHORTEST: u64 = 10 * SECOND;
+/// They must also do so for this long or [`MANY_WAITS`] times, so that a polling loop with a time limit reaches it.
+const LONG: u64 = 120 * SECOND;
+const MANY_WAITS: u64 = 20_000;
+/// A thread repeats itself after this many waits. One that is in its first may be a watchdog.
+const REPEATS: u32 = 3;
+/// A deadline further away than this stands for none.
+const DISTANT: u64 = 86_400 * SECOND;
+
+struct Stall {
+    /// Waits before this moment are not looked at.
+    from: u64,
+    baseline_ns: u64,
+    patience: u64,
+    stacks: HashSet<u32, FixedState>,
+    /// When a stack was last new.
+    since: u64,
+    /// The waits since then, of all threads and of each.
+    waits: u64,
+    waits_of: HashMap<ThreadId, u32, FixedState>,
+}
+
+static STALL: Held<Stall> = Held::new(Stall {
+    from: NEVER,
+    baseline_ns: 0,
+    patience: 0,
+    stacks: HashSet::with_hasher(FixedState),
+    since: NEVER,
+    waits: 0,
+    waits_of: HashMap::with_hasher(FixedState),
+});
+
+/// Switches this on if the program is known to end.
+pub fn start(ending: Ending) {
+    if let Ending::Expected { virtual_ns, patience } = ending {
+        let stall = STALL.get();
+        (stall.from, stall.baseline_ns, stall.patience) = (virtual_ns.saturating_add(SECOND), virtual_ns, patience);
+    }
+}
+
+/// The running thread waits or yields.
+#[inline]
+pub fn note(t: &Thread) {
+    let stall = STALL.get();
+    if clock::now() < stall.from {
+        return;
+    }
+    if stall.stacks.insert(stacks::last_of(t, false)) {
+        (stall.since, stall.waits) = (clock::now(), 0);
+        stall.waits_of.clear();
+    } else {
+        stall.waits += 1;
+        *stall.waits_of.entry(t.id).or_default() += 1;
+    }
+}
+
+/// The threads that are blocked, if the run has stalled.
+#[inline]
+pub fn blocked_threads() -> Option<Vec<ThreadId>> {
+    let (stall, now) = (STALL.get(), clock::now());
+    let quiet = now.checked_sub(stall.since)? / stall.patience.max(1);
+    let is_long = quiet >= LONG || stall.waits / stall.patience.max(1) >= MANY_WAITS;
+    if !is_long || quiet < SHORTEST.max(stall.baseline_ns.saturating_mul(BASELINE_RUNS)) {
+        return None;
+    }
+    let alarm = timers::signal_deadline().min(timers::descriptor_deadline());
+    if (quiet..DISTANT).contains(&alarm.saturating_sub(now)) {
+        return None;
+    }
+    let mut blocked = Vec::new();
+    for t in token::threads() {
+        let (waits, can_run) = (stall.waits_of.get(&t.id).copied().unwrap_or(0), t.enabled(now));
+        let is_blocked = waits == 0 && !can_run && t.deadline.saturating_sub(now) > DISTANT;
+        if !is_blocked && (waits < REPEATS || can_run && t.next != Operation::Yield) {
+            return None;
+        }
+        let waits_for_a_thread = !matches!(t.wait, Wait::Signal | Wait::SignalSet(_) | Wait::Retry | Wait::Spin(..));
+        blocked.extend((is_blocked && t.deadline == NEVER && waits_for_a_thread).then_some(t.id));
+    }
+    (!blocked.is_empty()).then_some(blocked)
+}

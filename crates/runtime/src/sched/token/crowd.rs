@@ -1,0 +1,129 @@
+//! Scheduling among very many live threads: the policy chooses from a window of them.
+//!
+//! A pass over all threads at each decision makes a run quadratic in its threads. Above [`CROWD`] live threads the
+//! policy is shown only those that ran or were created lately, those that are paused at a target, and one more at each
+//! decision, which a cursor finds on its way round all threads. So every thread that can run is shown again and again.
+//! The cursor goes the whole way only when nobody in the window has work to do.
+//!
+//! Every choice from the window is a valid schedule. A policy that follows a recording names the threads that it needs.
+
+use crate::base::held::Held;
+use crate::os::clock;
+use crate::sched::thread::{Thread, Threads};
+use alloc::vec::Vec;
+use deadheat_model::{Operation, ThreadId};
+use deadheat_schedule::Cause;
+
+/// Live threads up to which the policy is shown all.
+const CROWD: usize = 256;
+/// Threads in the window, besides those that are paused at a target.
+const WINDOW: usize = 32;
+/// Threads that the cursor passes in one decision while the window has work.
+const STRIDE: usize = 16;
+
+struct Crowd {
+    /// The least recently admitted first. Empty while there is no crowd.
+    window: Vec<ThreadId>,
+    /// The thread that the cursor looked at last.
+    cursor: ThreadId,
+    /// Threads that had been created at the last decision.
+    created: u32,
+}
+
+static STATE: Held<Crowd> = Held::new(Crowd {
+    window: Vec::new(),
+    cursor: ThreadId::MAIN,
+    created: 0,
+});
+
+/// Threads in a wait that a descriptor or another process may end. Without any, nobody needs to be looked at for that.
+pub static WAITING_OUTSIDE: Held<u32> = Held::new(0);
+
+fn is_paused(t: &Thread) -> bool {
+    matches!(t.next, Operation::Access(_) | Operation::Part(_))
+}
+
+/// The threads to choose from, ascending, or `None` for all. They include one that can run if any can, and those that
+/// are `needed`, which gives `None` if all are.
+#[inline]
+pub fn window(
+    threads: &Threads,
+    running: ThreadId,
+    cause: Cause,
+    needed: impl FnOnce() -> Option<Vec<ThreadId>>,
+) -> Option<Vec<*mut Thread>> {
+    let crowd = STATE.get();
+    let Some(needed) = (threads.live.len() > CROWD).then(needed).flatten() else {
+        crowd.window.clear();
+        return None;
+    };
+    Some(crowd.select(threads, running, cause, needed))
+}
+
+impl Crowd {
+    fn select(
+        &mut self,
+        threads: &Threads,
+        running: ThreadId,
+        cause: Cause,
+        needed: Vec<ThreadId>,
+    ) -> Vec<*mut Thread> {
+        if self.window.is_empty() {
+            self.window
+                .extend(threads.iter().filter(|t| is_paused(t)).map(|t| t.id));
+        }
+        let count = threads.count();
+        let newest = core::mem::replace(&mut self.created, count).max(count - WINDOW as u32 / 2)..count;
+        for thread in newest.map(ThreadId).chain(needed).chain([running]) {
+            self.admit(thread);
+        }
+        self.evict(threads);
+        let now = clock::now();
+        // A directed policy holds back a paused thread, and one that ends the process, as long as others have work.
+        let has_work =
+            |t: &Thread| !is_paused(t) && t.next != Operation::End && (t.id != running || cause == Cause::Point);
+        let mut members = self.window.iter().filter_map(|id| threads.get(*id));
+        let mut work = members.any(|t| t.enabled(now) && has_work(t));
+        for (passed, t) in threads.after(self.cursor).enumerate() {
+            if work && passed >= STRIDE {
+                break;
+            }
+            self.cursor = t.id;
+            if t.enabled(now) && !self.window.contains(&t.id) {
+                self.window.push(t.id);
+                work |= has_work(t);
+                if work {
+                    break;
+                }
+            }
+        }
+        let mut ids = self.window.clone();
+        ids.sort_unstable();
+        ids.iter()
+            .filter_map(|id| threads.get(*id))
+            .map(core::ptr::from_mut)
+            .collect()
+    }
+
+    fn admit(&mut self, thread: ThreadId) {
+        self.window.retain(|known| *known != thread);
+        self.window.push(thread);
+    }
+
+    /// Removes the threads that ended, and the oldest of those that are not paused.
+    fn evict(&mut self, threads: &Threads) {
+        self.window.retain(|id| threads.get(*id).is_some_and(|t| !t.ended));
+        let stays = |id: &ThreadId| threads.get(*id).is_some_and(|t| is_paused(t));
+        let mut excess = self
+            .window
+            .iter()
+            .filter(|id| !stays(id))
+            .count()
+            .saturating_sub(WINDOW);
+        self.window.retain(|id| {
+            let goes = excess > 0 && !stays(id);
+            excess -= usize::from(goes);
+            !goes
+        });
+    }
+}

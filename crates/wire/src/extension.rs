@@ -1,0 +1,54 @@
+//! The settings that plans gained after layout 23.
+//!
+//! They follow the plan's own bytes, and are left out if they have their default values, so the encoding of an old plan
+//! is unchanged. Once a release has these fields, further ones need a second extension behind this one.
+
+use crate::plan::Plan;
+use serde::{Deserialize, Serialize};
+
+/// See the module.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Extension {
+    /// What is known about how the program ends.
+    pub ending: Ending,
+    /// A freed block is the next one of its size to be allocated, by any thread. There is no quarantine.
+    pub reuses_blocks: bool,
+}
+
+/// What the baseline runs showed about the end of a program.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Ending {
+    /// Nothing: a run that does not end is stopped by the time limit.
+    #[default]
+    Unknown,
+    /// It ends by itself, so a run that idles or only repeats itself is stuck.
+    Expected {
+        /// The virtual time of a baseline run.
+        virtual_ns: u64,
+        /// A run may repeat itself this many times longer than usual.
+        patience: u64,
+    },
+    /// It may never end. A run with threads is ended when they all idle, or at a bound.
+    Bounded {
+        /// Scheduling points after the first thread was created.
+        steps: u64,
+    },
+}
+
+impl Ending {
+    /// The program ends after this much virtual time.
+    pub fn after(virtual_ns: u64) -> Ending {
+        Ending::Expected {
+            virtual_ns,
+            patience: 1,
+        }
+    }
+}
+
+impl Plan {
+    /// The same plan for a program with this ending.
+    pub fn with_ending(mut self, ending: Ending) -> Plan {
+        self.extension.ending = ending;
+        self
+    }
+}
