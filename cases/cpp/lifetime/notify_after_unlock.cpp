@@ -4,7 +4,7 @@
 #include <mutex>
 #include <thread>
 
-struct Gate {
+struct Gate { // RACE!(a)
     std::mutex m;
     std::condition_variable cv;
     bool open = false;
@@ -19,11 +19,11 @@ __attribute__((noinline)) static void pass_gate() {
             std::lock_guard<std::mutex> hold(gate.m);
             gate.open = true;
         }
-        gate.cv.notify_all(); // RACE!(a)
+        gate.cv.notify_all(); // RACE!(a) CAN(hunt:b) the end of its life
     });
     std::unique_lock<std::mutex> hold(gate.m);
     gate.cv.wait(hold, [&] { return gate.open; });
-} // RACE!(a)
+} // CAN(hunt:b) the end of its life
 
 int main() {
     pass_gate();

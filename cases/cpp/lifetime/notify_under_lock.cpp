@@ -4,7 +4,7 @@
 #include <mutex>
 #include <thread>
 
-struct Gate {
+struct Gate { // MAY(hunt:a) the lock orders the notification before the destructor
     std::mutex m;
     std::condition_variable cv;
     bool open = false;
@@ -17,7 +17,7 @@ __attribute__((noinline)) static void pass_gate() {
     helper = std::thread([&gate] {
         std::lock_guard<std::mutex> hold(gate.m);
         gate.open = true;
-        gate.cv.notify_all();
+        gate.cv.notify_all(); // MAY(hunt:a) likewise
     });
     std::unique_lock<std::mutex> hold(gate.m);
     gate.cv.wait(hold, [&] { return gate.open; });

@@ -1,6 +1,9 @@
 //@ expect: none
 // A thread reads a variable through a raw pointer, and a flag orders that before the end of the variable's scope.
-use std::sync::atomic::{AtomicBool, Ordering::{Acquire, Release}};
+use std::sync::atomic::{
+    AtomicBool,
+    Ordering::{Acquire, Release},
+};
 
 static READ: AtomicBool = AtomicBool::new(false);
 

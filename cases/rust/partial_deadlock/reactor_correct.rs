@@ -6,7 +6,7 @@ use std::os::fd::{AsRawFd, FromRawFd};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 #[repr(C, packed)]
 struct Event(u32, u64);
-extern "C" {
+unsafe extern "C" {
     fn epoll_create1(flags: i32) -> i32;
     fn epoll_ctl(set: i32, op: i32, fd: i32, event: *mut Event) -> i32;
     fn epoll_wait(set: i32, events: *mut Event, most: i32, ms: i32) -> i32;

@@ -14,7 +14,10 @@ fn main() {
         *session = None;
         *session = Some(Arc::new("guest"));
     });
-    let approved = { let s = current(); (*s == "owner").then(|| Arc::as_ptr(&s) as usize) };
+    let approved = {
+        let s = current();
+        (*s == "owner").then(|| Arc::as_ptr(&s) as usize)
+    };
     thread::sleep(Duration::from_millis(60));
     let now = current();
     if approved == Some(Arc::as_ptr(&now) as usize) {

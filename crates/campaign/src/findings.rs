@@ -7,3 +7,4 @@ pub mod merge;
 pub mod misuse;
 pub mod story;
 pub(crate) mod stuck;
+mod weak;

@@ -42,6 +42,7 @@ pub mod verify;
 
 pub use concolic::{coverage, explore, export};
 pub use deadheat_confirm as confirm;
+pub use deadheat_model::weak::MemoryModel;
 pub use deadheat_report as report;
 pub use findings::{bad_end, describe, misuse, story};
 pub use options::{Extent, Hunt, HuntError, Options};

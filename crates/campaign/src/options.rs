@@ -42,6 +42,8 @@ pub struct Options {
     pub plain: u32,
     /// Most undirected runs.
     pub walks: Option<u32>,
+    /// Which stale reads are tried.
+    pub memory_model: deadheat_model::weak::MemoryModel,
     /// Runs at the same time.
     pub jobs: usize,
     /// First seed.

@@ -6,3 +6,4 @@ pub mod exploration;
 pub mod frontier;
 pub mod policies;
 pub mod schedules;
+pub mod weak;

@@ -33,4 +33,4 @@ pub use run::output::Output;
 pub use run::per_file::PerFile;
 pub use run::{client, isolation, oracle, program, records};
 pub use stage::{End, Run, RunError, Stage, StageError, StageOptions, StopReason};
-pub use verdict::{candidate, deadlock, hang, judge, replay, together};
+pub use verdict::{candidate, deadlock, hang, judge, replay, together, weak};

@@ -16,3 +16,4 @@ pub mod replay;
 mod reuse;
 pub(crate) mod seen_misuse;
 pub mod together;
+pub mod weak;

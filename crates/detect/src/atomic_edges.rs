@@ -26,7 +26,11 @@ impl HappensBefore {
         let change = self.observe_words(&event);
         change.into_iter().for_each(|c| self.change_holds(thread, c));
         if event.reads() {
-            self.read_edges(thread, &event);
+            match self.histories.is_some().then(|| self.note_read(thread, &event)).flatten() {
+                Some(older) if event.order.acquires() => drop(self.learn(thread, &older.clocks, None, true)),
+                Some(older) => keep_for_fence(&mut self.threads[thread.index()].unfenced, &older, true),
+                None => self.read_edges(thread, &event),
+            }
         }
         self.context(thread, true)
     }
@@ -48,6 +52,9 @@ impl HappensBefore {
         self.ensure(thread);
         if !event.writes() {
             return;
+        }
+        if self.histories.is_some() {
+            self.note_write(thread, &event);
         }
         let releases = event.order.releases();
         let continues = event.kind != AtomicKind::Store;
@@ -92,6 +99,9 @@ impl HappensBefore {
             let seen = core::mem::take(&mut self.threads[thread.index()].unfenced);
             self.learn(thread, &seen, None, true);
         }
+        if order == MemoryOrder::SequentiallyConsistent {
+            self.note_sc_fence(thread);
+        }
         if order.releases() {
             let t = &mut self.threads[thread.index()];
             let mut release = t.release_fence.take().unwrap_or_default();
@@ -105,6 +115,9 @@ impl HappensBefore {
 
     /// The bytes hold another object from now on: freed, or a thread's stack gone.
     pub fn forgotten(&mut self, address: u64, len: u64) {
+        if let Some(histories) = &mut self.histories {
+            histories.forget(address, len);
+        }
         let mut holds = Vec::new();
         let learned = &mut self.freed_words;
         self.atomics.forget(address, len, &mut |word| {

@@ -19,6 +19,7 @@ use crate::context::{Context, Contexts, ThreadContexts};
 use crate::locks::LockTable;
 use crate::lockset::{Lockset, Locksets};
 use crate::reads_from::Sections;
+use crate::store_history::Histories;
 use crate::vector_clock::{Clocks, Epoch, VectorClock};
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
@@ -80,6 +81,8 @@ pub struct HappensBefore {
     pub(crate) learned_late: u64,
     /// Present if the hybrid clock takes reads-from edges.
     pub(crate) sections: Option<Sections>,
+    /// Present if loads may be stale.
+    pub(crate) histories: Option<Histories>,
 }
 
 impl HappensBefore {
@@ -98,6 +101,7 @@ impl HappensBefore {
             freed_words: HashSet::default(),
             learned_late: 0,
             sections: None,
+            histories: None,
         };
         hb.ensure(ThreadId::MAIN);
         hb
@@ -106,6 +110,7 @@ impl HappensBefore {
     /// A new thread begins knowing what its creator knows.
     pub fn created(&mut self, parent: ThreadId, child: ThreadId) {
         self.ensure(parent.max(child));
+        self.drain_stores(parent);
         if let Ok([from, to]) = self.threads.get_disjoint_mut([parent.index(), child.index()]) {
             to.clocks.join(&from.clocks);
             to.learned += 1;
@@ -116,6 +121,7 @@ impl HappensBefore {
 
     /// A thread ended; what it held it holds no more (robust mutexes are released by their own event).
     pub fn ended(&mut self, thread: ThreadId) {
+        self.drain_stores(thread);
         self.ensure(thread);
         let t = &mut self.threads[thread.index()];
         t.release_fence = None;
@@ -138,6 +144,7 @@ impl HappensBefore {
     /// What a thread did so far happens before what follows [`acquire_edge`](Self::acquire_edge) with
     /// this key. Call it only where someone may receive it: a signal that finds no waiter is no edge.
     pub fn release_edge(&mut self, thread: ThreadId, key: u64) {
+        self.drain_stores(thread);
         self.ensure(thread);
         let t = &self.threads[thread.index()];
         self.edges.entry(key).or_default().add(&t.clocks, thread, true);
@@ -146,6 +153,7 @@ impl HappensBefore {
 
     /// See [`release_edge`](Self::release_edge).
     pub fn acquire_edge(&mut self, thread: ThreadId, key: u64) {
+        self.drain_stores(thread);
         self.ensure(thread);
         if let Some(release) = self.edges.remove(&key) {
             self.learn(thread, &release.clocks, release.owner, true);

@@ -118,6 +118,7 @@ impl HappensBefore {
 
     /// The thread has taken the lock.
     pub fn acquired(&mut self, thread: ThreadId, lock: LockId, mode: LockMode) {
+        self.drain_stores(thread);
         if !self.hold(thread, lock, mode) || !self.keeps_full() {
             return;
         }
@@ -135,6 +136,7 @@ impl HappensBefore {
 
     /// The thread is about to give the lock back.
     pub fn released(&mut self, thread: ThreadId, lock: LockId, mode: LockMode) {
+        self.drain_stores(thread);
         self.ensure(thread);
         let Some(mode) = self.drop_hold(thread, lock, mode) else {
             return;
@@ -164,6 +166,7 @@ impl HappensBefore {
     /// that depends on locks: what [`acquired`](Self::acquired) and [`released`](Self::released) do together.
     #[inline]
     pub fn passed_through(&mut self, thread: ThreadId, lock: LockId) {
+        self.drain_stores(thread);
         self.ensure(thread);
         if !self.keeps_full() {
             return;

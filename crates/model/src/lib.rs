@@ -16,6 +16,7 @@ mod operation;
 pub mod search;
 mod site;
 mod thread;
+pub mod weak;
 
 pub use access::{Access, AccessKind, ByteRange};
 pub use finding::{Evidence, FindingKind, Harm, HarmKind, Verdict};

@@ -30,7 +30,7 @@ pub enum SiteKind {
     AtomicUpdate = 6,
     /// A compare-exchange; whether it wrote is known only afterwards.
     AtomicCompareExchange = 7,
-    /// A stand-alone fence.
+    /// A stand-alone fence. With the order `Relaxed` it binds the compiler alone.
     Fence = 8,
     /// A loop back edge whose trip count is unknown at loop entry.
     BackEdge = 9,
@@ -46,6 +46,10 @@ pub enum SiteKind {
     Group = 14,
     /// Inline assembly that reads and writes a memory operand, taken as an atomic update of it.
     Assembly = 15,
+    /// Right behind an atomic load.
+    LoadResult = 16,
+    /// Before a weak compare-exchange, which fails if the byte at the operand is set.
+    WeakExchange = 17,
 }
 
 impl SiteKind {
@@ -68,6 +72,8 @@ impl SiteKind {
             CompareExchangeResult,
             Group,
             Assembly,
+            LoadResult,
+            WeakExchange,
         ]
         .into_iter()
         .find(|k| *k as u8 == n)

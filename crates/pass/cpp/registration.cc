@@ -72,7 +72,8 @@ void forbidReads() {
 }
 
 // A callee's load that it makes on some paths only would be made by its callers in any case.
-bool mayRun(StringRef Pass, Any) { return Pass != "ArgumentPromotionPass"; }
+// The first load of a value that a loop carries would move before the loop, where it looks invented and proves nothing.
+bool mayRun(StringRef Pass, Any) { return Pass != "ArgumentPromotionPass" && Pass != "LoopLoadEliminationPass"; }
 
 // Both must run on optnone functions and at -O0: hence isRequired.
 struct KeepBitcode : PassInfoMixin<KeepBitcode> {

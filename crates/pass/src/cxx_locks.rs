@@ -39,5 +39,8 @@ pub fn operation(symbol: &str) -> Option<&'static str> {
         None => (name, &OF_LIBSTDCXX[..]),
     };
     let member = classes.iter().find_map(|class| name.strip_prefix(class))?;
-    MEMBERS.iter().find(|known| member.starts_with(known.0)).map(|known| known.1)
+    MEMBERS
+        .iter()
+        .find(|known| member.starts_with(known.0))
+        .map(|known| known.1)
 }

@@ -176,6 +176,8 @@ impl<'a> Detector<'a> {
         match (statement.kind, statement.extent) {
             (SiteKind::Fence, _) => self.call("dh_fence", C_CONVENTION, &[ir.ptr], &[desc]),
             (SiteKind::Free, Extent::None) => self.call("dh_free", C_CONVENTION, &[ir.ptr, ir.ptr], &[pointer, desc]),
+            (SiteKind::LoadResult, _) => self.call("dh_loaded", C_CONVENTION, &[], &[]),
+            (SiteKind::WeakExchange, _) => self.call("dh_weak_exchange", C_CONVENTION, &[ir.ptr], &[pointer]),
             (SiteKind::BackEdge, _) => self.back_edge(statement, desc),
             (SiteKind::CompareExchangeResult, _) => self.exchanged(statement),
             (kind, _) if kind.is_atomic() => self.call("dh_atomic", C_CONVENTION, &[ir.ptr, ir.ptr], &[pointer, desc]),

@@ -37,6 +37,8 @@ pub fn of_call(ir: &Ir, call: Value, found: &mut Watched) -> bool {
     let text = text(callee);
     let constraints = string(callee, LLVMGetInlineAsmConstraintString);
     if is_harmless(&text, passes_memory(&constraints)) {
+        let fence = crate::weak_memory::fence_in_assembly(call, &text, &found.statements);
+        found.statements.extend(fence);
         return true;
     }
     found.opaque_assembly |= constraints.contains("~{memory}") || reaches_further(&text);

@@ -44,6 +44,7 @@ mod used_lanes;
 mod variable_lifetime;
 mod watched_functions;
 mod watched_statements;
+mod weak_memory;
 
 use std::ffi::c_void;
 

@@ -35,6 +35,7 @@ pub fn of_call(ir: &Ir, call: Value, found: &mut Vec<Statement>) {
         if !checked {
             descriptors::of_call(ir, call, name, found);
             lock_lifetime::of_call(call, name, found);
+            crate::variable_lifetime::of_call(ir, call, name, found);
         }
         filled_buffers::of_call(ir, call, name, checked, found);
         if locks_stream(name) {

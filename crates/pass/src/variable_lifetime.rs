@@ -1,8 +1,13 @@
-//! The end of a local variable's life frees its memory, so it races with the accesses of other threads.
+//! The start of a heap block's life writes its memory and the end of a local variable's life frees it, so both race with
+//! the accesses of other threads.
 
-use crate::ir::{Ir, Value, llvm};
+use crate::ir::{self, Ir, Value, llvm};
+use crate::shim;
 use crate::watched_statements::{Extent, Statement};
 use deadheat_model::SiteKind;
+use deadheat_wire::object::FLAG_BITFIELD as FLAG_ALLOCATION;
+use llvm_sys::LLVMIntPredicate::{LLVMIntEQ, LLVMIntULT};
+use llvm_sys::core::{LLVMBuildFreeze, LLVMConstNull};
 use std::ffi::c_void;
 
 /// Only the first bytes of a large buffer count, since every call of its function would pay for all.
@@ -24,4 +29,36 @@ pub fn of_instruction(ir: &Ir, instruction: Value, found: &mut Vec<Statement>) {
         let extent = Extent::Dynamic(ir.int(size.min(WATCHED_BYTES)));
         found.push(Statement::access(instruction, SiteKind::Free, variable, extent));
     }
+}
+
+/// Adds the write of the new block, if this is a call of an allocator.
+pub fn of_call(ir: &Ir, call: Value, name: &str, found: &mut Vec<Statement>) {
+    let factors: &[u32] = match name {
+        "malloc" | "_Znwm" | "_Znam" => &[0],
+        "calloc" => &[0, 1],
+        _ => return,
+    };
+    let after = llvm!(shim::dh_result_point(call));
+    let is_size = |n: &u32| *n < ir::argument_count(call) && ir::is_integer(ir::operand(call, *n), 64);
+    if after.is_null() || !ir::is_plain_pointer(call) || !factors.iter().all(is_size) {
+        return;
+    }
+    ir.position(after, call);
+    let size = factors
+        .iter()
+        .fold(ir.int(1), |size, n| ir.multiply(size, ir::operand(call, *n)));
+    let most = ir.int(WATCHED_BYTES);
+    let watched = ir.select(ir.compare(LLVMIntULT, size, most), size, most);
+    let length = ir.select(
+        ir.compare(LLVMIntEQ, call, llvm!(LLVMConstNull(ir.ptr))),
+        ir.int(0),
+        watched,
+    );
+    // An instruction of its own keeps the site ahead of that of the next statement.
+    let before = ir.ours(llvm!(LLVMBuildFreeze(ir.builder, call, c"".as_ptr())));
+    found.push(Statement {
+        before,
+        flags: FLAG_ALLOCATION,
+        ..Statement::access(call, SiteKind::Write, call, Extent::Dynamic(length))
+    });
 }

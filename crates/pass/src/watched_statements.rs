@@ -6,6 +6,7 @@
 //! loops whose trip count is not known at entry. Not watched: own and constant memory (`own_memory.cc`).
 
 use crate::ir::{self, Ir, Value, llvm};
+use crate::weak_memory::{self, fence};
 use crate::{inline_assembly, library_calls, made_loads, read_modify_write, segment_register, shim, used_lanes};
 use deadheat_model::{MemoryOrder, SiteKind};
 use deadheat_wire::object::*;
@@ -127,11 +128,17 @@ pub fn find(ir: &Ir, function: Value) -> Watched {
         }
         read_modify_write::join(&mut found.statements, start);
     }
-    found.statements.retain(|s| {
-        s.pointer.is_null()
-            || !*own
+    found.statements.retain_mut(|s| {
+        let is_own = !s.pointer.is_null()
+            && s.kind != SiteKind::WeakExchange
+            && *own
                 .entry(s.pointer)
-                .or_insert_with(|| llvm!(shim::dh_is_own(s.pointer)) != 0)
+                .or_insert_with(|| llvm!(shim::dh_is_own(s.pointer)) != 0);
+        if is_own && weak_memory::is_sc_update(s) {
+            *s = fence(s.owner, s.order);
+            return true;
+        }
+        !is_own
     });
     // The result of a compare-exchange on own memory goes with it.
     let kept: std::collections::HashSet<Value> = found
@@ -148,7 +155,13 @@ pub fn find(ir: &Ir, function: Value) -> Watched {
 
 fn of_instruction(ir: &Ir, i: Value, found: &mut Watched) {
     match ir::opcode(i) {
-        LLVMOpcode::LLVMLoad => load(ir, i, found),
+        LLVMOpcode::LLVMLoad => {
+            let before = found.statements.len();
+            load(ir, i, found);
+            if found.statements.len() == before + 1 {
+                weak_memory::after_load(ir, &mut found.statements);
+            }
+        }
         LLVMOpcode::LLVMStore => store(ir, i, found),
         LLVMOpcode::LLVMAtomicRMW => {
             let size = ir.store_size(ir::type_of(ir::operand(i, 1)));
@@ -164,7 +177,7 @@ fn of_instruction(ir: &Ir, i: Value, found: &mut Watched) {
         LLVMOpcode::LLVMAtomicCmpXchg => {
             let size = ir.store_size(ir::type_of(ir::operand(i, 1)));
             if ir::is_plain_pointer(ir::operand(i, 0)) {
-                compare_exchange(i, size as u32, found);
+                compare_exchange(ir, i, size as u32, found);
             }
         }
         LLVMOpcode::LLVMFence if llvm!(shim::dh_single_thread_scope(i)) == 0 => {
@@ -174,6 +187,7 @@ fn of_instruction(ir: &Ir, i: Value, found: &mut Watched) {
                 ..Statement::new(i, SiteKind::Fence)
             });
         }
+        LLVMOpcode::LLVMFence => found.statements.push(fence(i, MemoryOrder::Relaxed)),
         LLVMOpcode::LLVMRet => {
             // Nothing may come between a musttail call and its return.
             let block = llvm!(LLVMGetInstructionParent(i));
@@ -191,6 +205,9 @@ fn of_instruction(ir: &Ir, i: Value, found: &mut Watched) {
             segment_register::of_call(ir, i);
             if inline_assembly::of_call(ir, i, found) {
                 return;
+            }
+            if ir::name(llvm!(LLVMGetCalledValue(i))) == "llvm.x86.sse2.mfence" {
+                return found.statements.push(fence(i, MemoryOrder::SequentiallyConsistent));
             }
             library_calls::of_call(ir, i, &mut found.statements);
             copied_arguments(ir, i, &mut found.statements);
@@ -276,7 +293,7 @@ fn memory_instruction(i: Value, pointer: Value, size: u64, plain: SiteKind, atom
     });
 }
 
-fn compare_exchange(i: Value, size: u32, found: &mut Watched) {
+fn compare_exchange(ir: &Ir, i: Value, size: u32, found: &mut Watched) {
     let attempt = Statement {
         align: llvm!(LLVMGetAlignment(i)),
         flags: if llvm!(LLVMGetVolatile(i)) != 0 {
@@ -293,8 +310,10 @@ fn compare_exchange(i: Value, size: u32, found: &mut Watched) {
             Extent::Bytes(size),
         )
     };
-    found.statements.push(attempt);
-    found.statements.extend(result_of(&attempt));
+    match weak_memory::split_weak_exchange(ir, &attempt) {
+        Some([asks, tells]) => found.statements.extend([asks, attempt, tells]),
+        None => found.statements.extend([attempt].into_iter().chain(result_of(&attempt))),
+    }
 }
 
 /// The site after a compare-exchange (instruction or call) that tells whether it succeeded.

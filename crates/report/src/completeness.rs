@@ -24,6 +24,10 @@ pub struct Search {
     pub occurrences_tested: u64,
     /// Candidates that a tested hand-off resolved.
     pub hand_offs: u32,
+    /// Runs in which atomic loads could read old values.
+    pub weak_runs: u32,
+    /// The stale reads and spurious failures in them.
+    pub stale_reads: u64,
     /// Schedules in a row, at the end of the hunt, that showed nothing new.
     pub quiet_schedules: u32,
 }
@@ -58,6 +62,8 @@ pub enum Remaining {
     },
     /// The program does not end by itself, so only the beginning of its runs was searched.
     BoundedRuns,
+    /// The budget ended before the runs with stale reads did.
+    StaleReads,
     /// Fewer than 20 schedules in a row showed nothing new.
     NotQuiet {
         /// How many did.

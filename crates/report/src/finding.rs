@@ -82,6 +82,9 @@ pub struct Finding {
     /// The async tasks and coroutines that are suspended in a deadlock or hang.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tasks: Vec<Task>,
+    /// The stale reads that it needs, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub weak_memory: Option<crate::weak::WeakMemory>,
     /// What a call did, for misuses of synchronisation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub misuse: Option<Misuse>,

@@ -50,6 +50,7 @@ pub mod test_result;
 pub mod text_file;
 pub mod verdict;
 pub mod verification;
+pub mod weak;
 pub mod words;
 
 pub use completeness::Remaining;

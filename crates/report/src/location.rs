@@ -146,6 +146,8 @@ impl Finding {
             .iter()
             .flat_map(|a| a.user_frames().into_iter().next())
             .collect();
+        let stale = self.weak_memory.iter().flat_map(|weak| weak.operations());
+        frames.extend(stale.filter_map(|operation| user_frame(&operation.stack)).cloned());
         frames.extend(self.tasks.iter().filter_map(|task| task.await_point()).cloned());
         let waiting = self.blocked_threads().into_iter().map(|thread| &thread.stack);
         let misused = self.misuse.iter().flat_map(|misuse| [&misuse.stack, &misuse.taken]);

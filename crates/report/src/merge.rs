@@ -79,6 +79,8 @@ impl Search {
             edges,
             edges_reversed,
             edges_forced,
+            weak_runs,
+            stale_reads,
             occurrences,
             occurrences_tested,
             hand_offs,
@@ -87,6 +89,8 @@ impl Search {
         self.edges += edges;
         self.edges_reversed += edges_reversed;
         self.edges_forced += edges_forced;
+        self.weak_runs += weak_runs;
+        self.stale_reads += stale_reads;
         self.occurrences += occurrences;
         self.occurrences_tested += occurrences_tested;
         self.hand_offs += hand_offs;

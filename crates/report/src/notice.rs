@@ -162,6 +162,8 @@ pub enum Limit {
     DetectionNotRepeated,
     /// Some code is instrumented for ThreadSanitizer.
     SanitizerCode,
+    /// The program has weak atomics, and no stale read was tried.
+    NoStaleReads,
     /// A call that the scheduler does not model.
     NotModelled {
         /// Its name.
@@ -325,7 +327,11 @@ impl fmt::Display for Notice {
                     format!("{thread} waited for {wants}{}", at.unwrap_or_default())
                 };
                 let threads: Vec<String> = threads.iter().map(describe).collect();
-                write!(f, "in the first run that the time limit stopped, {}", threads.join("; "))
+                write!(
+                    f,
+                    "in the first run that the time limit stopped, {}",
+                    threads.join("; ")
+                )
             }
             Notice::Text(text) => f.write_str(text),
         }
@@ -447,6 +453,10 @@ impl fmt::Display for Limit {
             Limit::NotModelled { call, count } => write!(
                 f,
                 "`{call}` is not modelled (called {count} times): schedules around it are not controlled"
+            ),
+            Limit::NoStaleReads => f.write_str(
+                "atomic loads always read the newest value, because uninstrumented code, assembly, a client or another \
+                 process may act as a barrier; bugs that need a stale read are not found",
             ),
             Limit::NotIntercepted(call) => write!(f, "`{call}` does not reach deadheat's runtime"),
             Limit::NotReplayable(reason) => write!(f, "runs may not repeat: {reason}"),

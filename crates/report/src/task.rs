@@ -32,15 +32,39 @@ impl Task {
         }
         tasks.sort_by_cached_key(|task| {
             let place = task.await_point().map(|frame| (frame.file.clone(), frame.line));
-            (!task.awaits_lock(), task.stack.iter().filter(|f| f.of_user()).count() < 2, place)
+            (
+                !task.awaits_lock(),
+                task.stack.iter().filter(|f| f.of_user()).count() < 2,
+                place,
+            )
         });
         tasks
     }
 
     fn at(mut stack: Vec<Frame>) -> Option<Task> {
         let first = stack.iter().position(Frame::of_user)?;
-        let own = stack[first..].iter().take_while(|f| f.of_user() || f.of_system());
-        let last = first + own.collect::<Vec<_>>().iter().rposition(|f| f.of_user())?;
+        // An async function is polled by the one that awaits it. A coroutine is resumed by anyone.
+        let is_async = |frame: &Frame| frame.function.contains("{closure") || frame.function.contains("{async");
+        let last = match stack[first].file.ends_with(".rs") {
+            true => {
+                let own = stack[first..]
+                    .iter()
+                    .take_while(|f| f.of_system() || f.of_user() && is_async(f));
+                first
+                    + own
+                        .collect::<Vec<_>>()
+                        .iter()
+                        .rposition(|f| f.of_user())
+                        .unwrap_or_default()
+            }
+            false => {
+                first
+                    + stack[first..]
+                        .iter()
+                        .position(|frame| !frame.inlined)
+                        .unwrap_or_default()
+            }
+        };
         stack.truncate(last + 1);
         let awaited = stack[..first].iter().rfind(|frame| !frame.of_system());
         Some(Task {
@@ -86,7 +110,11 @@ mod tests {
     #[test]
     fn nested_async_functions_are_one_task_without_the_executor() {
         let stack = vec![
-            frame("tokio::sync::mutex::Mutex<T>::lock::{async_fn#0}", "/c/registry/src/mutex.rs", 4),
+            frame(
+                "tokio::sync::mutex::Mutex<T>::lock::{async_fn#0}",
+                "/c/registry/src/mutex.rs",
+                4,
+            ),
             frame("bank::transfer::{async_fn#0}", "src/lib.rs", 10),
             frame("bank::teller::{async_fn#0}", "src/lib.rs", 20),
             frame("tokio::runtime::poll", "/c/registry/src/task.rs", 9),
@@ -95,7 +123,10 @@ mod tests {
         let of_library = vec![stack[0].clone(), stack[3].clone()];
         let tasks = Task::all([stack[2..].to_vec(), stack.clone(), stack[1..].to_vec(), of_library].into_iter());
         assert_eq!(tasks.len(), 1);
-        assert_eq!((tasks[0].function.as_str(), &tasks[0].stack[..]), ("bank::teller", &stack[..3]));
+        assert_eq!(
+            (tasks[0].function.as_str(), &tasks[0].stack[..]),
+            ("bank::teller", &stack[..3])
+        );
         assert_eq!(tasks[0].await_point(), Some(&stack[1]));
         assert!(tasks[0].awaits_lock());
     }

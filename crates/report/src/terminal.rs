@@ -276,6 +276,14 @@ fn write_finding(out: &mut String, f: &Finding, sources: &mut Sources) -> std::f
         let style = colour(f.verdict);
         writeln!(out, "  {}: {}", paint(style, words::harm(harm.kind)), harm.detail)?;
     }
+    if let Some(weak) = &f.weak_memory {
+        for line in weak.why() {
+            writeln!(out, "  {line}")?;
+        }
+        for line in weak.remedies() {
+            writeln!(out, "  {} {line}", paint(BOLD, "help:"))?;
+        }
+    }
     if let Some(block) = &f.freed {
         freed(out, block)?;
     }

@@ -102,6 +102,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::InputsNotHunted { count: n } => format!("{} not hunted", count(n.into(), "input")),
         Remaining::UnexploredBranches { count: n } => format!("{} not tried", count(n.into(), "branch flip")),
         Remaining::BoundedRuns => "what the program does after its runs were ended".into(),
+        Remaining::StaleReads => "runs with stale atomic reads".into(),
         Remaining::DetectionLimit => "what detection dropped at an internal limit".into(),
         Remaining::Interrupted => "what the interrupt cut off".into(),
         Remaining::FailFast => "what --fail-fast cut off".into(),

@@ -23,3 +23,4 @@ pub mod statements;
 pub mod successions;
 pub mod suspicions;
 pub mod thunks;
+pub mod weak;

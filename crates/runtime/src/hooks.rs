@@ -56,7 +56,11 @@ pub mod misuse {
     pub(crate) use crate::detect::misuse::process_ends;
 }
 pub mod observe {
-    pub(crate) use crate::detect::observe::{acquire_edge, acquired, back_edges, clocks, finish, follows_edges, forget, gave, has_lock_edges, held, looks_for_unordered, mutex, object, passed_through, release_edge, released, switched, target_hits, thread_ended, thread_started, told, took, turn};
+    pub(crate) use crate::detect::observe::{
+        acquire_edge, acquired, back_edges, clocks, finish, follows_edges, forget, gave, has_lock_edges, held,
+        looks_for_unordered, mutex, object, passed_through, release_edge, released, switched, target_hits,
+        thread_ended, thread_started, told, took, turn,
+    };
 }
 pub mod outside {
     pub(crate) use crate::detect::outside::let_through;
@@ -81,7 +85,9 @@ pub mod site {
     }
 }
 pub mod start {
-    pub(crate) use crate::process::start::{is_controlled, libraries, recorded_of_child, self_check, started, synchronises};
+    pub(crate) use crate::process::start::{
+        is_controlled, libraries, recorded_of_child, self_check, started, synchronises,
+    };
 }
 pub mod start_up {
     pub(crate) use crate::process::start_up::{before_thread, end};
@@ -97,4 +103,7 @@ pub mod thread {
 }
 pub mod token {
     pub(crate) use crate::sched::token::me_unsettled;
+}
+pub mod weak {
+    pub(crate) use crate::detect::weak::barrier;
 }

@@ -4,6 +4,7 @@
 //! is unchanged. Once a release has these fields, further ones need a second extension behind this one.
 
 use crate::plan::Plan;
+use crate::weak::Weak;
 use serde::{Deserialize, Serialize};
 
 /// See the module.
@@ -13,6 +14,8 @@ pub struct Extension {
     pub ending: Ending,
     /// A freed block is the next one of its size to be allocated, by any thread. There is no quarantine.
     pub reuses_blocks: bool,
+    /// Atomic loads may be stale.
+    pub weak: Option<Weak>,
 }
 
 /// What the baseline runs showed about the end of a program.

@@ -29,6 +29,7 @@ pub mod released;
 pub mod server;
 pub mod sites;
 pub mod trace;
+pub mod weak;
 
 /// Version of the layouts by which tool and runtime talk; parts that disagree refuse to work together by name. What the
 /// compiled code of a program holds has [`object::VERSION`]. Raise it once per release in which plans, records or the runtime's

@@ -83,6 +83,8 @@ pub const FLAG_VOLATILE: u8 = 4;
 pub const FLAG_VPTR: u8 = 8;
 /// Flag: the storage unit of a bit-field.
 pub const FLAG_BITFIELD: u8 = 16;
+/// Flag of an atomic load, which is no bit-field: a `LoadResult` site follows it.
+pub const FLAG_HAS_RESULT: u8 = FLAG_BITFIELD;
 /// Flag: the claimed bytes may exceed those really touched (masked vectors, hoisted ranges).
 pub const FLAG_INEXACT: u8 = 32;
 /// Flag: the range is sent to a descriptor, whose number a plain body has in the upper half of the length's register.

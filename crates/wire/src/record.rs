@@ -89,6 +89,8 @@ pub enum Record {
     Contended(Vec<Contended>),
     /// The program named a thread.
     ThreadName(ThreadId, String),
+    /// The stale reads of the run.
+    Weak(crate::weak::WeakRun),
 }
 
 /// The state of a run that has not ended.

@@ -57,8 +57,13 @@ pub fn start_up_plan(plan: &Plan) -> Option<Plan> {
         }),
         other => other.clone(),
     };
+    let mut extension = plan.extension.clone();
+    if let Some(weak) = &mut extension.weak {
+        (weak.choices, weak.strengthened) = (crate::weak::Choices::Listed(Vec::new()), Vec::new());
+    }
     plan.symbolic.is_none().then(|| Plan {
         mode,
+        extension,
         policy: Policy::Fifo,
         quantum: 0,
         record_schedule: false,

@@ -131,7 +131,12 @@ impl Options {
     /// See [`Job::walks`].
     fn walks(case: &Case) -> Option<u32> {
         let pointed_at = |e: &Expect| matches!(e, Expect::None | Expect::Real | Expect::Harmful(_));
-        case.expect.iter().all(pointed_at).then_some(WALKS)
+        // The undirected runs of these find nothing, so they would use the whole budget.
+        let is_found_otherwise = case.name.contains("/weak/") || case.name.contains("/lifetime/");
+        match is_found_otherwise {
+            true => Some(4 * WALKS),
+            false => case.expect.iter().all(pointed_at).then_some(WALKS),
+        }
     }
 }
 

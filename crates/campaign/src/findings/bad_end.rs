@@ -19,7 +19,9 @@ const NEEDS_REUSE: &str = "it needs a new block to get the address of a freed on
 /// (assertion, exception, exit status) is an order violation, since other orders fulfil it.
 fn kind(bad: &BadRun, stuck: Option<&Stuck>) -> FindingKind {
     let kind = by_harm(bad, stuck);
-    let failed = matches!(kind, FindingKind::OrderViolation | FindingKind::Crash);
+    // With stale reads, the order of the trace does not tell what a thread saw.
+    let is_sc = deadheat_confirm::weak::choices(&bad.shown.run).is_empty();
+    let failed = is_sc && matches!(kind, FindingKind::OrderViolation | FindingKind::Crash);
     match &bad.shown.story {
         Some(story) if failed && story.is_unserialisable() => FindingKind::AtomicityViolation,
         _ => kind,
@@ -243,6 +245,7 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         threads,
         threads_left_out,
         tasks,
+        weak_memory: names.weak_memory(records),
         misuse: None,
         ended_at,
         freed,

@@ -194,9 +194,10 @@ impl Described<'_> {
     pub(crate) fn named(&mut self, object: ObjectId) -> String {
         let memory = self.context.objects.get(&object).unwrap_or(&Memory::Static);
         let name = self.name(object.address, memory);
-        // The C++ library's own member of what its user declared.
-        match name.split_once("._M_") {
-            Some((declared, _)) => format!("{declared}`"),
+        // The standard library's own member of what its user declared.
+        let inside = ["._M_", ".__a_", ".v.value", ".p.value"].iter().filter_map(|member| name.find(member));
+        match inside.min() {
+            Some(end) => format!("{}`", &name[..end]),
             None => name,
         }
     }

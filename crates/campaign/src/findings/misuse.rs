@@ -45,6 +45,7 @@ impl Names<'_> {
             threads: Vec::new(),
             threads_left_out: 0,
             tasks: Vec::new(),
+            weak_memory: None,
             misuse: Some(misuse),
             ended_at: None,
             freed: None,

@@ -4,16 +4,17 @@ use crate::predict::detection::Listing;
 use crate::predict::earlier::Earlier;
 pub use crate::program::context::Context;
 use crate::program::hash::Fnv;
-use crate::program::site_index::SiteIndex;
+use crate::program::site_index::{Lifetime, SiteIndex};
 use crate::program::statement::Statement;
 use deadheat_confirm::Case;
 use deadheat_confirm::candidate::meetings;
+use deadheat_confirm::records::Of;
 use deadheat_model::{FindingKind, ObjectKind, SiteId};
 use deadheat_wire::object::FLAG_STREAM;
 use deadheat_wire::plan::{Scheduling, Side, Targets};
 use deadheat_wire::record::{Pair, Stack, Witness};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 /// A candidate: an unordered pair of statements that may race.
@@ -70,7 +71,7 @@ impl Candidates {
         let mut new = 0;
         // Inlining makes thousands of copies of a pair: each is named once, and once more if it is precise.
         let mut named = HashMap::new();
-        for pair in &records.pairs {
+        for pair in worth_listing(&records.pairs, sites) {
             let number = |witness: &Witness| sites.number(witness.access.site);
             let (Some(a), Some(b)) = (number(&pair.first), number(&pair.second)) else {
                 continue;
@@ -137,6 +138,18 @@ impl Candidates {
         all.sort_by_key(|c| (!c.precise, c.is_ordered));
         all
     }
+}
+
+/// Every object that is handed between threads has a start and an end of its life. So those count only where nothing ordered
+/// them, and an allocation only if the other access races with nothing else, such as the block's initialisation.
+fn worth_listing<'p>(pairs: &'p [Of<Pair>], sites: &SiteIndex) -> Vec<&'p Of<Pair>> {
+    let lifetime = |witness: &Witness| sites.lifetime(witness.access.site);
+    let ordinary = |pair: &&Of<Pair>| lifetime(&pair.first).or(lifetime(&pair.second)).is_none();
+    let racing = pairs.iter().filter(ordinary).filter(|pair| pair.precise);
+    let racing: HashSet<SiteId> = racing.flat_map(|p| [p.first.access.site, p.second.access.site]).collect();
+    let repeats = |one: &Witness, other: &Witness| lifetime(one) == Some(Lifetime::Starts) && racing.contains(&other.access.site);
+    let is_news = |pair: &Of<Pair>| pair.precise && !repeats(&pair.first, &pair.second) && !repeats(&pair.second, &pair.first);
+    pairs.iter().filter(|pair| ordinary(pair) || is_news(pair)).collect()
 }
 
 /// Whether a lock that the C library takes inside a call may keep the two apart. The call's site stands outside that lock, and

@@ -86,21 +86,25 @@ fn granules_mode(follows_reads: bool) -> Mode {
 }
 
 impl Detection {
-    /// Makes the runs. A pass with only `examined` suspicions has no second run.
-    pub fn run(stage: &Stage, plan: Plan, passes: Passes, examined: &Examined) -> Result<Detection, RunError> {
-        let follows_reads = passes == Passes::ReadsFrom;
+    /// Makes the first run alone.
+    pub fn first_run(stage: &Stage, plan: Plan, follows_reads: bool) -> Result<Detection, RunError> {
         let plan = Plan {
             mode: granules_mode(follows_reads),
             ..plan
         };
         let first = stage.run(&plan)?;
-        let mut detection = Detection {
+        Ok(Detection {
             schedule: recorded_schedule(&plan, &first.records),
             plan,
             first,
             listings: Vec::new(),
             ranking: None,
-        };
+        })
+    }
+
+    /// Makes the runs. A pass with only `examined` suspicions has no second run.
+    pub fn run(stage: &Stage, plan: Plan, passes: Passes, examined: &Examined) -> Result<Detection, RunError> {
+        let mut detection = Detection::first_run(stage, plan, passes == Passes::ReadsFrom)?;
         let listing = detection.list(stage, &detection.first, passes, examined)?;
         let has_ordered =
             |Listing { run, .. }: &Listing| run.records.sampled || run.records.pairs.iter().any(|pair| !pair.precise);

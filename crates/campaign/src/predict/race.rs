@@ -1,8 +1,8 @@
 //! A candidate and its runs as a finding.
 
 use crate::findings::bad_end;
-use crate::findings::stuck::Stuck;
 use crate::findings::describe::{Described, Names, ending, verdict};
+use crate::findings::stuck::Stuck;
 use crate::predict::candidate::Candidate;
 use crate::program::context::Context;
 use deadheat_confirm::candidate::{Settled, Shown};
@@ -28,6 +28,7 @@ impl Names<'_> {
             threads: Vec::new(),
             threads_left_out: 0,
             tasks: Vec::new(),
+            weak_memory: None,
             misuse: None,
             ended_at: None,
             freed: None,
@@ -52,6 +53,7 @@ impl Names<'_> {
         match &case.shown {
             Some(shown) => {
                 self.shown_race(candidate, case, shown, &mut finding);
+                finding.weak_memory = self.weak_memory(&shown.run.records);
                 finding.story = crate::findings::story::of(self, shown);
             }
             None => {
@@ -105,7 +107,9 @@ impl Names<'_> {
         if finding.harm.is_some() {
             finding.ended_at = self.end(&shown.run);
             finding.freed = self.freed(records);
-            if let Some(stuck) = Stuck::of(self, records).filter(|_| records.deadlock.is_some() || records.has_stalled()) {
+            if let Some(stuck) =
+                Stuck::of(self, records).filter(|_| records.deadlock.is_some() || records.has_stalled())
+            {
                 let context = Context::of(records, stuck.process);
                 let mut described = self.of(&context);
                 (finding.threads, finding.threads_left_out) = bad_end::waiting(&mut described, &stuck.threads);

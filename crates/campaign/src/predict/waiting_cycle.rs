@@ -200,6 +200,7 @@ impl WaitingCycle {
             threads: names.of(&self.context).waiting(&threads),
             threads_left_out: 0,
             tasks: Vec::new(),
+            weak_memory: None,
             misuse: None,
             ended_at: None,
             freed: None,

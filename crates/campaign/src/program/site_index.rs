@@ -4,7 +4,8 @@ use crate::program::call_sites;
 use crate::program::linked_files;
 use crate::program::statement::Statement;
 use crate::program::symbolisers::SymboliserPool;
-use deadheat_model::{SiteId, SiteKind};
+use deadheat_model::{MemoryOrder, SiteId, SiteKind};
+use deadheat_wire::object::FLAG_BITFIELD as FLAG_ALLOCATION;
 use deadheat_wire::object::{FLAG_DYNAMIC, DESCS, META, UNIT_OPAQUE_ASSEMBLY, UNITS};
 use deadheat_wire::record::Module;
 use deadheat_wire::sites::{Section, Site, Tables};
@@ -28,6 +29,15 @@ struct File {
     opaque_assembly: bool,
 }
 
+/// What a site is that stands for no access in the source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lifetime {
+    /// The allocation of a heap block.
+    Starts,
+    /// The end of a local variable's life.
+    Ends,
+}
+
 /// Index over the sites of the modules of a run, in the order of [`SiteId::module`].
 #[derive(Clone, Debug, Default)]
 pub struct SiteIndex {
@@ -44,6 +54,9 @@ pub struct SiteIndex {
     directories: BTreeSet<String>,
     /// Whether some site frees a heap block. One that ends a variable's life has a size of its own.
     frees: bool,
+    lifetimes: HashMap<SiteId, Lifetime>,
+    /// Whether some site lets a run have weak behaviour.
+    has_weak_atomics: bool,
 }
 
 fn read(path: &Path) -> File {
@@ -204,6 +217,9 @@ impl SiteIndex {
         let tables = file.tables();
         let rows = (0..tables.len() as u32).filter_map(|index| Some((index, tables.site(index)?)));
         for (index, site) in rows.chain(file.calls.iter().cloned()) {
+            let is_weak = matches!(site.desc.kind, SiteKind::WeakExchange)
+                || site.desc.kind.is_atomic() && site.desc.order != MemoryOrder::SequentiallyConsistent;
+            self.has_weak_atomics |= is_weak;
             if site.desc.kind.is_access() {
                 self.add_site(SiteId { module: number, index }, &site);
             }
@@ -213,7 +229,14 @@ impl SiteIndex {
     }
 
     fn add_site(&mut self, id: SiteId, site: &Site) {
-        self.frees |= site.desc.kind == SiteKind::Free && site.desc.flags & FLAG_DYNAMIC == 0;
+        match (site.desc.kind, site.desc.flags) {
+            (SiteKind::Free, FLAG_DYNAMIC) => self.lifetimes.extend([(id, Lifetime::Ends)]),
+            (SiteKind::Free, _) => self.frees = true,
+            (SiteKind::Write, flags) if flags == FLAG_DYNAMIC | FLAG_ALLOCATION => {
+                self.lifetimes.insert(id, Lifetime::Starts);
+            }
+            _ => {}
+        }
         let next = self.statements.len() as u32;
         let number = *self.numbers.entry(Statement::of(site)).or_insert_with_key(|statement| {
             self.statements.push((statement.clone(), Vec::new()));
@@ -263,9 +286,14 @@ impl SiteIndex {
         let plain = self
             .statements
             .iter()
-            .filter(|(s, _)| matches!(s.kind, Read | Write | ReadWrite));
+            .filter(|(s, copies)| matches!(s.kind, Read | Write | ReadWrite) && self.lifetime(copies[0]).is_none());
         let sites: Vec<SiteId> = plain.flat_map(|(_, copies)| copies).copied().take(most + 1).collect();
         (sites.len() <= most).then_some(sites)
+    }
+
+    /// Whether a site is the start or the end of an object's life.
+    pub fn lifetime(&self, id: SiteId) -> Option<Lifetime> {
+        self.lifetimes.get(&id).copied()
     }
 
     /// Whether some statement frees a block.
@@ -300,6 +328,19 @@ impl SiteIndex {
     pub fn opaque_code(&self) -> bool {
         let assembly = self.files.iter().any(|f| f.opaque_assembly);
         assembly || self.foreign().next().is_some() || self.has_calls()
+    }
+
+    /// Whether some atomic operation is weaker than sequentially consistent, as far as that is known.
+    pub fn has_weak_atomics(&self) -> bool {
+        self.has_weak_atomics
+    }
+
+    /// Whether code may have barriers that the runtime does not see, so that a stale read might be one that they forbid.
+    pub fn hides_barriers(&self) -> bool {
+        let mut of_sanitizer = self.paths.iter().filter(|(_, calls)| *calls);
+        self.files.iter().any(|f| f.opaque_assembly)
+            || self.foreign().next().is_some()
+            || of_sanitizer.any(|(path, _)| super::hidden_barriers::are_in(Path::new(path)))
     }
 
     /// Whether some code is instrumented for ThreadSanitizer, which says nothing of its inline assembly.

@@ -330,6 +330,7 @@ fn blank(kind: FindingKind, fingerprint: String) -> Finding {
         threads: vec![],
         threads_left_out: 0,
         tasks: Vec::new(),
+        weak_memory: None,
         misuse: None,
         ended_at: None,
         freed: None,

@@ -15,6 +15,7 @@ mod searching;
 mod stored;
 mod suppressed;
 mod suspects;
+mod weak;
 
 pub use crate::options::{Extent, Hunt, HuntError, Options};
 pub use crate::predict::earlier::{Earlier, HandedOn};
@@ -103,6 +104,8 @@ struct Work<'a> {
     double_frees_judged: usize,
     /// Whether the baseline schedule has run with immediate reuse of freed blocks.
     tried_reuse: bool,
+    /// The counts of the runs with stale reads.
+    weak: crate::search::weak::WeakFindings,
     /// What the user does not want to hear of.
     suppressed: suppressed::Suppressed,
 }
@@ -223,6 +226,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
         endings_judged: 0,
         double_frees_judged: 0,
         tried_reuse: false,
+        weak: Default::default(),
         suppressed: suppressed::Suppressed::default(),
     };
     Ok(work.go())
@@ -357,9 +361,11 @@ impl<'a> Work<'a> {
             explored.bad.retain(|e| !e.is_among(&bad));
             self.found_ends(&explored.bad, &phase);
             bad.append(&mut explored.bad);
+            self.search_weak(&mut trials, &mut bad, &phase);
             if !(self.has_enough() && self.options.is_enough(Verdict::Real)) || !bad.is_empty() {
                 self.minimise(&mut trials.cases, &mut trials.rings, &mut bad);
             }
+            self.strengthen(&mut trials.cases, &mut bad, &phase);
         }
         let Trials {
             mut candidates,

@@ -32,6 +32,7 @@ fn finding(fingerprint: &str, verdict: Verdict) -> Finding {
         threads: vec![],
         threads_left_out: 0,
         tasks: Vec::new(),
+        weak_memory: None,
         misuse: None,
         ended_at: None,
         freed: None,

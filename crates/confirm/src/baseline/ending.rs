@@ -51,7 +51,13 @@ impl FirstRuns {
         stage.set_limit(limit);
         let native = native?;
         ready(&native)?;
-        let threads = |run: &Run| run.records.processes.iter().flat_map(|p| &p.threads).any(|t| t.thread.0 > 0);
+        let threads = |run: &Run| {
+            run.records
+                .processes
+                .iter()
+                .flat_map(|p| &p.threads)
+                .any(|t| t.thread.0 > 0)
+        };
         if has_ended || stage.stopped() {
         } else if !Outcome::of(&native).inconclusive() {
             if stuck_after.is_some() {

@@ -1,5 +1,6 @@
 //! Plans that several layers build: the baseline plan, and variants of a given plan.
 
+use deadheat_wire::extension::Extension;
 use deadheat_wire::plan::{Deviation, Mode, Plan, Policy, Switch, Targets};
 
 /// The plan of the baseline runs. Atomics and back edges are on, so that spin loops yield and loops are counted.
@@ -22,7 +23,10 @@ pub(crate) fn schedule_free(plan: &Plan, policy: Policy) -> Plan {
         values: plan.values.clone(),
         stack_limit: plan.stack_limit,
         follow: plan.follow,
-        extension: plan.extension.clone(),
+        extension: Extension {
+            weak: None,
+            ..plan.extension.clone()
+        },
         ..usual
     }
 }

@@ -1,13 +1,14 @@
 //! The records of one run, sorted by kind.
 
 use deadheat_model::search::Observed;
-use deadheat_model::{MisuseKind, ObjectId, ObjectKind, ThreadId};
+use deadheat_model::{MemoryOrder, MisuseKind, ObjectId, ObjectKind, ThreadId};
 use deadheat_wire::channel::{self, COMMITTED_AT, Damage, HEADER_SIZE, LOST_AT, STEPS_AT};
 use deadheat_wire::plan::{ProcessName, Switch};
 use deadheat_wire::record::{
     Busy, Contended, Snapshot, Stack, CycleLink, Deadlock, EndKind, Ended, FreedUse, Functions, Granules, HandOffs, Hang, Held, Meeting, Memory,
     Misuse, Module, Notice, Pair, Reached, Record, Started, Step, ThreadCreated, Unordered, Visited,
 };
+use deadheat_wire::weak::{AtomicOperation, WeakRun};
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs::File;
@@ -99,6 +100,10 @@ pub struct Records {
     pub contended: Vec<Of<Contended>>,
     /// Where its threads were last seen, if it was long.
     pub snapshot: Option<Of<Snapshot>>,
+    /// Its stale reads, if the plan allowed any.
+    pub weak: Option<WeakRun>,
+    /// The orderings that forbid them, once the tool has found those.
+    pub strengthening: Vec<(AtomicOperation, MemoryOrder)>,
     /// See [`Record::EndedEarly`].
     pub ended_early: bool,
     /// From which places objects of synchronisation were come to, see [`Record::Places`].
@@ -251,6 +256,7 @@ impl Records {
             Record::Suspended(all) => self.suspended.extend(all.into_iter().map(|record| Of { process, record })),
             Record::Contended(all) => self.contended.extend(all.into_iter().map(|record| Of { process, record })),
             Record::Snapshot(record) => self.snapshot = Some(Of { process, record }),
+            Record::Weak(weak) => self.weak = self.weak.take().or(Some(weak)),
             Record::EndedEarly => self.ended_early = true,
             Record::ThreadName(thread, name) => drop(own.thread_names.insert(thread, name)),
             Record::Switches(s) => self.switches.extend(s),

@@ -3,6 +3,7 @@
 use super::duration;
 use clap::{Args, Parser, Subcommand};
 use deadheat_campaign::report::Format;
+use deadheat_campaign::MemoryModel;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -654,6 +655,9 @@ pub struct Runs {
     /// show new orders of events if not given
     #[arg(long, value_name = "N")]
     pub walks: Option<u32>,
+    /// Which old values atomic loads may read: none (sc), those of x86-64 (tso), or all that the language allows (c11)
+    #[arg(long, value_name = "MODEL", default_value = "c11", value_parser = memory_model())]
+    pub memory_model: MemoryModel,
     /// End with the first finding that is proven. Whether a race harms is not asked then, unless with --fail-on harmful
     #[arg(long)]
     pub fail_fast: bool,
@@ -748,6 +752,15 @@ fn usual_exit_code() -> u8 {
 
 fn verdict(name: &str) -> Result<deadheat_campaign::report::exit::Threshold, String> {
     name.parse()
+}
+
+fn memory_model() -> impl clap::builder::TypedValueParser<Value = MemoryModel> {
+    use clap::builder::TypedValueParser;
+    clap::builder::PossibleValuesParser::new(["sc", "tso", "c11"]).map(|name| match name.as_str() {
+        "sc" => MemoryModel::Sc,
+        "tso" => MemoryModel::Tso,
+        _ => MemoryModel::C11,
+    })
 }
 
 fn probability(text: &str) -> Result<f64, String> {

@@ -10,9 +10,12 @@ use deadheat_campaign::report::Notice;
 
 /// Options that a command accepts and does not use, by their ids.
 const UNUSED: [(&str, &[&str]); 3] = [
-    ("detect", &["runs", "tries", "walks", "fail_fast", "seed", "switch"]),
+    (
+        "detect",
+        &["runs", "tries", "walks", "memory_model", "fail_fast", "seed", "switch"],
+    ),
     ("explore", &["tries", "walks", "switch"]),
-    ("confirm", &["walks"]),
+    ("confirm", &["walks", "memory_model"]),
 ];
 
 /// Whether the command line has this option.

@@ -285,6 +285,7 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         runs: runs.runs,
         tries: runs.tries,
         walks: runs.walks,
+        memory_model: runs.memory_model,
         enough: runs.fail_fast.then_some(Verdict::Real),
         plain: 0,
         jobs: runs.jobs.map_or(cores, |j| j as usize),

@@ -36,6 +36,7 @@ pub fn select(select: Select) -> ExitCode {
         runs: None,
         tries: None,
         walks: None,
+        memory_model: Default::default(),
         plain: 0,
         jobs: select.jobs.map_or(cores, |j| j as usize),
         seed: 1,

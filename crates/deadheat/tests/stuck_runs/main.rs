@@ -9,7 +9,11 @@ use serde_json::Value;
 const HEAD: &str = "#include <pthread.h>\n#include <stdatomic.h>\n#include <unistd.h>\n";
 
 fn hunt(place: &Place, options: &[&str], program: &str) -> (i32, Value) {
-    let arguments = [&["hunt", "--format", "json", "--output", "report.json"], options, &["--", program]];
+    let arguments = [
+        &["hunt", "--format", "json", "--output", "report.json"],
+        options,
+        &["--", program],
+    ];
     let (status, output) = place.run(&arguments.concat());
     let report = std::fs::read(place.join("report.json")).unwrap_or_else(|_| panic!("{output}"));
     (status, serde_json::from_slice(&report).unwrap())
@@ -49,7 +53,10 @@ fn a_program_that_always_waits_for_its_own_pipe_has_that_finding() {
         int main(void) { pthread_t t; pipe(ends); pthread_create(&t, 0, wait_for, 0); pthread_join(t, 0); }\n";
     place.build("pipe", &format!("{HEAD}{source}"));
     let (status, report) = hunt(&place, &["--timeout", "500ms"], "./pipe");
-    assert_eq!((status, &report["findings"][0]["harm"]["kind"]), (1, &"deadlock".into()));
+    assert_eq!(
+        (status, &report["findings"][0]["harm"]["kind"]),
+        (1, &"deadlock".into())
+    );
 }
 
 #[test]
@@ -62,7 +69,22 @@ fn a_stopped_run_shows_where_its_threads_were() {
     let (status, report) = hunt(&place, &["--timeout", "200ms", "--budget", "3s"], "./stopped");
     let notices = report["notices"].to_string();
     assert!(status == 0 && has_reason(&report, "stopped-runs"), "{report}");
-    assert!(notices.contains("main thread waited for") && notices.contains("stopped.c:7"), "{notices}");
+    assert!(
+        notices.contains("main thread waited for") && notices.contains("stopped.c:7"),
+        "{notices}"
+    );
+}
+
+#[test]
+fn a_cycle_of_spin_locks_is_a_deadlock() {
+    let place = Place::new("spin-locks");
+    place.build("spin", include_str!("spin_locks.c"));
+    let (_, report) = hunt(&place, &["--fail-fast", "--runs", "1"], "./spin");
+    let finding = &report["findings"][0];
+    assert!(
+        finding["kind"] == "deadlock" && finding["threads"][0]["holder"].is_u64(),
+        "{report}"
+    );
 }
 
 fn names_its_task(compiler: &str, file: &str, source: &str, flags: &[&str]) {
@@ -72,7 +94,10 @@ fn names_its_task(compiler: &str, file: &str, source: &str, flags: &[&str]) {
     let line = source.lines().position(|line| line.ends_with("// STUCK")).unwrap() + 1;
     let stack = report["findings"][0]["tasks"][0]["stack"].as_array();
     let is_await = |frame: &Value| frame["line"] == line && frame["function"].to_string().contains("consume");
-    assert!(status == 1 && stack.is_some_and(|stack| stack.iter().any(is_await)), "{report}");
+    assert!(
+        status == 1 && stack.is_some_and(|stack| stack.iter().any(is_await)),
+        "{report}"
+    );
 }
 
 #[test]

@@ -169,7 +169,9 @@ fn misused_calls(misuse: &Misuse) -> Vec<String> {
     let mut names = match misuse.kind {
         UnlockByAnother | UnlockUnlocked => calls(object, &RELEASING),
         DestroyHeld | DestroyAwaited => calls(object, &DESTROYING),
-        UseDestroyed | UseUninitialised | UseAfterReturn => [calls(object, &TAKING), calls(object, &RELEASING)].concat(),
+        UseDestroyed | UseUninitialised | UseAfterReturn => {
+            [calls(object, &TAKING), calls(object, &RELEASING)].concat()
+        }
         WaitUnheld | TwoMutexes => vec!["pthread_cond_wait".into(), "pthread_cond_timedwait".into()],
         JoinJoined | JoinJoining | JoinDetached => vec!["pthread_join".into()],
         DetachDetached | DetachJoined => vec!["pthread_detach".into()],

@@ -20,6 +20,9 @@ const STB_GLOBAL: u8 = 1;
 
 type Names = Vec<&'static str>;
 
+/// `STB_WEAK`.
+const WEAK: u8 = 2;
+
 /// What is called for each loaded file.
 pub type Visitor = unsafe extern "C" fn(*mut dl_phdr_info, usize, *mut c_void) -> c_int;
 
@@ -129,7 +132,10 @@ unsafe fn names(base: Elf64_Addr, mut entry: *const [u64; 2], is_executable: boo
         };
         let table = core::slice::from_raw_parts(symbols as *const Elf64_Sym, count as usize);
         let undefined = table.iter().filter(|s| s.st_shndx == 0 && s.st_name != 0);
-        let imports = undefined.filter_map(|s| string(strings, s.st_name)).collect();
+        // Rust's standard library refers to these weakly, and calls them only for an unstable feature.
+        let is_unused = |s: &Elf64_Sym, name: &str| s.st_info >> 4 == WEAK && name.starts_with("pidfd_spawn");
+        let import = |s: &Elf64_Sym| string(strings, s.st_name).filter(|name| !is_unused(s, name));
+        let imports = undefined.filter_map(import).collect();
         let defined = match (hash, gnu) {
             _ if !is_executable => 0,
             (0, 0) => 0,

@@ -72,7 +72,14 @@ const REPORTED_BY_OPENMP: [&str; 25] = [
     "taskloop",
 ];
 /// Functions of its public interface that order threads or recycle memory without a report.
-const UNREPORTED_BY_OPENMP: [&str; 6] = ["omp_fulfill_event", "omp_free", "omp_realloc", "omp_target_", "GOMP_", "kmp_free"];
+const UNREPORTED_BY_OPENMP: [&str; 6] = [
+    "omp_fulfill_event",
+    "omp_free",
+    "omp_realloc",
+    "omp_target_",
+    "GOMP_",
+    "kmp_free",
+];
 
 /// The addresses of `libomp`, once it is loaded.
 static OPENMP: Held<Range<u64>> = Held::new(0..0);
@@ -96,9 +103,14 @@ pub fn opaque(images: &[Image]) -> Vec<String> {
     let calls_unmodelled = images.iter().any(|image| imports(image, &UNMODELLED));
     let is_opaque = |image: &&Image| {
         if file_name(image).starts_with("libomp.so") {
-            let extent = images::extents().into_iter().find(|extent| extent.contains(&image.bias));
+            let extent = images::extents()
+                .into_iter()
+                .find(|extent| extent.contains(&image.bias));
             *OPENMP.get() = extent.unwrap_or_default();
-            return images.iter().flat_map(|image| &image.imports).any(is_unreported_by_openmp);
+            return images
+                .iter()
+                .flat_map(|image| &image.imports)
+                .any(is_unreported_by_openmp);
         }
         let instrumented = image.name.is_empty() || imports(image, &["dh_register_module", "__tsan_init"]);
         !instrumented && (!is_known(image) || calls_unmodelled && file_name(image).starts_with("libc.so"))

@@ -22,7 +22,9 @@ static HAS_FIBERS: Held<bool> = Held::new(false);
 
 /// The program imports these names.
 pub fn note_imports(imports: &[&str]) {
-    *HAS_FIBERS.get() |= imports.iter().any(|name| name.contains("makecontext") || name.contains("make_fcontext"));
+    *HAS_FIBERS.get() |= imports
+        .iter()
+        .any(|name| name.contains("makecontext") || name.contains("make_fcontext"));
 }
 
 /// `t` is about to use the object, or waits for it.
@@ -30,7 +32,9 @@ pub fn note_imports(imports: &[&str]) {
 pub fn check(t: &Thread, kind: ObjectKind, address: u64) {
     use ObjectKind::{Condition, Mutex, RwLock, Semaphore, SpinLock};
     if matches!(kind, Mutex | RwLock | SpinLock | Condition | Semaphore)
-        && let Some(owner) = token::threads().take(THREADS).find(|o| (o.stack.0..o.stack.1).contains(&address))
+        && let Some(owner) = token::threads()
+            .take(THREADS)
+            .find(|o| (o.stack.0..o.stack.1).contains(&address))
         && owner.id != t.id
         && is_dead(owner, address)
     {

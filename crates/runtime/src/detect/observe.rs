@@ -8,7 +8,7 @@ use crate::base::frames;
 use crate::base::frames::Frame;
 use crate::base::held::Held;
 use crate::detect::check::{self, Use};
-use crate::detect::{functions, granules, lock_order, range, shadow, statements};
+use crate::detect::{functions, granules, lock_order, range, shadow, statements, weak};
 use crate::direct::{event_trace, meeting, quarantine, targets, unordered};
 use crate::memory;
 use crate::memory::objects::Objects;
@@ -84,10 +84,11 @@ pub fn start(plan: &'static Plan) {
     if plan.extension.reuses_blocks {
         crate::direct::reuse::start();
     }
+    let least = if weak::is_planned() { Keep::Both } else { Keep::Hybrid };
     match &plan.mode {
         Mode::Schedule => {}
         Mode::Granules { per_signature } | Mode::ReadsFromGranules { per_signature } => {
-            begin_detection(observer, Purpose::Granules, Keep::Hybrid);
+            begin_detection(observer, Purpose::Granules, least);
             lock_order::start();
             granules::start(*per_signature);
         }
@@ -113,7 +114,7 @@ pub fn start(plan: &'static Plan) {
                 lock_order::direct(&targets.cycle);
             }
             // Without pairs to look for the clocks tell only what is held.
-            let keep = if targets.unordered { Keep::Full } else { Keep::Hybrid };
+            let keep = if targets.unordered { Keep::Full } else { least };
             observer.clocks = Some(HappensBefore::new(keep));
             observer.unordered = targets.unordered;
             if targets.unordered {
@@ -132,6 +133,7 @@ pub fn start(plan: &'static Plan) {
 
 /// The start-up is over ([`crate::process::start_up`]): sets up what `start_up_plan` leaves out of the mode.
 pub fn start_up_ended(plan: &'static Plan) {
+    plan.extension.weak.iter().for_each(weak::start);
     match &plan.mode {
         Mode::Statements { granules, lock_words }
         | Mode::ReadsFromStatements { granules, lock_words }
@@ -176,6 +178,7 @@ pub fn finish() {
         Purpose::Confirm => meeting::finish(),
         Purpose::Functions => functions::finish(),
     }
+    weak::finish();
     lock_order::finish();
     crate::detect::misuse::finish();
     crate::detect::annotations::finish();
@@ -340,6 +343,7 @@ pub fn follows_edges() -> bool {
 /// process, a client), so where pairs are looked for that nothing orders it may have been anybody; else it was whoever
 /// released this edge, if there is one.
 pub fn told(t: ThreadId, kind: ObjectKind, edge: Option<u64>) {
+    weak::barrier();
     if looks_for_unordered() {
         if let Some(clocks) = clocks() {
             clocks.acquire_all(t);
@@ -573,6 +577,11 @@ pub fn object(addr: u64) -> ObjectId {
 
 /// A stand-alone fence.
 pub fn fence(t: ThreadId, order: MemoryOrder) {
+    unlisted_fence(t, weak::fence(t, order));
+}
+
+/// A fence that is no statement of the program.
+pub fn unlisted_fence(t: ThreadId, order: MemoryOrder) {
     if let Some(clocks) = clocks() {
         clocks.fence(t, order);
         refresh(t);
@@ -593,7 +602,7 @@ pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
         _ => AtomicKind::Update,
     };
     let before = (len <= 8).then_some(before);
-    let event = AtomicEvent {
+    let mut event = AtomicEvent {
         address,
         size: len as u32,
         kind,
@@ -604,6 +613,7 @@ pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
         clocks.atomic_waited(t, event, targets::waited(t));
         return functions::changed();
     }
+    let is_fence = weak::before(clocks, t, site, &mut event);
     let context = clocks.atomic_begin(t, event);
     match OBSERVER.get().purpose {
         Purpose::Granules => granules::atomic(context, &event, u64::from(site.id.index)),
@@ -614,6 +624,9 @@ pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
     // The access itself lies between what the operation acquires and what it gives.
     if let Some(clocks) = crate::detect::observe::clocks() {
         clocks.atomic_end(t, event);
+        if is_fence {
+            clocks.fence(t, MemoryOrder::SequentiallyConsistent);
+        }
     }
     refresh(t);
 }

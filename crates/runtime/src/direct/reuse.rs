@@ -34,7 +34,10 @@ pub fn keep(block: u64, usable: u64) -> Option<u64> {
 /// A kept block for a request of this size.
 #[inline]
 pub fn take(size: u64) -> Option<u64> {
-    let freed = FREED.get().as_mut().filter(|_| crate::sched::token::me_unsettled().is_some())?;
+    let freed = FREED
+        .get()
+        .as_mut()
+        .filter(|_| crate::sched::token::me_unsettled().is_some())?;
     let fits = |&(_, usable): &(u64, u64)| usable.checked_sub(size).is_some_and(|spare| spare < ROUNDING);
     Some(freed.remove(freed.iter().rposition(fits)?).0)
 }

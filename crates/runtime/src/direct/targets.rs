@@ -10,7 +10,7 @@
 
 use crate::base::frames::Frame;
 use crate::base::held::Held;
-use crate::detect::observe;
+use crate::detect::{observe, weak};
 use crate::detect::spin::{Locals, Lost, Spin};
 use crate::direct::{meeting, quarantine, unordered};
 use crate::sched::{tls, token};
@@ -37,7 +37,9 @@ struct State {
     spin: Spin,
     /// A compare-exchange whose result is not known, and the value before it.
     exchange: Option<(Site, u64, u64)>,
-    /// The addresses of its last atomic operations, the newest first.
+    /// The address of its last atomic operation.
+    last: u64,
+    /// The addresses of its last read-modify-writes, the newest first.
     recent: [u64; 8],
 }
 
@@ -87,9 +89,10 @@ pub fn waited(thread: ThreadId) -> bool {
     state(thread).spin.waited
 }
 
-/// The addresses of the thread's last atomic operations, the newest first; 0 where there was none.
-pub fn recent_atomics(thread: ThreadId) -> [u64; 8] {
-    state(thread).recent
+/// The addresses of the thread's last atomic operation and of its last read-modify-writes, the newest first; 0 where there
+/// was none.
+pub fn recent_atomics(thread: ThreadId) -> (u64, [u64; 8]) {
+    (state(thread).last, state(thread).recent)
 }
 
 /// Accesses at target sites so far.
@@ -124,14 +127,21 @@ pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
         return;
     }
     let thread = token::current();
-    meeting::event(thread);
+    match site.kind {
+        SiteKind::LoadResult => return weak::loaded(),
+        SiteKind::WeakExchange => return weak::weak_exchange(thread, address),
+        _ => meeting::event(thread),
+    }
     match site.kind {
         SiteKind::BackEdge => {
             note_frame(frame);
             back_edge();
         }
         SiteKind::CompareExchangeResult => exchanged(thread, address & 1 != 0),
-        SiteKind::Fence => observe::fence(thread, site.order),
+        SiteKind::Fence => {
+            note_frame(frame);
+            observe::fence(thread, site.order);
+        }
         kind if kind.is_access() => {
             let sure = extent(site, address, len);
             // An operation that perhaps is none orders all the same: too much of that costs finds, too little truth.
@@ -279,8 +289,9 @@ fn atomic(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
 /// The atomic operation is made now.
 fn take_effect(thread: ThreadId, site: &Site, address: u64, len: u64) {
     let before = value(address, len);
+    state(thread).last = address;
     let recent = &mut state(thread).recent;
-    if recent[0] != address {
+    if recent[0] != address && !matches!(site.kind, SiteKind::AtomicLoad | SiteKind::AtomicStore) {
         let known = recent.iter().position(|a| *a == address).unwrap_or(recent.len() - 1);
         recent[..=known].rotate_right(1);
         recent[0] = address;
@@ -405,6 +416,7 @@ unsafe extern "C" fn dh_fence(desc: u64) {
     if token::running()
         && let Some(site) = site::of_desc(desc)
     {
+        note_frame(crate::base::frames::frame!());
         observe::fence(token::current(), site.order);
     }
 }

@@ -50,6 +50,7 @@ pub fn start() {
 /// Switches it off: code that may synchronise unseen has come in.
 pub fn stop() {
     HISTORY.get().detector = None;
+    crate::detect::weak::stop();
 }
 
 /// A thread gives libc or libstdc++ a function that any other may be made to run, and nobody sees when: it comes after

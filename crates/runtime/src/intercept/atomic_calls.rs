@@ -5,17 +5,21 @@
 //! that are not sequentially consistent, which would cost a plain run most.
 
 use crate::base::frames::frame;
+use crate::detect::weak;
+use crate::sched::token;
 use crate::site::call_sites::{self, Atomic, Code};
 use core::arch::asm;
 use core::sync::atomic::Ordering::{AcqRel, Acquire, Release, SeqCst};
 use core::sync::atomic::{AtomicU8, AtomicU16, AtomicU32, AtomicU64, compiler_fence};
 use deadheat_model::SiteKind;
+use deadheat_wire::object::FLAG_HAS_RESULT;
 
 const SEQUENTIALLY_CONSISTENT: i32 = 5;
 
 const fn told(kind: SiteKind, size: usize, orders: [i32; 2]) -> Atomic {
+    let has_result = matches!(kind, SiteKind::AtomicLoad) && size <= 8;
     Atomic {
-        code: Code::new(kind, 0, size as u32),
+        code: Code::new(kind, if has_result { FLAG_HAS_RESULT } else { 0 }, size as u32),
         orders,
     }
 }
@@ -58,7 +62,11 @@ macro_rules! width {
         unsafe extern "C" fn $load(address: *const $type, order: i32) -> $type {
             before!(address, AtomicLoad, $type, order, order);
             // SAFETY: the program's own object.
-            unsafe { &*address.cast::<$atomic>() }.load(SeqCst)
+            let value = unsafe { &*address.cast::<$atomic>() }.load(SeqCst);
+            if token::me_unsettled().is_some() {
+                weak::loaded();
+            }
+            value
         }
 
         #[unsafe(no_mangle)]
@@ -82,20 +90,28 @@ macro_rules! width {
             result.unwrap_or_else(|found| found)
         }
 
-        exchanges!($type, $atomic; $strong $weak);
+        exchanges!($type, $atomic; $strong(false) $weak(true));
         updates!($type, $atomic; $($name($method))*);
     };
 }
 
-/// Compare-exchanges as gcc calls them. A weak one here fails only where a strong one would.
+/// Compare-exchanges as gcc calls them.
 macro_rules! exchanges {
-    ($type:ty, $atomic:ty; $($name:ident)*) => { $(
+    ($type:ty, $atomic:ty; $($name:ident($is_weak:literal))*) => { $(
         #[unsafe(no_mangle)]
         unsafe extern "C" fn $name(address: *mut $type, expected: *mut $type, value: $type, order: i32, failure: i32) -> i32 {
+            let mut fails = 0u8;
+            if let Some(t) = token::me_unsettled().filter(|_| $is_weak) {
+                weak::weak_exchange(t.id, (&raw mut fails).expose_provenance() as u64);
+            }
             before!(address, AtomicCompareExchange, $type, order, failure);
             // SAFETY: the program's own objects.
             unsafe {
-                let result = (&*address.cast::<$atomic>()).compare_exchange(*expected, value, SeqCst, SeqCst);
+                let object = &*address.cast::<$atomic>();
+                let result = match fails {
+                    0 => object.compare_exchange(*expected, value, SeqCst, SeqCst),
+                    _ => object.compare_exchange(*expected, *expected, SeqCst, SeqCst).and_then(Err),
+                };
                 after!(result.is_ok());
                 if let Err(found) = result {
                     *expected = found;
@@ -251,7 +267,7 @@ unsafe extern "C" fn __tsan_atomic128_compare_exchange_val(
     result.unwrap_or_else(|found| found)
 }
 
-exchanges!(u128, Wide; __tsan_atomic128_compare_exchange_strong __tsan_atomic128_compare_exchange_weak);
+exchanges!(u128, Wide; __tsan_atomic128_compare_exchange_strong(false) __tsan_atomic128_compare_exchange_weak(true));
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn __tsan_atomic_thread_fence(order: i32) {
@@ -265,4 +281,7 @@ unsafe extern "C" fn __tsan_atomic_thread_fence(order: i32) {
 #[unsafe(no_mangle)]
 extern "C" fn __tsan_atomic_signal_fence(_order: i32) {
     compiler_fence(SeqCst);
+    if let Some(t) = token::me().filter(|_| weak::is_planned()) {
+        crate::detect::observe::fence(t.id, deadheat_model::MemoryOrder::Relaxed);
+    }
 }

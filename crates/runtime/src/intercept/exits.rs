@@ -63,6 +63,7 @@ unsafe extern "C" fn main_of_run(count: c_int, arguments: *mut *mut c_char, envi
     // SAFETY: what `__libc_start_main` was given, with the arguments that it gives.
     let status = unsafe { core::mem::transmute::<usize, Main>(MAIN.load(Relaxed))(count, arguments, environment) };
     token::leave_process();
+    super::openmp::before_exit();
     status
 }
 
@@ -91,6 +92,7 @@ pub unsafe extern "C" fn __libc_start_main(
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn exit(status: c_int) -> ! {
     token::leave_process();
+    super::openmp::before_exit();
     // SAFETY: does not return.
     unsafe {
         real!(exit: fn(c_int) -> ())(status);

@@ -148,9 +148,14 @@ unsafe fn wake_operation(address: u64, encoded: u32) -> bool {
 unsafe fn futex(t: &mut Thread, call: &Call) -> Option<c_int> {
     let release = Operation::Release(ObjectKind::Futex, observe::object(call.address));
     let command = call.operation & libc::FUTEX_CMD_MASK;
+    crate::detect::weak::full_fence(t.id);
     let result = match command {
         // SAFETY: the caller's word and time-out.
-        libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => return Some(unsafe { futex_wait(t, call) }),
+        libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => {
+            let result = unsafe { futex_wait(t, call) };
+            crate::detect::weak::full_fence(t.id);
+            return Some(result);
+        }
         libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => {
             point(release);
             futex_wake(call.address, call.value, bits(call))

@@ -31,6 +31,18 @@ pub fn creates_thread(caller: u64) {
     }
 }
 
+/// The process is about to exit. The library's destructor spins without a yield until its workers are idle, so they run first.
+pub fn before_exit() {
+    const MOST_YIELDS: u32 = 200;
+    let Some(t) = token::me().filter(|_| *ATTACHED.get()) else { return };
+    for _ in 0..MOST_YIELDS {
+        if !token::threads().any(|other| other.id != t.id && other.enabled(crate::os::clock::now())) {
+            break;
+        }
+        token::give_way(t);
+    }
+}
+
 static LISTENS: Tool = Tool {
     initialize: attach,
     finalize: ends,

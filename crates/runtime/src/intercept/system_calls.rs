@@ -101,6 +101,10 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
                 }
                 return None;
             }
+            libc::SYS_membarrier | libc::SYS_mprotect => {
+                crate::detect::weak::barrier();
+                return None;
+            }
             libc::SYS_exit_group => exits::_exit(fd),
             _ => return None,
         }

@@ -74,6 +74,7 @@ interpose! {
     }
     fn mprotect(_t; address: *mut c_void, size: size_t, protection: c_int) -> c_int {
         protects(address, size, protection);
+        crate::detect::weak::barrier();
         real!(mprotect: fn(*mut c_void, size_t, c_int) -> c_int)(address, size, protection)
     }
     fn pkey_alloc(_t; flags: c_uint, rights: c_uint) -> c_int {
@@ -82,6 +83,7 @@ interpose! {
     }
     fn pkey_mprotect(_t; address: *mut c_void, size: size_t, protection: c_int, key: c_int) -> c_int {
         protects(address, size, protection);
+        crate::detect::weak::barrier();
         real!(pkey_mprotect: fn(*mut c_void, size_t, c_int, c_int) -> c_int)(address, size, protection, key)
     }
     fn sigaltstack(t; new: *const c_void, old: *mut c_void) -> c_int {

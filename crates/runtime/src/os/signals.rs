@@ -477,6 +477,7 @@ fn run(t: &mut Thread, signal: i32) {
     t.wait = Wait::None;
     t.deadline = crate::sched::thread::NEVER;
     t.handlers += 1;
+    crate::hooks::weak::barrier();
     let any_time = core::mem::take(&mut t.raised) != bit(signal);
     let interrupted = core::mem::replace(&mut t.interrupted, any_time);
     let mut context = [0u64; 128];

@@ -6,6 +6,7 @@
 //! gives locks back by the thread that took them. A ring is reported after the rest of the program had [`GRACE`]
 //! more scheduling points, or when the program ends before.
 
+use crate::hooks::targets::recent_atomics;
 use crate::base::held::Held;
 use crate::memory;
 use crate::os::ending;
@@ -59,17 +60,17 @@ pub fn snapshot() {
     }));
 }
 
-/// The lock word that another thread holds, among the last `depth` atomics that this one used.
-fn contended(t: &Thread, depth: usize) -> Option<(ThreadId, ObjectId)> {
-    let recent = crate::hooks::targets::recent_atomics(t.id).into_iter().take(depth);
-    recent.filter_map(word_holder).find(|(holder, _)| *holder != t.id)
+/// The first of these words that is a lock which another thread holds.
+fn contended(t: &Thread, words: &[u64]) -> Option<(ThreadId, ObjectId)> {
+    let mut held = words.iter().copied().filter_map(word_holder);
+    held.find(|(holder, _)| *holder != t.id)
 }
 
-/// Locks such as parking_lot's and abseil's put a waiter to sleep on a futex of its own.
+/// Locks such as parking_lot's and abseil's put a waiter to sleep on a futex of its own, after it has marked the lock's word.
 fn record_contended() {
     let sleepers = crate::sched::token::threads().filter(|t| futex(t.wait).is_some());
     let lock_of = |t: &mut Thread| {
-        let (thread, (holder, lock)) = (t.id, contended(t, usize::MAX)?);
+        let (thread, (holder, lock)) = (t.id, contended(t, &recent_atomics(t.id).1)?);
         Some(record::Contended { thread, holder, lock })
     };
     let all: Vec<_> = sleepers.filter_map(lock_of).collect();
@@ -83,7 +84,7 @@ fn record_contended() {
 fn wanted_word(t: &Thread) -> Option<(ThreadId, ObjectId)> {
     match t.wait {
         Wait::Futex(address, _) => word_holder(address),
-        Wait::None | Wait::Spin(..) => contended(t, 1),
+        Wait::None | Wait::Spin(..) => contended(t, &[recent_atomics(t.id).0]),
         _ => None,
     }
 }

@@ -38,7 +38,9 @@ pub extern "C" fn dh_task_resumed(task: u64) {
 pub fn forget(start: u64, len: u64) {
     let suspended = SUSPENDED.get();
     if !suspended.is_empty() {
-        suspended.extract_if(start..start.saturating_add(len), |_, _| true).for_each(drop);
+        suspended
+            .extract_if(start..start.saturating_add(len), |_, _| true)
+            .for_each(drop);
     }
 }
 

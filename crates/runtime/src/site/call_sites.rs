@@ -367,6 +367,7 @@ pub fn before_atomic(address: u64, operation: Atomic, frame: Frame) {
     let site = Site {
         order: order[0],
         failure_order: order[1],
+        flags: operation.code.flags(),
         ..found.site
     };
     let frame = at(site.nop, frame);
@@ -389,6 +390,7 @@ pub fn fence(order: i32, frame: Frame) {
     let on = *PURPOSE.get() < SITES || call_site(frame.pc - 1, code, [order; 2]).on;
     if on && token::running() {
         crate::direct::meeting::event(token::current());
+        targets::note_frame(frame);
         crate::detect::observe::fence(token::current(), order);
     }
 }

@@ -360,6 +360,7 @@ fn synchronises(kind: SiteKind) -> bool {
             kind,
             SiteKind::Fence | SiteKind::BackEdge | SiteKind::CompareExchangeResult
         )
+        || matches!(kind, SiteKind::LoadResult | SiteKind::WeakExchange) && crate::detect::weak::is_planned()
 }
 
 impl Module {

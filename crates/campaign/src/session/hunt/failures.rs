@@ -22,9 +22,12 @@ impl Work<'_> {
         }
         // Detecting bodies have frames and addresses of their own: what they come to under `fifo` too is no schedule's doing.
         let anyway = phase.ordinary.as_ref().map(|ending| &ending.outcome);
-        let schedules = |ending: &&Ending| anyway.is_none_or(|end| *end == Outcome::Deadlock || !end.alike(&ending.outcome));
+        let schedules =
+            |ending: &&Ending| anyway.is_none_or(|end| *end == Outcome::Deadlock || !end.alike(&ending.outcome));
         // Those runs have no quarantine either.
-        if anyway.is_some_and(|end| self.baseline.harm(end).is_some()) && !std::mem::replace(&mut self.tried_reuse, true) {
+        if anyway.is_some_and(|end| self.baseline.harm(end).is_some())
+            && !std::mem::replace(&mut self.tried_reuse, true)
+        {
             match judge.failure_with_reuse(&self.baseline.fifo_plan, true) {
                 Ok(bad) => found.extend(bad.filter(|bad| !bad.is_among(&found))),
                 Err(error) => self.trouble = self.trouble.take().or(Some(Trouble::of(error))),

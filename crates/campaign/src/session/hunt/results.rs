@@ -360,6 +360,7 @@ impl Work<'_> {
             untried: cases().filter(|c| c.tries == 0 && c.settled.is_none()).count() as u32,
             inconclusive: phase.inconclusive
                 + judged.inconclusive
+                + self.weak.inconclusive
                 + cases().map(|c| c.inconclusive).sum::<u32>()
                 + rings.iter().map(|c| c.inconclusive).sum::<u32>(),
             suppressed: self.suppressed.count(),
@@ -375,6 +376,8 @@ impl Work<'_> {
             search: Search {
                 quiet_schedules: phase.barren,
                 hand_offs: hand_offs as u32,
+                weak_runs: self.weak.runs,
+                stale_reads: self.weak.stale_reads,
                 ..self.search.frontier().coverage()
             },
             ..Stats::default()
@@ -407,6 +410,7 @@ impl Work<'_> {
                 },
             ),
             (self.baseline.is_bounded(), Remaining::BoundedRuns),
+            (self.weak.is_cut && !self.has_enough(), Remaining::StaleReads),
             (untested > 0, Remaining::UntestedEdges { count: untested }),
             (!quiet, Remaining::NotQuiet { quiet: phase.barren }),
             (phase.limits.cut_detection(), Remaining::DetectionLimit),

@@ -156,7 +156,9 @@ extern "C" fn parallel_begin(_: Data<'_>, _: *const c_void, region: Data<'_>) {
 }
 
 extern "C" fn implicit_task(endpoint: c_int, region: Data<'_>, own: Data<'_>) {
-    let (Some(t), Some(own)) = (token::me(), own) else { return };
+    let (Some(t), Some(own)) = (token::me(), own) else {
+        return;
+    };
     if endpoint == BEGIN {
         *own = new_number();
         let region = number(region);
@@ -168,12 +170,18 @@ extern "C" fn implicit_task(endpoint: c_int, region: Data<'_>, own: Data<'_>) {
 }
 
 extern "C" fn sync_region(kind: c_int, endpoint: c_int, _: Data<'_>, own: Data<'_>) {
-    let (Some(t), own) = (token::me(), number(own)) else { return };
+    let (Some(t), own) = (token::me(), number(own)) else {
+        return;
+    };
     match (kind, endpoint) {
         (TASKWAIT, END) => Edge::Children(own).acquire(t),
         (TASKWAIT, _) => {}
         (TASKGROUP, BEGIN) => task(own).groups.push(new_number()),
-        (TASKGROUP, _) => task(own).groups.pop().into_iter().for_each(|group| Edge::Group(group).acquire(t)),
+        (TASKGROUP, _) => task(own)
+            .groups
+            .pop()
+            .into_iter()
+            .for_each(|group| Edge::Group(group).acquire(t)),
         (_, BEGIN) => next_barrier(own).release(t),
         _ => {
             next_barrier(own).acquire(t);
@@ -218,7 +226,9 @@ extern "C" fn task_create(parent: Data<'_>, _: *const c_void, new: Data<'_>) {
 }
 
 unsafe extern "C" fn dependences(own: Data<'_>, list: *const Dependence, count: c_int) {
-    let (Some(t), own) = (token::me(), task(number(own))) else { return };
+    let (Some(t), own) = (token::me(), task(number(own))) else {
+        return;
+    };
     // SAFETY: the library's array of this length.
     for dependence in (0..count as usize).map(|n| unsafe { &*list.add(n) }) {
         match dependence.kind {
@@ -309,7 +319,9 @@ extern "C" fn mutex_acquired(_: c_int, lock: u64) {
 }
 
 extern "C" fn mutex_released(_: c_int, lock: u64) {
-    let (Some(t), state) = (token::me(), STATE.get()) else { return };
+    let (Some(t), state) = (token::me(), STATE.get()) else {
+        return;
+    };
     if let Some(at) = state.overtaken.iter().position(|known| *known == (t.id, lock)) {
         state.overtaken.swap_remove(at);
     } else if let Some(holder) = state.holders.remove(&lock) {

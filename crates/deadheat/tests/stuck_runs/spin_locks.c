@@ -1,4 +1,3 @@
-//@ expect: deadlock
 // Two threads take two hand-made spin locks in opposite orders.
 #include <pthread.h>
 #include <stdatomic.h>

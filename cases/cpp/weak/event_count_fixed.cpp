@@ -1,0 +1,27 @@
+//@ expect: none
+//@ flags: -std=c++20
+// An event count with a fence on each side.
+#include <atomic>
+#include <cassert>
+#include <condition_variable>
+#include <mutex>
+#include <thread>
+
+std::atomic<int> waiters, items;
+std::mutex lock;
+std::condition_variable changed;
+
+int main() {
+    std::jthread consumer([] {
+        std::unique_lock hold(lock);
+        waiters.fetch_add(1, std::memory_order_relaxed);
+        std::atomic_thread_fence(std::memory_order_seq_cst);
+        changed.wait(hold, [] { return items.load(std::memory_order_relaxed) > 0; });
+    });
+    items.store(1, std::memory_order_release);
+    std::atomic_thread_fence(std::memory_order_seq_cst);
+    if (waiters.load(std::memory_order_acquire)) {
+        std::lock_guard hold(lock);
+        changed.notify_one();
+    }
+}

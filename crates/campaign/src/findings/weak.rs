@@ -1,0 +1,53 @@
+//! The stale reads of a run, with names and places.
+
+use crate::findings::describe::{Described, Names};
+use crate::program::context::Context;
+use deadheat_confirm::Records;
+use deadheat_model::ObjectId;
+use deadheat_report::weak::{Change, Operation, StaleRead, WeakMemory};
+use deadheat_wire::weak::AtomicOperation;
+
+/// The most stale reads that a finding lists.
+const MAX_READS: usize = 16;
+
+impl Names<'_> {
+    /// `None` if the run has no stale read and no spurious failure.
+    pub fn weak_memory(&mut self, records: &Records) -> Option<WeakMemory> {
+        let weak = records.weak.as_ref().filter(|weak| !weak.reads.is_empty())?;
+        let context = Context::of(records, 0);
+        let mut described = self.of(&context);
+        let reads = weak.reads.iter().take(MAX_READS).map(|read| StaleRead {
+            variable: described.named(ObjectId {
+                address: read.load.address,
+                generation: 0,
+            }),
+            load: operation(&mut described, &read.load),
+            missed: read.missed.as_ref().map(|store| operation(&mut described, store)),
+            value: read.value,
+            newest: read.newest,
+        });
+        let stale_reads = reads.collect();
+        let mut strengthening: Vec<Change> = Vec::new();
+        for (of, order) in &records.strengthening {
+            let (operation, to) = (operation(&mut described, of), (*order).into());
+            if strengthening.iter().all(|known| !known.operation.is_at(&operation)) {
+                strengthening.push(Change { operation, to });
+            }
+        }
+        strengthening.sort_by_key(|change| change.operation.statement().map(|at| (at.file.clone(), at.line)));
+        Some(WeakMemory {
+            stale_reads,
+            on_x86: weak.on_x86,
+            strengthening,
+        })
+    }
+}
+
+fn operation(described: &mut Described<'_>, operation: &AtomicOperation) -> Operation {
+    Operation {
+        thread: operation.thread.0,
+        action: operation.action.into(),
+        ordering: operation.order.into(),
+        stack: described.stack(&operation.stack, true),
+    }
+}

@@ -1,0 +1,255 @@
+//! The search for failures and races that need stale reads.
+//!
+//! Each run detects under a random schedule, and makes each load that may be stale so with some probability. What it shows
+//! is then repeated with the fewest stale reads. The first runs use `tso`, so that a bug which x86-64 can show is found as that.
+
+use crate::predict::candidate::{Candidate, Candidates};
+use crate::predict::detection::{Detection, Examined, Passes};
+use crate::predict::phase_one::PhaseOne;
+use crate::prove::confirmation::in_parallel;
+use deadheat_confirm::candidate::{BadRun, Settled, Shown};
+use deadheat_confirm::judge::Judge;
+use deadheat_confirm::weak::choices;
+use deadheat_confirm::{BadEnd, Case, Outcome, Run, RunError};
+use deadheat_model::Evidence;
+use deadheat_model::search::Reversals;
+use deadheat_model::weak::MemoryModel;
+use deadheat_schedule::Rng;
+use deadheat_wire::plan::{Base, Mode, Plan, Policy, Search, Targets};
+use deadheat_wire::weak::{Choices, Weak};
+use std::collections::HashSet;
+use std::ops::Range;
+
+/// Runs between two looks at what they showed.
+const BATCH: u32 = 8;
+/// Under `c11`, this many batches use `tso` first.
+const TSO_BATCHES: u32 = 2;
+/// The search ends if no load could be stale in this many runs.
+const BARREN_RUNS: u32 = 16;
+/// The probabilities of a stale read, in 1/1024, which take turns. 0 stands for about [`FEW`] stale reads in a run.
+const CHANCES: [u32; 5] = [512, 1024, 0, 512, 256];
+const FEW: u64 = 8;
+/// The probabilities of a switch, in 1/1024.
+const SWITCHES: [u32; 3] = [100, 300, 500];
+/// A run should not switch threads much more often than this.
+const MAX_SWITCHES: u64 = 2000;
+/// The most races that are proven, or tried to be.
+const MAX_RACES: usize = 4;
+
+/// What the search found.
+#[derive(Debug, Default)]
+pub struct WeakFindings {
+    /// The runs that were made.
+    pub runs: u32,
+    /// Those that a limit stopped.
+    pub inconclusive: u32,
+    /// The stale reads and spurious failures in them.
+    pub stale_reads: u64,
+    /// Whether the search was stopped before its end.
+    pub is_cut: bool,
+    /// A failure.
+    pub bad: Option<BadRun>,
+    /// Proven races.
+    pub races: Vec<(Candidate, Case)>,
+}
+
+/// One search.
+pub struct WeakSearch<'a> {
+    /// Makes the runs.
+    pub judge: Judge<'a>,
+    /// What detection has found without stale reads.
+    pub phase: &'a PhaseOne,
+    /// The weakest model to use.
+    pub model: MemoryModel,
+    /// The fingerprints of the races that need no proof.
+    pub known: HashSet<String>,
+    /// Whether a lack of happens-before proves a race.
+    pub proves_races: bool,
+}
+
+impl WeakSearch<'_> {
+    /// Makes up to this many runs. It ends with the first failure.
+    pub fn run(mut self, runs: u32, jobs: usize, stop: &(dyn Fn() -> bool + Sync)) -> Result<WeakFindings, RunError> {
+        let (mut found, mut examined) = (WeakFindings::default(), Examined::default());
+        let (mut opportunities, mut attempts) = (0, 0);
+        let tso_runs = (TSO_BATCHES * BATCH).min(runs / 3);
+        for from in (0..runs).step_by(BATCH as usize) {
+            let is_barren = opportunities == 0 && from >= BARREN_RUNS.max(tso_runs + BATCH);
+            if is_barren || found.bad.is_some() {
+                break;
+            }
+            let plan = |number| (self.plan(number, number < tso_runs, opportunities), None);
+            let mut batch: Vec<(Plan, Option<Detection>)> = (from..runs.min(from + BATCH)).map(plan).collect();
+            in_parallel(batch.iter_mut().collect(), jobs, stop, &|(plan, result), _| {
+                *result = Some(Detection::run(
+                    self.judge.stage,
+                    plan.clone(),
+                    Passes::ReadsFrom,
+                    &examined,
+                )?);
+                Ok(())
+            })?;
+            for detection in batch.into_iter().filter_map(|(_, detection)| detection) {
+                let run = &detection.first;
+                found.runs += 1;
+                found.inconclusive += u32::from(Outcome::of(run).inconclusive() && !stop());
+                found.stale_reads += choices(run).len() as u64;
+                opportunities = opportunities.max(run.records.weak.as_ref().map_or(0, |weak| weak.opportunities));
+                if found.bad.is_none() {
+                    found.bad = self.failure(&detection)?;
+                }
+                // A suspicion without stale reads says nothing about the same suspicion with them.
+                if found.bad.is_some() || choices(run).is_empty() {
+                    continue;
+                }
+                examined.add(&run.records);
+                for candidate in self.new_races(&detection).into_iter().take(MAX_RACES - attempts) {
+                    attempts += 1;
+                    found.races.extend(self.prove(candidate, &detection)?);
+                }
+            }
+            if stop() {
+                found.is_cut = found.bad.is_none();
+                break;
+            }
+        }
+        if let Some(bad) = found.bad.as_mut().filter(|bad| !is_on_x86(&bad.shown.run)) {
+            self.find_on_x86(bad, runs..2 * runs, opportunities, stop)?;
+        }
+        Ok(found)
+    }
+
+    /// Replaces a failure by the same one under `tso`, if one of these runs has that.
+    fn find_on_x86(
+        &self,
+        bad: &mut BadRun,
+        numbers: Range<u32>,
+        opportunities: u64,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<(), RunError> {
+        for number in numbers.take_while(|_| !stop()) {
+            let plan = self.plan(number, true, opportunities);
+            let detection = Detection::first_run(self.judge.stage, plan, true)?;
+            if let Some(other) = self
+                .failure(&detection)?
+                .filter(|other| other.end().same_cause(&bad.end()))
+            {
+                *bad = other;
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn plan(&self, number: u32, is_tso: bool, opportunities: u64) -> Plan {
+        let seed = Rng::new(self.judge.rules.seed ^ u64::from(number) << 32).bits();
+        let steps = self
+            .judge
+            .baseline
+            .run
+            .records
+            .ended
+            .as_ref()
+            .map_or(0, |ended| ended.steps);
+        let most_switches = (1024 * MAX_SWITCHES / steps.max(1)).clamp(1, 1024) as u32;
+        let switch = SWITCHES[number as usize % SWITCHES.len()].min(most_switches);
+        let base = match number % BATCH {
+            0 if number % 16 == 0 => Base::Fifo,
+            0 => Base::Newest,
+            2 | 4 | 6 if steps <= MAX_SWITCHES => Base::Pos { seed },
+            _ => Base::Random { seed, switch },
+        };
+        let chance = match CHANCES[number as usize % CHANCES.len()] {
+            0 => (1024 * FEW / opportunities.max(1)).clamp(1, 512) as u32,
+            chance => chance,
+        };
+        let mut plan = self.phase.plan(&self.judge.rules.plan);
+        plan.policy = Policy::Search(Box::new(Search {
+            base,
+            prefixes: Default::default(),
+            reversals: Reversals::default(),
+        }));
+        plan.extension.weak = Some(Weak {
+            model: if is_tso { MemoryModel::Tso } else { self.model },
+            choices: Choices::Random { seed, chance },
+            strengthened: Vec::new(),
+        });
+        plan
+    }
+
+    /// The same schedule in a run that watches these statements.
+    fn watching(&self, detection: &Detection, targets: Targets) -> Plan {
+        Plan {
+            functions: None,
+            poison: self.judge.rules.plan.poison,
+            ..detection.plan_in(Mode::Confirm(targets))
+        }
+    }
+
+    fn failure(&self, detection: &Detection) -> Result<Option<BadRun>, RunError> {
+        let (judge, first) = (self.judge, &detection.first);
+        let outcome = Outcome::of(first);
+        let is_ordinary = self
+            .phase
+            .ordinary
+            .as_ref()
+            .is_some_and(|fifo| fifo.outcome.alike(&outcome));
+        if is_ordinary || judge.baseline.harm(&outcome).is_none() {
+            return Ok(None);
+        }
+        let atomics = Targets {
+            atomics: true,
+            ..Targets::default()
+        };
+        // With the quarantine the same bug may end in another way.
+        let end = BadEnd::of(first);
+        let fails = |run: &Run| judge.baseline.harm(&Outcome::of(run)).is_some();
+        let fails_alike = |run: &Run| BadEnd::of(run).same(&end);
+        let fewest = match judge.with_fewest(&self.watching(detection, atomics), choices(first), &fails)? {
+            None => judge.with_fewest(&detection.plan, choices(first), &fails_alike)?,
+            fewest => fewest,
+        };
+        let Some((plan, run)) = fewest else { return Ok(None) };
+        let outcome = Outcome::of(&run);
+        let shown = judge.happened(&plan, &run)?;
+        Ok(shown.zip(judge.baseline.harm(&outcome)).map(|(shown, harm)| BadRun {
+            outcome,
+            harm,
+            shown,
+            met: false,
+        }))
+    }
+
+    fn new_races(&mut self, detection: &Detection) -> Vec<Candidate> {
+        let mut candidates = Candidates::default();
+        for listing in detection.listings.iter().filter(|_| self.proves_races) {
+            candidates.add(listing, &detection.schedule, &self.phase.sites, &Default::default());
+        }
+        let precise = candidates.in_order().into_iter().filter(|candidate| candidate.precise);
+        precise
+            .filter(|candidate| self.known.insert(candidate.fingerprint()))
+            .collect()
+    }
+
+    fn prove(&self, candidate: Candidate, detection: &Detection) -> Result<Option<(Candidate, Case)>, RunError> {
+        let mut case = Case::new(candidate.targets.clone());
+        let plan = self.watching(detection, case.targets.clone());
+        let races = |run: &Run| case.unordered(run).is_some() && !Outcome::of(run).inconclusive();
+        let Some((plan, run)) = self.judge.with_fewest(&plan, choices(&detection.first), &races)? else {
+            return Ok(None);
+        };
+        let Some(shown) = self.judge.happened(&plan, &run)? else {
+            return Ok(None);
+        };
+        (case.tries, case.hits, case.reached, case.settled) = (1, 1, true, Some(Settled::Tried));
+        case.shown = Some(Shown {
+            evidence: Evidence::Unordered,
+            ..shown
+        });
+        Ok(Some((candidate, case)))
+    }
+}
+
+fn is_on_x86(run: &Run) -> bool {
+    run.records.weak.as_ref().is_none_or(|weak| weak.on_x86)
+}

@@ -1,0 +1,66 @@
+//! The store buffers of x86-64.
+//!
+//! A store counts as buffered until the execution needs it in memory: its thread makes a fence, another thread reads it, or a
+//! later store to its location or of its thread must be in memory.
+
+use alloc::collections::VecDeque;
+use alloc::vec;
+use alloc::vec::Vec;
+use deadheat_model::ThreadId;
+
+/// Stores that a buffer holds.
+const CAPACITY: usize = 32;
+
+/// A store: its thread, and its number among that thread's stores, from 1.
+pub(crate) type StoreId = (ThreadId, u64);
+
+#[derive(Default)]
+struct Buffer {
+    /// The number of the last store that is in memory.
+    drained: u64,
+    /// For each later one, the store that it overwrites.
+    overwritten: VecDeque<Option<StoreId>>,
+}
+
+#[derive(Default)]
+pub(crate) struct StoreBuffers(Vec<Buffer>);
+
+impl StoreBuffers {
+    pub fn push(&mut self, thread: ThreadId, overwrites: Option<StoreId>) -> StoreId {
+        if self.0.len() <= thread.index() {
+            self.0.resize_with(thread.index() + 1, Buffer::default);
+        }
+        let buffer = &mut self.0[thread.index()];
+        buffer.overwritten.push_back(overwrites);
+        let (oldest, count) = (buffer.drained + 1, buffer.overwritten.len());
+        if count > CAPACITY {
+            self.drain((thread, oldest));
+        }
+        (thread, oldest + count as u64 - 1)
+    }
+
+    pub fn holds(&self, (thread, number): StoreId) -> bool {
+        self.0.get(thread.index()).is_some_and(|buffer| number > buffer.drained)
+    }
+
+    /// Writes a store to memory, and all that must be there before it.
+    pub fn drain(&mut self, store: StoreId) {
+        if !self.holds(store) {
+            return;
+        }
+        let mut due = vec![store];
+        while let Some((thread, number)) = due.pop() {
+            let buffer = &mut self.0[thread.index()];
+            while buffer.drained < number
+                && let Some(overwritten) = buffer.overwritten.pop_front()
+            {
+                buffer.drained += 1;
+                due.extend(overwritten);
+            }
+        }
+    }
+
+    pub fn drain_thread(&mut self, thread: ThreadId) {
+        self.drain((thread, u64::MAX));
+    }
+}

@@ -1,0 +1,85 @@
+//! Runs a small program on the engine, with a random schedule and random stale reads.
+
+use deadheat_detect::{AtomicEvent, AtomicKind, HappensBefore, Keep};
+use deadheat_model::weak::{AtomicAction, MemoryModel};
+use deadheat_model::{MemoryOrder, ThreadId};
+use proptest::prelude::RngExt;
+use proptest::test_runner::TestRng;
+
+/// One operation on location 0 or 1.
+pub type Instruction = (AtomicAction, u64, MemoryOrder);
+
+/// An executed instruction. A write stores its own index plus one, so a value names the write that was read.
+#[derive(Clone, Copy, Debug)]
+pub struct Event {
+    pub thread: usize,
+    pub action: AtomicAction,
+    pub location: u64,
+    pub order: MemoryOrder,
+    /// The index of the write that it reads; `None` for the initial value.
+    pub source: Option<usize>,
+}
+
+impl Event {
+    pub fn reads(&self) -> bool {
+        matches!(self.action, AtomicAction::Load | AtomicAction::Update)
+    }
+
+    pub fn writes(&self) -> bool {
+        matches!(self.action, AtomicAction::Store | AtomicAction::Update)
+    }
+}
+
+/// The events in the order of execution, which is also the modification order.
+pub fn run(program: &[Vec<Instruction>], model: MemoryModel, rng: &mut TestRng) -> Vec<Event> {
+    let mut engine = HappensBefore::new(Keep::Full);
+    engine.keep_histories();
+    let mut left: Vec<&[Instruction]> = program.iter().map(Vec::as_slice).collect();
+    let (mut memory, mut events) = ([0; 2], Vec::new());
+    while left.iter().any(|instructions| !instructions.is_empty()) {
+        let thread = rng.random_range(0..left.len());
+        let Some(&(action, location, order)) = left[thread].split_off_first() else {
+            continue;
+        };
+        let (id, mut value) = (ThreadId(thread as u32), memory[location as usize]);
+        let event = AtomicEvent {
+            address: 0x1000 + 8 * location,
+            size: 8,
+            kind: match action {
+                AtomicAction::Load => AtomicKind::Load,
+                AtomicAction::Store => AtomicKind::Store,
+                _ => AtomicKind::Arithmetic,
+            },
+            order,
+            before: Some(value),
+        };
+        if action == AtomicAction::Load {
+            let missable = engine.missable(id, &event);
+            let most = if model == MemoryModel::Tso {
+                missable.tso
+            } else {
+                missable.c11
+            };
+            let age = rng.random_range(0..=most);
+            if age > 0 {
+                value = engine.miss(&event, age).unwrap().value;
+            }
+        }
+        match action {
+            AtomicAction::Fence => engine.fence(id, order),
+            _ => engine.atomic(id, event),
+        }
+        let event = Event {
+            thread,
+            action,
+            location,
+            order,
+            source: (value as usize).checked_sub(1),
+        };
+        events.push(event);
+        if event.writes() {
+            memory[location as usize] = events.len() as u64;
+        }
+    }
+    events
+}

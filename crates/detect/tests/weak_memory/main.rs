@@ -1,0 +1,139 @@
+//! The store histories against litmus tests and an axiomatic checker.
+
+mod axioms;
+mod execution;
+
+use deadheat_model::MemoryOrder::{self, Acquire, AcquireRelease, Relaxed, Release, SequentiallyConsistent};
+use deadheat_model::weak::AtomicAction::{self, Fence, Load, Store, Update};
+use deadheat_model::weak::MemoryModel::{C11, Tso};
+use execution::{Event, Instruction, run};
+use proptest::prelude::RngExt;
+use proptest::test_runner::{RngAlgorithm, TestRng};
+
+const RUNS: usize = 10_000;
+
+/// Threads are separated by `|`. An instruction is `R`, `W`, `U` (update) or `F`, then its location, then its order:
+/// nothing, `a`cquire, `r`elease, `b`oth or `s`equentially consistent.
+fn parse(text: &str) -> Vec<Vec<Instruction>> {
+    let instruction = |word: &str| {
+        let action = [Load, Store, Update, Fence]["RWUF".find(&word[..1]).unwrap()];
+        let orders = [Acquire, Release, AcquireRelease, SequentiallyConsistent];
+        let order = "arbs".find(&word[word.len() - 1..]).map_or(Relaxed, |at| orders[at]);
+        (action, u64::from(word.contains('y')), order)
+    };
+    let thread = |text: &str| text.split_whitespace().map(instruction).collect();
+    text.split('|').map(thread).collect()
+}
+
+/// For each load, by thread: how many writes to its location it has seen.
+fn outcome(events: &[Event]) -> String {
+    let mut loads: Vec<&Event> = events.iter().filter(|event| event.action == Load).collect();
+    loads.sort_by_key(|load| load.thread);
+    let seen = |load: &&Event| {
+        let writes = events.iter().take(load.source.map_or(0, |source| source + 1));
+        let count = writes.filter(|e| e.writes() && e.location == load.location).count();
+        count.to_string()
+    };
+    loads.iter().map(seen).collect()
+}
+
+/// A name, a program, its weak outcome, and whether that is seen under `c11` and under `tso`.
+const LITMUS: [(&str, &str, &str, bool, bool); 27] = [
+    ("SB", "Wx Ry | Wy Rx", "00", true, true),
+    ("SB", "Wxr Rya | Wyr Rxa", "00", true, true),
+    ("SB", "Wxs Rys | Wys Rxs", "00", false, false),
+    ("SB", "Wxr Rys | Wyr Rxs", "00", true, true),
+    ("SB", "Wx Fs Ry | Wy Fs Rx", "00", false, false),
+    ("SB", "Wx Fb Ry | Wy Fb Rx", "00", true, true),
+    ("SB", "Wx Fs Ry | Wys Rxs", "00", false, false),
+    ("SB", "Uxb Rya | Uyb Rxa", "00", true, false),
+    ("MP", "Wx Wy | Ry Rx", "10", true, false),
+    ("MP", "Wx Wyr | Ry Rx", "10", true, false),
+    ("MP", "Wx Wyr | Rya Rx", "10", false, false),
+    ("MP", "Wxs Wys | Rys Rxs", "10", false, false),
+    ("MP", "Wx Fr Wy | Ry Fa Rx", "10", false, false),
+    ("IRIW", "Wx | Wy | Rx Ry | Ry Rx", "1010", true, false),
+    ("IRIW", "Wxr | Wyr | Rxa Rya | Rya Rxa", "1010", true, false),
+    ("IRIW", "Wxs | Wys | Rxs Rys | Rys Rxs", "1010", false, false),
+    ("IRIW", "Wx | Wy | Rx Fs Ry | Ry Fs Rx", "1010", false, false),
+    ("CoRR", "Wx | Rx Rx", "10", false, false),
+    ("CoRR", "Wxr Wxr | Rxa Rxa", "21", false, false),
+    ("WRC", "Wx | Rx Wy | Ry Rx", "110", true, false),
+    ("WRC", "Wx | Rx Wyr | Rya Rx", "110", false, false),
+    ("WRC", "Wx | Rx Fb Wy | Ry Fa Rx", "110", false, false),
+    ("WRC", "Wxs | Rxs Wys | Rys Rxs", "110", false, false),
+    ("release sequence", "Wx Wyr | Uy | Rya Rx", "20", false, false),
+    ("release sequence", "Wx Wyr | Wy | Rya Rx", "20", true, false),
+    // The language allows these two, and the model does not cover them.
+    ("release sequence", "Wx Wyr Wy | Rya Rx", "20", false, false),
+    ("LB", "Rx Wy | Ry Wx", "11", false, false),
+];
+
+fn rng() -> TestRng {
+    TestRng::deterministic_rng(RngAlgorithm::XorShift)
+}
+
+#[test]
+fn litmus_tests_have_their_weak_outcomes_only_where_allowed() {
+    let mut rng = rng();
+    for (name, text, weak, c11, tso) in LITMUS {
+        let program = parse(text);
+        for (model, expected) in [(C11, c11), (Tso, tso)] {
+            let is_seen = (0..RUNS).any(|_| outcome(&run(&program, model, &mut rng)) == weak);
+            assert_eq!(is_seen, expected, "{name} `{text}` under {model:?}");
+        }
+    }
+}
+
+#[test]
+fn two_plus_two_writes_never_end_with_both_first_stores() {
+    let mut rng = rng();
+    for text in [
+        "Wx Wy | Wy Wx",
+        "Wxr Wyr | Wyr Wxr",
+        "Wxs Wys | Wys Wxs",
+        "Wx Fs Wy | Wy Fs Wx",
+    ] {
+        let program = parse(text);
+        for model in [C11, Tso].into_iter().cycle().take(2 * RUNS) {
+            let events = run(&program, model, &mut rng);
+            let last = |location| events.iter().rfind(|e| e.writes() && e.location == location).unwrap();
+            assert_ne!((last(0).thread, last(1).thread), (0, 1), "{text}");
+        }
+    }
+}
+
+fn orders_of(action: AtomicAction) -> [MemoryOrder; 4] {
+    let synchronising = action.synchronising_order();
+    match action {
+        Fence => [Acquire, Release, AcquireRelease, SequentiallyConsistent],
+        _ => [Relaxed, Relaxed, synchronising, SequentiallyConsistent],
+    }
+}
+
+#[test]
+fn every_execution_of_a_random_program_satisfies_the_axioms() {
+    let mut rng = rng();
+    let mut beyond_tso = 0;
+    for _ in 0..1500 {
+        let mut program = vec![Vec::new(); rng.random_range(2..=4)];
+        for _ in 0..rng.random_range(4..=12) {
+            let action = [Load, Load, Load, Store, Store, Update, Fence][rng.random_range(0..7)];
+            let instruction = (
+                action,
+                rng.random_range(0..2),
+                orders_of(action)[rng.random_range(0..4)],
+            );
+            let thread = rng.random_range(0..program.len());
+            program[thread].push(instruction);
+        }
+        for _ in 0..8 {
+            let events = run(&program, C11, &mut rng);
+            assert!(axioms::is_c11(&events), "{events:#?}");
+            beyond_tso += usize::from(!axioms::is_tso(&events));
+            let events = run(&program, Tso, &mut rng);
+            assert!(axioms::is_tso(&events), "{events:#?}");
+        }
+    }
+    assert!(beyond_tso > 0, "the checker tells the two models apart");
+}

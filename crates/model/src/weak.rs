@@ -1,0 +1,51 @@
+//! Weak memory: the models, and the choices that a run makes under them.
+
+use crate::{MemoryOrder, ThreadId};
+use serde::{Deserialize, Serialize};
+
+/// Which stores an atomic load may read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MemoryModel {
+    /// Always the newest.
+    Sc,
+    /// What x86-64 allows: a store may wait in its thread's store buffer.
+    Tso,
+    /// What C11, C++20 and Rust allow.
+    #[default]
+    C11,
+}
+
+/// One stale read or spurious failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Choice {
+    /// The thread.
+    pub thread: ThreadId,
+    /// How many atomic loads and weak compare-exchanges that thread has made before.
+    pub ordinal: u64,
+    /// How many stores the load misses. 0 for a spurious failure.
+    pub age: u8,
+}
+
+/// What an atomic operation does, as far as its ordering is concerned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AtomicAction {
+    /// A load.
+    Load,
+    /// A store.
+    Store,
+    /// A read-modify-write.
+    Update,
+    /// A fence.
+    Fence,
+}
+
+impl AtomicAction {
+    /// The strongest ordering below sequential consistency that it can have.
+    pub fn synchronising_order(self) -> MemoryOrder {
+        match self {
+            AtomicAction::Load => MemoryOrder::Acquire,
+            AtomicAction::Store => MemoryOrder::Release,
+            AtomicAction::Update | AtomicAction::Fence => MemoryOrder::AcquireRelease,
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! The sites that let the runtime make a load stale and a weak compare-exchange fail, and the idioms that are fences.
+
+use crate::ir::{self, Ir, Value, llvm};
+use crate::shim;
+use crate::watched_statements::{Extent, Statement};
+use deadheat_model::{MemoryOrder, SiteKind};
+use deadheat_wire::object::FLAG_HAS_RESULT;
+use llvm_sys::LLVMIntPredicate;
+use llvm_sys::core::*;
+
+/// Adds the site behind the atomic load that is the last of the statements.
+pub fn after_load(ir: &Ir, found: &mut Vec<Statement>) {
+    let Some(load) = found.last_mut().filter(|last| last.kind == SiteKind::AtomicLoad) else {
+        return;
+    };
+    if !matches!(load.extent, Extent::Bytes(1..=8)) || llvm!(shim::dh_is_own(load.pointer)) != 0 {
+        return;
+    }
+    load.flags |= FLAG_HAS_RESULT;
+    let owner = load.owner;
+    ir.position(llvm!(LLVMGetNextInstruction(owner)), owner);
+    // An instruction of its own keeps the site ahead of that of the next statement.
+    let before = ir.ours(llvm!(LLVMBuildFreeze(ir.builder, owner, c"".as_ptr())));
+    found.push(Statement {
+        before,
+        ..Statement::new(owner, SiteKind::LoadResult)
+    });
+}
+
+/// Makes a weak compare-exchange fail if the runtime sets a flag on the stack: it then writes the expected value back and
+/// reports failure. Returns the flag's site and the site of the result, or `None` for a strong one.
+pub fn split_weak_exchange(ir: &Ir, attempt: &Statement) -> Option<[Statement; 2]> {
+    let exchange = attempt.owner;
+    if llvm!(LLVMGetWeak(exchange)) == 0 || llvm!(shim::dh_is_own(attempt.pointer)) != 0 {
+        return None;
+    }
+    let (expected, new, name) = (ir::operand(exchange, 1), ir::operand(exchange, 2), c"".as_ptr());
+    let function = llvm!(LLVMGetBasicBlockParent(LLVMGetInstructionParent(exchange)));
+    ir.position(
+        llvm!(LLVMGetFirstInstruction(LLVMGetEntryBasicBlock(function))),
+        exchange,
+    );
+    let flag = ir.ours(llvm!(LLVMBuildAlloca(ir.builder, ir.i8, name)));
+    ir.position(exchange, exchange);
+    let zero = llvm!(LLVMConstNull(ir.i8));
+    ir.store(zero, flag);
+    let read = ir.load(ir.i8, flag, 1);
+    llvm!(LLVMSetVolatile(read, 1));
+    let may_succeed = ir.compare(LLVMIntPredicate::LLVMIntEQ, read, zero);
+    llvm!(LLVMSetOperand(exchange, 2, ir.select(may_succeed, new, expected)));
+
+    ir.position(llvm!(LLVMGetNextInstruction(exchange)), exchange);
+    let wrote = ir.ours(llvm!(LLVMBuildExtractValue(ir.builder, exchange, 1, name)));
+    let success = ir.and(wrote, may_succeed);
+    let result = ir.ours(llvm!(LLVMBuildInsertValue(ir.builder, exchange, success, 1, name)));
+    llvm!({
+        LLVMReplaceAllUsesWith(exchange, result);
+        LLVMSetOperand(wrote, 0, exchange);
+        LLVMSetOperand(result, 0, exchange);
+    });
+    let asks = Statement {
+        before: read,
+        ..Statement::access(exchange, SiteKind::WeakExchange, flag, Extent::None)
+    };
+    let tells = Statement {
+        before: result,
+        success,
+        order: attempt.order,
+        failure_order: attempt.failure_order,
+        ..Statement::new(exchange, SiteKind::CompareExchangeResult)
+    };
+    Some([asks, tells])
+}
+
+/// A fence at this instruction. `Relaxed` stands for one that binds the compiler alone.
+pub fn fence(instruction: Value, order: MemoryOrder) -> Statement {
+    Statement {
+        order,
+        ..Statement::new(instruction, SiteKind::Fence)
+    }
+}
+
+/// The fence that inline assembly is, if it is one. `earlier` are the function's statements before it.
+pub fn fence_in_assembly(call: Value, text: &str, earlier: &[Statement]) -> Option<Statement> {
+    let mut words = text.split(|c: char| !c.is_ascii_alphanumeric());
+    if words.any(|word| matches!(word, "mfence" | "lock" | "cpuid")) {
+        return Some(fence(call, MemoryOrder::SequentiallyConsistent));
+    }
+    let last_atomic = earlier.iter().rfind(|statement| statement.kind.is_atomic());
+    let follows_update = last_atomic.is_some_and(is_sc_update);
+    (text.trim().is_empty() && follows_update).then(|| fence(call, MemoryOrder::Relaxed))
+}
+
+/// Whether it is an SC read-modify-write. On a variable that no other thread can reach, that is meant as a fence.
+pub fn is_sc_update(statement: &Statement) -> bool {
+    use SiteKind::{Assembly, AtomicCompareExchange, AtomicUpdate};
+    matches!(statement.kind, AtomicUpdate | AtomicCompareExchange | Assembly)
+        && statement.order == MemoryOrder::SequentiallyConsistent
+}

@@ -1,0 +1,177 @@
+//! What a finding needs of weak memory, and how to forbid that.
+
+use crate::finding::Frame;
+use crate::story::who;
+use deadheat_model::MemoryOrder;
+use deadheat_model::weak::AtomicAction;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The weak behaviour of the run that shows a finding.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct WeakMemory {
+    /// The fewest stale reads and spurious failures that were found to be enough.
+    pub stale_reads: Vec<StaleRead>,
+    /// Whether x86-64 can make this run. If not, it takes a weaker processor, or a compiler that reorders.
+    pub on_x86: bool,
+    /// The smallest change of orderings that was found to forbid this execution; empty if none was.
+    pub strengthening: Vec<Change>,
+}
+
+/// A load that does not read the newest store, or a weak compare-exchange that fails although the values are equal.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct StaleRead {
+    /// The atomic variable's name in backticks, or its address.
+    pub variable: String,
+    /// The load or compare-exchange.
+    pub load: Operation,
+    /// The first store that a load misses, if it is known.
+    pub missed: Option<Operation>,
+    /// The value that it reads.
+    pub value: u64,
+    /// The newest value.
+    pub newest: u64,
+}
+
+/// An atomic operation or a fence.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Operation {
+    /// The number of its thread.
+    pub thread: u32,
+    /// What it does.
+    pub action: Action,
+    /// Its memory ordering.
+    pub ordering: Ordering,
+    /// Its stack, innermost frame first.
+    pub stack: Vec<Frame>,
+}
+
+/// A stronger ordering for an operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Change {
+    /// The operation.
+    pub operation: Operation,
+    /// The ordering that it needs.
+    pub to: Ordering,
+}
+
+/// What an atomic operation does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[allow(missing_docs)]
+pub enum Action {
+    Load,
+    Store,
+    ReadModifyWrite,
+    Fence,
+}
+
+/// A memory ordering.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[allow(missing_docs)]
+pub enum Ordering {
+    Relaxed,
+    Acquire,
+    Release,
+    AcqRel,
+    SeqCst,
+}
+
+impl From<AtomicAction> for Action {
+    fn from(action: AtomicAction) -> Action {
+        match action {
+            AtomicAction::Load => Action::Load,
+            AtomicAction::Store => Action::Store,
+            AtomicAction::Update => Action::ReadModifyWrite,
+            AtomicAction::Fence => Action::Fence,
+        }
+    }
+}
+
+impl From<MemoryOrder> for Ordering {
+    fn from(order: MemoryOrder) -> Ordering {
+        match order {
+            MemoryOrder::Relaxed => Ordering::Relaxed,
+            MemoryOrder::Consume | MemoryOrder::Acquire => Ordering::Acquire,
+            MemoryOrder::Release => Ordering::Release,
+            MemoryOrder::AcquireRelease => Ordering::AcqRel,
+            MemoryOrder::SequentiallyConsistent => Ordering::SeqCst,
+        }
+    }
+}
+
+/// The frame in which an operation's ordering is written: the first outside the standard library's atomic types.
+pub fn statement(stack: &[Frame]) -> Option<&Frame> {
+    let is_wrapper = |frame: &Frame| frame.of_system() && frame.file.contains("atomic");
+    stack.iter().find(|frame| frame.line > 0 && !is_wrapper(frame))
+}
+
+impl Operation {
+    /// See [`statement`].
+    pub fn statement(&self) -> Option<&Frame> {
+        statement(&self.stack)
+    }
+
+    /// Whether both are the same in the source.
+    pub fn is_at(&self, other: &Operation) -> bool {
+        self.action == other.action && self.statement().map(Frame::place) == other.statement().map(Frame::place)
+    }
+
+    /// `relaxed load at a.c:3`.
+    fn describe(&self) -> String {
+        let at = self.statement().map(|frame| format!(" at {}", frame.place()));
+        let (ordering, action) = (crate::schema::name(&self.ordering), crate::schema::name(&self.action));
+        format!("{ordering} {action}{}", at.unwrap_or_default())
+    }
+}
+
+impl WeakMemory {
+    /// The explanation, line by line.
+    pub fn why(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for read in &self.stale_reads {
+            let (thread, variable, load) = (who(read.load.thread), &read.variable, read.load.describe());
+            if read.load.action != Action::Load {
+                lines.push(format!(
+                    "{thread}'s weak compare-exchange on {variable} fails spuriously ({load})"
+                ));
+                continue;
+            }
+            let [value, newest] = [read.value, read.newest].map(number);
+            lines.push(format!(
+                "{thread} reads the old value {value} of {variable}, not {newest} ({load})"
+            ));
+            let missed = read.missed.iter();
+            lines.extend(missed.map(|store| format!("  it misses {}'s {}", who(store.thread), store.describe())));
+        }
+        lines.push(String::from(match self.on_x86 {
+            true => "x86-64 can do this: the store waits in a store buffer",
+            false => "this run takes a processor like ARM, or a compiler that reorders; `--memory-model tso` asks about x86-64 alone",
+        }));
+        lines
+    }
+
+    /// What to change, line by line.
+    pub fn remedies(&self) -> Vec<String> {
+        let change = |change: &Change| {
+            let to = crate::schema::name(&change.to);
+            format!("make the {} {to}", change.operation.describe())
+        };
+        let mut lines: Vec<String> = self.strengthening.iter().map(change).collect();
+        if self.stale_reads.iter().any(|read| read.load.action != Action::Load) {
+            lines.push("retry the compare-exchange in a loop, or use the strong one".into());
+        }
+        lines
+    }
+
+    /// The operations that the finding is about, the one to change first.
+    pub fn operations(&self) -> impl Iterator<Item = &Operation> {
+        let changed = self.strengthening.iter().map(|change| &change.operation);
+        changed.chain(self.stale_reads.iter().map(|read| &read.load))
+    }
+}
+
+fn number(value: u64) -> String {
+    crate::finding::value(&value.to_le_bytes(), 8).unwrap_or_default()
+}

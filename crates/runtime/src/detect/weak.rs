@@ -1,0 +1,310 @@
+//! Stale reads and spurious failures, in the runs whose plan asks for them.
+//!
+//! The program's own instruction makes a stale load: the old value is written to the location just before it, and the newest
+//! one is put back at the site right behind it. No other thread runs in between.
+
+use crate::base::held::Held;
+use crate::base::{report, settings};
+use crate::detect::observe;
+use crate::memory::stacks;
+use crate::os::{clock, ending};
+use crate::sched::token;
+use crate::site::Site;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use deadheat_detect::{AtomicEvent, AtomicKind, HappensBefore};
+use deadheat_model::weak::{AtomicAction, Choice, MemoryModel};
+use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
+use deadheat_schedule::Rng;
+use deadheat_wire::object::FLAG_HAS_RESULT;
+use deadheat_wire::record::Record;
+use deadheat_wire::weak::{AtomicOperation, Choices, StaleRead, Weak, WeakRun};
+
+/// The most choices of one run.
+const MAX_CHOICES: usize = 256;
+/// A thread reads one location stale at most this many times in a row, so that a spin loop sees the store.
+const MAX_IN_A_ROW: u8 = 2;
+/// Operations that are kept for the report.
+const OPERATIONS: usize = 2048;
+/// The last of them that are recorded.
+const RECORDED: usize = 192;
+
+#[derive(Clone, Copy, Default)]
+struct PerThread {
+    ordinal: u64,
+    /// The last locations that it read stale, and how often in a row.
+    stale: [(u64, u8); 4],
+    /// Its last atomic operation was an SC read-modify-write.
+    after_locked: bool,
+    /// Its next compare-exchange fails spuriously.
+    fails: bool,
+}
+
+/// An operation whose stack is known by its number.
+#[derive(Clone, Copy)]
+struct Executed(ThreadId, AtomicAction, MemoryOrder, u64, u32);
+
+struct State {
+    plan: &'static Weak,
+    run: WeakRun,
+    threads: Vec<PerThread>,
+    /// The newest value of a location that holds an old one: address, size, value.
+    displaced: Option<(u64, usize, u64)>,
+    operations: VecDeque<Executed>,
+    /// Operations so far.
+    count: u32,
+}
+
+static STATE: Held<Option<State>> = Held::new(None);
+
+/// Whether the plan asks for weak behaviour.
+pub fn is_planned() -> bool {
+    settings::plan().is_some_and(|plan| plan.extension.weak.is_some())
+}
+
+/// The start-up is over.
+pub fn start(plan: &'static Weak) {
+    let Some(clocks) = observe::clocks().filter(|clocks| clocks.keeps_full() && !*STOPPED.get()) else {
+        return;
+    };
+    clocks.keep_histories();
+    *STATE.get() = Some(State {
+        plan,
+        run: WeakRun {
+            on_x86: true,
+            ..WeakRun::default()
+        },
+        threads: Vec::new(),
+        displaced: None,
+        operations: VecDeque::new(),
+        count: 0,
+    });
+}
+
+static STOPPED: Held<bool> = Held::new(false);
+
+/// Code may synchronise unseen from now on, so no further load is stale.
+pub fn stop() {
+    *STOPPED.get() = true;
+}
+
+/// Something acts as a barrier for all threads: the kernel told something, a signal came, memory was protected.
+#[inline]
+pub fn barrier() {
+    if let (Some(_), Some(clocks)) = (STATE.get(), observe::clocks()) {
+        clocks.publish_all();
+    }
+}
+
+/// The thread makes a futex call, which is a full fence.
+pub fn full_fence(thread: ThreadId) {
+    if STATE.get().is_some() {
+        observe::unlisted_fence(thread, MemoryOrder::SequentiallyConsistent);
+    }
+}
+
+/// The ordering that a fence has in this run. One for the compiler alone is `Relaxed`; it completes a locked instruction to a
+/// full fence, as code for x86-64 intends.
+#[inline]
+pub fn fence(thread: ThreadId, order: MemoryOrder) -> MemoryOrder {
+    let Some(state) = STATE.get() else { return order };
+    match order {
+        MemoryOrder::Relaxed if state.of(thread).after_locked => MemoryOrder::SequentiallyConsistent,
+        MemoryOrder::Relaxed => order,
+        _ => state.note(thread, AtomicAction::Fence, order, 0),
+    }
+}
+
+/// An atomic operation is about to take effect. Returns whether a full fence must follow it.
+#[inline]
+pub fn before(clocks: &mut HappensBefore, thread: ThreadId, site: &Site, event: &mut AtomicEvent) -> bool {
+    STATE
+        .get()
+        .as_mut()
+        .is_some_and(|state| state.before(clocks, thread, site, event))
+}
+
+/// The load has executed.
+#[inline]
+pub fn loaded() {
+    if let Some((address, size, newest)) = STATE.get().as_mut().and_then(|state| state.displaced.take()) {
+        write(address, size, newest);
+    }
+}
+
+/// A weak compare-exchange follows. It fails if the byte at `flag` is set.
+pub fn weak_exchange(thread: ThreadId, flag: u64) {
+    let Some(state) = STATE.get() else { return };
+    let is_allowed = state.plan.model == MemoryModel::C11 && !state.of(thread).fails;
+    let fails = state.choose(thread, is_allowed.then_some(0)).is_some();
+    state.of(thread).fails = fails;
+    if fails {
+        state.run.on_x86 = false;
+        write(flag, 1, 1);
+    }
+}
+
+/// The run ends.
+pub fn finish() {
+    if let Some(state) = STATE.get() {
+        report::write(&Record::Weak(core::mem::take(&mut state.run)));
+    }
+}
+
+fn write(address: u64, size: usize, value: u64) {
+    // SAFETY: the program has stored to these bytes, and no other thread runs.
+    unsafe { core::ptr::copy_nonoverlapping(value.to_le_bytes().as_ptr(), address as *mut u8, size) };
+}
+
+impl Executed {
+    fn recorded(self) -> AtomicOperation {
+        let Executed(thread, action, order, address, stack) = self;
+        let stack = stacks::get(stack);
+        let key = stack.iter().fold(0, |hash, frame| Rng::new(hash ^ frame).bits());
+        AtomicOperation {
+            thread,
+            action,
+            order,
+            address,
+            stack,
+            key,
+        }
+    }
+}
+
+impl State {
+    fn of(&mut self, thread: ThreadId) -> &mut PerThread {
+        if self.threads.len() <= thread.index() {
+            self.threads.resize(thread.index() + 1, PerThread::default());
+        }
+        &mut self.threads[thread.index()]
+    }
+
+    fn is_listed(&self) -> bool {
+        matches!(self.plan.choices, Choices::Listed(_))
+    }
+
+    /// Keeps an operation for the report. Returns its ordering in this run.
+    fn note(&mut self, thread: ThreadId, action: AtomicAction, order: MemoryOrder, address: u64) -> MemoryOrder {
+        let Some(t) = token::thread(thread).filter(|_| self.is_listed()) else {
+            return order;
+        };
+        let executed = Executed(thread, action, order, address, stacks::last_of(t, false));
+        if self.operations.len() == OPERATIONS {
+            self.operations.pop_front();
+        }
+        self.operations.push_back(executed);
+        self.count = self.count.wrapping_add(1);
+        if self.plan.strengthened.is_empty() {
+            return order;
+        }
+        let key = executed.recorded().key;
+        let strengthened = self.plan.strengthened.iter().find(|(of, _)| *of == key);
+        strengthened.map_or(order, |(_, order)| *order)
+    }
+
+    /// Counts a load or a weak compare-exchange, and decides about it. `most` is the highest age that is allowed.
+    fn choose(&mut self, thread: ThreadId, most: Option<u8>) -> Option<u8> {
+        let ordinal = self.of(thread).ordinal;
+        self.of(thread).ordinal += 1;
+        let most = most.filter(|_| !*STOPPED.get() && !token::scheduler().others)?;
+        self.run.opportunities += 1;
+        let age = match &self.plan.choices {
+            Choices::Listed(all) => {
+                let listed = all.iter().find(|c| (c.thread, c.ordinal) == (thread, ordinal))?;
+                Some(listed.age).filter(|age| *age <= most && (*age == 0) == (most == 0))?
+            }
+            Choices::Random { seed, chance } => {
+                let mut rng = Rng::new(Rng::new(seed ^ u64::from(thread.0) << 40).bits() ^ ordinal);
+                // A spurious failure of every attempt would only use up the choices.
+                let chance = if most == 0 { chance / 4 } else { *chance };
+                if rng.below(1024) >= chance.into() || self.run.choices.len() == MAX_CHOICES {
+                    return None;
+                }
+                most.min(1 + rng.below(u64::from(most) + 1) as u8)
+            }
+        };
+        self.run.choices.push(Choice { thread, ordinal, age });
+        Some(age)
+    }
+
+    /// Records the last operation as a stale read of the store with this label, or as a spurious failure.
+    fn record(&mut self, missed: Option<u32>, value: u64, newest: u64) {
+        let Some(load) = self.operations.back() else { return };
+        let back = |label: u32| self.operations.iter().nth_back(self.count.wrapping_sub(label) as usize);
+        self.run.reads.push(StaleRead {
+            load: load.recorded(),
+            missed: missed.and_then(back).map(|store| store.recorded()),
+            value,
+            newest,
+        });
+        let last = self
+            .operations
+            .iter()
+            .skip(self.operations.len().saturating_sub(RECORDED));
+        self.run.operations = last.map(|executed| executed.recorded()).collect();
+    }
+
+    fn before(&mut self, clocks: &mut HappensBefore, thread: ThreadId, site: &Site, event: &mut AtomicEvent) -> bool {
+        if self.displaced.is_some() {
+            ending::refuse("the site behind an atomic load is not enabled; hunt with --memory-model sc");
+        }
+        let action = match event.kind {
+            AtomicKind::Load => AtomicAction::Load,
+            AtomicKind::Store => AtomicAction::Store,
+            _ => AtomicAction::Update,
+        };
+        let is_locked = action == AtomicAction::Update && event.order == MemoryOrder::SequentiallyConsistent;
+        self.of(thread).after_locked = is_locked;
+        event.order = self.note(thread, action, event.order, event.address);
+        clocks.set_moment(clock::now(), self.count);
+        let newest = event.before.unwrap_or_default();
+        if site.kind == SiteKind::AtomicCompareExchange && self.of(thread).fails {
+            self.record(None, newest, newest);
+        }
+        if action == AtomicAction::Load && site.flags & FLAG_HAS_RESULT != 0 {
+            self.load(clocks, thread, event, newest);
+        }
+        site.kind == SiteKind::Assembly || is_locked && clocks.is_scratch(thread, event.address)
+    }
+
+    fn load(&mut self, clocks: &mut HappensBefore, thread: ThreadId, load: &AtomicEvent, newest: u64) {
+        let missable = clocks.missable(thread, load);
+        let most = match self.plan.model {
+            MemoryModel::Sc => 0,
+            MemoryModel::Tso => missable.tso,
+            MemoryModel::C11 => missable.c11,
+        };
+        let stale = &mut self.of(thread).stale;
+        let known = stale.iter().position(|(address, _)| *address == load.address);
+        let in_a_row = known.map_or(0, |at| core::mem::take(&mut stale[at].1));
+        let most = Some(most as u8).filter(|most| *most > 0 && in_a_row < MAX_IN_A_ROW);
+        let Some(age) = self.choose(thread, most).map(usize::from) else {
+            return;
+        };
+        let Some(older) = clocks.miss(load, age) else { return };
+        let stale = &mut self.of(thread).stale;
+        stale[..=known.unwrap_or(3)].rotate_right(1);
+        stale[0] = (load.address, in_a_row + 1);
+        self.run.on_x86 &= age <= missable.tso;
+        self.record(Some(older.missed), older.value, newest);
+        self.displaced = Some((load.address, load.size as usize, newest));
+        write(load.address, load.size as usize, older.value);
+    }
+}
+
+/// A detecting body has made an atomic load.
+#[unsafe(no_mangle)]
+extern "C" fn dh_loaded() {
+    if token::me_unsettled().is_some() {
+        loaded();
+    }
+}
+
+/// A detecting body is about to make a weak compare-exchange.
+#[unsafe(no_mangle)]
+extern "C" fn dh_weak_exchange(flag: u64) {
+    if let Some(t) = token::me_unsettled() {
+        weak_exchange(t.id, flag);
+    }
+}

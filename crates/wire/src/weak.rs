@@ -1,0 +1,77 @@
+//! What a plan says about stale reads, and what a run records of them.
+
+use crate::record::Stack;
+use alloc::vec::Vec;
+use deadheat_model::weak::{AtomicAction, Choice, MemoryModel};
+use deadheat_model::{MemoryOrder, ThreadId};
+use serde::{Deserialize, Serialize};
+
+/// The weak behaviour of a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Weak {
+    /// What is allowed.
+    pub model: MemoryModel,
+    /// What of that is done.
+    pub choices: Choices,
+    /// The operations with these [keys](AtomicOperation::key) have these orderings instead of their own.
+    pub strengthened: Vec<(u64, MemoryOrder)>,
+}
+
+/// Which loads are stale.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Choices {
+    /// Each one that may be, with a probability.
+    Random {
+        /// The seed.
+        seed: u64,
+        /// The probability in 1/1024.
+        chance: u32,
+    },
+    /// These, as far as the model allows them. Such a run records stacks.
+    Listed(Vec<Choice>),
+}
+
+/// One executed atomic operation or fence.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AtomicOperation {
+    /// Its thread.
+    pub thread: ThreadId,
+    /// What it does.
+    pub action: AtomicAction,
+    /// Its ordering.
+    pub order: MemoryOrder,
+    /// Its address; 0 for a fence.
+    pub address: u64,
+    /// Its stack.
+    pub stack: Stack,
+    /// A hash of that stack.
+    pub key: u64,
+}
+
+/// A stale read or a spurious failure.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StaleRead {
+    /// The load or compare-exchange.
+    pub load: AtomicOperation,
+    /// The first store that it missed. None for a spurious failure.
+    pub missed: Option<AtomicOperation>,
+    /// The value that it read.
+    pub value: u64,
+    /// The value of the newest store.
+    pub newest: u64,
+}
+
+/// The weak behaviour that a run had.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WeakRun {
+    /// Loads that could have been stale, and weak compare-exchanges.
+    pub opportunities: u64,
+    /// What was chosen.
+    pub choices: Vec<Choice>,
+    /// Whether all of it can happen on x86-64.
+    pub on_x86: bool,
+    /// The choices in detail, if they were listed.
+    pub reads: Vec<StaleRead>,
+    /// The operations up to the last of those, oldest first, as far as they were kept.
+    pub operations: Vec<AtomicOperation>,
+}
