@@ -5,6 +5,7 @@ pub mod describe;
 pub mod identity;
 pub mod merge;
 pub mod misuse;
+pub(crate) mod output;
 pub mod story;
 pub(crate) mod stuck;
 mod weak;

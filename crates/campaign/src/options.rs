@@ -164,11 +164,11 @@ pub enum HuntError {
     Read(#[from] std::io::Error),
     /// The program does not end.
     #[error(
-        "the program did not end within {0:.0?} in its ordinary run; give it arguments with which it ends, a client if it serves (--with CMD), or a longer limit: --timeout DURATION"
+        "the program did not end within {0:.0?} in its baseline run; give it arguments with which it ends, a client if it serves (--with CMD), or a longer limit: --timeout DURATION"
     )]
     Endless(Duration),
     /// The budget ended before the ordinary runs did.
-    #[error("the budget was used up in the program's ordinary runs; give more: --budget DURATION")]
+    #[error("the budget was used up in the program's baseline runs; give more: --budget DURATION")]
     Spent,
     /// Runs would have different addresses, so detection would find nothing.
     #[error(

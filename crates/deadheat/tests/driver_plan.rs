@@ -38,10 +38,11 @@ fn split(text: &str) -> (String, String) {
 }
 
 const CODE: &str = "-fPIE -D__DEADHEAT__=1 -idirafter/dh/include -g -fno-omit-frame-pointer -mno-omit-leaf-frame-pointer -fpass-plugin=/dh/libdeadheat_pass.so \
-     -mllvm -enable-shrink-wrap=false";
+     -Xclang -load -Xclang /dh/libdeadheat_pass.so -Xclang -mllvm -Xclang -deadheat-no-debug-values -mllvm -enable-shrink-wrap=false";
 /// Where `deadheat.h` is.
 const HEADER: &str = "-D__DEADHEAT__=1 -idirafter/dh/include";
-const PROGRAM: &str = "-pie -Wl,--dynamic-list=/dh/deadheat_rt.list /dh/deadheat_rt.o /dh/deadheat_module.o";
+const PROGRAM: &str = "-pie -Wl,--dynamic-list=/dh/deadheat_rt.list /dh/deadheat_rt.o /dh/deadheat_module.o \
+     -Wl,--push-state,--no-as-needed,-lpthread,-ldl,-lrt,-lutil,--pop-state";
 
 #[test]
 fn compiling_adds_what_code_needs() {

@@ -5,7 +5,7 @@ use crate::ir::{self, Ir, Value, llvm};
 use crate::shim;
 use crate::watched_statements::{Extent, Statement};
 use deadheat_model::SiteKind;
-use deadheat_wire::object::FLAG_BITFIELD as FLAG_ALLOCATION;
+use deadheat_wire::object::FLAG_ALLOCATION;
 use llvm_sys::LLVMIntPredicate::{LLVMIntEQ, LLVMIntULT};
 use llvm_sys::core::{LLVMBuildFreeze, LLVMConstNull};
 use std::ffi::c_void;

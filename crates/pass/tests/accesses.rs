@@ -89,7 +89,7 @@ fn own_stack_constants_and_private_thread_locals_are_left_alone() {
 #[test]
 fn a_captured_stack_slot_is_watched() {
     let source = "void g(int *); int f(void) {\nint a; g(&a);\nreturn a; }";
-    expect(&ALL, &[], source, &["3 Read 4"]);
+    expect(&ALL, &[], source, &["3 Read 4", "3 Free dynamic"]);
 }
 
 #[test]

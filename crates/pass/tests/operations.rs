@@ -13,6 +13,7 @@ fn atomics_with_their_orders() {
         __atomic_fetch_add(&a, 1, 0);\n__atomic_fetch_max(&a, 1, 4);\n__atomic_fetch_nand(&a, 1, 5); }";
     let expected = [
         "2 AtomicLoad 8 Acquire",
+        "2 LoadResult",
         "4 AtomicStore 8 Release",
         "5 AtomicUpdate 8 Relaxed",
         "6 AtomicUpdate 8 AcquireRelease",
@@ -50,16 +51,16 @@ fn calls_of_libatomic() {
 }
 
 #[test]
-fn fences_but_not_of_signals() {
+fn a_signal_fence_is_a_relaxed_one() {
     let source = "void f(void) {\n__atomic_thread_fence(5);\n__atomic_signal_fence(5); }";
-    expect(&ALL, &[], source, &["2 Fence SequentiallyConsistent"]);
+    expect(&ALL, &[], source, &["2 Fence SequentiallyConsistent", "3 Fence Relaxed"]);
 }
 
 #[test]
 fn back_edges_of_uncounted_loops_only() {
     let source = "extern int go; int f(int *p, int n) { int s = 0;\nfor (int i = 0; i < n; i++) s += i * s;\n\
         while (!__atomic_load_n(&go, 0));\nreturn s; }";
-    expect(&["-O1", "-O2"], &[], source, &["3 AtomicLoad 4 Relaxed", "3 BackEdge"]);
+    expect(&["-O1", "-O2"], &[], source, &["3 AtomicLoad 4 Relaxed", "3 LoadResult", "3 BackEdge"]);
 }
 
 #[test]
@@ -183,7 +184,9 @@ fn fences_and_hints_in_assembly_are_harmless() {
         let source =
             format!("int x; void f(void) {{ x = 1; __asm__ volatile(\"{text}\" : \"+m\"(x) : : \"memory\"); }}");
         let built = build(Language::C, &["-O1"], &source);
-        assert_eq!(support::statements(&built), ["1 Write 4"], "{text}");
+        let is_fence = text == "mfence" || text.starts_with("lock");
+        let expected = ["1 Write 4", "1 Fence SequentiallyConsistent"];
+        assert_eq!(support::statements(&built), expected[..1 + usize::from(is_fence)], "{text}");
         assert_eq!(built.unit().flags, 0, "{text}");
     }
     for text in ["xchgl %%eax,%0", "rep movsb", "rep; stosq", "syscall"] {

@@ -99,6 +99,9 @@ pub struct Finding {
     /// What the bug does.
     #[schemars(schema_with = "schema::harm")]
     pub harm: Option<Harm>,
+    /// What the program printed about its failure, beyond `harm`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub output: Vec<String>,
     /// The input that shows it, where an exploration or a selection chose it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub input: Option<ChosenInput>,

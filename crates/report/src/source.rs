@@ -16,7 +16,7 @@ impl Sources {
     /// The line with this number (from 1), if the file can be found: as named, else in its directory.
     pub fn line(&mut self, directory: &str, file: &str, line: u32) -> Option<String> {
         let line = self.lines(directory, file)?.get((line as usize).checked_sub(1)?)?;
-        Some(line.replace('\t', "    "))
+        Some(crate::reading::printable(&line.replace('\t', "    ")))
     }
 
     /// All lines of the file, as the compiler counted their columns.

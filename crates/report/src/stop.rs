@@ -64,7 +64,7 @@ impl fmt::Display for Trouble {
             ),
             Trouble::BaselineFailureNotExamined { detail } => write!(
                 f,
-                "the ordinary runs end badly ({detail}), and no time was left to look into it"
+                "the baseline runs fail ({detail}), and no time was left to look into it"
             ),
             Trouble::NoInputHunted => f.write_str("no input could be looked at"),
             Trouble::EmptySuite => f.write_str("the suite has no tests; check that tests are enabled and built"),

@@ -68,8 +68,8 @@ impl Task {
         stack.truncate(last + 1);
         let awaited = stack[..first].iter().rfind(|frame| !frame.of_system());
         Some(Task {
-            function: stack[last].bare_function(),
-            awaits: awaited.map(Frame::bare_function),
+            function: name(&stack[last]),
+            awaits: awaited.map(name),
             stack,
         })
     }
@@ -94,6 +94,16 @@ impl Task {
     }
 }
 
+/// Rust writes a method as `<Type<T>>::method`, and the type is part of its name.
+fn name(frame: &Frame) -> String {
+    let function = frame.function.trim_start_matches('<').replace(" as ", "<");
+    Frame {
+        function,
+        ..Frame::default()
+    }
+    .bare_function()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -111,7 +121,7 @@ mod tests {
     fn nested_async_functions_are_one_task_without_the_executor() {
         let stack = vec![
             frame(
-                "tokio::sync::mutex::Mutex<T>::lock::{async_fn#0}",
+                "<tokio::sync::mutex::Mutex<i64>>::lock::{closure#0}",
                 "/c/registry/src/mutex.rs",
                 4,
             ),

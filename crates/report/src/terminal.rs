@@ -12,7 +12,7 @@ use crate::format::Options;
 use crate::freed_block;
 use crate::interval::Interval;
 use crate::source::Sources;
-use crate::{story, verdict, words};
+use crate::{hint, reading, story, verdict, words};
 use anstyle::{AnsiColor, Style};
 use deadheat_model::Verdict;
 use std::collections::BTreeSet;
@@ -70,8 +70,9 @@ pub fn text(report: &Report, options: &Options) -> String {
 
 /// One finding in full: its main entry, the trace, how to replay it, and a line for each further entry.
 pub fn group(group: &Group<'_>, options: &Options, sources: &mut Sources) -> String {
-    let trace = group.main().story.as_ref().map(story::text);
-    finding(group.main(), sources) + &trace.unwrap_or_default() + &again(&group.entries, options)
+    let main = reading::sanitised(group.main());
+    let trace = main.story.as_ref().map(story::text);
+    finding(&main, sources) + &trace.unwrap_or_default() + &again(&group.entries, options)
 }
 
 /// What was found in all, and what limits it.
@@ -154,7 +155,8 @@ fn write_summary(out: &mut String, report: &Report, shown: &[&Finding], options:
     }
     write_harmless(out, &s.harmless, options)?;
     for notice in &report.notices {
-        writeln!(out, "{} {notice}", paint(BOLD, "note:"))?;
+        let lines: Vec<String> = notice.to_string().lines().map(reading::printable).collect();
+        writeln!(out, "{} {}", paint(BOLD, "note:"), lines.join("\n"))?;
     }
     // A store keeps the verdict of each test, but not its coverage.
     let lacks_coverage = s.schedules == 0 && report.tests.iter().any(|test| test.threaded);
@@ -189,7 +191,7 @@ fn write_harmless(out: &mut String, harmless: &[AtomicityCandidate], options: &O
 /// What a finding is: statements, threads, memory, orders, harm.
 pub fn finding(f: &Finding, sources: &mut Sources) -> String {
     let mut out = String::new();
-    let _ = write_finding(&mut out, f, sources);
+    let _ = write_finding(&mut out, &reading::sanitised(f), sources);
     out
 }
 
@@ -200,6 +202,11 @@ fn write_finding(out: &mut String, f: &Finding, sources: &mut Sources) -> std::f
         write!(out, " {}", paint(BOLD, format!("on {}", words::object(object))))?;
     }
     out.push('\n');
+    // Races and misuses begin with their statements anyway.
+    if let Some(at) = f.location().filter(|_| f.accesses.is_empty() && f.misuse.is_none()) {
+        writeln!(out, "  {} {}", paint(GUTTER, "  -->"), at.place())?;
+        line(out, &[at], sources)?;
+    }
     if let Some(process) = &f.process {
         writeln!(out, "  in {process}")?;
     }
@@ -225,7 +232,9 @@ fn write_finding(out: &mut String, f: &Finding, sources: &mut Sources) -> std::f
         stack(out, &task.stack[own..], "    ")?;
         line(out, &task.stack, sources)?;
     }
-    for waiting in f.threads.iter().take(THREADS) {
+    let blocked = f.blocked_threads();
+    let others = f.threads.iter().filter(|waiting| !blocked.contains(waiting));
+    for waiting in blocked.iter().copied().chain(others).take(THREADS) {
         waits(out, waiting, sources)?;
     }
     let more = f.threads.len().saturating_sub(THREADS) as u64 + u64::from(f.threads_left_out);
@@ -276,13 +285,11 @@ fn write_finding(out: &mut String, f: &Finding, sources: &mut Sources) -> std::f
         let style = colour(f.verdict);
         writeln!(out, "  {}: {}", paint(style, words::harm(harm.kind)), harm.detail)?;
     }
-    if let Some(weak) = &f.weak_memory {
-        for line in weak.why() {
-            writeln!(out, "  {line}")?;
-        }
-        for line in weak.remedies() {
-            writeln!(out, "  {} {line}", paint(BOLD, "help:"))?;
-        }
+    for line in &f.output {
+        writeln!(out, "    {} {line}", paint(GUTTER, "output |"))?;
+    }
+    for line in f.weak_memory.iter().flat_map(|weak| weak.why()) {
+        writeln!(out, "  {line}")?;
     }
     if let Some(block) = &f.freed {
         freed(out, block)?;
@@ -296,7 +303,12 @@ fn write_finding(out: &mut String, f: &Finding, sources: &mut Sources) -> std::f
 
 /// How sure it is and how it is seen again; and what else is likely to have its cause.
 pub fn again(group: &[&Finding], options: &Options) -> String {
+    let group: Vec<Finding> = group.iter().map(|entry| reading::sanitised(entry)).collect();
+    let group = &Vec::from_iter(&group)[..];
     let mut out = String::new();
+    for line in hint::all(group[0]) {
+        out += &format!("  {} {line}\n", paint(BOLD, "help:"));
+    }
     let tests: BTreeSet<&str> = group.iter().flat_map(|f| &f.tests).map(String::as_str).collect();
     if !tests.is_empty() {
         out += &format!("  {}\n", crate::test_result::named_by_finding(&Vec::from_iter(tests)));
@@ -486,8 +498,8 @@ fn misuse(out: &mut String, m: &Misuse, sources: &mut Sources) -> std::fmt::Resu
         created(out, thread, &mut told)?;
     }
     match m.ordinary {
-        0 => writeln!(out, "  no ordinary run shows it: it takes this schedule"),
-        _ => writeln!(out, "  ordinary runs show it too: it takes no special schedule"),
+        0 => writeln!(out, "  no baseline run shows it: it needs this schedule"),
+        _ => writeln!(out, "  baseline runs show it too: it needs no special schedule"),
     }
 }
 
@@ -512,6 +524,7 @@ fn waits(out: &mut String, w: &Waiting, sources: &mut Sources) -> std::fmt::Resu
 }
 
 fn stack(out: &mut String, frames: &[Frame], indent: &str) -> std::fmt::Result {
+    let frames = reading::folded(frames);
     let (mut shown, mut folded) = (0, 0);
     for (n, frame) in frames.iter().enumerate() {
         if shown == FRAMES {
@@ -519,7 +532,7 @@ fn stack(out: &mut String, frames: &[Frame], indent: &str) -> std::fmt::Result {
             return writeln!(out, "{}", paint(DIM, more));
         }
         // What a library's header does inside is of no help; that it was called is.
-        if frame.of_system() && frames.get(n + 1).is_some_and(Frame::of_system) {
+        if frame.of_system() && frames.get(n + 1).is_some_and(|caller| caller.of_system()) {
             folded += 1;
             continue;
         }
@@ -528,7 +541,7 @@ fn stack(out: &mut String, frames: &[Frame], indent: &str) -> std::fmt::Result {
             0 => String::new(),
             more => format!(" (… {more} more inside)"),
         };
-        let place = frame.place();
+        let place = reading::place(frame);
         let at = if place.is_empty() {
             String::new()
         } else {

@@ -148,6 +148,7 @@ mod tests {
                 occurrences_tested: 14,
                 hand_offs: 9,
                 quiet_schedules: 20,
+                ..Search::default()
             },
             ..Stats::default()
         };

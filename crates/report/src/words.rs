@@ -1,7 +1,7 @@
 //! The words by which a reader is told of kinds, verdicts and findings.
 
 use crate::finding::{Access, Finding, Object, own};
-use crate::freed_block;
+use crate::{freed_block, reading};
 use deadheat_model::{AccessKind, Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
 
 /// How the outcome of an order begins in which a statement that reads and writes came apart.
@@ -110,7 +110,7 @@ pub fn verdict(verdict: Verdict) -> &'static str {
 /// What the evidence says.
 pub fn evidence(evidence: Evidence) -> &'static str {
     match evidence {
-        Evidence::Created => "both threads stood before these accesses at the same moment",
+        Evidence::Created => "both threads were paused at these accesses",
         Evidence::Unordered => "in one run both accesses were made and nothing ordered them",
         Evidence::Happened => "it happened",
     }
@@ -143,7 +143,7 @@ pub fn object(object: &Object) -> String {
             String::new()
         }
     };
-    let name = object.name.as_ref().map(|n| format!("`{n}`"));
+    let name = object.name.as_ref().map(|n| format!("`{}`", reading::declared_name(n)));
     let freed = if object.freed { "freed " } else { "" };
     match (object.kind.as_str(), name) {
         ("global", Some(name)) => format!("global {name}"),
@@ -181,7 +181,7 @@ pub fn summary(finding: &Finding) -> String {
         text += &format!(": {}", parts.join(", "));
     }
     let mut places: Vec<String> = finding
-        .threads
+        .blocked_threads()
         .iter()
         .filter_map(|t| own(&t.stack))
         .map(|f| f.place())
@@ -192,10 +192,10 @@ pub fn summary(finding: &Finding) -> String {
         text += &format!(" of tasks at {}", awaits.join(", "));
     // Of a race they tell what it leads to.
     } else if !places.is_empty() && parts.is_empty() {
-        let threads = finding.threads.len() + finding.threads_left_out as usize;
+        let threads = finding.blocked_threads().len() + finding.threads_left_out as usize;
         let more = if threads > PLACES { " and others" } else { "" };
         places.truncate(PLACES);
-        text += &format!(" of {threads} threads at {}{more}", places.join(", "));
+        text += &format!(" of {} at {}{more}", count(threads as u64, "thread"), places.join(", "));
     }
     if let Some(misuse) = &finding.misuse {
         let at = own(&misuse.stack).or_else(|| own(&misuse.taken));
@@ -216,7 +216,7 @@ pub fn summary(finding: &Finding) -> String {
     {
         text += &format!("; {}: {}", harm(h.kind), h.detail);
     }
-    text
+    reading::printable(&text)
 }
 
 /// The line that announces the first proof of a hunt.
@@ -232,7 +232,7 @@ pub fn first_proof(finding: &Finding, after: std::time::Duration) -> String {
     places.dedup();
     let at = if places.is_empty() { "" } else { " at " };
     let (seconds, title, places) = (after.as_secs_f64(), title(finding), places.join(" and "));
-    format!("deadheat: first proof after {seconds:.1} s: {title}{at}{places}")
+    reading::printable(&format!("deadheat: first proof after {seconds:.1} s: {title}{at}{places}"))
 }
 
 #[cfg(test)]

@@ -85,6 +85,8 @@ pub const FLAG_VPTR: u8 = 8;
 pub const FLAG_BITFIELD: u8 = 16;
 /// Flag of an atomic load, which is no bit-field: a `LoadResult` site follows it.
 pub const FLAG_HAS_RESULT: u8 = FLAG_BITFIELD;
+/// Flag of a dynamic write, which is no bit-field: it stands for the allocation of a heap block.
+pub const FLAG_ALLOCATION: u8 = FLAG_BITFIELD;
 /// Flag: the claimed bytes may exceed those really touched (masked vectors, hoisted ranges).
 pub const FLAG_INEXACT: u8 = 32;
 /// Flag: the range is sent to a descriptor, whose number a plain body has in the upper half of the length's register.

@@ -101,8 +101,6 @@ pub enum StopAt {
     FirstRace,
     /// At the misuse of synchronisation with this number, before its call does anything.
     Misuse(u32),
-    /// At the scheduling point with this number.
-    Step(u64),
 }
 
 /// What is watched during the run.

@@ -87,8 +87,6 @@ pub enum Record {
     Suspended(Vec<Stack>),
     /// The hand-made locks that the sleeping threads of a stuck run last tried to take.
     Contended(Vec<Contended>),
-    /// The program named a thread.
-    ThreadName(ThreadId, String),
     /// The stale reads of the run.
     Weak(crate::weak::WeakRun),
 }

@@ -245,6 +245,7 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         threads,
         threads_left_out,
         tasks,
+        output: super::output::of_failure(&bad.shown.run),
         weak_memory: names.weak_memory(records),
         misuse: None,
         ended_at,

@@ -194,11 +194,9 @@ impl Described<'_> {
     pub(crate) fn named(&mut self, object: ObjectId) -> String {
         let memory = self.context.objects.get(&object).unwrap_or(&Memory::Static);
         let name = self.name(object.address, memory);
-        // The standard library's own member of what its user declared.
-        let inside = ["._M_", ".__a_", ".v.value", ".p.value"].iter().filter_map(|member| name.find(member));
-        match inside.min() {
-            Some(end) => format!("{}`", &name[..end]),
-            None => name,
+        match deadheat_report::reading::declared_name(&name) {
+            declared if declared.len() < name.len() => format!("{declared}`"),
+            _ => name,
         }
     }
 

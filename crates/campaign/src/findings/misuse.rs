@@ -46,6 +46,7 @@ impl Names<'_> {
             threads_left_out: 0,
             tasks: Vec::new(),
             weak_memory: None,
+            output: Vec::new(),
             misuse: Some(misuse),
             ended_at: None,
             freed: None,

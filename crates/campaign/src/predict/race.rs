@@ -29,6 +29,7 @@ impl Names<'_> {
             threads_left_out: 0,
             tasks: Vec::new(),
             weak_memory: None,
+            output: Vec::new(),
             misuse: None,
             ended_at: None,
             freed: None,
@@ -107,6 +108,7 @@ impl Names<'_> {
         if finding.harm.is_some() {
             finding.ended_at = self.end(&shown.run);
             finding.freed = self.freed(records);
+            finding.output = crate::findings::output::of_failure(&shown.run);
             if let Some(stuck) =
                 Stuck::of(self, records).filter(|_| records.deadlock.is_some() || records.has_stalled())
             {

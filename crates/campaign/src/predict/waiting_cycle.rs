@@ -201,6 +201,7 @@ impl WaitingCycle {
             threads_left_out: 0,
             tasks: Vec::new(),
             weak_memory: None,
+            output: Vec::new(),
             misuse: None,
             ended_at: None,
             freed: None,

@@ -99,6 +99,10 @@ pub fn shell_word(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);
     match text.chars().all(plain) && !text.is_empty() {
         true => text.into_owned(),
+        // These quotes, which bash and zsh know, can hold any byte without printing it.
+        false if text.contains(|c: char| c.is_control() || c == char::REPLACEMENT_CHARACTER) => {
+            format!("$'{}'", bytes.escape_ascii())
+        }
         false => format!("'{}'", text.replace('\'', "'\\''")),
     }
 }

@@ -125,7 +125,7 @@ impl ScanMemory {
 
 /// The note on an entry that cannot be read.
 fn damaged(kind: &str) -> String {
-    format!("what an earlier scan kept ({kind}) is damaged: it is made anew")
+    format!("what an earlier scan kept ({kind}) is damaged: it is rebuilt")
 }
 
 /// A report as it is kept: a line without its findings, then lines of so many.

@@ -331,6 +331,7 @@ fn blank(kind: FindingKind, fingerprint: String) -> Finding {
         threads_left_out: 0,
         tasks: Vec::new(),
         weak_memory: None,
+        output: Vec::new(),
         misuse: None,
         ended_at: None,
         freed: None,

@@ -154,7 +154,7 @@ impl WeakSearch<'_> {
         let most_switches = (1024 * MAX_SWITCHES / steps.max(1)).clamp(1, 1024) as u32;
         let switch = SWITCHES[number as usize % SWITCHES.len()].min(most_switches);
         let base = match number % BATCH {
-            0 if number % 16 == 0 => Base::Fifo,
+            0 if number.is_multiple_of(2 * BATCH) => Base::Fifo,
             0 => Base::Newest,
             2 | 4 | 6 if steps <= MAX_SWITCHES => Base::Pos { seed },
             _ => Base::Random { seed, switch },

@@ -33,6 +33,7 @@ fn finding(fingerprint: &str, verdict: Verdict) -> Finding {
         threads_left_out: 0,
         tasks: Vec::new(),
         weak_memory: None,
+        output: Vec::new(),
         misuse: None,
         ended_at: None,
         freed: None,

@@ -128,7 +128,7 @@ impl Isolation {
                     .into(),
             ),
             Isolation::Shared(why) => {
-                Some(format!("runs share their files ({why}): no exit status is laid to a schedule"))
+                Some(format!("runs share their files ({why}): exit statuses are not attributed to schedules"))
             }
         }
     }

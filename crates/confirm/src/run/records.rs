@@ -55,8 +55,6 @@ pub struct Process {
     pub libraries: Vec<(String, u64)>,
     /// Threads, in order of creation, but for its parent's.
     pub threads: Vec<ThreadCreated>,
-    /// The names that the program gave to threads.
-    pub thread_names: HashMap<ThreadId, String>,
     /// What objects lie in, as far as they are named and not static.
     pub objects: HashMap<ObjectId, Memory>,
     /// Its events, if the plan asked for them.
@@ -258,7 +256,6 @@ impl Records {
             Record::Snapshot(record) => self.snapshot = Some(Of { process, record }),
             Record::Weak(weak) => self.weak = self.weak.take().or(Some(weak)),
             Record::EndedEarly => self.ended_early = true,
-            Record::ThreadName(thread, name) => drop(own.thread_names.insert(thread, name)),
             Record::Switches(s) => self.switches.extend(s),
             Record::Places(places) => self.places.extend(places),
             Record::Search(record) => self.searches.push(Of { process, record }),

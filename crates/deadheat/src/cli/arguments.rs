@@ -38,25 +38,20 @@ Examples:
   deadheat hunt --format sarif --output races.sarif -- ./app < input.txt
   deadheat hunt --suppressions tsan.supp --exit-code 66 -- ./app   as for TSan
 
-What it does: a few ordinary runs; detection under several schedules;
-then, for each suspicious pair of statements, runs directed at making both
-happen at the same moment. What it shows it has seen happen, twice.
-Results are kept in .deadheat/ beside the program; the next hunt goes on
-from there.
+A hunt makes a few baseline runs, looks for candidate bugs under many schedules, and
+then steers threads into each candidate. It reports only what it reproduced twice.
+Results are kept in .deadheat/ beside the program.
 
 The last line says whether the hunt is complete and, if not, what is left and how
 to go on.
 
-Calls that POSIX leaves undefined (a mutex given back by another thread, destroyed
-while held, a thread joined twice) are real once a run showed them and repeated.
-
-Verdicts: suspected (predicted only), real (made to happen), harmful (made to
-happen, one order ends badly and the other does not).";
+Verdicts: suspected (only predicted), real (reproduced), harmful (reproduced, and
+the program fails).";
 
 const DETECT_EXAMPLES: &str = "\
 Examples:
 
-  deadheat detect -- ./bank 100               what one run makes suspicious
+  deadheat detect -- ./bank 100               the candidates of one run
   deadheat detect --stdin input.txt -- ./app";
 
 const EXPLORE_EXAMPLES: &str = "\
@@ -72,7 +67,7 @@ Examples:
 The program's arguments, standard input, environment, random numbers and time
 are input. It is compiled again from the bitcode that it holds, with the
 computation of expressions added, and run under one deterministic schedule; a
-solver finds the input that takes a branch the other way. Bad ends that an
+solver finds the input that takes a branch the other way. Failures that an
 input causes (crashes, failed assertions, hangs) are findings of their own.
 The time of that compilation, which is made once, comes before the budget.";
 
@@ -95,7 +90,7 @@ Exit status: 0 done, 2 wrong usage, 3 an input or all could not be measured.";
 const CONFIRM_EXAMPLES: &str = "\
 Examples:
 
-  deadheat confirm -- ./bank 100              try all stored suspicions
+  deadheat confirm -- ./bank 100              try all stored candidates
   deadheat confirm F3 F5 --budget 5m -- ./bank 100
 
 The program and its arguments are those of the detection.";
@@ -119,7 +114,7 @@ Examples:
   deadheat build -- make -j4
   deadheat build -- sh -c './configure && make'
   deadheat build -- cmake -S . -B out && deadheat build -- cmake --build out
-  deadheat build --bitcode-only -- make         for `deadheat scan` alone: no sites
+  deadheat build --bitcode-only -- make         for `deadheat scan` alone
   deadheat build -- sh -c 'make CC=\"$CC\" CXX=\"$CXX\"'    a makefile that sets CC itself
 
 What it does: runs the command with CC and CXX naming deadheat's compilers, and with
@@ -127,8 +122,8 @@ cc, gcc, clang, c++, g++ and clang++ in front of PATH meaning the same. Programs
 run during the build (CC_FOR_BUILD) are left to the native compiler. The program
 that comes out runs as always when it is run by itself.
 
-At the end it says what was compiled with sites, what was linked from which
-objects, and what has no sites, by name: races there are not seen. Clean
+At the end it says what was instrumented, what was linked from which
+objects, and what is not instrumented, by name: races there are not seen. Clean
 before the first build: what is up to date is not compiled again.
 
 Exit status: the command's; 2 wrong usage, 3 a part of deadheat is missing.
@@ -203,7 +198,7 @@ pub struct Deadheat {
 /// The commands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Detect, confirm, report: the main job
+    /// Find, prove and report the concurrency bugs of one program
     #[command(after_help = HUNT_EXAMPLES)]
     #[command(override_usage = "deadheat hunt [OPTIONS] -- PROGRAM [ARGS]...")]
     Hunt(Hunt),
@@ -222,7 +217,7 @@ pub enum Command {
     #[command(after_help = DETECT_EXAMPLES)]
     #[command(override_usage = "deadheat detect [OPTIONS] -- PROGRAM [ARGS]...")]
     Detect(Detect),
-    /// Try to prove suspicions that `detect` or `hunt` has stored
+    /// Try to prove the candidates that `detect` or `hunt` has stored
     #[command(after_help = CONFIRM_EXAMPLES)]
     Confirm(Confirm),
     /// Run a stored execution again, with the same interleaving
@@ -275,7 +270,7 @@ pub enum Command {
         arguments: Vec<OsString>,
     },
     /// Run a build with deadheat's compilers in the place of the usual ones: build -- make -j4.
-    /// With --bitcode-only first: only bitcode is kept, for scan; no sites, no runtime
+    /// With --bitcode-only first: only bitcode is kept, for scan, without instrumentation or runtime
     #[command(after_help = BUILD_EXAMPLES)]
     Build {
         /// The build command
@@ -287,7 +282,7 @@ pub enum Command {
 /// Arguments of `hunt`.
 #[derive(Debug, Args)]
 pub struct Hunt {
-    /// Most time, for example 30s or 5m
+    /// Time limit, for example 30s or 5m
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, default_value = "60s")]
     pub budget: Duration,
     /// Find further inputs by symbolic execution, and hunt with those that bring something
@@ -319,7 +314,7 @@ pub struct Hunt {
 /// Arguments of `table`.
 #[derive(Debug, Args)]
 pub struct Table {
-    /// Most time for each program, for example 30s or 5m
+    /// Time limit for each program, for example 30s or 5m
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, default_value = "60s")]
     pub budget: Duration,
     /// Runs of each program without deadheat, to see how often it fails by itself
@@ -346,7 +341,7 @@ pub struct Table {
 /// Arguments of `explore`.
 #[derive(Debug, Args)]
 pub struct Explore {
-    /// Most time, for example 30s or 5m
+    /// Time limit, for example 30s or 5m
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, default_value = "60s")]
     pub budget: Duration,
     #[command(flatten)]
@@ -371,12 +366,12 @@ pub struct Completeness {
 /// What a good run is, beside one that ends well. Of an oracle that ordinary runs do not satisfy nothing is said.
 #[derive(Debug, Args)]
 pub struct Oracles {
-    /// Harm is also a standard output or an exit status that differs from that of the first ordinary run
-    #[arg(long, value_name = "same", value_parser = ["same"])]
+    /// Count a run as failing if its standard output or exit status differs from the first baseline run's
+    #[arg(long, value_name = "same", value_parser = ["same"], help_heading = "Failures")]
     pub expect_output: Option<String>,
-    /// Harm is also a run whose output this shell command rejects: it reads it from its standard input (and the exit
-    /// status from DEADHEAT_STATUS) and fails
-    #[arg(long, value_name = "CMD")]
+    /// Count a run as failing if this shell command fails. It gets the run's output on standard input, and its exit
+    /// status in DEADHEAT_STATUS
+    #[arg(long, value_name = "CMD", help_heading = "Failures")]
     pub check: Option<String>,
 }
 
@@ -386,10 +381,10 @@ pub struct Many {
     /// Inputs: a list of command lines, a directory of files (for @@ or standard input), a store, ctest:DIR (a build
     /// directory's tests of this program), or cargo (a Rust test program's tests). Detection looks only under few of
     /// them and in few functions, which together cover what can run at the same time
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Many inputs")]
     pub inputs: Option<PathBuf>,
     /// With --inputs: detect under every input and in all functions
-    #[arg(long, requires = "inputs", conflicts_with_all = ["leave_out", "pairs_only"])]
+    #[arg(long, requires = "inputs", conflicts_with_all = ["leave_out", "pairs_only"], help_heading = "Many inputs")]
     pub no_select: bool,
     #[command(flatten)]
     pub measuring: Measuring,
@@ -399,15 +394,15 @@ pub struct Many {
 #[derive(Debug, Args)]
 pub struct Measuring {
     /// With --inputs: read the program's bitcode, and do not measure functions that need not be
-    #[arg(long, requires = "inputs")]
+    #[arg(long, requires = "inputs", help_heading = "Many inputs")]
     pub leave_out: bool,
     /// With --leave-out: do not take it that a loop goes round at least once, when it is decided which functions have the
     /// pairs of their callers
-    #[arg(long, requires = "leave_out")]
+    #[arg(long, requires = "leave_out", help_heading = "Many inputs")]
     pub no_loop_assumption: bool,
-    /// With --inputs: choose by pairs of functions alone, as in the paper; parts of functions that only inputs which are not
-    /// chosen come to are not looked at
-    #[arg(long, requires = "inputs")]
+    /// With --inputs: choose by concurrent function pairs alone; code that only the other inputs reach is not
+    /// checked
+    #[arg(long, requires = "inputs", help_heading = "Many inputs")]
     pub pairs_only: bool,
 }
 
@@ -461,38 +456,38 @@ pub struct Select {
 #[derive(Debug, Args)]
 pub struct Searching {
     /// generational (by promise) or depth-first (every path, each once)
-    #[arg(long, value_name = "ORDER", default_value = "generational", value_parser = order)]
+    #[arg(long, value_name = "ORDER", default_value = "generational", value_parser = order, help_heading = "Exploring inputs")]
     pub search: deadheat_campaign::explore::Order,
-    /// Leave out turns of paths that other paths stand for: off, branch (may miss races) or race-safe
-    #[arg(long, value_name = "MODE", default_value = "off", value_parser = prune)]
+    /// Skip branch flips that other paths make redundant: off, branch (may miss races) or race-safe
+    #[arg(long, value_name = "MODE", default_value = "off", value_parser = prune, help_heading = "Exploring inputs")]
     pub prune: deadheat_campaign::explore::Prune,
-    /// Most inputs that are made
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    /// Maximum number of inputs to generate
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..), help_heading = "Exploring inputs")]
     pub most_inputs: Option<u64>,
-    /// Ask the solver for inputs alone: change none by chance
-    #[arg(long)]
+    /// Get inputs from the solver only, without random mutation
+    #[arg(long, help_heading = "Exploring inputs")]
     pub no_mutation: bool,
     /// Leave these as they are given: any of arguments,environment,stdin,files,connections,random,time
-    #[arg(long, value_name = "KINDS")]
+    #[arg(long, value_name = "KINDS", help_heading = "Exploring inputs")]
     pub fixed: Option<deadheat_campaign::explore::Fixed>,
-    /// Turns towards one side of one branch, at most
-    #[arg(long, value_name = "N", default_value_t = 40, value_parser = clap::value_parser!(u32).range(1..))]
+    /// Maximum number of flips towards one branch edge
+    #[arg(long, value_name = "N", default_value_t = 40, value_parser = clap::value_parser!(u32).range(1..), help_heading = "Exploring inputs")]
     pub per_side: u32,
-    /// Begin anew where the store holds an exploration of the program and input that could go on
-    #[arg(long)]
+    /// Start from scratch instead of continuing a stored exploration
+    #[arg(long, help_heading = "Exploring inputs")]
     pub anew: bool,
     /// Print which branches of each source file went which way
-    #[arg(long)]
+    #[arg(long, help_heading = "Exploring inputs")]
     pub coverage: bool,
     /// Write branch coverage in lcov's format
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Exploring inputs")]
     pub lcov: Option<PathBuf>,
     /// Write the stored inputs as plain files into this directory, with a shell script each that runs the program with
     /// it, without deadheat
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = "Exploring inputs")]
     pub export: Option<PathBuf>,
     /// Bytes by which an argument, a variable or standard input may grow
-    #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(u32).range(..4096))]
+    #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(u32).range(..4096), help_heading = "Exploring inputs")]
     pub room: u32,
 }
 
@@ -532,10 +527,10 @@ pub struct Detect {
 /// Arguments of `confirm`.
 #[derive(Debug, Args)]
 pub struct Confirm {
-    /// Labels of stored suspicions, such as F3; all if none
+    /// Ids of stored candidates, such as F3; all if none
     #[arg(value_name = "ID")]
     pub ids: Vec<String>,
-    /// Most time, for example 30s or 5m
+    /// Time limit, for example 30s or 5m
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, default_value = "60s")]
     pub budget: Duration,
     #[command(flatten)]
@@ -586,7 +581,7 @@ pub struct Report {
     /// Directory of the store
     #[arg(long, value_name = "DIR", default_value = ".deadheat")]
     pub store: PathBuf,
-    /// Tell of this program only: its file, or the file's name
+    /// Report on this program only: its file, or the file's name
     #[arg(long, value_name = "FILE")]
     pub program: Option<PathBuf>,
     /// One report of all tests and programs in the store, in any format
@@ -646,52 +641,51 @@ pub struct Scan {
 #[derive(Debug, Args)]
 pub struct Runs {
     /// Tries per candidate, exactly; no time limit, so that the result is the same at any -j
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..), help_heading = "Search")]
     pub runs: Option<u32>,
-    /// Most tries per candidate within the budget, 20 if not given; where candidates are many they share them
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100_000), conflicts_with = "runs")]
+    /// Maximum tries per candidate, 20 by default; many candidates share them
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100_000), conflicts_with = "runs", help_heading = "Search")]
     pub tries: Option<u32>,
-    /// Most undirected runs, which look for failures that no predicted pair points at; as many as
-    /// show new orders of events if not given
-    #[arg(long, value_name = "N")]
+    /// Maximum number of random schedules; by default they go on while they show new orders of events
+    #[arg(long, value_name = "N", help_heading = "Search")]
     pub walks: Option<u32>,
     /// Which old values atomic loads may read: none (sc), those of x86-64 (tso), or all that the language allows (c11)
-    #[arg(long, value_name = "MODEL", default_value = "c11", value_parser = memory_model())]
+    #[arg(long, value_name = "MODEL", default_value = "c11", value_parser = memory_model(), help_heading = "Search")]
     pub memory_model: MemoryModel,
-    /// End with the first finding that is proven. Whether a race harms is not asked then, unless with --fail-on harmful
+    /// Stop at the first proven finding. Unless --fail-on is harmful, a race is then not checked for failures
     #[arg(long)]
     pub fail_fast: bool,
     /// Runs at the same time; as many as there are cores if not given
     #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub jobs: Option<u32>,
-    /// Leave out what a suppression file in ThreadSanitizer's format names: it is neither tried nor reported, and counted
-    #[arg(long, value_name = "FILE")]
+    /// A suppression file in ThreadSanitizer's format. What it matches is counted, but not tried or reported
+    #[arg(long, value_name = "FILE", help_heading = "Known findings")]
     pub suppressions: Option<PathBuf>,
     /// Accept the findings of an earlier report (--format json): only new ones are listed and fail, and fixed ones are named
-    #[arg(long, value_name = "REPORT")]
+    #[arg(long, value_name = "REPORT", help_heading = "Known findings")]
     pub baseline: Option<PathBuf>,
     /// First seed
-    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(long, value_name = "N", default_value_t = 1, help_heading = "Search")]
     pub seed: u64,
     /// Probability of a switch at a scheduling point, from 0 to 1
-    #[arg(long, value_name = "P", default_value_t = 0.2, value_parser = probability)]
+    #[arg(long, value_name = "P", default_value_t = 0.2, value_parser = probability, help_heading = "Search")]
     pub switch: f64,
     /// Shell command that prepares each run
-    #[arg(long, value_name = "CMD")]
+    #[arg(long, value_name = "CMD", help_heading = "Running the program")]
     pub setup: Option<String>,
     #[command(flatten)]
     pub serving: Serving,
-    /// Let runs share the real files; then no exit status is laid to a schedule
-    #[arg(long)]
+    /// Run on the real file system. Exit statuses are then not attributed to schedules
+    #[arg(long, help_heading = "Running the program")]
     pub no_isolation: bool,
-    /// Wall-clock limit of a run; chosen by the ordinary runs if not given
-    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
+    /// Wall-clock limit of a run; derived from the baseline runs by default
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, help_heading = "Running the program")]
     pub timeout: Option<Duration>,
     /// File for the program's standard input; deadheat's own if not given
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Running the program")]
     pub stdin: Option<PathBuf>,
     /// An input that an exploration stored, such as i1a2b3c4d, in the place of the given one
-    #[arg(long, value_name = "ID", conflicts_with = "stdin")]
+    #[arg(long, value_name = "ID", conflicts_with = "stdin", help_heading = "Running the program")]
     pub input: Option<String>,
     /// Directory of the store; .deadheat beside the program if not given
     #[arg(long, value_name = "DIR")]
@@ -702,14 +696,14 @@ pub struct Runs {
 #[derive(Debug, Args)]
 pub struct Serving {
     /// Shell command that talks to the program: started when that is ready; when it ends, the program gets SIGTERM
-    #[arg(long, value_name = "CMD")]
+    #[arg(long, value_name = "CMD", help_heading = "Servers and child processes")]
     pub with: Option<String>,
     /// When the program is ready: a TCP or UDP port, a file that exists, or a line it writes (port:N, file:PATH, line:TEXT);
     /// when it listens on any socket, if not given
-    #[arg(long, value_name = "PORT|FILE|LINE", requires = "with")]
+    #[arg(long, value_name = "PORT|FILE|LINE", requires = "with", help_heading = "Servers and child processes")]
     pub ready: Option<deadheat_campaign::confirm::Ready>,
-    /// Leave child processes and programs that they start alone
-    #[arg(long)]
+    /// Do not control or check child processes
+    #[arg(long, help_heading = "Servers and child processes")]
     pub no_follow: bool,
 }
 
@@ -731,17 +725,17 @@ pub struct Output {
     /// Write the report to a file
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
-    /// List suspected findings too, each with the hand-off that orders it, and the atomicity candidates that a hunt tried without harm
-    #[arg(long)]
+    /// List suspected findings too, each with the hand-off that orders it, and the atomicity candidates that led to no failure
+    #[arg(long, help_heading = "Report")]
     pub suspected: bool,
     /// Exit with status 1 from this verdict on: suspected, real or harmful
-    #[arg(long, value_name = "VERDICT", default_value = "real", value_parser = verdict)]
+    #[arg(long, value_name = "VERDICT", default_value = "real", value_parser = verdict, help_heading = "Report")]
     pub fail_on: deadheat_campaign::report::exit::Threshold,
     /// Exit with this status, not 1, if something was found (ThreadSanitizer's is 66)
-    #[arg(long, value_name = "N", default_value_t = usual_exit_code())]
+    #[arg(long, value_name = "N", default_value_t = usual_exit_code(), help_heading = "Report")]
     pub exit_code: u8,
     /// No progress line, and no line at the first proof
-    #[arg(short, long)]
+    #[arg(short, long, help_heading = "Report")]
     pub quiet: bool,
 }
 

@@ -168,6 +168,6 @@ pub fn hint(store: &Path) -> String {
     let here = std::env::current_dir().and_then(|d| d.join(".deadheat").canonicalize());
     match (here, store.canonicalize()) {
         (Ok(here), Ok(store)) if here == store => String::new(),
-        _ => format!("--store {} ", store.display()),
+        _ => format!("--store {} ", deadheat_campaign::input::shell_word(store.as_os_str().as_encoded_bytes())),
     }
 }

@@ -198,7 +198,7 @@ fn run(
     if finding.is_some_and(|f| f.varies) {
         return Ok(of_varying(name, &again, execution));
     }
-    let mut same = tell("decided anew from the seed", &again.by_policy, execution.schedule_hash);
+    let mut same = tell("from its seed", &again.by_policy, execution.schedule_hash);
     if let Some(by_schedule) = &again.by_schedule {
         let how = format!("following its {} recorded switches", execution.switches.len());
         same &= tell(&how, by_schedule, execution.schedule_hash);
@@ -247,14 +247,14 @@ pub fn print_output(run: &Run) {
 /// Of a finding whose runs vary with their client: what counts is that the two accesses met again.
 fn of_varying(name: &str, again: &replay::Again, execution: &Execution) -> ExitCode {
     let runs = [Some(&again.by_policy), again.by_schedule.as_ref()];
-    for (how, repetition) in ["decided anew from the seed", "following its recorded switches"]
+    for (how, repetition) in ["from its seed", "following its recorded switches"]
         .iter()
         .zip(runs)
     {
         let Some(repetition) = repetition else { continue };
         tell(how, repetition, execution.schedule_hash);
         if replay::pair_met(execution, repetition.run()) {
-            anstream::eprintln!("deadheat: {name}: both threads stood before these accesses at the same moment again");
+            anstream::eprintln!("deadheat: {name}: both threads were paused at these accesses again");
             return ExitCode::SUCCESS;
         }
     }

@@ -393,7 +393,9 @@ fn add_for_code(line: &CommandLine, parts: &Parts, keep_positions: bool, probe: 
             // Reports need less than a debugger does.
             plan.ours.extend(["-Xclang", "-load", "-Xclang"].map(OsString::from));
             plan.ours.push(parts.pass.clone().into());
-            plan.ours.extend(["-mllvm", "-deadheat-no-debug-values"].map(OsString::from));
+            // The assembler would get a plain `-mllvm` too, and does not load the plugin.
+            plan.ours
+                .extend(["-Xclang", "-mllvm", "-Xclang", "-deadheat-no-debug-values"].map(OsString::from));
         }
         // A frame in every path, or a stack lacks the caller of a function that leaves early.
         plan.ours

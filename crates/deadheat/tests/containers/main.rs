@@ -165,7 +165,7 @@ fn a_heap_without_shadow_memory_ends_the_hunt_with_status_3() {
 void *__libc_malloc(size_t);
 void *malloc(size_t size) {
     int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED;
-    return size == sizeof(int) ? (size_t *)mmap((void *)0x200000000000, 4096, 3, flags, -1, 0) + 2 : __libc_malloc(size);
+    return size == sizeof(int) ? (size_t *)mmap((void *)0x400000000000, 4096, 3, flags, -1, 0) + 2 : __libc_malloc(size);
 }
 ";
     let library = place.build_with("cc", "far.c", allocator, &["-shared", "-fPIC", "-fno-builtin"]);

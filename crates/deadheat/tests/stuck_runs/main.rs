@@ -89,8 +89,10 @@ fn a_cycle_of_spin_locks_is_a_deadlock() {
 
 fn names_its_task(compiler: &str, file: &str, source: &str, flags: &[&str]) {
     let place = Place::new(file);
-    let program = place.build_with(compiler, file, source, flags);
-    let (status, report) = hunt(&place, &[], program.to_str().unwrap());
+    place.write(file, source);
+    let (status, output) = place.run(&[&[compiler, "-g", file, "-o", "tasks"], flags].concat());
+    assert_eq!(status, 0, "{output}");
+    let (status, report) = hunt(&place, &[], "./tasks");
     let line = source.lines().position(|line| line.ends_with("// STUCK")).unwrap() + 1;
     let stack = report["findings"][0]["tasks"][0]["stack"].as_array();
     let is_await = |frame: &Value| frame["line"] == line && frame["function"].to_string().contains("consume");

@@ -217,7 +217,8 @@ pub fn describe(site: &Site) -> String {
         (FLAG_INEXACT, "inexact"),
     ];
     for (flag, name) in flags {
-        if site.desc.flags & flag != 0 {
+        let has_result = flag == FLAG_HAS_RESULT && site.desc.kind == SiteKind::AtomicLoad;
+        if site.desc.flags & flag != 0 && !has_result {
             text += &format!(" {name}");
         }
     }

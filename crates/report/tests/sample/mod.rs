@@ -60,6 +60,7 @@ fn finding(id: &str, kind: FindingKind, verdict: Verdict) -> Finding {
         threads_left_out: 0,
         tasks: Vec::new(),
         weak_memory: None,
+        output: Vec::new(),
         misuse: None,
         ended_at: None,
         freed: None,

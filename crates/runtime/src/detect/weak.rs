@@ -4,14 +4,16 @@
 //! one is put back at the site right behind it. No other thread runs in between.
 
 use crate::base::held::Held;
-use crate::base::{report, settings};
+use crate::base::{images, report, settings};
 use crate::detect::observe;
 use crate::memory::stacks;
 use crate::os::{clock, ending};
+use crate::sched::thread::Thread;
 use crate::sched::token;
 use crate::site::Site;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::ops::Range;
 use deadheat_detect::{AtomicEvent, AtomicKind, HappensBefore};
 use deadheat_model::weak::{AtomicAction, Choice, MemoryModel};
 use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
@@ -24,6 +26,8 @@ use deadheat_wire::weak::{AtomicOperation, Choices, StaleRead, Weak, WeakRun};
 const MAX_CHOICES: usize = 256;
 /// A thread reads one location stale at most this many times in a row, so that a spin loop sees the store.
 const MAX_IN_A_ROW: u8 = 2;
+/// Thread-local variables lie this far below a thread's descriptor at most.
+const THREAD_LOCALS: u64 = 1 << 20;
 /// Operations that are kept for the report.
 const OPERATIONS: usize = 2048;
 /// The last of them that are recorded.
@@ -48,6 +52,8 @@ struct State {
     plan: &'static Weak,
     run: WeakRun,
     threads: Vec<PerThread>,
+    /// The addresses of the loaded files.
+    images: Vec<Range<u64>>,
     /// The newest value of a location that holds an old one: address, size, value.
     displaced: Option<(u64, usize, u64)>,
     operations: VecDeque<Executed>,
@@ -75,6 +81,7 @@ pub fn start(plan: &'static Weak) {
             ..WeakRun::default()
         },
         threads: Vec::new(),
+        images: images::extents(),
         displaced: None,
         operations: VecDeque::new(),
         count: 0,
@@ -265,7 +272,16 @@ impl State {
         if action == AtomicAction::Load && site.flags & FLAG_HAS_RESULT != 0 {
             self.load(clocks, thread, event, newest);
         }
-        site.kind == SiteKind::Assembly || is_locked && clocks.is_scratch(thread, event.address)
+        let is_dummy = is_locked && clocks.is_scratch(thread, event.address) && self.is_variable(thread, event.address);
+        is_dummy || site.kind == SiteKind::Assembly
+    }
+
+    /// Whether it is a static variable, or a local or thread-local one of this thread. A word on the heap is no dummy.
+    fn is_variable(&self, thread: ThreadId, address: u64) -> bool {
+        let is_own = |t: &mut Thread| {
+            (t.stack.0..t.stack.1).contains(&address) || t.pthread.wrapping_sub(address) < THREAD_LOCALS
+        };
+        self.images.iter().any(|image| image.contains(&address)) || token::thread(thread).is_some_and(is_own)
     }
 
     fn load(&mut self, clocks: &mut HappensBefore, thread: ThreadId, load: &AtomicEvent, newest: u64) {

@@ -150,8 +150,8 @@ unsafe fn futex(t: &mut Thread, call: &Call) -> Option<c_int> {
     let command = call.operation & libc::FUTEX_CMD_MASK;
     crate::detect::weak::full_fence(t.id);
     let result = match command {
-        // SAFETY: the caller's word and time-out.
         libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => {
+            // SAFETY: the caller's word and time-out.
             let result = unsafe { futex_wait(t, call) };
             crate::detect::weak::full_fence(t.id);
             return Some(result);

@@ -5,8 +5,13 @@
 //! environment comes from the loader's argument.
 
 use crate::base::bytes::c_string;
-use crate::base::settings::{PLAN, REFUSED, plan};
-use crate::base::sys::{exit_group, say, sys};
+use crate::base::settings::{PLAN, plan};
+use crate::base::sys::sys;
+#[cfg(not(test))]
+use crate::base::{
+    settings::REFUSED,
+    sys::{exit_group, say},
+};
 use crate::base::{images, report};
 use crate::concolic;
 use crate::detect::observe;
@@ -20,7 +25,7 @@ use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 use deadheat_schedule::{AnyPolicy, CycleParameters, Deviation, Kind, Parameters, RacingPair, Search, Turn};
 use deadheat_wire::plan::{self, Mode, Plan, PlanError, Policy, Side};
-use deadheat_wire::record::{EndKind, Notice, Record, Started};
+use deadheat_wire::record::{Notice, Record, Started};
 use libc::{c_char, c_int};
 
 #[unsafe(link_section = ".preinit_array")]
@@ -409,7 +414,7 @@ fn panicked(info: &core::panic::PanicInfo<'_>) -> ! {
     // SAFETY: null or our own record.
     if unsafe { crate::sched::tls::thread().as_ref() }.is_some() {
         report::write(&Record::Notice(Notice::Text(format!("the runtime failed: {info}"))));
-        ending::finish(EndKind::Refused, None);
+        ending::finish(deadheat_wire::record::EndKind::Refused, None);
     }
     exit_group(REFUSED)
 }
