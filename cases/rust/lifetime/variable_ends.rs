@@ -1,4 +1,5 @@
 //@ expect: real
+//@ levels: O1 O2 unoptimised code ends its variables at the return
 // A thread reads a variable through a raw pointer, and nothing orders that before the end of the variable's scope.
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 

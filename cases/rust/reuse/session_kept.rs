@@ -12,9 +12,9 @@ fn main() {
         thread::sleep(Duration::from_millis(20));
         let mut session = SESSION.lock().unwrap();
         *session = None;
-        *session = Some(Arc::new("guest"));
+        *session = Some(Arc::new("guest")); // MAY(hunt:a) the lock hands the session over
     });
-    let approved = Some(current()).filter(|s| **s == "owner");
+    let approved = Some(current()).filter(|s| **s == "owner"); // MAY(hunt:a) likewise
     thread::sleep(Duration::from_millis(60));
     let now = current();
     if approved.is_some_and(|s| Arc::ptr_eq(&s, &now)) {
