@@ -132,6 +132,10 @@ impl WeakMemory {
         let mut lines = Vec::new();
         for read in &self.stale_reads {
             let (thread, variable, load) = (who(read.load.thread), &read.variable, read.load.describe());
+            let variable = match variable.starts_with('`') {
+                true => variable.clone(),
+                false => format!("the atomic {variable}"),
+            };
             if read.load.action != Action::Load {
                 lines.push(format!(
                     "{thread}'s weak compare-exchange on {variable} fails spuriously ({load})"

@@ -81,14 +81,15 @@ impl Work<'_> {
         }
     }
 
-    /// Finds the orderings that would forbid the stale reads of these findings: in the user's code if possible.
+    /// Finds the orderings that would forbid the stale reads of these findings: in the user's code, else in a
+    /// dependency. A standard library is not theirs to change.
     pub(super) fn strengthen(&mut self, cases: &mut [Case], bad: &mut [BadRun], phase: &PhaseOne) {
         let of_cases = cases.iter_mut().filter_map(|case| case.shown.as_mut());
         let all = of_cases.chain(bad.iter_mut().map(|bad| &mut bad.shown));
         for shown in all.filter(|shown| shown.plan.extension.weak.is_some()) {
             let (context, mut names) = (Context::of(&shown.run.records, 0), Names::new(&phase.sites));
             let mut described = names.of(&context);
-            for is_in_reach in [Frame::of_user, |frame: &Frame| frame.line > 0] {
+            for is_in_reach in [Frame::of_user, |frame: &Frame| !frame.of_system()] {
                 let mut may_change = |operation: &AtomicOperation| {
                     let stack = described.stack(&operation.stack, true);
                     deadheat_report::weak::statement(&stack).is_some_and(is_in_reach)
