@@ -14,6 +14,7 @@ pub fn all(finding: &Finding) -> Vec<String> {
         (FindingKind::DataRace, [first, second]) => race(first, second),
         (FindingKind::Deadlock, _) => lock_order(&finding.blocked_threads()),
         (FindingKind::AtomicityViolation, _) => atomicity(finding),
+        (FindingKind::LostWakeup | FindingKind::Hang, _) => missed_signal(finding),
         _ => None,
     };
     Vec::from_iter(hint)
@@ -82,5 +83,20 @@ fn atomicity(finding: &Finding) -> Option<String> {
     let (before, gap) = (before.place(), gap.place());
     Some(format!(
         "another thread runs between {before} and {gap}; make them one critical section or one atomic operation"
+    ))
+}
+
+fn missed_signal(finding: &Finding) -> Option<String> {
+    let mut waits = finding.blocked_threads().into_iter();
+    let waiting = waits.find(|waiting| waiting.wants.starts_with("condition variable"))?;
+    let at = synchronising_frame(&waiting.stack)?.place();
+    let events = &finding.story.as_ref()?.events;
+    let wait = events.iter().rposition(|event| event.thread == waiting.thread.number)?;
+    let signal = events[..wait]
+        .iter()
+        .rfind(|event| event.does.contains("signals") && event.does.contains(&waiting.wants))?;
+    let signal = signal.at.as_ref()?.place();
+    Some(format!(
+        "the signal at {signal} comes before the wait at {at}; change and check the condition under the wait's mutex"
     ))
 }

@@ -151,7 +151,7 @@ impl WeakMemory {
         }
         lines.push(String::from(match self.on_x86 {
             true => "x86-64 can do this: the store waits in a store buffer",
-            false => "this run takes a processor like ARM, or a compiler that reorders; `--memory-model tso` asks about x86-64 alone",
+            false => "this run needs a processor like ARM, or a compiler that reorders; `--memory-model tso` asks about x86-64 alone",
         }));
         lines
     }

@@ -193,11 +193,7 @@ impl Described<'_> {
     /// The name of an object that threads take, wait for or signal.
     pub(crate) fn named(&mut self, object: ObjectId) -> String {
         let memory = self.context.objects.get(&object).unwrap_or(&Memory::Static);
-        let name = self.name(object.address, memory);
-        match deadheat_report::reading::declared_name(&name) {
-            declared if declared.len() < name.len() => format!("{declared}`"),
-            _ => name,
-        }
+        self.name(object.address, memory)
     }
 
     /// The name of what is at an address in this memory: the variable's, else the address and what it is in.
@@ -221,7 +217,7 @@ impl Described<'_> {
             Memory::Mapping { .. } => None,
         };
         match variable {
-            Some(variable) => format!("`{}`", variable.name),
+            Some(variable) => format!("`{}`", deadheat_report::reading::declared_name(&variable.name)),
             None => format!("at {address:#x}"),
         }
     }
