@@ -145,7 +145,7 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
     let mut jobs = Vec::new();
     let mut kinds = Vec::new();
     for case in cases.iter().filter(|c| c.name.contains(&options.filter)) {
-        let sampled = case.stages.contains(&Stage::Hunt) && !name_hash(case).is_multiple_of(5);
+        let sampled = case.stages.contains(&Stage::Hunt) && name_hash(case) % 5 >= 2;
         if options.smoke || options.cross_section {
             let folder = Path::new(&case.name).parent().filter(|_| options.cross_section);
             let kind = (folder, &case.expect, &case.stages);
