@@ -12,7 +12,7 @@ fn main() {
         thread::sleep(Duration::from_millis(20));
         let mut session = SESSION.lock().unwrap();
         *session = None;
-        *session = Some(Arc::new("guest"));
+        *session = Some(Arc::new("guest")); // MAY(hunt:a) MAY(hunt:b) the lock hands the session over
     });
     let approved = {
         let s = current();
@@ -21,7 +21,7 @@ fn main() {
     thread::sleep(Duration::from_millis(60));
     let now = current();
     if approved == Some(Arc::as_ptr(&now) as usize) {
-        assert_eq!(*now, "owner", "a guest passed for the owner");
+        assert_eq!(*now, "owner", "a guest passed for the owner"); // MAY(hunt:a) likewise
     }
     switcher.join().unwrap();
-}
+} // MAY(hunt:b) likewise
