@@ -41,6 +41,16 @@ const ALL_SEEDS: u64 = 9;
 /// Most seeds of a case that is explored, by choice: an exploration is long, and the same with each.
 const EXPLORED: [u64; 2] = [1, 3];
 
+/// Cases that take as long as ten others, which the cross-section leaves out.
+const SLOW: [&str; 6] = [
+    "c/environments/sscanf_guards_a_race.c",
+    "c/harm/hang.c",
+    "c/harm/long_computation.c",
+    "cpp/partial_deadlock/heartbeat.cpp",
+    "rust/mutex/crossed.rs",
+    "rust/reuse/ticket.rs",
+];
+
 /// A case at a level, with a front end.
 #[derive(Clone, Debug)]
 pub struct Job<'a> {
@@ -154,7 +164,8 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
             }
             kinds.push(kind);
         }
-        if options.sample && !sampled || options.skip.as_ref().is_some_and(|text| case.name.contains(text)) {
+        let is_left_to_full = options.cross_section && SLOW.contains(&case.name.as_str());
+        if is_left_to_full || options.sample && !sampled || options.skip.as_ref().is_some_and(|text| case.name.contains(text)) {
             continue;
         }
         for level in Level::ALL {
