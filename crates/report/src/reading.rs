@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn a_deep_library_stack_is_folded_to_its_entry() {
-        let library = "/home/u/.cargo/registry/src/index/lock-0.1.0/src/raw.rs";
+        let library = "/user/.cargo/registry/src/index/lock-0.1.0/src/raw.rs";
         let stack = [library, library, "src/a.rs", library, "src/b.rs", library].map(frame);
         assert_eq!(folded(&stack), [&stack[1], &stack[2], &stack[4]]);
         assert_eq!(folded(&stack[..2]).len(), 2);
