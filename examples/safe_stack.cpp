@@ -1,6 +1,6 @@
 // A stack of array indices by compare-and-exchange, after Vyukov's SafeStack: `pop` takes an element by writing -1 over its
 // link. An element that was popped and pushed back meanwhile (ABA) can be had by two threads; that takes three threads and
-// eight preemptions at the least. A hunt brings it about by letting changes come late (docs/small-programs.md).
+// eight preemptions at the least. A hunt brings it about by letting changes come late (docs/figures.md).
 //
 //     deadheat c++ -g -O1 safe_stack.cpp -o safe_stack && deadheat hunt --budget 5m ./safe_stack
 #include <atomic>

@@ -4,7 +4,7 @@
 //! the same output under the scheduler as when run natively, has one schedule for one seed,
 //! goes through `hunt`, and, with one race put into it by
 //! a patch in `cases/real`, has that race proven. What is real in the unmodified programs is argued in
-//! `docs/real-programs.md` and listed in their recipes; anything beyond that is a failure.
+//! `cases/real/README.md` and listed in their recipes; anything beyond that is a failure.
 
 pub mod hunt;
 pub mod programs;

@@ -22,7 +22,7 @@ pub struct Program {
     pub check: &'static str,
     /// What is hunted in.
     pub tasks: &'static [Task],
-    /// Pairs of functions between which a real race is known and argued in `docs/real-programs.md`.
+    /// Pairs of functions between which a real race is known and argued in `cases/real/README.md`.
     pub known: &'static [[&'static str; 2]],
     /// A race that is put into it.
     pub injected: Option<Injected>,
