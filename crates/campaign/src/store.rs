@@ -4,6 +4,7 @@
 //! is migrated; one of a later version is left alone, with an error. Where nothing can be written the store lives in
 //! memory, with a warning. Labels (`F3`) are given once per fingerprint and never again.
 
+pub mod debugging;
 pub mod replay;
 pub mod token;
 

@@ -423,7 +423,7 @@ impl Minimiser<'_> {
         traced: &Run,
         minimal: &mut Minimal,
     ) -> Result<(), RunError> {
-        let mut clean = 0;
+        let (mut clean, mut passing) = (0, None);
         for (n, needed) in kept.iter().enumerate().rev().take(MAX_LEFT_OUT) {
             if (self.stop)() {
                 break;
@@ -436,11 +436,22 @@ impl Minimiser<'_> {
             story.swap = of_switch(&story, needed, outcome);
             if minimal.story.swap.is_none() || story.is_unserialisable() {
                 minimal.story = story;
+                passing = Some((without, other.records.schedule_hash()));
             }
             clean += 1;
             if minimal.story.is_unserialisable() || clean == DECISIVE {
                 break;
             }
+        }
+        if let Some((switches, hash)) = passing.filter(|_| minimal.story.swap.is_some() && !(self.stop)()) {
+            let other = self.stage.run(&Plan {
+                trace: true,
+                ..with(&attempts.plan, &switches)
+            })?;
+            let name = traced.records.name(minimal.story.process);
+            let process = other.records.processes.iter().position(|p| p.name == name);
+            let process = process.filter(|_| other.records.schedule_hash() == hash && self.clean(&other).is_some());
+            minimal.story.passing = process.map(|process| Box::new(Story::of(&other, process, 1)));
         }
         Ok(())
     }

@@ -5,6 +5,7 @@
 //! wall-clock limit, or is killed from outside, is *stopped*: that says nothing of the program.
 
 mod checkpoints;
+mod debugger;
 mod place;
 mod serving;
 mod switching;
@@ -30,14 +31,13 @@ use crate::run::program::Program;
 use crate::run::records::Records;
 use crate::run::scratch::{Input, RunDirectory, Scratch};
 use crate::run::server::Servers;
-use deadheat_wire::plan::{Mode, PLAN_VARIABLE, Plan, Policy, RECORD_VARIABLE};
+use deadheat_wire::plan::{Mode, Plan, Policy};
 use deadheat_wire::record::{Module, Notice};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
-use std::process::ExitStatus;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
@@ -362,58 +362,6 @@ impl Stage {
         plan.follow &= self.options.follow;
         plan.exchanges.clone_from(&self.exchanges);
         plan
-    }
-
-    /// Runs the program under a plan in gdb, on the terminal, on the real files. The runtime raises
-    /// SIGTRAP where the plan says; going on from there does not deliver it.
-    pub fn debug(&self, plan: &Plan) -> io::Result<ExitStatus> {
-        if let Some((name, _)) = self.program.chosen.files.first() {
-            let name = String::from_utf8_lossy(name);
-            let told = "gdb runs the program on the real files, and the input changes";
-            return Err(io::Error::other(format!(
-                "{told} `{name}`; write it out (deadheat explore --export DIR) and hunt with that file first"
-            )));
-        }
-        let directory = self.scratch.run()?;
-        // A debugger knows threads as the kernel does.
-        let exchanges = None;
-        self.files(
-            &directory,
-            Some(&Plan {
-                exchanges,
-                ..self.given(plan)
-            }),
-        )?;
-        let mut text = String::from("set confirm off\nset pagination off\n");
-        for name in ["LINES", "COLUMNS"] {
-            text += &format!("unset environment {name}\n");
-        }
-        for (name, file) in [(PLAN_VARIABLE, "plan"), (RECORD_VARIABLE, "record"), ("TMPDIR", "tmp")] {
-            text += &format!("set environment {name} {}\n", directory.join(file).display());
-        }
-        // A run that shows no meeting (a deadlock) is stopped where it ends, with its threads still there.
-        text += "set startup-with-shell on\nhandle SIGTRAP stop print nopass\ncatch syscall exit_group\n";
-        text += "set detach-on-fork off\nset schedule-multiple on\n";
-        text += &format!("python DEADHEAT_STDIN = \"{}\"\n", self.stdin.path().display());
-        text += include_str!("debugger.gdb");
-        let commands = directory.join("commands.gdb");
-        std::fs::write(&commands, text)?;
-        let mut command = std::process::Command::new("gdb");
-        command
-            .arg("-q")
-            .arg("-x")
-            .arg(&commands)
-            .env_clear()
-            .envs(self.program.environment.iter().map(|(k, v)| (k, v)));
-        command
-            .arg("--args")
-            .arg(&self.program.file)
-            .args(&self.program.args)
-            .current_dir(&self.program.directory);
-        command.status().map_err(|e| match e.kind() {
-            io::ErrorKind::NotFound => io::Error::other("gdb is not installed (apt-get install gdb)"),
-            _ => e,
-        })
     }
 
     fn start(&self, plan: Option<&Plan>) -> Result<Run, RunError> {

@@ -3,6 +3,8 @@
 //! Needs gdb (`cargo xtask deps` installs it); without it the tests say so and check nothing.
 
 mod programs;
+#[path = "debugger/stops.rs"]
+mod stops;
 
 use programs::{Place, text};
 use std::io::Write;
@@ -91,11 +93,21 @@ fn the_program_has_its_arguments() {
         "main(int argc, char **argv)\n{ fprintf(stderr, \"<%s|%s>\", argv[1], argv[2]);",
     );
     place.build_with("cc", "race.c", &source, &["-O1"]);
-    let (status, told) = place.run(&["hunt", "--runs", "4", "--store", "s", "--", "./race", "a b", "\"$c'"]);
+    let (status, told) = place.run(&[
+        "hunt",
+        "--runs",
+        "4",
+        "--store",
+        "s",
+        "--",
+        "./race",
+        "a b\nquit",
+        "\"$c'",
+    ]);
     assert_eq!(status, 1, "{told}");
     let told = debug(&place, "s", "quit\n");
     assert!(
-        told.contains("<a b|\"$c'>") && told.contains("about to access memory"),
+        told.contains("<a b\nquit|\"$c'>") && told.contains("about to access memory"),
         "{told}"
     );
 }
@@ -339,10 +351,7 @@ fn a_misuse_stops_at_its_call() {
     assert_eq!(status, 1, "{told}");
     let told = debug(&place, "kept", BACKTRACES);
     let what = format!("T0 (gdb thread 1) at twice.c:{} in main", line(TWICE, "TWICE"));
-    assert!(
-        told.contains("SIGTRAP") && told.contains(&what),
-        "no `{what}` in {told}"
-    );
+    assert!(told.contains(&what), "no `{what}` in {told}");
     let (status, told) = place.run(&["replay", "--store", "kept", "F1"]);
     assert_eq!(status, 0, "{told}");
     assert!(told.contains("unlocks mutex `lock`, which nobody holds"), "{told}");

@@ -308,6 +308,9 @@ pub struct Event {
     pub does: String,
     /// Where.
     pub at: Option<Frame>,
+    /// Where a replay finds it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub position: Option<crate::debugger::Position>,
 }
 
 /// Two events and what comes of it the other way round.
@@ -328,6 +331,12 @@ pub struct Swap {
     /// Stack at which the second event's thread last used the same object, if it did.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub previous_stack: Vec<Frame>,
+    /// The events at the same objects in the run that ended with `outcome`. Empty if that run was not traced.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub passing: Vec<Event>,
+    /// Number of the second event in `passing`.
+    #[serde(default, skip_serializing_if = "none")]
+    pub second_in_passing: u32,
 }
 
 fn none(count: &u32) -> bool {

@@ -193,6 +193,7 @@ mod tests {
             thread,
             does: does.into(),
             at: None,
+            position: None,
         };
         let mut events = vec![
             event(1, 0, "starts <T2>"),

@@ -4,6 +4,7 @@
 //! - [`notice`], [`stop`], [`completeness`], [`verdict`]: what limits a result, why work ended, what is left of a hunt;
 //! - [`symbol`]: addresses to functions, lines and variables, from ELF and DWARF;
 //! - [`cause`], [`location`]: which entries are one bug, and where it is in the user's code;
+//! - [`debugger`]: where `replay --gdb` stops;
 //! - [`baseline`]: findings that an earlier report has;
 //! - [`suppression`]: what a user does not want to hear of, in ThreadSanitizer's format;
 //! - [`text_file`]: the reader for files that users write;
@@ -22,6 +23,7 @@ pub mod baseline;
 pub mod cause;
 pub mod completeness;
 pub mod coverage;
+pub mod debugger;
 pub mod exit;
 pub mod finding;
 pub mod format;

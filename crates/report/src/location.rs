@@ -5,7 +5,7 @@ use deadheat_model::FindingKind;
 use std::path::{Path, PathBuf};
 
 /// Path components under which package managers and build systems keep other people's sources.
-const DEPENDENCY_DIRECTORIES: [&str; 12] = [
+pub(crate) const DEPENDENCY_DIRECTORIES: [&str; 12] = [
     "/registry/src/",
     "/git/checkouts/",
     "/include/c++/",
@@ -20,7 +20,7 @@ const DEPENDENCY_DIRECTORIES: [&str; 12] = [
     "/vendor/",
 ];
 /// Containers often have the user's checkout here.
-const CHECKOUTS_IN_USR: [&str; 2] = ["/usr/src/", "/usr/local/src/"];
+pub(crate) const CHECKOUTS_IN_USR: [&str; 2] = ["/usr/src/", "/usr/local/src/"];
 /// A function whose name ends in one of these words is taken to lock or wait on behalf of its caller.
 const WRAPPER_WORDS: [&str; 10] = [
     "lock", "rdlock", "wrlock", "trylock", "spinlock", "locker", "guard", "acquire", "enter", "wait",

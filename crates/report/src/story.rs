@@ -166,6 +166,7 @@ mod tests {
             thread,
             does: does.into(),
             at: None,
+            position: None,
         };
         let story = Story {
             preemptions: 1,
@@ -200,6 +201,7 @@ mod tests {
             thread: 1,
             does: if number % 2 == 1 { "reads `x`" } else { "writes `x`" }.into(),
             at: None,
+            position: None,
         });
         let mut story = Story {
             preemptions: 0,

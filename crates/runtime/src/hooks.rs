@@ -14,7 +14,7 @@ pub mod dead_frame {
     pub(crate) use crate::detect::dead_frame::{check, check_wait};
 }
 pub mod event_trace {
-    pub(crate) use crate::direct::event_trace::{comes, ends, waits};
+    pub(crate) use crate::direct::event_trace::{comes, ends, resumes, waits};
 }
 pub mod hazards {
     pub(crate) use crate::detect::hazards::{process_ends, spoiled_errno};

@@ -101,6 +101,14 @@ pub enum StopAt {
     FirstRace,
     /// At the misuse of synchronisation with this number, before its call does anything.
     Misuse(u32),
+    /// When the thread comes to this scheduling point. Needs [`Plan::trace`].
+    Step(ProcessName, ThreadId, u64),
+    /// When the thread runs again after it was preempted at this scheduling point. Needs [`Plan::trace`].
+    Resumption(ProcessName, ThreadId, u64),
+    /// Before each use of a freed block.
+    FreedUse,
+    /// At the first stale read or spurious failure.
+    StaleRead,
 }
 
 /// What is watched during the run.

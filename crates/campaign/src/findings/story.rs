@@ -11,6 +11,7 @@ use crate::program::context::Context;
 use deadheat_confirm::candidate::Shown;
 use deadheat_confirm::minimise::{Story, Swap};
 use deadheat_model::{ByteRange, ObjectId, ObjectKind, SiteKind, ThreadId, WaitReason};
+use deadheat_report::debugger::Position;
 use deadheat_report::finding::{self, Event};
 use deadheat_wire::record::{Deadlock, Step, StepKind};
 use std::collections::{HashMap, HashSet};
@@ -84,7 +85,8 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
     };
     let deadlock = shown.run.records.deadlock.as_ref();
     let own = deadlock.filter(|d| d.process == story.process);
-    plot.follow(story, own.map(|d| &d.record));
+    let matter = Matter::of(story, own.map(|d| &d.record));
+    plot.follow(story, &matter);
     let numbers = |swap: &Swap| Some((plot.number(swap.first)?, plot.number(swap.second)?));
     if plot.events.is_empty() {
         return None;
@@ -94,7 +96,9 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
     let mut teller = Teller {
         described: names.of(&context),
         torn,
+        process: shown.run.records.name(story.process).0,
     };
+    let (passing, second_in_passing) = passing(&mut teller, story, &matter).unwrap_or_default();
     let swap = story
         .swap
         .as_ref()
@@ -106,6 +110,8 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
             first_stack: teller.stack(&story.steps[swap.first]),
             second_stack: teller.stack(&story.steps[swap.second]),
             previous_stack: previous_use(&story.steps, swap.second).map_or_else(Vec::new, |step| teller.stack(step)),
+            passing,
+            second_in_passing,
         });
     Some(finding::Story {
         preemptions: story.preemptions(),
@@ -122,6 +128,30 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
             .map(|n| teller.event(n, plot.events[n], &story.steps))
             .collect(),
     })
+}
+
+/// The events of the passing run at the objects that matter in the failing one, and the number of the swap's second event.
+/// None if that event is not among them, as when its object has another address there.
+fn passing(teller: &mut Teller<'_>, failing: &Story, matter: &Matter) -> Option<(Vec<Event>, u32)> {
+    let (story, second) = (failing.passing.as_ref()?, failing.swap.as_ref()?.second);
+    let wanted = &failing.steps[second];
+    let is_same = |step: &Step| (step.thread, step.kind, &step.stack) == (wanted.thread, wanted.kind, &wanted.stack);
+    let earlier = failing.steps[..second].iter().filter(|step| is_same(step)).count();
+    let (second, _) = story
+        .steps
+        .iter()
+        .enumerate()
+        .filter(|(_, step)| is_same(step))
+        .nth(earlier)?;
+    let mut plot = Plot::default();
+    plot.follow(story, matter);
+    let second = plot.number(second)?;
+    let events = chosen(plot.events.len(), Some((second, second))).into_iter();
+    let events = events.map(|n| Event {
+        position: None,
+        ..teller.event(n, plot.events[n], &story.steps)
+    });
+    Some((events.collect(), second as u32 + 1))
 }
 
 /// The last step before this one in which its thread used the same object.
@@ -188,8 +218,7 @@ impl Plot {
         self.of_step.get(&step).copied()
     }
 
-    fn follow(&mut self, story: &Story, deadlock: Option<&Deadlock>) {
-        let matter = Matter::of(story, deadlock);
+    fn follow(&mut self, story: &Story, matter: &Matter) {
         let mut switches = story.switches.iter().peekable();
         for (at, step) in story.steps.iter().enumerate() {
             while let Some(switch) = switches.next_if(|s| s.step < step.step) {
@@ -248,6 +277,8 @@ struct Teller<'n> {
     described: Described<'n>,
     /// Whether statements that read and write come apart where they are interrupted.
     torn: bool,
+    /// The name of the trace's process.
+    process: u64,
 }
 
 impl Teller<'_> {
@@ -277,6 +308,11 @@ impl Teller<'_> {
             thread: step.thread.0,
             does,
             at: own.or(stack.first()).cloned(),
+            position: Some(Position {
+                process: self.process,
+                step: step.step,
+                resumed: told.part == Part::Resumed,
+            }),
         }
     }
 

@@ -100,7 +100,11 @@ pub fn averted(minimiser: Minimiser<'_>, bad: &mut BadRun, good: &Shown) -> Resu
     };
     if let Some(failing) = minimiser.minimise(&bad.shown.plan, &bad.shown.run, &fails)? {
         let swap = minimise::averted(&failing.story, &averting);
-        bad.shown.story = Some(Story { swap, ..failing.story });
+        bad.shown.story = Some(Story {
+            swap,
+            passing: Some(Box::new(averting.story.clone())),
+            ..failing.story
+        });
         (bad.shown.plan, bad.shown.run, bad.shown.hash) = (failing.plan, failing.run, failing.hash);
     }
     bad.shown.other = Some(averting.run.clone());

@@ -6,9 +6,7 @@ use crate::store::token::Token;
 use deadheat_confirm::candidate::meetings;
 use deadheat_confirm::replay::{Repetition, by_policy, by_schedule};
 use deadheat_confirm::{Program, Run, RunError, Stage};
-use deadheat_model::{Evidence, FindingKind};
-use deadheat_report::Finding;
-use deadheat_wire::plan::{Mode, Plan, PlanError, StopAt};
+use deadheat_wire::plan::{Mode, PlanError};
 use deadheat_wire::released;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
@@ -109,36 +107,4 @@ pub fn again(stage: &Stage, execution: &Execution) -> Result<Again, ReplayError>
 /// Whether the two accesses that an execution was directed at met in a repetition.
 pub fn pair_met(execution: &Execution, run: &Run) -> bool {
     matches!(&execution.plan.mode, Mode::Confirm(pair) if meetings(pair, run).next().is_some())
-}
-
-/// The plan of an execution for a debugger: it stops at the race or the misuse that the finding is about. What happened by
-/// itself (a deadlock, a crash) stops by itself. Of a token's execution the finding is not known.
-pub fn debugged(execution: &Execution, finding: Option<&Finding>) -> Plan {
-    let misuse = finding.is_some_and(|f| f.kind == FindingKind::SyncMisuse);
-    let stop_at = match (execution.meeting, finding.and_then(|f| f.evidence)) {
-        (Some(number), _) if misuse => Some(StopAt::Misuse(number)),
-        (Some(number), _) => Some(StopAt::Meeting(number)),
-        (None, Some(Evidence::Unordered) | None) => Some(StopAt::FirstRace),
-        (None, Some(_)) => None,
-    };
-    Plan {
-        stop_at,
-        ..execution.plan.clone()
-    }
-}
-
-/// What a debugger cannot show of an unordered pair: its first access is made when the second stops.
-pub fn made_before(finding: &Finding) -> Option<String> {
-    let [first, second] = finding.accesses.as_slice() else {
-        return None;
-    };
-    (finding.evidence == Some(Evidence::Unordered)).then(|| {
-        format!(
-            "{} has made its access at {} by the time {} stops at {}: nothing orders the two",
-            first.thread.label(),
-            first.place(),
-            second.thread.label(),
-            second.place()
-        )
-    })
 }

@@ -38,6 +38,8 @@ pub struct Story {
     pub switches: Vec<Switch>,
     /// The two events whose swap makes the finding go away.
     pub swap: Option<Swap>,
+    /// The run in which they are swapped, if it was traced.
+    pub passing: Option<Box<Story>>,
     /// Runs that the minimisation took.
     pub runs: u32,
 }
@@ -55,6 +57,7 @@ impl Story {
                 .unwrap_or_default(),
             switches: records.switches_of(records.name(process)).copied().collect(),
             swap: None,
+            passing: None,
             runs,
         }
     }

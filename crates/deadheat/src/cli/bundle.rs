@@ -10,6 +10,7 @@ use deadheat_campaign::confirm::{Outcome, StageOptions};
 use deadheat_campaign::describe::ending;
 use deadheat_campaign::input::shell_word;
 use deadheat_campaign::report::{exit, words};
+use deadheat_campaign::store::debugging::Debugging;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -160,7 +161,7 @@ pub fn replay(arguments: &Replay) -> ExitCode {
 }
 
 fn run(file: &Path, arguments: &Replay) -> Result<ExitCode, BundleError> {
-    let options = stage_options(!arguments.no_isolation && !arguments.gdb, arguments.timeout);
+    let options = stage_options(!arguments.no_isolation, arguments.timeout);
     let unpacked = Unpacked::open(file)?;
     let (manifest, finding) = (&unpacked.manifest, &unpacked.manifest.finding);
     let (id, summary) = (visible(&finding.id), visible(&words::summary(finding)));
@@ -174,12 +175,12 @@ fn run(file: &Path, arguments: &Replay) -> Result<ExitCode, BundleError> {
         return Ok(ExitCode::SUCCESS);
     }
     if arguments.gdb {
-        let debugged = replay::debug(
-            &unpacked.stage(&options)?,
-            &unpacked.execution,
-            Some(finding),
-            &manifest.client,
-        );
+        let debugging = match Debugging::prepare(&unpacked.stage(&options)?, &unpacked.execution, Some(finding)) {
+            Ok(debugging) => debugging,
+            Err(error) => return Ok(failed(&error)),
+        };
+        let stage = unpacked.stage(&stage_options(false, arguments.timeout))?;
+        let debugged = replay::debug(&debugging, &stage, &manifest.setup, &manifest.client);
         return Ok(debugged.unwrap_or_else(|error| failed(&error)));
     }
     let replayed = bundle::replay(&unpacked, || Unpacked::open(file), &options);

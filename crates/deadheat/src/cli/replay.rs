@@ -9,8 +9,9 @@ use deadheat_campaign::confirm::{Client, Oracle, Outcome, Program, Run, Stage, S
 use deadheat_campaign::describe::ending;
 use deadheat_campaign::input::{Input, hash_file};
 use deadheat_campaign::replay::{self, ReplayError};
+use deadheat_campaign::report::reading::printable;
 use deadheat_campaign::report::{Finding, HarmKind, exit, words};
-use deadheat_campaign::store::{Execution, StoreError};
+use deadheat_campaign::store::{Execution, StoreError, debugging::Debugging};
 use deadheat_campaign::token::{Token, TokenError};
 use std::ffi::OsStr;
 use std::io::Write;
@@ -146,20 +147,28 @@ fn run(
     execution: &Execution,
     finding: Option<&Finding>,
 ) -> Result<ExitCode, Error> {
-    let options = StageOptions {
-        isolate: !arguments.no_isolation && !arguments.gdb,
+    let interrupted = interrupts();
+    let options = |isolate| StageOptions {
+        isolate,
         setup: input.setup.clone(),
         client: input.client.clone(),
         oracle: Oracle::default(),
         follow: input.follow,
         limit: arguments.timeout.unwrap_or(USUAL_LIMIT),
         deadline: None,
-        interrupted: interrupts(),
+        interrupted: interrupted.clone(),
     };
-    let stage = Stage::new(input.program(), options).map_err(|e| Error::Other(e.to_string()))?;
+    let stage = |isolate| Stage::new(input.program(), options(isolate)).map_err(|e| Error::Other(e.to_string()));
     if arguments.gdb {
-        return debug(&stage, execution, finding, &input.client);
+        let debugging = Debugging::prepare(&stage(!arguments.no_isolation)?, execution, finding);
+        return debug(
+            &debugging.map_err(ReplayError::Run)?,
+            &stage(false)?,
+            &input.setup,
+            &input.client,
+        );
     }
+    let stage = stage(!arguments.no_isolation)?;
     let again = replay::again(&stage, execution)?;
     let shown = again.by_policy.run();
     print_output(shown);
@@ -210,24 +219,27 @@ fn run(
     })
 }
 
-/// Runs an execution in gdb.
+/// Runs an execution in gdb, on a stage without isolation.
 pub fn debug(
+    debugging: &Debugging,
     stage: &Stage,
-    execution: &Execution,
-    finding: Option<&Finding>,
+    setup: &Option<String>,
     client: &Option<Client>,
 ) -> Result<ExitCode, Error> {
-    let plan = replay::debugged(execution, finding);
-    if let Some(told) = finding.and_then(replay::made_before) {
-        anstream::eprintln!("deadheat: {told}");
-    }
-    if let Some(client) = client {
+    if !debugging.can_step() {
         anstream::eprintln!(
-            "deadheat: under gdb, start the client yourself once the program is ready: {}",
-            client.command
+            "deadheat: this run repeats only with race detection on, where breakpoints and `next` fail; use `deadheat step N`"
         );
     }
-    let status = stage.debug(&plan).map_err(|e| Error::Other(e.to_string()))?;
+    if let Some(command) = setup {
+        let command = printable(command);
+        anstream::eprintln!("deadheat: gdb uses the real files, so run the setup command yourself first: {command}");
+    }
+    if let Some(client) = client {
+        let command = printable(&client.command);
+        anstream::eprintln!("deadheat: under gdb, start the client yourself once the program is ready: {command}");
+    }
+    let status = debugging.start(stage).map_err(|e| Error::Other(e.to_string()))?;
     Ok(if status.success() {
         ExitCode::SUCCESS
     } else {
@@ -247,10 +259,7 @@ pub fn print_output(run: &Run) {
 /// Of a finding whose runs vary with their client: what counts is that the two accesses met again.
 fn of_varying(name: &str, again: &replay::Again, execution: &Execution) -> ExitCode {
     let runs = [Some(&again.by_policy), again.by_schedule.as_ref()];
-    for (how, repetition) in ["from its seed", "following its recorded switches"]
-        .iter()
-        .zip(runs)
-    {
+    for (how, repetition) in ["from its seed", "following its recorded switches"].iter().zip(runs) {
         let Some(repetition) = repetition else { continue };
         tell(how, repetition, execution.schedule_hash);
         if replay::pair_met(execution, repetition.run()) {

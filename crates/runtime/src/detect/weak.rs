@@ -232,6 +232,7 @@ impl State {
             }
         };
         self.run.choices.push(Choice { thread, ordinal, age });
+        crate::direct::meeting::stop_if(|at| at == deadheat_wire::plan::StopAt::StaleRead);
         Some(age)
     }
 

@@ -1,13 +1,15 @@
 //! The events of a run in order, for the story of a finding: only in runs that the plan asks it of.
 
 use crate::base::held::Held;
+use crate::direct::meeting;
 use crate::memory;
+use crate::os::family;
 use crate::sched::stuck;
 use crate::sched::thread::Thread;
 use crate::site::Site;
 use alloc::vec::Vec;
 use deadheat_model::{Operation, WaitReason};
-use deadheat_wire::plan::Mode;
+use deadheat_wire::plan::{Mode, StopAt};
 use deadheat_wire::record::{Memory, Notice, Record, Step, StepKind};
 
 /// Most events kept.
@@ -36,7 +38,8 @@ static TRACE: Held<Trace> = Held::new(Trace {
 /// Events are kept from now on.
 pub fn start() {
     TRACE.get().on = true;
-    TRACE.get().compared = matches!(crate::base::settings::mode(), Some(Mode::Confirm(targets)) if targets.stop.is_some());
+    TRACE.get().compared =
+        matches!(crate::base::settings::mode(), Some(Mode::Confirm(targets)) if targets.stop.is_some());
 }
 
 /// Whether events are kept.
@@ -105,6 +108,17 @@ pub fn waits(t: &Thread, step: u64) {
     push(t, step, StepKind::Waits, object, None);
 }
 
+/// A thread runs again after another one.
+#[inline]
+pub fn resumes(t: &Thread, now: u64) {
+    if TRACE.get().on {
+        meeting::stop_if(|at| match at {
+            StopAt::Resumption(process, thread, step) => (process, thread) == (family::name(), t.id) && step <= now,
+            _ => false,
+        });
+    }
+}
+
 /// A thread ends.
 pub fn ends(t: &Thread, step: u64) {
     if TRACE.get().on {
@@ -119,6 +133,7 @@ fn push(
     object: Option<(deadheat_model::ObjectKind, deadheat_model::ObjectId)>,
     access: Option<deadheat_model::Access>,
 ) {
+    meeting::stop_if(|at| at == StopAt::Step(family::name(), t.id, step));
     let trace = TRACE.get();
     trace.count += 1;
     if trace.count > if trace.compared { MOST_COMPARED } else { MOST } {

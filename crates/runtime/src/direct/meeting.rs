@@ -107,6 +107,15 @@ pub fn misuse(number: u32) {
     }
 }
 
+/// Stops in a debugger if the plan names this place.
+pub fn stop_if(is_here: impl FnOnce(StopAt) -> bool) {
+    if let Some(at) = MEETINGS.get().stop_at.filter(|at| is_here(*at)) {
+        stop();
+        // Only the debugger knows which use is the finding's.
+        MEETINGS.get().stop_at = Some(at).filter(|at| *at == StopAt::FreedUse);
+    }
+}
+
 /// Stops here in a debugger, once.
 fn stop() {
     MEETINGS.get().stop_at = None;

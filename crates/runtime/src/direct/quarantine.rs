@@ -28,6 +28,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicBool, AtomicPtr, AtomicU8, Ordering::*};
 use deadheat_model::{Access, ObjectKind, SiteId, ThreadId};
+use deadheat_wire::plan::StopAt;
 use deadheat_wire::record::{FreedUse, FreedUseKind, Record};
 use hashbrown::HashSet;
 
@@ -353,6 +354,8 @@ impl Quarantine {
             return;
         }
         self.told.insert(key);
+        // A debugger has already stopped at a fault.
+        crate::direct::meeting::stop_if(|at| at == StopAt::FreedUse && freed_use.kind != FreedUseKind::Fault);
         crate::base::report::write(&Record::FreedUse(freed_use));
     }
 }

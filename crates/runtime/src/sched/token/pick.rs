@@ -69,6 +69,7 @@ pub(super) fn resumed(t: &Thread) {
     crate::hooks::site::hot::open_gates();
     observe::switched(t.id);
     crate::base::processor::look();
+    crate::hooks::event_trace::resumes(t, scheduler().step);
 }
 
 impl Scheduler {

@@ -1,0 +1,91 @@
+//! A run in gdb, on the terminal and the real files.
+//!
+//! Each place at which the user can stop has a plan of its own, at which the runtime raises SIGTRAP. The scripts in
+//! `debugger/` go to a place by starting the program again with that plan, and hide the runtime's frames.
+
+use super::Stage;
+use deadheat_wire::plan::{PLAN_VARIABLE, Plan, RECORD_VARIABLE, StopAt};
+use deadheat_wire::released;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::process::{Command, ExitStatus};
+use std::{fs, io};
+
+/// The Python package, which is written into the run's directory.
+const PACKAGE: &str = "deadheat_gdb";
+const MODULES: [(&str, &str); 7] = [
+    ("__init__.py", include_str!("debugger/__init__.py")),
+    ("console.py", include_str!("debugger/console.py")),
+    ("frames.py", include_str!("debugger/frames.py")),
+    ("guide.py", include_str!("debugger/guide.py")),
+    ("session.py", include_str!("debugger/session.py")),
+    ("stepping.py", include_str!("debugger/stepping.py")),
+    ("threads.py", include_str!("debugger/threads.py")),
+];
+const START: &str = "import os, sys
+sys.path.insert(0, os.path.dirname(__file__))
+import deadheat_gdb.session
+deadheat_gdb.session.main()
+";
+
+impl Stage {
+    /// Starts gdb and waits for it to end. `guide` is the JSON that describes `stops` to the scripts.
+    pub fn debug(&self, plan: &Plan, stops: &[Option<StopAt>], guide: &str) -> io::Result<ExitStatus> {
+        if let Some((name, _)) = self.program.chosen.files.first() {
+            let name = String::from_utf8_lossy(name);
+            return Err(io::Error::other(format!(
+                "gdb runs the program on the real files, and the input changes `{name}`; write it out (deadheat explore \
+                 --export DIR) and hunt with that file first"
+            )));
+        }
+        let directory = self.scratch.run()?;
+        // A debugger knows threads as the kernel does.
+        let plan = Plan {
+            exchanges: None,
+            ..self.given(plan)
+        };
+        self.files(&directory, Some(&plan))?;
+        let plan = released::decode_plan(&fs::read(directory.join("plan"))?);
+        let plan = plan.map_err(|error| io::Error::other(error.to_string()))?;
+        for (index, &stop_at) in stops.iter().enumerate() {
+            let plan = Plan {
+                stop_at,
+                trace: plan.trace || matches!(stop_at, Some(StopAt::Step(..) | StopAt::Resumption(..))),
+                ..plan.clone()
+            };
+            fs::write(directory.join(&format!("plan-{index}")), plan.encode())?;
+        }
+        fs::write(directory.join("guide.json"), guide)?;
+
+        let mut gdb = Command::new("gdb");
+        gdb.arg("-q");
+        for (name, file) in [(PLAN_VARIABLE, "plan"), (RECORD_VARIABLE, "record"), ("TMPDIR", "tmp")] {
+            let path = directory.join(file);
+            gdb.arg("-ex").arg(format!("set environment {name} {}", path.display()));
+        }
+        // With `--args` there would be no place for the redirection.
+        let mut arguments = b"set args".to_vec();
+        arguments.extend(self.program.args.iter().flat_map(|argument| quoted(argument)));
+        arguments.extend(b" <".iter().copied().chain(quoted(self.stdin.path().as_os_str())));
+        gdb.arg("-ex").arg(OsStr::from_bytes(&arguments));
+        fs::create_dir(directory.join(PACKAGE))?;
+        for (name, module) in MODULES {
+            fs::write(directory.join(PACKAGE).join(name), module)?;
+        }
+        fs::write(directory.join("start.py"), START)?;
+        gdb.arg("-x").arg(directory.join("start.py"));
+        gdb.arg("--args").arg(&self.program.file);
+        gdb.env_clear().envs(self.program.environment.iter().cloned());
+        let status = gdb.current_dir(&self.program.directory).status();
+        status.map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => io::Error::other("gdb is not installed (apt-get install gdb)"),
+            _ => error,
+        })
+    }
+}
+
+/// A space and a word for the shell with which gdb starts the program.
+fn quoted(word: &OsStr) -> Vec<u8> {
+    let pieces: Vec<&[u8]> = word.as_bytes().split(|byte| *byte == b'\'').collect();
+    [b" '", &pieces.join(&b"'\\''"[..])[..], b"'"].concat()
+}

@@ -1,0 +1,1 @@
+"""The gdb side of `deadheat replay --gdb`. It starts in `session.main`."""

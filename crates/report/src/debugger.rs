@@ -1,0 +1,207 @@
+//! Where `replay --gdb` stops, and what it says there.
+
+use crate::finding::{Event, Finding, Frame};
+use crate::location::{CHECKOUTS_IN_USR, DEPENDENCY_DIRECTORIES, synchronising_frame, user_frame};
+use crate::{reading, story, words};
+use deadheat_model::{Evidence, FindingKind};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Where an event of a trace lies in its run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Position {
+    /// Identifies the process; 0 is the program's own.
+    pub process: u64,
+    /// The number of the scheduling point.
+    pub step: u64,
+    /// Whether the thread is preempted at that point, and the event happens when it runs again.
+    pub resumed: bool,
+}
+
+/// What stops the program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Trigger {
+    /// Both threads are at the racing accesses, or the second access of an unordered pair is next.
+    Race,
+    /// The call that misuses an object is made.
+    Misuse,
+    /// A load is about to return an old value.
+    StaleRead,
+    /// A freed block is about to be used.
+    FreedUse,
+    /// The program crashes, exits or is stuck.
+    End,
+    /// This thread comes to an event of the trace.
+    #[serde(untagged)]
+    Event(u32, Position),
+}
+
+/// A place at which the debugger can stop.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Stop {
+    /// How it gets there.
+    pub trigger: Trigger,
+    /// The number of the event in the trace, if it is one.
+    pub step: Option<u32>,
+    /// What happens there, line by line.
+    pub lines: Vec<String>,
+    /// The thread to select, if not the one that stopped.
+    pub thread: Option<u32>,
+    /// The frame to select, if not the innermost one of the user's code.
+    pub frame: Option<Frame>,
+}
+
+/// Everything that the debugger's script knows about a finding.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Guide {
+    /// The finding in one line.
+    pub title: Option<String>,
+    /// The decisive stop, the end of the run, and then the events of the trace in order.
+    pub stops: Vec<Stop>,
+    dependency_directories: &'static [&'static str],
+    checkouts_in_usr: &'static [&'static str],
+}
+
+impl Stop {
+    fn new(trigger: Trigger, lines: Vec<String>, thread: Option<u32>, frame: Option<&Frame>) -> Stop {
+        Stop {
+            trigger,
+            step: None,
+            lines,
+            thread,
+            frame: frame.cloned(),
+        }
+    }
+
+    /// A stop in a run whose finding is unknown.
+    pub fn at(trigger: Trigger) -> Stop {
+        let line = match trigger {
+            Trigger::Race => "stopped at the first data race",
+            Trigger::Misuse => "stopped at the misuse",
+            Trigger::StaleRead => "stopped at the first stale read",
+            Trigger::FreedUse => "stopped at the first use of a freed block",
+            Trigger::End => "stopped at the end of the run",
+            Trigger::Event(..) => "stopped at the last preemption",
+        };
+        Stop::new(trigger, vec![line.into()], None, None)
+    }
+
+    fn of_event(event: &Event) -> Option<Stop> {
+        let place = story::place(event).map(|at| format!("  {at}")).unwrap_or_default();
+        let line = format!(
+            "step {}: {} {}{place}",
+            event.number,
+            story::who(event.thread),
+            event.does
+        );
+        let trigger = Trigger::Event(event.thread, event.position?);
+        Some(Stop {
+            step: Some(event.number),
+            ..Stop::new(trigger, vec![line], None, event.at.as_ref())
+        })
+    }
+}
+
+impl Guide {
+    /// The stops of a finding. `is_traced` says whether the run is the one that the finding's trace describes.
+    pub fn new(finding: Option<&Finding>, is_traced: bool) -> Guide {
+        let finding = finding.map(reading::sanitised);
+        let trace = finding.iter().flat_map(|f| &f.story).filter(|_| is_traced);
+        let events: Vec<Stop> = trace.flat_map(|t| &t.events).filter_map(Stop::of_event).collect();
+        let end = finding.as_ref().map_or_else(|| Stop::at(Trigger::End), end);
+        let decisive = match &finding {
+            Some(finding) => decisive(finding, &events).unwrap_or_else(|| end.clone()),
+            None => Stop::at(Trigger::Race),
+        };
+        Guide {
+            title: finding.map(|f| format!("{}: {}", f.id, words::summary(&f))),
+            stops: [decisive, end].into_iter().chain(events).collect(),
+            dependency_directories: &DEPENDENCY_DIRECTORIES,
+            checkouts_in_usr: &CHECKOUTS_IN_USR,
+        }
+    }
+}
+
+/// Where the finding's cause is visible, unless that is the end of the run.
+fn decisive(finding: &Finding, events: &[Stop]) -> Option<Stop> {
+    if let [first, second] = &finding.accesses[..] {
+        let line = match finding.evidence {
+            Some(Evidence::Unordered) => format!(
+                "{} has made its access at {}, and {} is about to make its own at {}; nothing orders the two",
+                first.thread.label(),
+                first.place(),
+                second.thread.label(),
+                second.place()
+            ),
+            _ => "both threads are paused before their accesses".into(),
+        };
+        return Some(Stop::new(Trigger::Race, vec![line], None, None));
+    }
+    if let Some(misuse) = &finding.misuse {
+        let line = format!("{} {}", misuse.thread.label(), misuse.what);
+        return Some(Stop::new(
+            Trigger::Misuse,
+            vec![line],
+            None,
+            synchronising_frame(&misuse.stack),
+        ));
+    }
+    if let Some(weak) = &finding.weak_memory {
+        let load = weak.stale_reads.first().and_then(|read| user_frame(&read.load.stack));
+        return Some(Stop::new(Trigger::StaleRead, weak.why(), None, load));
+    }
+    let swap = finding.story.as_ref().and_then(|trace| trace.swap.as_ref());
+    let event = |number| {
+        let mut stop = events.iter().find(|stop| stop.step == Some(number))?.clone();
+        stop.lines.extend(swap.map(story::swapped));
+        Some(stop)
+    };
+    if let Some(gap) = finding.atomicity_gap()
+        && let Some(stop) = swap.and_then(|swap| event(swap.second))
+    {
+        let frame = Some(gap.clone());
+        return Some(Stop { frame, ..stop });
+    }
+    if let Some(block) = &finding.freed {
+        let line = format!("{} {}", block.used.thread.label(), block.does);
+        return Some(Stop::new(
+            Trigger::FreedUse,
+            vec![line],
+            None,
+            user_frame(&block.used.stack),
+        ));
+    }
+    if is_stuck(finding) {
+        return None;
+    }
+    let overtaking = event(swap?.first)?;
+    let frame = synchronising_frame(&swap?.first_stack).cloned().or(overtaking.frame);
+    Some(Stop { frame, ..overtaking })
+}
+
+/// Whether the run ends with threads that never go on.
+pub fn is_stuck(finding: &Finding) -> bool {
+    matches!(
+        finding.kind,
+        FindingKind::Deadlock | FindingKind::LostWakeup | FindingKind::Hang
+    )
+}
+
+fn end(finding: &Finding) -> Stop {
+    let mut stop = Stop::at(Trigger::End);
+    let blocked = finding.blocked_threads();
+    let waits = blocked
+        .iter()
+        .map(|w| format!("{} waits for {}", w.thread.label(), w.wants));
+    stop.lines.extend(waits);
+    stop.lines.extend(finding.tasks.iter().filter_map(|task| {
+        let at = task.await_point()?.place();
+        Some(format!("task {} is suspended at {at}", task.function))
+    }));
+    if let Some(waiting) = blocked.first() {
+        stop.thread = Some(waiting.thread.number);
+        stop.frame = synchronising_frame(&waiting.stack).cloned();
+    }
+    stop
+}
