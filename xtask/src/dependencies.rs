@@ -70,6 +70,30 @@ const PACKAGES: &[Package] = &[
     },
 ];
 
+/// Where Debian's package puts mypy.
+pub const MYPY: &str = "/usr/bin/mypy";
+
+/// What `cargo xtask lint` needs.
+const LINT_PACKAGES: &[Package] = &[
+    Package {
+        name: "mypy",
+        shows: MYPY,
+        purpose: "checks the Python that runs in gdb",
+    },
+    Package {
+        name: "python3-typeshed",
+        shows: "/usr/lib/python3/dist-packages/gdb-stubs",
+        purpose: "the types of gdb's Python API, for mypy",
+    },
+];
+
+/// What only `make test-full` needs.
+const BROWSER_PACKAGES: &[Package] = &[Package {
+    name: "chromium",
+    shows: "/usr/bin/chromium",
+    purpose: "the browser test of the HTML report",
+}];
+
 /// What only `make test` needs.
 const TEST_PACKAGES: &[Package] = &[
     Package {
@@ -131,19 +155,25 @@ const TEST_PACKAGES: &[Package] = &[
 
 /// Says what is missing and installs it where it may.
 pub fn run(arguments: &[String]) -> Outcome {
-    let (only_check, extra) = match arguments {
-        [] => (false, &[][..]),
-        [option] if option == "--check" => (true, &[][..]),
-        [option] if option == "--tests" => (false, TEST_PACKAGES),
-        _ => return Err("usage: cargo xtask deps [--check|--tests]".into()),
-    };
-    let missing: Vec<&Package> = PACKAGES
-        .iter()
-        .chain(extra)
-        .filter(|package| !Path::new(package.shows).exists())
-        .collect();
+    match arguments {
+        [] => provide(&[PACKAGES], false),
+        [option] if option == "--check" => provide(&[PACKAGES], true),
+        [option] if option == "--tests" => provide(&[PACKAGES, LINT_PACKAGES, TEST_PACKAGES], false),
+        [option] if option == "--browser" => provide(&[BROWSER_PACKAGES], false),
+        _ => Err("usage: cargo xtask deps [--check|--tests|--browser]".into()),
+    }
+}
+
+/// Installs what lint needs, if it is missing.
+pub fn for_lint() -> Outcome {
+    provide(&[LINT_PACKAGES], false)
+}
+
+fn provide(lists: &[&[Package]], only_check: bool) -> Outcome {
+    let all = lists.iter().copied().flatten();
+    let missing: Vec<&Package> = all.clone().filter(|p| !Path::new(p.shows).exists()).collect();
     if missing.is_empty() {
-        eprintln!("deps: all {} packages are there", PACKAGES.len() + extra.len());
+        eprintln!("deps: all {} packages are there", all.count());
         return Ok(());
     }
     for package in &missing {
@@ -155,7 +185,11 @@ pub fn run(arguments: &[String]) -> Outcome {
         return Err(format!("as root: {by_hand}").into());
     }
     if !Path::new("/usr/bin/apt-get").exists() {
-        return Err("this is no Debian system; install clang, LLVM and lld 22 by its own means".into());
+        return Err(format!(
+            "this is no Debian system; install its equivalents of {}",
+            names.join(", ")
+        )
+        .into());
     }
     if process::output(Command::new("id").arg("-u"))?.trim() != "0" {
         return Err(format!("not root: run as root: {by_hand}").into());

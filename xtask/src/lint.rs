@@ -1,4 +1,5 @@
-//! `cargo xtask lint`: rustfmt and clippy on every Rust file that is new since the first release.
+//! `cargo xtask lint`: rustfmt and clippy on every Rust file that is new since the first release, and mypy on the
+//! Python that runs in gdb.
 //!
 //! Both tools work on whole crates, which mix old and new files. So rustfmt gets each new file on standard input, and
 //! clippy's warnings are filtered by file: any warning in a new file is an error, as under `-D warnings`.
@@ -11,10 +12,13 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command;
 
-use crate::{Outcome, layout, process};
+use crate::{Outcome, dependencies, layout, process};
 use exempt::Exempt;
 
 pub use clippy::cargo_with_clippy;
+
+/// The Python package of `replay --gdb`.
+const GDB_PACKAGE: &str = "crates/confirm/src/stage/debugger";
 
 /// Lints, or updates the list of exempt files.
 pub fn run(arguments: &[String]) -> Outcome {
@@ -44,6 +48,9 @@ fn lint(cargo: Command) -> Result<String, Box<dyn std::error::Error>> {
             problems += 1;
         }
     }
+    if !passes_mypy(&root)? {
+        problems += 1;
+    }
     let (warnings, output) = clippy::warnings(cargo, &new)?;
     for warning in warnings {
         eprint!("{warning}");
@@ -52,7 +59,7 @@ fn lint(cargo: Command) -> Result<String, Box<dyn std::error::Error>> {
     if problems > 0 {
         return Err(format!("{problems} problems").into());
     }
-    eprintln!("lint: {} new files pass rustfmt and clippy", new.len());
+    eprintln!("lint: {} new files pass rustfmt and clippy; mypy passes", new.len());
     Ok(output)
 }
 
@@ -80,6 +87,20 @@ fn is_formatted(root: &Path, file: &str) -> Result<bool, Box<dyn std::error::Err
     rustfmt.args(["--edition", "2024"]).current_dir(root);
     let formatted = process::output(rustfmt.stdin(File::open(&path)?)).map_err(|error| format!("{file}: {error}"))?;
     Ok(formatted == fs::read_to_string(&path)?)
+}
+
+/// Debian's mypy is named by its path, because another on `PATH` would not see Debian's type stubs for gdb.
+fn passes_mypy(root: &Path) -> Result<bool, Box<dyn std::error::Error>> {
+    dependencies::for_lint()?;
+    let mut mypy = Command::new(dependencies::MYPY);
+    mypy.args([
+        "--strict",
+        "--no-warn-unused-ignores",
+        "--no-error-summary",
+        "--cache-dir",
+    ]);
+    mypy.arg(layout::target().join("mypy")).arg(GDB_PACKAGE);
+    Ok(mypy.current_dir(root).status()?.success())
 }
 
 /// Installs rustfmt and clippy if the toolchain lacks them, as rustup's minimal profile does.

@@ -32,7 +32,7 @@ type Command = (&'static str, &'static str, fn(&[String]) -> Outcome);
 const COMMANDS: &[Command] = &[
     (
         "deps",
-        "[--check|--tests]: says what this machine lacks and, as root on Debian, installs it",
+        "[--check|--tests|--browser]: says what this machine lacks and, as root on Debian, installs it",
         dependencies::run,
     ),
     (
@@ -42,7 +42,7 @@ const COMMANDS: &[Command] = &[
     ),
     (
         "lint",
-        "[--update]: rustfmt and clippy on the files that are new since the first release; \
+        "[--update]: rustfmt and clippy on the files that are new since the first release, and mypy; \
          --update records moves and deletions of older files",
         lint::run,
     ),
