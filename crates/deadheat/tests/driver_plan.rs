@@ -38,7 +38,8 @@ fn split(text: &str) -> (String, String) {
 }
 
 const CODE: &str = "-fPIE -D__DEADHEAT__=1 -idirafter/dh/include -g -fno-omit-frame-pointer -mno-omit-leaf-frame-pointer -fpass-plugin=/dh/libdeadheat_pass.so \
-     -Xclang -load -Xclang /dh/libdeadheat_pass.so -Xclang -mllvm -Xclang -deadheat-no-debug-values -mllvm -enable-shrink-wrap=false";
+     -Xclang -load -Xclang /dh/libdeadheat_pass.so -Xclang -mllvm -Xclang -deadheat-no-debug-values \
+     -Xclang -fexperimental-assignment-tracking=disabled -mllvm -enable-shrink-wrap=false";
 /// Where `deadheat.h` is.
 const HEADER: &str = "-D__DEADHEAT__=1 -idirafter/dh/include";
 const PROGRAM: &str = "-pie -Wl,--dynamic-list=/dh/deadheat_rt.list /dh/deadheat_rt.o /dh/deadheat_module.o \

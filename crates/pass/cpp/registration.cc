@@ -60,15 +60,20 @@ void markMasked(StringRef Pass, Any IR, const PreservedAnalyses &) {
       Call->setMetadata(MaskedLoad, Mark);
 }
 
+// Sets an option of LLVM to false, if this version has it.
+void switchOff(StringRef Name) {
+  auto &Options = cl::getRegisteredOptions();
+  if (auto Option = Options.find(Name); Option != Options.end())
+    Option->second->addOccurrence(0, Name, "false", /*MultiArg=*/true);
+}
+
 // What no attribute of a function forbids, and whose reads nothing tells from the program's own afterwards:
 // - vectorised, a loop that may be left early reads elements behind the one at which it is left;
 // - a value that a loop loads and one of its branches may change is loaded again at the end of that branch, also
 //   where the loop ends then (a lock that the branch gave back, say, is no longer held).
 void forbidReads() {
-  auto &Options = cl::getRegisteredOptions();
-  for (StringRef Name : {"enable-early-exit-vectorization", "enable-load-in-loop-pre"})
-    if (auto Option = Options.find(Name); Option != Options.end())
-      Option->second->addOccurrence(0, Name, "false", /*MultiArg=*/true);
+  switchOff("enable-early-exit-vectorization");
+  switchOff("enable-load-in-loop-pre");
 }
 
 // A callee's load that it makes on some paths only would be made by its callers in any case.
@@ -121,7 +126,12 @@ extern "C" int dh_was_masked(LLVMValueRef load) { return unwrap<Instruction>(loa
 
 static void registerPasses(PassBuilder &PB) {
   static std::once_flag Once; // backends of one link register side by side
-  std::call_once(Once, forbidReads);
+  std::call_once(Once, [] {
+    forbidReads();
+    // This analysis tracks every register of every block, even where no variable is in one.
+    if (NoDebugValues)
+      switchOff("experimental-debug-variable-locations");
+  });
   if (auto *Callbacks = PB.getPassInstrumentationCallbacks()) {
     Callbacks->registerAfterPassCallback(markMasked);
     Callbacks->registerShouldRunOptionalPassCallback(mayRun);

@@ -25,6 +25,10 @@ use super::log::{self, Entry};
 use super::plan::{self, Output, Plan};
 use super::{DriverError, Language, prefix_map, response_file};
 
+const TUNABLES: &str = "GLIBC_TUNABLES";
+/// Huge pages and larger free lists save clang a tenth of its time on instrumented code.
+const FAST_MALLOC: &str = "glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=2000";
+
 /// Bytes of arguments from which on they are handed over in a response file. The kernel takes more, but
 /// clang's own children get as much again.
 const LONG: usize = 256 * 1024;
@@ -98,6 +102,9 @@ pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, Dri
     let long = if as_written { None } else { shorten(&mut all) };
     let mut command = Command::new(&compiler);
     command.args(&all).envs(prefix_map::for_pass(&line));
+    if std::env::var_os(TUNABLES).is_none() {
+        command.env(TUNABLES, FAST_MALLOC);
+    }
     if let Some(real) = linker {
         command.env(linker::REAL, real);
     }

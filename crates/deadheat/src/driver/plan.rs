@@ -396,6 +396,8 @@ fn add_for_code(line: &CommandLine, parts: &Parts, keep_positions: bool, probe: 
             // The assembler would get a plain `-mllvm` too, and does not load the plugin.
             plan.ours
                 .extend(["-Xclang", "-mllvm", "-Xclang", "-deadheat-no-debug-values"].map(OsString::from));
+            plan.ours
+                .extend(["-Xclang", "-fexperimental-assignment-tracking=disabled"].map(OsString::from));
         }
         // A frame in every path, or a stack lacks the caller of a function that leaves early.
         plan.ours
