@@ -234,6 +234,37 @@ fn what_a_run_writes_is_not_there_for_the_next_one() {
     assert!(served > 0, "{served}");
 }
 
+/// Leaves a connection in `TIME_WAIT` on a fixed port in some schedules, which the next `bind` would fail on.
+const CONNECTS: &str = r#"
+#include <arpa/inet.h>
+#include <pthread.h>
+#include <unistd.h>
+static pthread_mutex_t m = PTHREAD_MUTEX_INITIALIZER;
+static volatile int x;
+static void *f(void *v) {
+    for (int i = 0; i < 3; i++) { int was = x; pthread_mutex_lock(&m); pthread_mutex_unlock(&m); x = was + 1; }
+    return v;
+}
+int main(void) {
+    struct sockaddr_in at = {AF_INET, htons(4711), {htonl(INADDR_LOOPBACK)}};
+    int listener = socket(AF_INET, SOCK_STREAM, 0), client = socket(AF_INET, SOCK_STREAM, 0);
+    if (bind(listener, (void *)&at, sizeof at) || listen(listener, 1)) return 9;
+    pthread_t t, u;
+    pthread_create(&t, 0, f, 0); pthread_create(&u, 0, f, 0);
+    pthread_join(t, 0); pthread_join(u, 0);
+    if (x < 6 && !connect(client, (void *)&at, sizeof at)) close(accept(listener, 0, 0));
+    return x;
+}
+"#;
+
+#[test]
+fn a_connection_of_one_run_is_not_there_for_the_next_one() {
+    let (ends, served) = compared("connects", CONNECTS, b"", 24);
+    assert!(!ends.contains(&End::Exit(9)), "{ends:?}");
+    assert!(ends.iter().any(|end| *end != End::Exit(6)), "{ends:?}");
+    assert!(served > 0, "{served}");
+}
+
 /// Two mutexes, one after the other, in blocks of which the second has the first one's address or not, as the input says.
 const REUSES: &str = r#"
 #include <pthread.h>

@@ -9,8 +9,10 @@ use crate::run::program::imports;
 use crate::run::records::Records;
 use std::path::Path;
 
-/// What a program calls that comes to have a socket, or to start another program, in the C library.
-const DOORS: [&str; 13] = [
+/// Functions of the C library that start another program unseen.
+const STARTS: [&str; 3] = ["system", "popen", "clone"];
+/// Those that open a socket.
+const DOORS: [&str; 10] = [
     "socket",
     "getaddrinfo",
     "gethostbyname",
@@ -21,9 +23,6 @@ const DOORS: [&str; 13] = [
     "getnameinfo",
     "res_query",
     "res_search",
-    "system",
-    "popen",
-    "clone",
 ];
 /// Libraries that offer doors and go through none themselves.
 const BASE: [&str; 9] = [
@@ -40,7 +39,25 @@ const BASE: [&str; 9] = [
 
 /// Whether the program with these records may use a network.
 pub(crate) fn is_wanted(program: &Path, records: &Records) -> bool {
+    may_start_processes(program, records) || imports_any(program, records, &DOORS)
+}
+
+/// Whether it may start other processes.
+pub(crate) fn may_start_processes(program: &Path, records: &Records) -> bool {
     let others = records.ended.as_ref().is_none_or(|ended| ended.others);
+    records.processes.len() != 1 || others || imports_any(program, records, &STARTS)
+}
+
+/// Whether a packet has passed in the private network of this process. Only packets leave state, such as a connection in
+/// `TIME_WAIT`, that outlives the processes of a run.
+pub(crate) fn was_used(pid: u32) -> bool {
+    let devices = std::fs::read_to_string(format!("/proc/{pid}/net/dev")).unwrap_or_default();
+    let loopback = devices.lines().find_map(|line| line.trim_start().strip_prefix("lo:"));
+    loopback.is_none_or(|counts| counts.split_whitespace().any(|count| count != "0"))
+}
+
+/// Whether the program or one of its libraries calls one of these functions. A file that cannot be read may.
+fn imports_any(program: &Path, records: &Records, functions: &[&str]) -> bool {
     let loaded = records.modules.iter().map(|m| &m.path);
     let loaded = loaded.chain(records.libraries(0).map(|(path, _)| path));
     let own = |path: &&Path| {
@@ -48,10 +65,5 @@ pub(crate) fn is_wanted(program: &Path, records: &Records) -> bool {
         !BASE.iter().any(|base| name.starts_with(base))
     };
     let mut files = std::iter::once(program).chain(loaded.map(Path::new)).filter(own);
-    records.processes.len() != 1 || others || files.any(calls_a_door)
-}
-
-/// Whether a file calls one of the [`DOORS`]; one that cannot be read may.
-fn calls_a_door(file: &Path) -> bool {
-    imports(file).is_none_or(|names| names.iter().any(|name| DOORS.contains(&name.as_str())))
+    files.any(|file| imports(file).is_none_or(|names| names.iter().any(|name| functions.contains(&name.as_str()))))
 }

@@ -1,14 +1,15 @@
 //! A server of runs: the program, started once in the namespaces of a run, forks a process for each run.
 //!
-//! It is used where that changes nothing but the time: the program starts no other process, opens no socket, has no
-//! client and is not prepared by a command, and the files that it sees are those of every run. The last is looked at
-//! after each run: what a program creates, changes or removes below an overlaid directory makes an entry in the
+//! It is used where that changes nothing but the time: the program starts no other process, has no
+//! client and is not prepared by a command, and the files and the network that it sees are those of every run. The last is looked at
+//! after each run: no packet may have passed, and what a program creates, changes or removes below an overlaid directory makes an entry in the
 //! overlay's upper directory, or changes that itself, and then its time of change is another. Such a server is ended.
 //!
 //! The other side is `runtime::serve`. A server ends when its socket is closed, and with it all that it has started.
 
 use crate::run::StopReason;
-use crate::run::processes;
+use crate::run::isolation::Isolation;
+use crate::run::{network, processes};
 use crate::run::scratch::RunDirectory;
 use deadheat_wire::server::{HELLO, LONGEST};
 use std::fs::File;
@@ -46,6 +47,8 @@ pub(crate) struct Server {
     note: File,
     /// What takes the place of the overlaid directories' contents, and how it was before the first run.
     uppers: Vec<(File, Stamp)>,
+    /// Whether it has a network namespace, which its runs use one after the other.
+    own_network: bool,
     /// Holds the mount point of its file system, and the names in its environment, unless somebody else does.
     directory: Option<RunDirectory>,
 }
@@ -68,21 +71,25 @@ pub(crate) fn connection() -> io::Result<(UnixStream, OwnedFd)> {
 }
 
 impl Server {
-    /// Waits until a program that was started as a server is ready. `overlays` is how many directories are overlaid;
-    /// `note` is its standard output.
+    /// Waits until a program that was started as a server is ready. `note` is its standard output.
     pub(crate) fn new(
         child: Child,
         socket: UnixStream,
         note: File,
         directory: &RunDirectory,
-        overlays: usize,
+        isolation: &Isolation,
     ) -> io::Result<Server> {
+        let (overlays, own_network) = match isolation {
+            Isolation::Overlay { directories, namespaces } => (directories.len(), namespaces.network),
+            _ => (0, false),
+        };
         // Whatever fails from here on ends the process.
         let mut server = Server {
             child,
             socket,
             note,
             uppers: Vec::new(),
+            own_network,
             directory: None,
         };
         let mut said = [0; HELLO.len()];
@@ -202,10 +209,10 @@ impl Server {
         Some(u32::from_ne_bytes(pid)).filter(|pid| *pid != 0)
     }
 
-    /// Whether a further run would find the files that the first one found.
+    /// Whether a further run would find the files and the network that the first one found.
     pub(crate) fn unchanged(&self) -> bool {
         let same = |(upper, before): &(File, Stamp)| stamp(upper).is_ok_and(|now| now == *before);
-        self.uppers.iter().all(same)
+        self.uppers.iter().all(same) && !(self.own_network && network::was_used(self.child.id()))
     }
 }
 

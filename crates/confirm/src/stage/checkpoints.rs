@@ -25,7 +25,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A start-up that takes less processor time than this is not worth a checkpoint.
-const SHORTEST_START_UP: Duration = Duration::from_millis(10);
+const SHORTEST_START_UP: Duration = Duration::from_millis(4);
 /// Maximum of idle checkpoints, each of which holds the memory of its start-up.
 const MAX_IDLE: usize = 8;
 /// Maximum of bytes that a start-up may have written to one output.
@@ -196,7 +196,7 @@ impl Stage {
 
     /// Starts the program and waits until it has come to the end of its start-up.
     fn checkpoint(&self, key: &Key) -> io::Result<Checkpoint> {
-        let Isolation::Overlay { directories, .. } = &self.isolation else {
+        let Isolation::Overlay { .. } = &self.isolation else {
             // Nobody would notice that the start-up prepares files for its run.
             return Err(io::ErrorKind::Unsupported.into());
         };
@@ -211,7 +211,7 @@ impl Stage {
         let socket = self
             .accept(&listener, &mut child)
             .inspect_err(|_| server::end(&mut child))?;
-        let server = Server::new(child, socket, note, &place.directory, directories.len())?;
+        let server = Server::new(child, socket, note, &place.directory, &self.isolation)?;
         let start_up = server.processor_time().unwrap_or_else(|| begun.elapsed());
         let mut header = vec![0; HEADER_SIZE];
         record(&place)?.read_exact_at(&mut header, 0)?;

@@ -17,16 +17,13 @@ impl Stage {
     /// that changes nothing but the time. To be called after [`Stage::leave_network`].
     pub fn serve(&self, ordinary: &Records) {
         let own_files = match &self.isolation {
-            Isolation::Overlay {
-                directories,
-                namespaces,
-            } => !namespaces.network && !directories.iter().any(|d| self.scratch.root().starts_with(d)),
+            Isolation::Overlay { directories, .. } => !directories.iter().any(|d| self.scratch.root().starts_with(d)),
             Isolation::Copy(_) => false,
             Isolation::Shared(_) => true,
         };
         let fixed = ordinary.started.as_ref().is_some_and(|s| s.fixed_addresses);
         let prepared = self.options.client.is_some() || self.options.setup.is_some();
-        if own_files && fixed && !prepared && !network::is_wanted(&self.program.file, ordinary) {
+        if own_files && fixed && !prepared && !network::may_start_processes(&self.program.file, ordinary) {
             self.servers.open();
             if ordinary.ended.as_ref().is_some_and(|ended| ended.threads > 1) {
                 self.checkpoints.open();
@@ -108,11 +105,7 @@ impl Stage {
         let (ours, theirs) = server::connection()?;
         let child = self.spawn(&place, true, &theirs, false);
         drop(theirs);
-        let overlays = match &self.isolation {
-            Isolation::Overlay { directories, .. } => directories.len(),
-            _ => 0,
-        };
         let child = child.map_err(|e| io::Error::other(e.to_string()))?;
-        Ok(Server::new(child, ours, note, &place.directory, overlays)?.owning(place.directory))
+        Ok(Server::new(child, ours, note, &place.directory, &self.isolation)?.owning(place.directory))
     }
 }
