@@ -4,6 +4,7 @@ pub(crate) mod asleep;
 pub mod client;
 pub mod isolation;
 pub(crate) mod launch;
+pub mod mapped;
 pub(crate) mod network;
 pub mod oracle;
 pub(crate) mod output;

@@ -8,6 +8,9 @@ use crate::ThreadId;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
+/// The most stack frames that make a location. Unoptimised code reaches a lock through up to five frames of wrappers.
+pub const FULL_STACK: u8 = 8;
+
 /// Why a time slice ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SliceEnd {

@@ -157,7 +157,7 @@ impl Module {
             let path = &self.path;
             let symbols = self.symbols.get_or_insert_with(|| Symbols::read(path));
             let name = match symbols.at(probe) {
-                Some(name) => demangle(name),
+                Some(name) => demangle(&name),
                 // A library's place is worth more than a bare address.
                 None => match path.file_name().map(|name| name.to_string_lossy()) {
                     Some(file) if file.contains(".so") => format!("{file}+{probe:#x}"),

@@ -89,6 +89,8 @@ pub enum Record {
     Contended(Vec<Contended>),
     /// The stale reads of the run.
     Weak(crate::weak::WeakRun),
+    /// The stack of each edge's source, by its location. Only written if locations are made of full stacks.
+    EdgeStacks(Vec<(u64, Stack)>),
 }
 
 /// The state of a run that has not ended.

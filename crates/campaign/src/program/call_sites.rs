@@ -23,7 +23,7 @@ const ENTRY: usize = 16;
 
 /// The sites of a linked file by their index, ascending.
 pub fn read(path: &Path) -> Vec<(u32, Site)> {
-    let Ok(bytes) = std::fs::read(path) else {
+    let Ok(bytes) = deadheat_confirm::run::mapped::map(path) else {
         return Vec::new();
     };
     let Ok(elf) = object::File::parse(&*bytes) else {

@@ -9,7 +9,9 @@ use std::path::Path;
 
 /// Whether the file has such an instruction, or that cannot be told.
 pub fn are_in(path: &Path) -> bool {
-    let bytes = std::fs::read(path).unwrap_or_default();
+    let Ok(bytes) = deadheat_confirm::run::mapped::map(path) else {
+        return true;
+    };
     let Ok(elf) = object::File::parse(&*bytes) else {
         return true;
     };

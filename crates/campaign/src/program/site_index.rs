@@ -59,7 +59,7 @@ pub struct SiteIndex {
 }
 
 fn read(path: &Path) -> File {
-    let Ok(bytes) = std::fs::read(path) else {
+    let Ok(bytes) = deadheat_confirm::run::mapped::map(path) else {
         return File::default();
     };
     let Ok(elf) = object::File::parse(&*bytes) else {

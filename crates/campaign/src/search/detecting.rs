@@ -199,9 +199,8 @@ impl Detecting {
             if !self.is_short() {
                 self.examined.add(&detection.decisive().records);
             }
-            let new_edges = self
-                .schedules
-                .observe(&schedule, &detection.first.records, self.single());
+            let (records, single) = (&detection.first.records, self.single());
+            let new_edges = self.schedules.observe(&schedule, records, single, Some(&phase.sites));
             phase.take_in(judge.stage, detection, new_edges)?;
         }
         Ok(())

@@ -210,6 +210,11 @@ impl Frontier {
         !self.pairs.is_empty()
     }
 
+    /// Whether some pair of locations has had no test at all.
+    pub fn has_new_pairs(&self) -> bool {
+        self.pairs.keys().next().is_some_and(|key| key.0 == Priority::NewPair)
+    }
+
     /// The test of the oldest untested edge; with `all`, of the other untested ones too.
     pub fn test_source(&mut self, all: bool) -> Option<Test> {
         let location = loop {

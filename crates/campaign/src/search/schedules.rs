@@ -6,9 +6,11 @@
 //! samples further occurrences and combinations of them.
 
 use super::frontier::{Frontier, Test};
+use super::own_code::OwnEdges;
 use super::policies::Policies;
+use crate::program::site_index::SiteIndex;
 use deadheat_confirm::Records;
-use deadheat_model::search::{Observed, PauseLength, Reversals};
+use deadheat_model::search::{FULL_STACK, Observed, PauseLength, Reversals};
 use deadheat_schedule::Rng;
 use deadheat_wire::plan::{Base, Plan, Policy, ProcessName, Search};
 
@@ -21,13 +23,15 @@ const SHORT_SLICE: u64 = 2;
 const POLLING_FACTOR: u64 = 8;
 /// Switches that a schedule should not exceed by much. Each costs a refill of the processor's caches.
 const MAX_SWITCHES: u64 = 4000;
-/// Stack frames that tell locations apart. Unoptimised code reaches a lock through up to five frames of wrappers. When
-/// there are too many edges to test, the search starts again with the next smaller number.
-const FRAMES: [u8; 5] = [8, 4, 3, 2, 1];
+/// Stack frames that tell locations apart. When there are too many edges to test, the search starts again with the next
+/// smaller number.
+const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
 /// Edges are too many beyond this multiple of the runs that may test a single one, and beyond [`MIN_EDGE_LIMIT`].
 const EDGES_PER_SINGLE_RUN: usize = 1;
 const MIN_EDGE_LIMIT: usize = 128;
 const MAX_EDGE_LIMIT: usize = 256;
+/// Runs for the edges of the user's code that even a long program gets.
+const MIN_OWN_RUNS: u32 = 16;
 /// Random schedules switch with these multiples of the requested probability in turn, in tenths.
 const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
 /// A random schedule pauses at one in this many edges.
@@ -63,6 +67,8 @@ impl Schedule {
 pub struct Schedules {
     /// The edges seen so far.
     pub frontier: Frontier,
+    /// Those of the user's code, once the others have lost frames.
+    own: Option<OwnEdges>,
     policies: Policies,
     switch: u32,
     rng: Rng,
@@ -84,6 +90,7 @@ impl Schedules {
         let policies = Policies::new(seed, switch, baseline);
         Schedules {
             frontier,
+            own: None,
             switch,
             rng: Rng::new(seed),
             reversals: Reversals {
@@ -120,13 +127,23 @@ impl Schedules {
 
     /// Whether fixed schedules or tests are left. Only the first `single` schedules may test a single edge or pair.
     pub fn has_tests(&self, single: u32) -> bool {
-        self.made < FIXED || self.frontier.open() > 0 || self.made < single && self.frontier.has_pairs()
+        let own = self
+            .own
+            .as_ref()
+            .is_some_and(|own| own.has_tests(single.max(MIN_OWN_RUNS)));
+        own || self.made < FIXED || self.frontier.open() > 0 || self.made < single && self.frontier.has_pairs()
     }
 
     /// The next schedule; `single` is as in [`Schedules::has_tests`].
     pub fn next(&mut self, single: u32) -> Schedule {
         let number = self.made;
         self.made += 1;
+        let own = self.own.as_mut().filter(|_| number >= FIXED);
+        if let Some(test) = own.and_then(|own| own.next(single.max(MIN_OWN_RUNS))) {
+            let mut schedule = self.schedule(number, Base::Fifo, test);
+            schedule.reversals.frames = FULL_STACK;
+            return schedule;
+        }
         let (base, test) = match number {
             _ if number == self.newest_at => (Base::Newest, Test::default()),
             0..=2 => (Base::Fifo, Test::default()),
@@ -207,8 +224,9 @@ impl Schedules {
         (base, test)
     }
 
-    /// Takes in the run of a schedule. Returns the number of new edges.
-    pub fn observe(&mut self, schedule: &Schedule, records: &Records, single: u32) -> usize {
+    /// Takes in the run of a schedule. Returns the number of new edges. With `sites`, it can tell the user's code from
+    /// that of dependencies.
+    pub fn observe(&mut self, schedule: &Schedule, records: &Records, single: u32, sites: Option<&SiteIndex>) -> usize {
         let processes = records.searches.iter().map(|of| (records.name(of.process), &of.record));
         let processes: Vec<(ProcessName, &Observed)> = processes.collect();
         if self.made == 1 {
@@ -219,6 +237,11 @@ impl Schedules {
             (self.quantum, self.policies.steps, self.reversals.patience.0) = (schedule.quantum, steps, steps);
         }
         if schedule.reversals.frames != self.reversals.frames {
+            if let Some((own, sites)) = self.own.as_mut().zip(sites)
+                && schedule.reversals.frames == FULL_STACK
+            {
+                own.observe(&schedule.test, records, sites);
+            }
             return 1;
         }
         let (open, tested) = (self.frontier.open(), self.frontier.tested().count());
@@ -229,6 +252,9 @@ impl Schedules {
         let limit = (EDGES_PER_SINGLE_RUN * single as usize).clamp(MIN_EDGE_LIMIT, MAX_EDGE_LIMIT);
         let coarser = FRAMES.into_iter().find(|frames| *frames < self.reversals.frames);
         if let Some(frames) = coarser.filter(|_| self.frontier.locations().count() > limit) {
+            if let Some(sites) = sites.filter(|_| self.has_full_stacks()) {
+                self.own = OwnEdges::of(&schedule.test, records, sites);
+            }
             (self.reversals.frames, self.walks_pay) = (frames, true);
             self.frontier.restart();
         }

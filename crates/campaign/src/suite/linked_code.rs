@@ -48,7 +48,7 @@ struct Reader<'a> {
 /// # Errors
 /// Why its functions are not known, in words.
 pub fn read(path: &Path) -> Result<LinkedCode, String> {
-    let bytes = std::fs::read(path).map_err(|e| e.to_string())?;
+    let bytes = deadheat_confirm::run::mapped::map(path).map_err(|e| e.to_string())?;
     let elf = object::File::parse(&*bytes).map_err(|e| e.to_string())?;
     if elf.kind() != object::ObjectKind::Dynamic {
         return Err("it is not position independent".into());

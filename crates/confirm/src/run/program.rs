@@ -176,7 +176,7 @@ pub fn check(file: &Path) -> Result<Build, ProgramError> {
     if !executable(file) {
         return Err(ProgramError::NotExecutable(file.into()));
     }
-    let bytes = std::fs::read(file).map_err(|e| ProgramError::Unreadable(file.into(), e))?;
+    let bytes = crate::run::mapped::map(file).map_err(|e| ProgramError::Unreadable(file.into(), e))?;
     if bytes.starts_with(b"#!") {
         return Err(ProgramError::Script(file.into()));
     }

@@ -110,6 +110,8 @@ pub struct Records {
     pub busy: Vec<Busy>,
     /// What the policy `Search` observed, for each process.
     pub searches: Vec<Of<Observed>>,
+    /// See [`Record::EdgeStacks`].
+    pub edge_stacks: Vec<Of<Vec<(u64, Vec<u64>)>>>,
     /// What orders the pairs that are not precise, for each process.
     pub hand_offs: Vec<Of<HandOffs>>,
     /// See [`Record::Suspicions`]; one list for each process that wrote one.
@@ -259,6 +261,7 @@ impl Records {
             Record::Switches(s) => self.switches.extend(s),
             Record::Places(places) => self.places.extend(places),
             Record::Search(record) => self.searches.push(Of { process, record }),
+            Record::EdgeStacks(record) => self.edge_stacks.push(Of { process, record }),
             Record::HandOffs(record) => self.hand_offs.push(Of { process, record }),
             Record::Suspicions(record) => self.suspicions.push(record),
             Record::FreedTwice => self.freed_twice = true,

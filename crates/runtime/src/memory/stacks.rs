@@ -21,6 +21,7 @@ const WALKS: usize = 256;
 struct Walk {
     at: Frame,
     exact: bool,
+    depth: usize,
     bounds: (u64, u64),
     words: Vec<(u64, u64)>,
     number: u32,
@@ -55,10 +56,15 @@ pub fn rules_changed() {
 
 /// The number of the stack from a frame on; see [`crate::memory::stack::walk`].
 pub fn number(at: Frame, exact: bool, bounds: (u64, u64)) -> u32 {
+    number_of_depth(at, exact, bounds, DEPTH)
+}
+
+fn number_of_depth(at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> u32 {
     let stacks = STACKS.get();
-    let mixed = (at.pc ^ at.frame.rotate_left(23) ^ at.stack).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let mixed = (at.pc ^ at.frame.rotate_left(23) ^ at.stack ^ depth as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let slot = (mixed >> 56) as usize % WALKS;
     if let Some(Some(walk)) = stacks.walks.get(slot)
+        && walk.depth == depth
         && walk.holds(at, exact, bounds)
     {
         return walk.number;
@@ -72,11 +78,12 @@ pub fn number(at: Frame, exact: bool, bounds: (u64, u64)) -> u32 {
         frames.0[frames.1] = frame.pc;
         frames.1 += 1;
     };
-    crate::memory::stack::frames_by(at, exact, bounds, DEPTH, visit, |at, word| words.push((at, word)));
+    crate::memory::stack::frames_by(at, exact, bounds, depth, visit, |at, word| words.push((at, word)));
     let number = stacks.intern(&frames.0[..frames.1]);
     *walk = Walk {
         at,
         exact,
+        depth,
         bounds,
         words,
         number,
@@ -87,12 +94,17 @@ pub fn number(at: Frame, exact: bool, bounds: (u64, u64)) -> u32 {
 
 /// The number of the stack with which the running thread last left the program's code.
 pub fn last_of(t: &Thread, exact: bool) -> u32 {
+    innermost_of(t, exact, DEPTH)
+}
+
+/// The same for only the innermost `depth` frames of that stack.
+pub fn innermost_of(t: &Thread, exact: bool, depth: usize) -> u32 {
     // A thread that has not called the runtime yet has no frame.
     let bounds = match t.frame.stack {
         0 => (0, 0),
         pointer => crate::memory::stack::bounds(pointer),
     };
-    number(t.frame, exact, bounds)
+    number_of_depth(t.frame, exact, bounds, depth.min(DEPTH))
 }
 
 impl Stacks {

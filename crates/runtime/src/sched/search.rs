@@ -7,6 +7,7 @@ use crate::memory::stacks;
 use crate::sched::thread::Thread;
 use crate::sched::token;
 use alloc::vec::Vec;
+use deadheat_model::search::FULL_STACK;
 use deadheat_model::{ObjectKind, Operation, SiteKind};
 use deadheat_schedule::Search;
 use deadheat_wire::record::Record;
@@ -34,7 +35,7 @@ pub fn location(t: &Thread, next: &Operation) -> Option<u64> {
         return None;
     }
     let exact = matches!(next, Operation::Access(_));
-    let number = stacks::last_of(t, exact);
+    let number = stacks::innermost_of(t, exact, *FRAMES.get());
     let locations = LOCATIONS.get();
     if locations.len() <= number as usize {
         locations.resize(number as usize + 1, 0);
@@ -42,7 +43,7 @@ pub fn location(t: &Thread, next: &Operation) -> Option<u64> {
     let location = &mut locations[number as usize];
     if *location == 0 {
         let mix = |hash: u64, pc: &u64| (hash.rotate_left(5) ^ pc).wrapping_mul(0x517c_c1b7_2722_0a95);
-        *location = stacks::get(number).iter().take(*FRAMES.get()).fold(0, mix) | 1;
+        *location = stacks::get(number).iter().fold(0, mix) | 1;
     }
     Some(*location)
 }
@@ -62,6 +63,14 @@ fn unlocks_word(t: &Thread, next: &Operation) -> bool {
 /// The run ends.
 pub fn finish() {
     if let Some(observed) = token::scheduler().search().map(Search::finish) {
+        if *FRAMES.get() == usize::from(FULL_STACK) {
+            let is_source = |location| observed.sources.binary_search_by_key(location, |s| s.location).is_ok();
+            let sources = (0..)
+                .zip(LOCATIONS.get().iter())
+                .filter(|(_, location)| is_source(*location));
+            let stacks = sources.map(|(number, location)| (*location, stacks::get(number)));
+            report::write(&Record::EdgeStacks(stacks.collect()));
+        }
         report::write(&Record::Search(observed));
     }
 }

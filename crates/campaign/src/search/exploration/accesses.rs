@@ -41,7 +41,7 @@ impl Explorer<'_> {
             self.run_all(&mut walks)?;
             for (schedule, walk) in batch.iter().zip(&walks) {
                 if let Some(records) = &walk.records {
-                    schedules.observe(schedule, records, runs);
+                    schedules.observe(schedule, records, runs, None);
                 }
             }
             if self.take_in(walks)? || self.failed {

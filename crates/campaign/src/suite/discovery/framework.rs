@@ -68,7 +68,7 @@ impl Cases {
 
 impl Framework {
     pub fn of(file: &Path) -> Option<Framework> {
-        let bytes = std::fs::read(file).ok()?;
+        let bytes = deadheat_confirm::run::mapped::map(file).ok()?;
         let elf = object::File::parse(&*bytes).ok()?;
         let section = |name| Some(String::from_utf8_lossy(elf.section_by_name(name)?.data().ok()?));
         let texts: Vec<_> = [".rodata", ".dynstr"].into_iter().filter_map(section).collect();

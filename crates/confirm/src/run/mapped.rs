@@ -1,0 +1,18 @@
+//! Executables and libraries, mapped instead of read.
+//!
+//! Most of such a file is never looked at. A copy on the heap would also slow down each `fork` that starts a run.
+#![allow(unsafe_code)]
+
+use memmap2::Mmap;
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+/// The contents of a linked file.
+///
+/// # Errors
+/// If the file cannot be opened or mapped.
+pub fn map(path: &Path) -> io::Result<Mmap> {
+    // SAFETY: linkers replace a file and do not rewrite it. `addr2line` maps the same files on the same grounds.
+    unsafe { Mmap::map(&File::open(path)?) }
+}
