@@ -47,7 +47,8 @@ test-full: all
 	$(XTASK) deps --tests
 	$(XTASK) lint
 	$(CARGO) test --workspace
-	$(CARGO) test --workspace --test suites -- --ignored
+	$(XTASK) deps --browser
+	$(CARGO) test --workspace --test suites --test html -- --ignored
 	$(XTASK) cases --full
 
 install: all

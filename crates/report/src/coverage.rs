@@ -1,6 +1,5 @@
-//! Which ways the program's branches went over all explored inputs: a table, lcov's format, a part of the page.
+//! Which ways the program's branches went over all explored inputs: a table, and lcov's format.
 
-use crate::html::escape;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
@@ -68,7 +67,7 @@ impl Coverage {
     }
 
     /// Sides seen and sides there are, by file.
-    fn by_file(&self) -> BTreeMap<&str, (usize, usize)> {
+    pub(crate) fn by_file(&self) -> BTreeMap<&str, (usize, usize)> {
         let mut files: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
         for branch in &self.branches {
             let entry = files.entry(&branch.file).or_default();
@@ -78,30 +77,12 @@ impl Coverage {
         files
     }
 
-    /// A part of the page: for each file its counts, and its branches that are not wholly covered.
-    pub(crate) fn html(&self) -> String {
-        let (seen, all) = self.sides();
-        let mut text = format!("<section id=\"branches\"><h2>Branches: {seen} of {all} sides covered</h2>\n");
-        for (file, (seen, all)) in self.by_file() {
-            let name = escape(if file.is_empty() { "(no source)" } else { file });
-            let _ = writeln!(text, "<details><summary>{name}: {seen} of {all}</summary><table>");
-            text += "<tr><th>line</th><th>function</th><th>not taken</th><th>taken</th></tr>\n";
-            let mut open: Vec<&Branch> = self.branches.iter().filter(|b| b.file == file).collect();
-            open.retain(|b| b.seen.contains(&false));
-            open.sort_by_key(|b| (b.line, b.column));
-            for b in open {
-                let cell = |side| {
-                    let state = b.state(side);
-                    let class = if state == "unknown" { "yellow" } else { "dim" };
-                    format!("<td class=\"{class}\">{state}</td>")
-                };
-                let function = escape(&b.function);
-                let _ = write!(text, "<tr><td>{}:{}</td><td>{function}</td>", b.line, b.column);
-                let _ = writeln!(text, "{}{}</tr>", cell(0), cell(1));
-            }
-            text += "</table></details>\n";
-        }
-        text + "</section>\n"
+    /// A file's branches that have a side which was not seen, by position.
+    pub(crate) fn not_covered(&self, file: &str) -> Vec<&Branch> {
+        let mut open: Vec<&Branch> = self.branches.iter().filter(|b| b.file == file).collect();
+        open.retain(|b| b.seen.contains(&false));
+        open.sort_by_key(|b| (b.line, b.column));
+        open
     }
 
     /// A table for people.
@@ -171,31 +152,5 @@ mod tests {
         let wanted = "TN:deadheat\nSF:a.c\nBRDA:3,0,0,1\nBRDA:3,0,1,0\nBRDA:9,1,0,-\nBRDA:9,1,1,-\nDA:3,1\nDA:9,0\nBRF:4\nBRH:1\nend_of_record\n";
         assert_eq!(coverage.lcov(), wanted);
         assert!(coverage.table().contains("1 of       4"), "{}", coverage.table());
-    }
-
-    #[test]
-    fn the_page_tells_infeasible_from_unknown() {
-        let branch = |line, seen, infeasible| Branch {
-            file: "a<b>.c".into(),
-            line,
-            seen,
-            infeasible,
-            ..Branch::default()
-        };
-        let coverage = Coverage {
-            branches: vec![
-                branch(3, [true, false], [false, true]),
-                branch(4, [false, true], [false, false]),
-                branch(5, [true, true], [false, false]),
-                branch(6, [false, false], [false, false]),
-            ],
-        };
-        let page = coverage.html();
-        let rows: Vec<&str> = page.lines().filter(|l| l.starts_with("<tr><td>")).collect();
-        assert_eq!(rows.len(), 3, "{page}");
-        assert!(rows[0].contains("3:0") && rows[0].contains("infeasible") && rows[0].contains("covered"));
-        assert!(rows[1].contains("class=\"yellow\">unknown"));
-        assert_eq!(rows[2].matches("not reached").count(), 2);
-        assert!(page.contains("a&lt;b&gt;.c: 4 of 8"));
     }
 }

@@ -40,7 +40,6 @@ pub mod reading;
 pub mod sarif;
 pub mod schema;
 pub mod selection;
-mod selection_page;
 mod source;
 pub mod stop;
 mod stored_order;

@@ -201,7 +201,7 @@ impl SelectionReport {
 
     /// As a page.
     pub fn html(&self) -> String {
-        crate::selection_page::text(self)
+        crate::html::selection::text(self)
     }
 
     /// For a person.

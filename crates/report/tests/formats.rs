@@ -186,7 +186,7 @@ fn other_formats_are_well_formed() {
     assert!(junit.contains("`ptrace` is not modelled"));
     assert!(junit.contains("<failure") && junit.contains("<skipped") && junit.contains("F2 data race"));
     let html = text(Format::Html, false);
-    assert!(html.contains("&lt;100&gt;") && !html.contains('\u{1b}'));
+    assert!(html.contains("&#60;100&#62;") && !html.contains('\u{1b}'));
     assert_eq!(html.matches("<span").count(), html.matches("</span>").count());
 }
 

@@ -5,7 +5,7 @@ use deadheat_campaign::Hunt;
 use deadheat_campaign::report::baseline::Baseline;
 use deadheat_campaign::report::coverage::Coverage;
 use deadheat_campaign::report::format::{self, Format};
-use deadheat_campaign::report::{Report, Trouble, Verdict, exit};
+use deadheat_campaign::report::{Report, Trouble, Verdict, exit, html};
 use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
@@ -103,7 +103,10 @@ pub fn several(reports: &[(String, Report)], output: &Output, store: &Path) -> E
             _ => text,
         }
     };
-    let text = reports.iter().map(one).collect::<Vec<_>>().join("\n");
+    let text = match output.format {
+        Format::Html => html::several(reports.iter().map(|(heading, report)| (&**heading, report)), &options),
+        _ => reports.iter().map(one).collect::<Vec<_>>().join("\n"),
+    };
     let statuses = reports.iter().map(|(_, r)| status(r, output));
     match deliver(&|to| to.write_all(text.as_bytes()), output) {
         Ok(()) => ExitCode::from(statuses.max().unwrap_or(exit::NOTHING)),

@@ -1,0 +1,144 @@
+//! Source lines with marks, each labelled with what a thread does there.
+
+use super::{Badge, prose};
+use crate::finding::Frame;
+use crate::source::Sources;
+use crate::{reading, words};
+use askama::Template;
+use askama::filters::HtmlSafe;
+use std::ops::Range;
+
+/// Lines shown before and after a marked one.
+const CONTEXT: u32 = 2;
+/// Marks at most this many lines apart share an excerpt.
+const CLOSE: u32 = 8;
+/// Bytes of a line that are shown.
+const MAX_LINE: usize = 300;
+
+pub struct Mark {
+    pub frame: Frame,
+    pub badge: Option<Badge>,
+    pub label: String,
+}
+
+#[derive(Template)]
+#[template(path = "excerpt.html")]
+pub struct Excerpt {
+    /// The place of the first mark.
+    frame: Frame,
+    lines: Vec<Line>,
+}
+
+impl HtmlSafe for Excerpt {}
+
+struct Line {
+    number: u32,
+    /// Plain and highlighted text in turns. Empty if the source was not found.
+    pieces: Vec<String>,
+    marks: Vec<Mark>,
+}
+
+impl Excerpt {
+    /// Files come in the order of their first marks.
+    pub fn all(mut marks: Vec<Mark>, sources: &mut Sources) -> Vec<Excerpt> {
+        let paths: Vec<_> = marks.iter().map(|mark| mark.frame.path()).collect();
+        marks.sort_by_cached_key(|mark| {
+            let path = mark.frame.path();
+            (paths.iter().position(|other| *other == path), mark.frame.line)
+        });
+        let mut groups: Vec<Vec<Mark>> = Vec::new();
+        for mark in marks {
+            let is_close =
+                |last: &Mark| last.frame.path() == mark.frame.path() && mark.frame.line - last.frame.line <= CLOSE;
+            match groups.last_mut().filter(|group| group.last().is_some_and(is_close)) {
+                Some(group) => group.push(mark),
+                None => groups.push(vec![mark]),
+            }
+        }
+        groups.into_iter().map(|marks| Excerpt::new(marks, sources)).collect()
+    }
+
+    /// `marks` are in one file, in order, and at least one.
+    fn new(mut marks: Vec<Mark>, sources: &mut Sources) -> Excerpt {
+        let frame = marks[0].frame.clone();
+        let last = marks[marks.len() - 1].frame.line.saturating_add(CONTEXT);
+        let numbers = frame.line.saturating_sub(CONTEXT).max(1)..=last;
+        let file = sources.lines(&frame.directory, &frame.file).unwrap_or_default();
+        let text = |number: u32| file.get(number as usize - 1).map(|line| line.trim_end());
+        let indentation = |line: &str| line.len() - line.trim_start_matches([' ', '\t']).len();
+        let shown = numbers.clone().filter_map(text).filter(|line| !line.is_empty());
+        let common = shown.map(indentation).min().unwrap_or(0);
+        let line = |number| {
+            let marks: Vec<Mark> = marks.extract_if(.., |mark| mark.frame.line == number).collect();
+            let columns: Vec<u32> = marks.iter().map(|mark| mark.frame.column).collect();
+            let pieces = text(number).map_or_else(Vec::new, |text| pieces(text, common, &columns));
+            (!pieces.is_empty() || !marks.is_empty()).then_some(Line { number, pieces, marks })
+        };
+        let lines = numbers.filter_map(line).collect();
+        Excerpt { frame, lines }
+    }
+}
+
+impl Line {
+    fn class(&self) -> String {
+        match self.marks.first() {
+            Some(mark) => format!("marked {}", mark.badge.map(|badge| badge.class()).unwrap_or_default()),
+            None => String::new(),
+        }
+    }
+}
+
+/// Splits a line, from byte `start` on, around the tokens at some columns.
+fn pieces(line: &str, start: usize, columns: &[u32]) -> Vec<String> {
+    let shown = &line[..line.floor_char_boundary(MAX_LINE)];
+    let mut tokens: Vec<Range<usize>> = columns.iter().filter_map(|column| token(shown, *column)).collect();
+    tokens.sort_by_key(|token| token.start);
+    let (mut pieces, mut at) = (Vec::new(), start.min(shown.len()));
+    for token in tokens {
+        if token.start >= at {
+            pieces.extend([shown[at..token.start].to_owned(), shown[token.clone()].to_owned()]);
+            at = token.end;
+        }
+    }
+    pieces.push(format!(
+        "{}{}",
+        &shown[at..],
+        if shown.len() < line.len() { "…" } else { "" }
+    ));
+    pieces
+}
+
+/// The name or operator at a column, which counts bytes from 1.
+fn token(line: &str, column: u32) -> Option<Range<usize>> {
+    let start = (column as usize).checked_sub(1)?;
+    let rest = line.get(start..)?;
+    let first = rest.chars().next().filter(|c| !c.is_whitespace())?;
+    let is_name = |c: char| c.is_alphanumeric() || c == '_';
+    let is_operator = |c: char| "+-*/%&|^<>=".contains(c);
+    let mut chars = rest.char_indices().skip(1);
+    let end = chars.find(|(_, c)| !(is_name(first) && is_name(*c) || is_operator(first) && is_operator(*c)));
+    Some(start..start + end.map_or(rest.len(), |(end, _)| end))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_token_at_each_column_is_highlighted_once() {
+        let line = "    total += price;";
+        assert_eq!(pieces(line, 4, &[14, 11, 11]), ["total ", "+=", " ", "price", ";"]);
+    }
+
+    #[test]
+    fn a_column_that_fits_no_token_highlights_nothing() {
+        assert_eq!(pieces("é = 1", 0, &[0, 2, 3, 99]), ["é = 1"]);
+        assert_eq!(pieces("", 4, &[1]), [""]);
+    }
+
+    #[test]
+    fn a_long_line_is_cut_between_characters() {
+        let pieces = pieces(&format!("x{}", "é".repeat(MAX_LINE)), 0, &[]);
+        assert!(pieces[0].ends_with("é…") && pieces[0].len() < MAX_LINE + 4);
+    }
+}

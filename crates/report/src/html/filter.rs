@@ -1,0 +1,78 @@
+//! Drop-down filters for a list.
+//!
+//! Each option has a class that its items have too. A rule of the style sheet hides the other items while it is selected.
+
+use askama::Template;
+use askama::filters::HtmlSafe;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A longer menu is of no use, as when each test is its own group.
+const MAX_OPTIONS: usize = 100;
+
+#[derive(Template, Default)]
+#[template(path = "filters.html")]
+pub struct Filters {
+    menus: Vec<Menu>,
+    /// The classes of each item.
+    items: Vec<Vec<String>>,
+}
+
+impl HtmlSafe for Filters {}
+
+struct Menu {
+    label: &'static str,
+    choices: Vec<Choice>,
+}
+
+struct Choice {
+    class: String,
+    value: String,
+    count: usize,
+}
+
+impl Filters {
+    pub fn new(items: usize) -> Filters {
+        Filters {
+            menus: Vec::new(),
+            items: vec![Vec::new(); items],
+        }
+    }
+
+    /// Adds a menu from the values of each item, unless it could not tell any items apart.
+    pub fn by<V: IntoIterator<Item = String>>(
+        mut self,
+        label: &'static str,
+        values: impl Iterator<Item = V>,
+    ) -> Filters {
+        let mut members: BTreeMap<String, BTreeSet<usize>> = BTreeMap::new();
+        for (item, values) in values.enumerate() {
+            for value in values.into_iter().filter(|value| !value.is_empty()) {
+                members.entry(value).or_default().insert(item);
+            }
+        }
+        if members.len() > MAX_OPTIONS || members.values().all(|items| items.len() == self.items.len()) {
+            return self;
+        }
+        let mut choices = Vec::new();
+        for (value, items) in members {
+            let class = format!("f{}-{}", self.menus.len(), choices.len());
+            for item in &items {
+                self.items[*item].push(class.clone());
+            }
+            let count = items.len();
+            choices.push(Choice { class, value, count });
+        }
+        self.menus.push(Menu { label, choices });
+        self
+    }
+
+    /// The `class` attribute of an item.
+    pub fn of(&self, item: usize) -> String {
+        self.items[item].join(" ")
+    }
+
+    pub fn classes(&self) -> impl Iterator<Item = String> {
+        let choices = self.menus.iter().flat_map(|menu| &menu.choices);
+        choices.map(|choice| choice.class.clone())
+    }
+}

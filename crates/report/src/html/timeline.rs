@@ -1,0 +1,114 @@
+//! A finding's trace with a lane for each thread. Each step is a radio button that selects its source excerpt.
+
+use super::excerpt::{Excerpt, Mark};
+use super::party::Party;
+use super::{Badge, file_and_line, prose};
+use crate::finding::{Event, Finding, Frame};
+use crate::source::Sources;
+use crate::story::{self, Row};
+use crate::words;
+use askama::Template;
+use askama::filters::HtmlSafe;
+
+#[derive(Template)]
+#[template(path = "timeline.html")]
+pub struct Timeline {
+    /// The name of the radio group.
+    name: String,
+    preemptions: u64,
+    stalled_ms: u64,
+    lanes: Vec<Lane>,
+    steps: Vec<Step>,
+    /// Remarks on what is left out after the last step.
+    gaps_at_end: Vec<String>,
+    /// Index of the step that is selected at first.
+    selected: usize,
+}
+
+impl HtmlSafe for Timeline {}
+
+struct Lane {
+    badge: Badge,
+    /// The function that the thread runs.
+    start: String,
+}
+
+struct Step {
+    /// Remarks on what is left out before it.
+    gaps: Vec<String>,
+    number: u32,
+    lane: usize,
+    badge: Badge,
+    does: String,
+    at: Option<Frame>,
+    decides: bool,
+    /// Whether `replay --gdb` can go to it.
+    has_position: bool,
+    excerpt: Option<Excerpt>,
+}
+
+impl Timeline {
+    pub fn new(finding: &Finding, anchor: &str, parties: &[Party<'_>], sources: &mut Sources) -> Option<Timeline> {
+        let trace = finding.story.as_ref().filter(|trace| !trace.events.is_empty())?;
+        let threads = story::threads(trace);
+        let decisive: Vec<u32> = trace.swap.iter().flat_map(|swap| [swap.first, swap.second]).collect();
+        let (mut steps, mut gaps) = (Vec::new(), Vec::new());
+        for row in story::rows(trace) {
+            match row {
+                Row::LeftOut(count) => gaps.push(story::left_out(count)),
+                Row::Again { events, times, last } => gaps.push(story::again(events, times, last)),
+                Row::Event(event, last) => steps.push(Step {
+                    gaps: std::mem::take(&mut gaps),
+                    lane: threads.iter().position(|thread| *thread == event.thread)?,
+                    decides: decisive.iter().any(|number| (event.number..=last).contains(number)),
+                    ..Step::new(event, story::does(event, last), sources)
+                }),
+            }
+        }
+        let lane = |number: u32| {
+            let mut known = parties.iter().filter_map(|party| party.thread);
+            let start = known.find(|thread| thread.number == number && number > 0);
+            let start = start.and_then(|thread| thread.start.as_deref());
+            Lane {
+                badge: Badge(number),
+                start: start.map(words::short).unwrap_or_default(),
+            }
+        };
+        Some(Timeline {
+            name: format!("{anchor}-step"),
+            preemptions: trace.preemptions.into(),
+            stalled_ms: trace.stalled_ms,
+            lanes: threads.into_iter().map(lane).collect(),
+            selected: steps.iter().rposition(|step| step.decides).unwrap_or(0),
+            steps,
+            gaps_at_end: gaps,
+        })
+    }
+
+    pub fn rows(&self) -> usize {
+        self.steps.len()
+    }
+}
+
+impl Step {
+    fn new(event: &Event, does: String, sources: &mut Sources) -> Step {
+        let badge = Badge(event.thread);
+        let at = event.at.clone().filter(|frame| frame.line > 0);
+        let mark = at.clone().map(|frame| Mark {
+            frame,
+            badge: Some(badge),
+            label: does.clone(),
+        });
+        Step {
+            gaps: Vec::new(),
+            number: event.number,
+            lane: 0,
+            badge,
+            does,
+            at,
+            decides: false,
+            has_position: event.position.is_some(),
+            excerpt: Excerpt::all(Vec::from_iter(mark), sources).pop(),
+        }
+    }
+}
