@@ -28,4 +28,20 @@ fn what_regions_order_is_not_suspected() {
     let (status, told) = place.run(&["hunt", "--", "./regions"]);
     assert!(status == 1 && told.contains("on global `lost`"), "{told}");
     assert!(told.contains("\n1 real") && !told.contains("uninstrumented"), "{told}");
+    assert!(!told.contains("atomicity candidate"), "the library's own locks: {told}");
+}
+
+/// Crashes if `libomp`'s registration file of this process exists, which a run that is stopped would leave behind.
+const REGISTERED: &str = "#include <stdio.h>\n#include <unistd.h>\n\
+    int main(void) {\n\
+    #pragma omp parallel\n {}\n\
+    char path[99];\n sprintf(path, \"/dev/shm/__KMP_REGISTERED_LIB_%d_%d\", getpid(), getuid());\n\
+    if (access(path, F_OK) == 0) __builtin_trap();\n}\n";
+
+#[test]
+fn a_run_leaves_no_registration_file() {
+    let place = Place::new("openmp-registration");
+    place.build_with("cc", "registered.c", REGISTERED, &["-O1", "-fopenmp"]);
+    let (status, told) = place.run(&["hunt", "--", "./registered"]);
+    assert_eq!(status, 0, "{told}");
 }

@@ -2,7 +2,7 @@
 
 use crate::run::per_file::PerFile;
 use deadheat_wire::object::{UNIT_SIZE, UNITS, VERSION};
-use object::{Object, ObjectSection, ObjectSymbol, ReadCache};
+use object::{Object, ObjectSection, ObjectSymbol};
 use std::ffi::{OsStr, OsString};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -126,8 +126,8 @@ impl Program {
 pub(crate) fn imports(file: &Path) -> Option<Arc<[String]>> {
     static IMPORTS: PerFile<Option<Arc<[String]>>> = PerFile::new();
     IMPORTS.get(file, || {
-        let data = ReadCache::new(std::fs::File::open(file).ok()?);
-        let elf = object::File::parse(&data).ok()?;
+        let data = crate::run::mapped::map(file).ok()?;
+        let elf = object::File::parse(&*data).ok()?;
         let undefined = elf.dynamic_symbols().filter(|symbol| symbol.is_undefined());
         Some(undefined.filter_map(|s| Some(s.name().ok()?.to_owned())).collect())
     })

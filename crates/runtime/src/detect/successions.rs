@@ -153,6 +153,7 @@ fn arrives(t: &Thread, next: &Operation) {
         // Who gets a lock counts, not who waits for it.
         Operation::Acquire(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, _)
         | Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, _) => {}
+        Operation::Acquire(kind, _) | Operation::Release(kind, _) if is_inside_openmp(t, kind) => {}
         Operation::Acquire(kind, object) => note(t, object.address, t.place(), 1 << 8 | kind as u64),
         Operation::Release(kind, object) => note(t, object.address, t.place(), 2 << 8 | kind as u64),
         Operation::Atomic(access) => {
@@ -163,10 +164,15 @@ fn arrives(t: &Thread, next: &Operation) {
     }
 }
 
+/// The OpenMP library's own locks only put its threads to sleep. What it reports to its tool counts as atomic operations.
+fn is_inside_openmp(t: &Thread, kind: ObjectKind) -> bool {
+    kind != ObjectKind::Atomic && crate::base::system_libraries::is_openmp(t.frame.pc)
+}
+
 /// A thread took a lock.
 #[inline(always)]
 pub fn took(t: &Thread, kind: ObjectKind, address: u64) {
-    if SUCCESSIONS.get().on {
+    if SUCCESSIONS.get().on && !is_inside_openmp(t, kind) {
         note(t, address, t.place(), 3 << 8 | kind as u64);
     }
 }

@@ -69,7 +69,6 @@ told! {
     fn semctl(set: c_int, number: c_int, command: c_int, argument: Buffer) -> c_int;
     fn semget(key: c_int, count: c_int, flags: c_int) -> c_int;
     fn setsockopt(fd: c_int, level: c_int, name: c_int, value: *const c_void, len: c_uint) -> c_int;
-    fn shm_open(name: Path, flags: c_int, mode: c_uint) -> c_int;
     fn shm_unlink(name: Path) -> c_int;
     fn shmctl(segment: c_int, command: c_int, buffer: Buffer) -> c_int;
     fn shmget(key: c_int, size: size_t, flags: c_int) -> c_int;
@@ -81,6 +80,18 @@ told! {
     fn umask(mask: c_uint) -> c_uint;
     fn unlink(path: Path) -> c_int;
     fn unlinkat(directory: c_int, path: Path, flags: c_int) -> c_int;
+}
+
+interpose! {
+    fn shm_open(t; name: Path, flags: c_int, mode: c_uint) -> c_int {
+        let result = real!(shm_open: fn(Path, c_int, c_uint) -> c_int)(name, flags, mode);
+        // `libomp` removes this file only at a normal exit, and a hunt stops many runs before that.
+        if result >= 0 && core::ffi::CStr::from_ptr(name).to_bytes().starts_with(b"/__KMP_REGISTERED_LIB_") {
+            real!(shm_unlink: fn(Path) -> c_int)(name);
+        }
+        observe::told(t.id, ObjectKind::Descriptor, None);
+        result
+    }
 }
 
 macro_rules! opens {
