@@ -14,7 +14,7 @@ use crate::run::records::Records;
 use deadheat_model::{ByteRange, ObjectKind, SiteId, ThreadId};
 use deadheat_wire::plan::{ProcessName, Switch};
 use deadheat_wire::record::{Meeting, Step, StepKind};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// When an event took effect: the scheduling point at which its thread went on, then its position in the log.
 type Time = (u64, usize);
@@ -137,7 +137,14 @@ impl<'a> EventLog<'a> {
         let times: HashMap<Identity, Time> = self.events.iter().map(|e| (e.identity, e.time)).collect();
         // A thread that blocked stands at its wait. If the reversal spares it the wait, it has taken another path.
         let is_reached = |event: &&Event<'_>| event.time != NEVER || event.step.kind == StepKind::Waits;
-        let reached = self.events.iter().filter(is_reached);
+        // A thread that was preempted after an access which the reversed run skips goes beyond from the last one they share.
+        let in_reversed: HashSet<Identity> = reversed.events.iter().map(|e| e.identity).collect();
+        let failed = self.events.iter().filter(is_reached).max_by_key(|e| e.time);
+        let is_skipped = |event: &Event<'_>| {
+            let may_go_on = failed.is_some_and(|failed| failed.step.thread != event.step.thread);
+            may_go_on && event.step.access.is_some() && !in_reversed.contains(&event.identity)
+        };
+        let reached = self.events.iter().filter(is_reached).filter(|e| !is_skipped(e));
         let last: HashMap<ThreadId, Identity> = reached.map(|e| (e.step.thread, e.identity)).collect();
         let mut beyond: HashMap<ThreadId, bool> = HashMap::new();
         let mut found = Vec::new();
@@ -258,6 +265,8 @@ mod tests {
         // Thread 1 fails on reading y in the middle of thread 2's update.
         assert!(drifts("1wx 2wx 2wy 1ry", "2wx 1wx 2wy 2wy 1ry"));
         assert!(!drifts("1wx 2wx 2wy 1ry", "2wx 1wx 2wy 1ry 2wy"));
+        // The reversal spares thread 2 its last access.
+        assert!(drifts("1wx 2wx 2wy 2wz 1ry", "2wx 1wx 2wy 2wy 1ry"));
     }
 
     #[test]
