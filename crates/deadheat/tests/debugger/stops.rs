@@ -61,7 +61,9 @@ fn next_goes_from_a_racing_access_to_the_following_line() {
         return;
     };
     hunt.assert_stops_at(&["// RACE", "// PEEK"]);
-    let [_, before, _, after] = hunt.answers(["thread 2", WHERE, "next", WHERE]);
+    let main = "python min(gdb.selected_inferior().threads(), key=lambda t: t.num).switch()";
+    let [_, _, before, _, after, past_end] = hunt.answers([main, "thread 2", WHERE, "next", WHERE, "next 3"]);
+    assert!(past_end.contains("T1 has left your code"), "{past_end}");
     assert_eq!([before, after], [at("// RACE"), at("// AFTER RACE")]);
 }
 
@@ -117,7 +119,12 @@ fn an_order_violation_stops_at_the_step_that_comes_too_early() {
 
 #[test]
 fn a_deadlock_stops_in_a_thread_of_its_cycle() {
-    assert_stops("deadlock", "deadlock", &["// FORWARD", "// BACKWARD"]);
+    let Some(hunt) = Hunt::finds("deadlock", "deadlock") else {
+        return;
+    };
+    hunt.assert_stops_at(&["// FORWARD", "// BACKWARD"]);
+    let [next, threads] = hunt.answers(["next", "info threads"]);
+    assert!(next.is_empty() && threads.contains("in forward"), "{next}{threads}");
 }
 
 #[test]

@@ -46,7 +46,7 @@ class Command(gdb.Command):
 
 
 def add_hook(hook: str, action: Callable[[], None]) -> None:
-    """Defines a hook such as `hook-run` or `hookpost-next`."""
+    """Defines a hook such as `hook-run` or `hookpost-thread`."""
 
     def invoke(argument: str) -> None:
         """Used by a hook of deadheat."""
@@ -54,5 +54,4 @@ def add_hook(hook: str, action: Callable[[], None]) -> None:
 
     name = "maintenance deadheat-" + hook
     Command(name, invoke, gdb.COMMAND_MAINTENANCE)
-    # The hook after a stepping command starts while the program still runs. gdb waits for the stop after `echo`.
-    gdb.execute("define %s\necho\n%s\nend" % (hook, name))
+    gdb.execute("define %s\n%s\nend" % (hook, name))

@@ -10,6 +10,7 @@ import gdb
 
 from .guide import CHECKOUTS_IN_USR, DEPENDENCY_DIRECTORIES, Line
 
+EXIT_GROUP = 231
 RUNTIME_NAME = re.compile(r"\bdeadheat_(rt|detect|schedule|model|wire)\b|^dh_")
 RUST_LIBRARY = re.compile(r"/rustc/|/rust/deps/|/rustlib/|library/(core|alloc|std|test)/src/")
 
@@ -34,6 +35,11 @@ def frames() -> Iterator[gdb.Frame]:
 
 def register(name: str) -> int:
     return int(gdb.newest_frame().read_register(name))
+
+
+def exit_status() -> Optional[int]:
+    """The status with which the process is about to exit, if it is stopped there."""
+    return register("rdi") & 0xFF if register("orig_rax") == EXIT_GROUP else None
 
 
 def source_of(frame: gdb.Frame) -> Optional[gdb.Symtab]:

@@ -12,11 +12,10 @@ import gdb
 
 from . import frames, stepping, threads
 from .console import Command, add_hook, execute_quietly, say, selected_thread
-from .frames import frame_at, register, user_frame
+from .frames import exit_status, frame_at, register, user_frame
 from .guide import DECISIVE, END, STEPS, STOPS, TITLE, Stop, run_file
 
 STUCK_STATUS = 66
-EXIT_GROUP = 231
 TGKILL = 234
 # Everything that the tool writes into a new record file lies in these first bytes.
 RECORD_HEADER = 1 << 16
@@ -79,15 +78,17 @@ class Session:
             return
         if self.exit in caught:
             self.arrive(STOPS[END])
+        # gdb names no signal for the runtime's SIGTRAP, which the user's own `run` comes to.
+        elif not self.signal and not caught and register("orig_rax") == TGKILL:
+            self.signal = "SIGTRAP"
+            self.arrive(STOPS[self.index])
         elif self.signal and user_frame() != gdb.newest_frame():
             threads.show_user_frame()
 
     def is_there(self, stop: Stop) -> bool:
         if self.signal == "SIGTRAP":
             return stop.trigger != "freed-use" or stop.frame is None or frame_at(stop.frame) is not None
-        if self.signal or register("orig_rax") != EXIT_GROUP:
-            return True
-        return gdb.selected_inferior().num == 1 or register("rdi") & 0xFF == STUCK_STATUS
+        return bool(self.signal) or gdb.selected_inferior().num == 1 or exit_status() in (None, STUCK_STATUS)
 
     def run_to(self, stop: Stop) -> bool:
         """Starts the program again. Returns whether it is still alive."""
@@ -147,8 +148,8 @@ class Session:
             say(line)
         if self.signal not in (None, "SIGTRAP"):
             say("the program received %s" % self.signal)
-        elif self.signal is None and register("orig_rax") == EXIT_GROUP and register("rdi") & 0xFF != STUCK_STATUS:
-            say("the program is about to exit with status %d" % (register("rdi") & 0xFF))
+        elif self.signal is None and exit_status() not in (None, STUCK_STATUS):
+            say("the program is about to exit with status %s" % exit_status())
         for thread in gdb.selected_inferior().threads():
             if threads.number(thread) == stop.thread:
                 thread.switch()

@@ -10,8 +10,9 @@ from typing import NamedTuple, Optional
 import gdb
 import gdb.unwinder
 
-from .console import add_hook, execute_quietly, selected_thread
-from .frames import frames, is_runtime, is_site, library_of, register, source_of, user_frame
+from .console import add_hook, execute_quietly, say, selected_thread
+from .frames import Owner, exit_status, frames, is_runtime, is_site, owner, register, source_of, user_frame
+from .threads import number, selection_kept, show_user_frame
 
 STUB_START = bytes.fromhex("488d642480 57")  # lea rsp, [rsp - 128]; push rdi
 STUB_END = bytes.fromhex("488da42480000000 e9")  # lea rsp, [rsp + 128]; jmp
@@ -114,8 +115,17 @@ def leave_runtime() -> None:
         raise gdb.GdbError((gdb.execute("frame", to_string=True) or "\n").splitlines()[-1])
 
 
+def is_at_exit() -> bool:
+    with selection_kept():
+        for thread in gdb.selected_inferior().threads():
+            thread.switch()
+            if exit_status() is not None:
+                return True
+    return False
+
+
 class Stepping:
-    """The hooks around `next`, `step` and `until`."""
+    """Watches `next`, `step` and `until`."""
 
     # Set while a step may return from a function that the runtime has called, such as a thread's.
     entry: Optional[Return] = None
@@ -123,7 +133,8 @@ class Stepping:
     def take_entry(self) -> bool:
         """Deletes the breakpoint. Returns whether the step has returned into the runtime."""
         entry, self.entry = self.entry, None
-        if entry is None:
+        # gdb deletes it when its thread ends.
+        if entry is None or not entry.is_valid():
             return False
         reached = entry.reached
         entry.delete()
@@ -135,23 +146,26 @@ class Stepping:
             return
         if register("gs_base") >> 63:
             raise gdb.GdbError("This run has race detection on, where Linux lets gdb set no breakpoint.")
+        if is_runtime(gdb.newest_frame()) and is_at_exit():
+            raise gdb.GdbError("The run is at its end. `help deadheat` lists the ways back.")
         leave_runtime()
         caller = next(frame for frame in frames() if frame.type() != gdb.INLINE_FRAME).older()
         if caller is not None and is_runtime(caller):
             self.entry = Return(caller)
 
-    def after(self) -> None:
-        if not self.take_entry() or selected_thread() is None:
+    def stopped(self, event: object) -> None:
+        """A hook after the command cannot do this, since gdb runs it before the program stops."""
+        if not self.take_entry():
             return
-        callers = (frame for frame in frames() if not is_runtime(frame))
-        caller = next((frame for frame in callers if source_of(frame) or library_of(frame)), None)
-        if caller is not None and return_to(caller):
-            gdb.execute("frame")
+        if owner(user_frame()) <= Owner.DEPENDENCY:
+            show_user_frame()
+        else:
+            say("T%d has left your code" % number(gdb.selected_thread()))
 
 
 def install() -> None:
     gdb.unwinder.register_unwinder(None, StubUnwinder())  # type: ignore[arg-type]
     stepping = Stepping()
+    gdb.events.stop.connect(stepping.stopped)
     for command in ["next", "step", "until"]:
         add_hook("hook-" + command, stepping.before)
-        add_hook("hookpost-" + command, stepping.after)

@@ -7,7 +7,7 @@ from typing import Iterator, List, Optional
 import gdb
 
 from .console import Command, add_hook, printable, say, selected_thread, set_notifications
-from .frames import Owner, frame_at, frames, is_site, owner, source_of, user_frame
+from .frames import Owner, frame_at, frames, is_runtime, is_site, owner, source_of, user_frame
 from .guide import Line
 
 # Threads that are listed at a stop; `info threads` has all.
@@ -103,6 +103,9 @@ class ThreadSwitch:
         thread = selected_thread()
         if thread is not None and thread != self.previous:
             print("[Switching to thread %s (T%d)]" % (thread_id(thread), number(thread)))
+            show_user_frame()
+        # Naming the current thread selects its innermost frame, which gdb prints without a notification.
+        elif thread is not None and is_runtime(gdb.selected_frame()):
             show_user_frame()
 
 
