@@ -53,7 +53,14 @@ impl HappensBefore {
         if !event.writes() {
             return;
         }
-        if self.histories.is_some() {
+        if let Some(histories) = &mut self.histories {
+            if core::mem::take(&mut histories.overtakes) {
+                self.note_overtaking_write(thread, &event);
+                if event.order.releases() {
+                    self.advance(thread, true);
+                }
+                return;
+            }
             self.note_write(thread, &event);
         }
         let releases = event.order.releases();

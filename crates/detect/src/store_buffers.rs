@@ -14,7 +14,7 @@ const CAPACITY: usize = 32;
 /// A store: its thread, and its number among that thread's stores, from 1.
 pub(crate) type StoreId = (ThreadId, u64);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Buffer {
     /// The number of the last store that is in memory.
     drained: u64,
@@ -22,7 +22,7 @@ struct Buffer {
     overwritten: VecDeque<Option<StoreId>>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct StoreBuffers(Vec<Buffer>);
 
 impl StoreBuffers {
@@ -58,6 +58,14 @@ impl StoreBuffers {
                 due.extend(overwritten);
             }
         }
+    }
+
+    /// Whether `store` stays buffered when the thread's next store, which overwrites `overwrites`, is written to memory.
+    pub fn can_overtake(&self, store: StoreId, thread: ThreadId, overwrites: Option<StoreId>) -> bool {
+        let mut buffers = self.clone();
+        let next = buffers.push(thread, overwrites);
+        buffers.drain(next);
+        buffers.holds(store)
     }
 
     pub fn drain_thread(&mut self, thread: ThreadId) {

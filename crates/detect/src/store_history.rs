@@ -1,11 +1,14 @@
 //! Store histories: which older stores an atomic load may read.
 //!
-//! The model follows Lidbury and Donaldson (POPL 2017) with the rules of C++20. Modification order and the total order of
-//! sequentially consistent (SC) operations are both the order of execution. A load may go back as far as the newest store
+//! The model follows Lidbury and Donaldson (POPL 2017) with the rules of C++20. The total order of sequentially
+//! consistent (SC) operations is the order of execution. A load may go back as far as the newest store
 //! that it must see. It must see a store if that, or a read of it,
 //! - happens before the load; or
 //! - is SC, or happens before an SC fence, and that comes before the load in the total order. A load that is not SC takes
 //!   the place of the last SC fence that happens before it.
+//!
+//! Modification order is the order of execution too, with one exception. A store that is not SC may *overtake* the newest one,
+//! if a load in its place could miss that and it is no read-modify-write. It then comes directly before it, and is overwritten at once.
 //!
 //! Wherever a bound is reached or something is unknown, fewer stores are readable, never more.
 
@@ -34,6 +37,8 @@ struct Store {
     id: Option<StoreId>,
     made_at: u64,
     label: u32,
+    /// Nothing comes between a read-modify-write and the store that it has read.
+    is_update: bool,
     /// Its value and release clock, from the moment that it is overwritten.
     value: u64,
     release: Release,
@@ -72,6 +77,8 @@ pub(crate) struct Histories {
     label: u32,
     /// The age that was chosen for the next load.
     chosen: usize,
+    /// The next store overtakes the newest.
+    pub overtakes: bool,
 }
 
 /// How many stores a load may miss.
@@ -180,6 +187,69 @@ impl HappensBefore {
         Some(Older { value, missed })
     }
 
+    /// Whether this store may overtake the newest one: 1 under the models that allow it, else 0.
+    pub fn overtakable(&mut self, thread: ThreadId, store: &AtomicEvent) -> Missable {
+        let may_miss = !is_sc(store.order) && self.missable(thread, store).c11 > 0;
+        let of_store = |histories: &Histories| {
+            let mut newest_first = histories.locations.get(&store.address)?.stores.iter().rev();
+            let (newest, earlier) = (newest_first.next().filter(|s| !s.is_update)?, newest_first.next()?);
+            Some(Missable {
+                c11: 1,
+                tso: histories.buffers.can_overtake(newest.id?, thread, earlier.id).into(),
+            })
+        };
+        let histories = self.histories.as_ref().filter(|_| may_miss);
+        histories.and_then(of_store).unwrap_or_default()
+    }
+
+    /// The next operation, which is this store, overtakes the newest. Returns the label of that. The caller keeps the newest
+    /// value in memory, and tells that of this store with [`HappensBefore::overtaken_with`].
+    pub fn overtake(&mut self, store: &AtomicEvent) -> Option<u32> {
+        let histories = self.histories.as_mut()?;
+        let label = histories.locations.get(&store.address)?.stores.back()?.label;
+        histories.overtakes = true;
+        Some(label)
+    }
+
+    /// The store that has just overtaken another one wrote this value.
+    pub fn overtaken_with(&mut self, address: u64, value: u64) {
+        let location = self.histories.as_mut().and_then(|h| h.locations.get_mut(&address));
+        if let Some(store) = location.and_then(|location| location.stores.iter_mut().nth_back(1)) {
+            store.value = value;
+        }
+    }
+
+    /// Notes a store that overtakes the newest. It leaves the release clock of its location alone.
+    pub(crate) fn note_overtaking_write(&mut self, thread: ThreadId, event: &AtomicEvent) {
+        let epoch = self.full_epoch(thread);
+        let Some(histories) = &mut self.histories else { return };
+        let Some(location) = histories.locations.get_mut(&event.address) else {
+            return;
+        };
+        let writer = &self.threads[thread.index()];
+        let mut release = Release::default();
+        match &writer.release_fence {
+            _ if event.order.releases() => release.clocks.copy_from(&writer.clocks),
+            Some(fence) => release.clocks.copy_from(&fence.clocks),
+            None => {}
+        }
+        let at = location.stores.len() - 1;
+        let id = histories.buffers.push(thread, location.stores[at - 1].id);
+        histories.buffers.drain(id);
+        let store = Store {
+            known_to: Vec::from([(thread, epoch)]),
+            id: Some(id),
+            made_at: histories.now,
+            label: histories.label,
+            release,
+            ..Store::default()
+        };
+        location.stores.insert(at, store);
+        if location.stores.len() > STORES {
+            location.stores.pop_front();
+        }
+    }
+
     /// Whether only this thread has used the location, and has never loaded it. Code for x86-64 updates such a word as a fence.
     pub fn is_scratch(&self, thread: ThreadId, address: u64) -> bool {
         let location = self.histories.as_ref().and_then(|h| h.locations.get(&address));
@@ -265,6 +335,7 @@ impl HappensBefore {
             id: Some(id),
             made_at,
             label,
+            is_update: event.reads(),
             ..Store::default()
         });
     }

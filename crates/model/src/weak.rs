@@ -15,14 +15,14 @@ pub enum MemoryModel {
     C11,
 }
 
-/// One stale read or spurious failure.
+/// One stale read, overtaking store or spurious failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Choice {
     /// The thread.
     pub thread: ThreadId,
-    /// How many atomic loads and weak compare-exchanges that thread has made before.
+    /// How many atomic loads, stores and weak compare-exchanges that thread has made before.
     pub ordinal: u64,
-    /// How many stores the load misses. 0 for a spurious failure.
+    /// How many stores the load misses. 1 for a store, 0 for a spurious failure.
     pub age: u8,
 }
 

@@ -155,14 +155,16 @@ pub fn find(ir: &Ir, function: Value) -> Watched {
 
 fn of_instruction(ir: &Ir, i: Value, found: &mut Watched) {
     match ir::opcode(i) {
-        LLVMOpcode::LLVMLoad => {
+        opcode @ (LLVMOpcode::LLVMLoad | LLVMOpcode::LLVMStore) => {
             let before = found.statements.len();
-            load(ir, i, found);
+            match opcode {
+                LLVMOpcode::LLVMLoad => load(ir, i, found),
+                _ => store(ir, i, found),
+            }
             if found.statements.len() == before + 1 {
-                weak_memory::after_load(ir, &mut found.statements);
+                weak_memory::after_access(ir, &mut found.statements);
             }
         }
-        LLVMOpcode::LLVMStore => store(ir, i, found),
         LLVMOpcode::LLVMAtomicRMW => {
             let size = ir.store_size(ir::type_of(ir::operand(i, 1)));
             memory_instruction(

@@ -1,4 +1,4 @@
-//! The sites that let the runtime make a load stale and a weak compare-exchange fail, and the idioms that are fences.
+//! The sites that let the runtime make a load stale, a store overtake another and a weak compare-exchange fail, and the idioms that are fences.
 
 use crate::ir::{self, Ir, Value, llvm};
 use crate::shim;
@@ -8,19 +8,26 @@ use deadheat_wire::object::FLAG_HAS_RESULT;
 use llvm_sys::LLVMIntPredicate;
 use llvm_sys::core::*;
 
-/// Adds the site behind the atomic load that is the last of the statements.
-pub fn after_load(ir: &Ir, found: &mut Vec<Statement>) {
-    let Some(load) = found.last_mut().filter(|last| last.kind == SiteKind::AtomicLoad) else {
+/// Adds the site behind the last of the statements, if that is an atomic load, or an atomic store that is not SC.
+pub fn after_access(ir: &Ir, found: &mut Vec<Statement>) {
+    let Some(access) = found.last_mut().filter(|last| match last.kind {
+        SiteKind::AtomicStore => last.order != MemoryOrder::SequentiallyConsistent,
+        kind => kind == SiteKind::AtomicLoad,
+    }) else {
         return;
     };
-    if !matches!(load.extent, Extent::Bytes(1..=8)) || llvm!(shim::dh_is_own(load.pointer)) != 0 {
+    if !matches!(access.extent, Extent::Bytes(1..=8)) || llvm!(shim::dh_is_own(access.pointer)) != 0 {
         return;
     }
-    load.flags |= FLAG_HAS_RESULT;
-    let owner = load.owner;
+    access.flags |= FLAG_HAS_RESULT;
+    let owner = access.owner;
+    let value = match access.kind {
+        SiteKind::AtomicLoad => owner,
+        _ => ir::operand(owner, 0),
+    };
     ir.position(llvm!(LLVMGetNextInstruction(owner)), owner);
     // An instruction of its own keeps the site ahead of that of the next statement.
-    let before = ir.ours(llvm!(LLVMBuildFreeze(ir.builder, owner, c"".as_ptr())));
+    let before = ir.ours(llvm!(LLVMBuildFreeze(ir.builder, value, c"".as_ptr())));
     found.push(Statement {
         before,
         ..Statement::new(owner, SiteKind::LoadResult)

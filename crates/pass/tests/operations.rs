@@ -15,6 +15,7 @@ fn atomics_with_their_orders() {
         "2 AtomicLoad 8 Acquire",
         "2 LoadResult",
         "4 AtomicStore 8 Release",
+        "4 LoadResult",
         "5 AtomicUpdate 8 Relaxed",
         "6 AtomicUpdate 8 AcquireRelease",
         "7 AtomicUpdate 8 SequentiallyConsistent",

@@ -18,16 +18,16 @@ pub struct WeakMemory {
     pub strengthening: Vec<Change>,
 }
 
-/// A load that does not read the newest store, or a weak compare-exchange that fails although the values are equal.
+/// A load that does not read the newest store, a store that takes effect before an earlier one, or a weak compare-exchange that fails although the values are equal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StaleRead {
     /// The atomic variable's name in backticks, or its address.
     pub variable: String,
-    /// The load or compare-exchange.
+    /// The load, store or compare-exchange.
     pub load: Operation,
-    /// The first store that a load misses, if it is known.
+    /// The first store that a load misses, or the one that a store overtakes, if it is known.
     pub missed: Option<Operation>,
-    /// The value that it reads.
+    /// The value that it reads or stores.
     pub value: u64,
     /// The newest value.
     pub newest: u64,
@@ -136,13 +136,25 @@ impl WeakMemory {
                 true => variable.clone(),
                 false => format!("the atomic {variable}"),
             };
-            if read.load.action != Action::Load {
+            if read.load.action == Action::ReadModifyWrite {
                 lines.push(format!(
                     "{thread}'s weak compare-exchange on {variable} fails spuriously ({load})"
                 ));
                 continue;
             }
             let [value, newest] = [read.value, read.newest].map(number);
+            if read.load.action == Action::Store {
+                lines.push(format!(
+                    "{thread} stores {value} to {variable}, but it keeps the value {newest} ({load})"
+                ));
+                let earlier = |store: &Operation| format!("{}'s earlier {}", who(store.thread), store.describe());
+                lines.extend(
+                    read.missed
+                        .iter()
+                        .map(|store| format!("  {} takes effect after it", earlier(store))),
+                );
+                continue;
+            }
             lines.push(format!(
                 "{thread} reads the old value {value} of {variable}, not {newest} ({load})"
             ));
@@ -163,7 +175,11 @@ impl WeakMemory {
             format!("make the {} {to}", change.operation.describe())
         };
         let mut lines: Vec<String> = self.strengthening.iter().map(change).collect();
-        if self.stale_reads.iter().any(|read| read.load.action != Action::Load) {
+        if self
+            .stale_reads
+            .iter()
+            .any(|read| read.load.action == Action::ReadModifyWrite)
+        {
             lines.push("retry the compare-exchange in a loop, or use the strong one".into());
         }
         lines

@@ -83,7 +83,7 @@ pub const FLAG_VOLATILE: u8 = 4;
 pub const FLAG_VPTR: u8 = 8;
 /// Flag: the storage unit of a bit-field.
 pub const FLAG_BITFIELD: u8 = 16;
-/// Flag of an atomic load, which is no bit-field: a `LoadResult` site follows it.
+/// Flag of an atomic load or store, which is no bit-field: a `LoadResult` site follows it.
 pub const FLAG_HAS_RESULT: u8 = FLAG_BITFIELD;
 /// Flag of a dynamic write, which is no bit-field: it stands for the allocation of a heap block.
 pub const FLAG_ALLOCATION: u8 = FLAG_BITFIELD;

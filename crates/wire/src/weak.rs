@@ -29,6 +29,8 @@ pub enum Choices {
     },
     /// These, as far as the model allows them. Such a run records stacks.
     Listed(Vec<Choice>),
+    /// A thread's n-th load that may be stale reads the oldest store that it can if bit n modulo 8 is set, else the newest.
+    Pattern(u8),
 }
 
 /// One executed atomic operation or fence.
@@ -48,14 +50,14 @@ pub struct AtomicOperation {
     pub key: u64,
 }
 
-/// A stale read or a spurious failure.
+/// A stale read, a store that overtakes the newest one, or a spurious failure.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StaleRead {
-    /// The load or compare-exchange.
+    /// The load, store or compare-exchange.
     pub load: AtomicOperation,
     /// The first store that it missed. None for a spurious failure.
     pub missed: Option<AtomicOperation>,
-    /// The value that it read.
+    /// The value that it read or stored.
     pub value: u64,
     /// The value of the newest store.
     pub newest: u64,

@@ -16,6 +16,8 @@ use deadheat_report::completeness::QUIET_SCHEDULES;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+/// Edge tests that are kept for the runs with stale reads.
+const KEPT_TESTS: usize = 64;
 /// Schedules of a batch, when runs are short and when they are not. A batch cannot use what its own runs show.
 const BATCH: [u32; 2] = [4, 2];
 /// Runs are short if an optional step gets this many.
@@ -47,6 +49,8 @@ impl Default for Bounds {
 /// See the module.
 #[derive(Debug)]
 pub struct Detecting {
+    /// The first schedules that tested edges.
+    pub edge_tests: Vec<Schedule>,
     schedules: Schedules,
     bounds: Bounds,
     /// The shortest time of a fixed schedule's first run, and of any run.
@@ -62,6 +66,7 @@ impl Detecting {
     pub fn new(judge: Judge<'_>, bounds: Bounds, tested: BTreeSet<u64>) -> Detecting {
         let (rules, baseline) = (judge.rules, &judge.baseline.run);
         Detecting {
+            edge_tests: Vec::new(),
             schedules: Schedules::new(
                 Frontier::after(tested),
                 rules.seed,
@@ -202,6 +207,9 @@ impl Detecting {
             let (records, single) = (&detection.first.records, self.single());
             let new_edges = self.schedules.observe(&schedule, records, single, Some(&phase.sites));
             phase.take_in(judge.stage, detection, new_edges)?;
+            if schedule.tests_edges() && self.edge_tests.len() < KEPT_TESTS {
+                self.edge_tests.push(schedule);
+            }
         }
         Ok(())
     }

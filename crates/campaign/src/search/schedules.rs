@@ -47,6 +47,11 @@ pub struct Schedule {
 }
 
 impl Schedule {
+    /// Whether it is the default schedule, except that threads are paused at edges.
+    pub fn tests_edges(&self) -> bool {
+        self.base == Base::Fifo && !(self.test.sources.is_empty() && self.test.prefixes.is_empty())
+    }
+
     /// `plan` with this schedule.
     pub fn apply(&self, plan: &Plan) -> Plan {
         let search = Search {

@@ -1,13 +1,14 @@
 //! The search for failures and races that need stale reads.
 //!
-//! Each run detects under a random schedule, and makes each load that may be stale so with some probability. What it shows
+//! Each run detects under a random schedule or one that tested an edge, and makes some or all loads stale that may be. What it shows
 //! is then repeated with the fewest stale reads. The first runs use `tso`, so that a bug which x86-64 can show is found as that.
 
 use crate::predict::candidate::{Candidate, Candidates};
 use crate::predict::detection::{Detection, Examined, Passes};
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::confirmation::in_parallel;
-use deadheat_confirm::candidate::{BadRun, Settled, Shown};
+use crate::search::schedules::Schedule;
+use deadheat_confirm::candidate::{BadRun, Settled, Shown, meetings};
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::weak::choices;
 use deadheat_confirm::{BadEnd, Case, Outcome, Run, RunError};
@@ -29,12 +30,19 @@ const BARREN_RUNS: u32 = 16;
 /// The probabilities of a stale read, in 1/1024, which take turns. 0 stands for about [`FEW`] stale reads in a run.
 const CHANCES: [u32; 5] = [512, 1024, 0, 512, 256];
 const FEW: u64 = 8;
+/// Under `c11`, every second run follows a [`Choices::Pattern`]. These are the shapes of common bugs, lowest bit first: a flag is seen
+/// and its data missed; one of a sequence lock's data is seen; everything is missed; the data is missed after two hops.
+const PATTERNS: [u8; 4] = [0b1010_1010, 0b1101_1101, 0b1111_1111, 0b0010_0100];
+/// The first of those runs give each pattern the two orders in which threads run without preemption.
+const UNPREEMPTED_RUNS: u32 = 8 * PATTERNS.len() as u32;
 /// The probabilities of a switch, in 1/1024.
 const SWITCHES: [u32; 3] = [100, 300, 500];
 /// A run should not switch threads much more often than this.
 const MAX_SWITCHES: u64 = 2000;
 /// The most races that are proven, or tried to be.
 const MAX_RACES: usize = 4;
+/// Directed runs for a race that must be proven by a meeting of its accesses.
+const MEETING_RUNS: u32 = 8;
 
 /// What the search found.
 #[derive(Debug, Default)]
@@ -51,6 +59,10 @@ pub struct WeakFindings {
     pub bad: Option<BadRun>,
     /// Proven races.
     pub races: Vec<(Candidate, Case)>,
+    /// How many of the first runs use `tso`, once that is decided.
+    tso_runs: Option<u32>,
+    /// The most choices that a run had.
+    opportunities: u64,
 }
 
 /// One search.
@@ -59,6 +71,8 @@ pub struct WeakSearch<'a> {
     pub judge: Judge<'a>,
     /// What detection has found without stale reads.
     pub phase: &'a PhaseOne,
+    /// Schedules that pause a thread between two of its operations, where most bugs of this kind need a switch.
+    pub edge_tests: &'a [Schedule],
     /// The weakest model to use.
     pub model: MemoryModel,
     /// The fingerprints of the races that need no proof.
@@ -68,17 +82,27 @@ pub struct WeakSearch<'a> {
 }
 
 impl WeakSearch<'_> {
-    /// Makes up to this many runs. It ends with the first failure.
-    pub fn run(mut self, runs: u32, jobs: usize, stop: &(dyn Fn() -> bool + Sync)) -> Result<WeakFindings, RunError> {
-        let (mut found, mut examined) = (WeakFindings::default(), Examined::default());
-        let (mut opportunities, mut attempts) = (0, 0);
-        let tso_runs = (TSO_BATCHES * BATCH).min(runs / 3);
-        for from in (0..runs).step_by(BATCH as usize) {
+    /// Goes on from what was `found` before, up to this many runs in all. It ends with the first failure.
+    pub fn run(
+        mut self,
+        found: &mut WeakFindings,
+        runs: u32,
+        jobs: usize,
+        stop: &(dyn Fn() -> bool + Sync),
+    ) -> Result<(), RunError> {
+        let (mut examined, mut attempts) = (Examined::default(), 0);
+        let tso_runs = *found.tso_runs.get_or_insert((TSO_BATCHES * BATCH).min(runs / 3));
+        found.is_cut = false;
+        for from in (found.runs..runs).step_by(BATCH as usize) {
+            let opportunities = found.opportunities;
             let is_barren = opportunities == 0 && from >= BARREN_RUNS.max(tso_runs + BATCH);
             if is_barren || found.bad.is_some() {
                 break;
             }
-            let plan = |number| (self.plan(number, number < tso_runs, opportunities), None);
+            let plan = |number: u32| match number.checked_sub(tso_runs) {
+                None => (self.plan(number, true, opportunities), None),
+                Some(later) => (self.plan(later, false, opportunities), None),
+            };
             let mut batch: Vec<(Plan, Option<Detection>)> = (from..runs.min(from + BATCH)).map(plan).collect();
             in_parallel(batch.iter_mut().collect(), jobs, stop, &|(plan, result), _| {
                 *result = Some(Detection::run(
@@ -94,7 +118,8 @@ impl WeakSearch<'_> {
                 found.runs += 1;
                 found.inconclusive += u32::from(Outcome::of(run).inconclusive() && !stop());
                 found.stale_reads += choices(run).len() as u64;
-                opportunities = opportunities.max(run.records.weak.as_ref().map_or(0, |weak| weak.opportunities));
+                let had = run.records.weak.as_ref().map_or(0, |weak| weak.opportunities);
+                found.opportunities = found.opportunities.max(had);
                 if found.bad.is_none() {
                     found.bad = self.failure(&detection)?;
                 }
@@ -114,9 +139,9 @@ impl WeakSearch<'_> {
             }
         }
         if let Some(bad) = found.bad.as_mut().filter(|bad| !is_on_x86(&bad.shown.run)) {
-            self.find_on_x86(bad, runs..2 * runs, opportunities, stop)?;
+            self.find_on_x86(bad, runs..2 * runs, found.opportunities, stop)?;
         }
-        Ok(found)
+        Ok(())
     }
 
     /// Replaces a failure by the same one under `tso`, if one of these runs has that.
@@ -142,7 +167,7 @@ impl WeakSearch<'_> {
     }
 
     fn plan(&self, number: u32, is_tso: bool, opportunities: u64) -> Plan {
-        let seed = Rng::new(self.judge.rules.seed ^ u64::from(number) << 32).bits();
+        let seed = Rng::new(self.judge.rules.seed ^ u64::from(number) << 32 ^ u64::from(is_tso) << 31).bits();
         let steps = self
             .judge
             .baseline
@@ -153,7 +178,10 @@ impl WeakSearch<'_> {
             .map_or(0, |ended| ended.steps);
         let most_switches = (1024 * MAX_SWITCHES / steps.max(1)).clamp(1, 1024) as u32;
         let switch = SWITCHES[number as usize % SWITCHES.len()].min(most_switches);
+        let is_c11 = !is_tso && self.model == MemoryModel::C11;
         let base = match number % BATCH {
+            0 if is_c11 && number < UNPREEMPTED_RUNS => Base::Fifo,
+            4 if is_c11 && number < UNPREEMPTED_RUNS => Base::Newest,
             0 if number.is_multiple_of(2 * BATCH) => Base::Fifo,
             0 => Base::Newest,
             2 | 4 | 6 if steps <= MAX_SWITCHES => Base::Pos { seed },
@@ -163,15 +191,32 @@ impl WeakSearch<'_> {
             0 => (1024 * FEW / opportunities.max(1)).clamp(1, 512) as u32,
             chance => chance,
         };
+        // Three of four runs under `tso` repeat an edge test, and half of the others.
+        let test = match (is_c11, number % 4) {
+            (_, 0) | (true, 3) => None,
+            (true, _) => Some(number / 4),
+            (false, _) => Some(number - number / 4 - 1),
+        };
+        let test = test.and_then(|n| self.edge_tests.get((n as usize).checked_rem(self.edge_tests.len())?));
+        let choices = match is_c11 && number.is_multiple_of(2) {
+            true => Choices::Pattern(PATTERNS[(number / BATCH + number % 4) as usize % PATTERNS.len()]),
+            false if test.is_some() && !is_c11 => Choices::Random { seed, chance: 1024 },
+            false => Choices::Random { seed, chance },
+        };
         let mut plan = self.phase.plan(&self.judge.rules.plan);
-        plan.policy = Policy::Search(Box::new(Search {
-            base,
-            prefixes: Default::default(),
-            reversals: Reversals::default(),
-        }));
+        match test {
+            Some(test) => plan = test.apply(&plan),
+            None => {
+                plan.policy = Policy::Search(Box::new(Search {
+                    base,
+                    prefixes: Default::default(),
+                    reversals: Reversals::default(),
+                }));
+            }
+        }
         plan.extension.weak = Some(Weak {
             model: if is_tso { MemoryModel::Tso } else { self.model },
-            choices: Choices::Random { seed, chance },
+            choices,
             strengthened: Vec::new(),
         });
         plan
@@ -222,7 +267,7 @@ impl WeakSearch<'_> {
 
     fn new_races(&mut self, detection: &Detection) -> Vec<Candidate> {
         let mut candidates = Candidates::default();
-        for listing in detection.listings.iter().filter(|_| self.proves_races) {
+        for listing in &detection.listings {
             candidates.add(listing, &detection.schedule, &self.phase.sites, &Default::default());
         }
         let precise = candidates.in_order().into_iter().filter(|candidate| candidate.precise);
@@ -233,20 +278,54 @@ impl WeakSearch<'_> {
 
     fn prove(&self, candidate: Candidate, detection: &Detection) -> Result<Option<(Candidate, Case)>, RunError> {
         let mut case = Case::new(candidate.targets.clone());
+        let shown = match self.proves_races {
+            true => self.unordered(&case, detection)?,
+            false => self.meeting(&case, detection)?,
+        };
+        if shown.is_none() {
+            return Ok(None);
+        }
+        (case.tries, case.hits, case.reached, case.settled) = (1, 1, true, Some(Settled::Tried));
+        case.shown = shown;
+        Ok(Some((candidate, case)))
+    }
+
+    /// The detection run again, with the fewest stale reads that leave the accesses unordered.
+    fn unordered(&self, case: &Case, detection: &Detection) -> Result<Option<Shown>, RunError> {
         let plan = self.watching(detection, case.targets.clone());
         let races = |run: &Run| case.unordered(run).is_some() && !Outcome::of(run).inconclusive();
         let Some((plan, run)) = self.judge.with_fewest(&plan, choices(&detection.first), &races)? else {
             return Ok(None);
         };
-        let Some(shown) = self.judge.happened(&plan, &run)? else {
-            return Ok(None);
-        };
-        (case.tries, case.hits, case.reached, case.settled) = (1, 1, true, Some(Settled::Tried));
-        case.shown = Some(Shown {
+        Ok(self.judge.happened(&plan, &run)?.map(|shown| Shown {
             evidence: Evidence::Unordered,
             ..shown
-        });
-        Ok(Some((candidate, case)))
+        }))
+    }
+
+    /// A directed run in which stale reads let both threads stand at their accesses.
+    fn meeting(&self, case: &Case, detection: &Detection) -> Result<Option<Shown>, RunError> {
+        let targets = Targets {
+            unordered: false,
+            ..case.targets.clone()
+        };
+        let met = |run: &Run| meetings(&targets, run).next().map(|meeting| meeting.number);
+        let races = |run: &Run| met(run).is_some() && !Outcome::of(run).inconclusive();
+        for number in 0..MEETING_RUNS {
+            let mut plan = self.judge.rules.directed(&targets, number);
+            plan.extension.weak.clone_from(&detection.plan.extension.weak);
+            let run = self.judge.stage.run(&plan)?;
+            if races(&run)
+                && let Some((plan, run)) = self.judge.with_fewest(&plan, choices(&run), &races)?
+            {
+                return Ok(self.judge.happened(&plan, &run)?.map(|shown| Shown {
+                    evidence: Evidence::Created,
+                    meeting: met(&run),
+                    ..shown
+                }));
+            }
+        }
+        Ok(None)
     }
 }
 

@@ -106,6 +106,8 @@ struct Work<'a> {
     tried_reuse: bool,
     /// The counts of the runs with stale reads.
     weak: crate::search::weak::WeakFindings,
+    /// Whether the first runs with stale reads were made during the search.
+    weak_begun: bool,
     /// What the user does not want to hear of.
     suppressed: suppressed::Suppressed,
 }
@@ -227,6 +229,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
         double_frees_judged: 0,
         tried_reuse: false,
         weak: Default::default(),
+        weak_begun: false,
         suppressed: suppressed::Suppressed::default(),
     };
     Ok(work.go())

@@ -98,7 +98,8 @@ impl Program {
         let directory = std::env::current_dir().map_err(|e| ProgramError::Unreadable(".".into(), e))?;
         let file = locate(name, &directory)?;
         let own = |key: &OsStr| key.to_str().is_some_and(|k| k.starts_with("DEADHEAT_"));
-        let environment = std::env::vars_os().filter(|(k, _)| !own(k)).collect();
+        let mut environment = std::env::vars_os().filter(|(k, _)| !own(k)).collect();
+        without_panic_backtraces(&mut environment);
         Ok(Program {
             file,
             name: name.to_owned(),
@@ -119,6 +120,18 @@ impl Program {
     pub fn check(&self) -> Result<Build, ProgramError> {
         static CHECKED: PerFile<Build> = PerFile::new();
         CHECKED.try_get(&self.file, || check(&self.file))
+    }
+}
+
+/// Printing the backtrace of a Rust panic takes far longer than a typical run, and the report has that stack anyway.
+/// Backtraces that the program captures itself stay as they were.
+fn without_panic_backtraces(environment: &mut Vec<(OsString, OsString)>) {
+    let wanted = environment.iter_mut().find(|(name, value)| name == "RUST_BACKTRACE" && value != "0");
+    let Some(before) = wanted.map(|(_, value)| std::mem::replace(value, "0".into())) else {
+        return;
+    };
+    if environment.iter().all(|(name, _)| name != "RUST_LIB_BACKTRACE") {
+        environment.push(("RUST_LIB_BACKTRACE".into(), before));
     }
 }
 

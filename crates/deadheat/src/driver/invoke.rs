@@ -166,10 +166,15 @@ fn record(line: &CommandLine, words: &[OsString], plan: &Plan, directory: &Path)
 /// Has clang call us in the place of the linker, where something is linked for good; returns the linker.
 fn stand_before_linker(line: &CommandLine, plan: &mut Plan, parts: &Parts, clang: &Path) -> Option<PathBuf> {
     let linked = matches!(plan.links, Some(Output::Executable | Output::SharedLibrary));
-    if !linked || plan.gcc || line.has("-###") {
+    if !linked || line.has("-###") {
         return None;
     }
     let real = linker::real(line, clang)?;
+    if plan.gcc {
+        // gcc looks for `ld` in this directory first. With `-fuse-ld` it looks for another name, and nothing is noted.
+        plan.ours.extend(["-B".into(), parts.linker.with_file_name("").into()]);
+        return Some(real);
+    }
     plan.theirs.retain(|word| !word.as_bytes().starts_with(b"--ld-path="));
     let mut option = OsString::from("--ld-path=");
     option.push(&parts.linker);

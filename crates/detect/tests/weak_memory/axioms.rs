@@ -45,9 +45,11 @@ fn basic(e: &[Event]) -> [Relation; 4] {
     [
         Relation::of(e, |a, b| a < b && e[a].thread == e[b].thread),
         Relation::of(e, |a, b| e[b].reads() && e[b].source == Some(a)),
-        Relation::of(e, |a, b| a < b && e[a].writes() && is_write_beside(a, b)),
         Relation::of(e, |a, b| {
-            a != b && e[a].reads() && is_write_beside(a, b) && e[a].source < Some(b)
+            e[a].rank < e[b].rank && e[a].writes() && is_write_beside(a, b)
+        }),
+        Relation::of(e, |a, b| {
+            a != b && e[a].reads() && is_write_beside(a, b) && e[a].source.map_or(0, |w| e[w].rank) < e[b].rank
         }),
     ]
 }
@@ -70,7 +72,12 @@ pub fn is_c11(e: &[Event]) -> bool {
         .then(&coherence)
         .then(&sc.or(&hb.then(&sc_fence)));
     let total = constrained.or(&sc.then(&hb).then(&sc)).transitive();
-    hb.is_irreflexive() && coherence.is_irreflexive() && hb.then(&coherence).is_irreflexive() && total.is_irreflexive()
+    let is_atomic = |event: &Event| event.action != Update || event.source.map_or(0, |w| e[w].rank) + 1 == event.rank;
+    e.iter().all(is_atomic)
+        && hb.is_irreflexive()
+        && coherence.is_irreflexive()
+        && hb.then(&coherence).is_irreflexive()
+        && total.is_irreflexive()
 }
 
 /// With the usual mapping: an SC store is an exchange, and only an SC fence is an instruction.

@@ -1,6 +1,6 @@
 //! Runs a small program on the engine, with a random schedule and random stale reads.
 
-use deadheat_detect::{AtomicEvent, AtomicKind, HappensBefore, Keep};
+use deadheat_detect::{AtomicEvent, AtomicKind, HappensBefore, Keep, Missable};
 use deadheat_model::weak::{AtomicAction, MemoryModel};
 use deadheat_model::{MemoryOrder, ThreadId};
 use proptest::prelude::RngExt;
@@ -18,6 +18,8 @@ pub struct Event {
     pub order: MemoryOrder,
     /// The index of the write that it reads; `None` for the initial value.
     pub source: Option<usize>,
+    /// The place of a write in the modification order of its location, from 1.
+    pub rank: usize,
 }
 
 impl Event {
@@ -30,12 +32,17 @@ impl Event {
     }
 }
 
-/// The events in the order of execution, which is also the modification order.
+/// The events in the order of execution.
 pub fn run(program: &[Vec<Instruction>], model: MemoryModel, rng: &mut TestRng) -> Vec<Event> {
     let mut engine = HappensBefore::new(Keep::Full);
     engine.keep_histories();
     let mut left: Vec<&[Instruction]> = program.iter().map(Vec::as_slice).collect();
     let (mut memory, mut events) = ([0; 2], Vec::new());
+    let mut modification_orders = [Vec::new(), Vec::new()];
+    let allowed = |missable: Missable| match model {
+        MemoryModel::Tso => missable.tso,
+        _ => missable.c11,
+    };
     while left.iter().any(|instructions| !instructions.is_empty()) {
         let thread = rng.random_range(0..left.len());
         let Some(&(action, location, order)) = left[thread].split_off_first() else {
@@ -54,32 +61,39 @@ pub fn run(program: &[Vec<Instruction>], model: MemoryModel, rng: &mut TestRng) 
             before: Some(value),
         };
         if action == AtomicAction::Load {
-            let missable = engine.missable(id, &event);
-            let most = if model == MemoryModel::Tso {
-                missable.tso
-            } else {
-                missable.c11
-            };
-            let age = rng.random_range(0..=most);
+            let age = rng.random_range(0..=allowed(engine.missable(id, &event)));
             if age > 0 {
                 value = engine.miss(&event, age).unwrap().value;
             }
         }
+        let overtakes = action == AtomicAction::Store
+            && rng.random_range(0..=allowed(engine.overtakable(id, &event))) > 0
+            && engine.overtake(&event).is_some();
         match action {
             AtomicAction::Fence => engine.fence(id, order),
             _ => engine.atomic(id, event),
         }
+        let address = event.address;
         let event = Event {
             thread,
             action,
             location,
             order,
             source: (value as usize).checked_sub(1),
+            rank: 0,
         };
         events.push(event);
-        if event.writes() {
+        let writes = &mut modification_orders[location as usize];
+        if overtakes {
+            engine.overtaken_with(address, events.len() as u64);
+            writes.insert(writes.len() - 1, events.len() - 1);
+        } else if event.writes() {
             memory[location as usize] = events.len() as u64;
+            writes.push(events.len() - 1);
         }
+    }
+    for (rank, write) in modification_orders.into_iter().flat_map(|writes| (1..).zip(writes)) {
+        events[write].rank = rank;
     }
     events
 }

@@ -29,11 +29,7 @@ fn parse(text: &str) -> Vec<Vec<Instruction>> {
 fn outcome(events: &[Event]) -> String {
     let mut loads: Vec<&Event> = events.iter().filter(|event| event.action == Load).collect();
     loads.sort_by_key(|load| load.thread);
-    let seen = |load: &&Event| {
-        let writes = events.iter().take(load.source.map_or(0, |source| source + 1));
-        let count = writes.filter(|e| e.writes() && e.location == load.location).count();
-        count.to_string()
-    };
+    let seen = |load: &&Event| load.source.map_or(0, |source| events[source].rank).to_string();
     loads.iter().map(seen).collect()
 }
 
@@ -86,19 +82,22 @@ fn litmus_tests_have_their_weak_outcomes_only_where_allowed() {
 }
 
 #[test]
-fn two_plus_two_writes_never_end_with_both_first_stores() {
+fn two_plus_two_writes_end_with_both_first_stores_only_where_allowed() {
     let mut rng = rng();
-    for text in [
-        "Wx Wy | Wy Wx",
-        "Wxr Wyr | Wyr Wxr",
-        "Wxs Wys | Wys Wxs",
-        "Wx Fs Wy | Wy Fs Wx",
+    for (text, c11) in [
+        ("Wx Wy | Wy Wx", true),
+        ("Wxr Wyr | Wyr Wxr", true),
+        ("Wxs Wys | Wys Wxs", false),
+        ("Wx Fs Wy | Wy Fs Wx", false),
     ] {
         let program = parse(text);
-        for model in [C11, Tso].into_iter().cycle().take(2 * RUNS) {
-            let events = run(&program, model, &mut rng);
-            let last = |location| events.iter().rfind(|e| e.writes() && e.location == location).unwrap();
-            assert_ne!((last(0).thread, last(1).thread), (0, 1), "{text}");
+        for (model, expected) in [(C11, c11), (Tso, false)] {
+            let is_seen = (0..RUNS).any(|_| {
+                let events = run(&program, model, &mut rng);
+                let last = |location| events.iter().find(|e| e.rank == 2 && e.location == location).unwrap();
+                (last(0).thread, last(1).thread) == (0, 1)
+            });
+            assert_eq!(is_seen, expected, "`{text}` under {model:?}");
         }
     }
 }

@@ -1,7 +1,8 @@
 //! Stale reads and spurious failures, in the runs whose plan asks for them.
 //!
 //! The program's own instruction makes a stale load: the old value is written to the location just before it, and the newest
-//! one is put back at the site right behind it. No other thread runs in between.
+//! one is put back at the site right behind it. No other thread runs in between. The same site undoes a store that overtakes
+//! the newest one.
 
 use crate::base::held::Held;
 use crate::base::{images, report, settings};
@@ -14,7 +15,7 @@ use crate::site::Site;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::ops::Range;
-use deadheat_detect::{AtomicEvent, AtomicKind, HappensBefore};
+use deadheat_detect::{AtomicEvent, AtomicKind, HappensBefore, Missable};
 use deadheat_model::weak::{AtomicAction, Choice, MemoryModel};
 use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
 use deadheat_schedule::Rng;
@@ -36,6 +37,8 @@ const RECORDED: usize = 192;
 #[derive(Clone, Copy, Default)]
 struct PerThread {
     ordinal: u64,
+    /// Its operations so far that had a choice.
+    opportunities: u64,
     /// The last locations that it read stale, and how often in a row.
     stale: [(u64, u8); 4],
     /// Its last atomic operation was an SC read-modify-write.
@@ -56,6 +59,8 @@ struct State {
     images: Vec<Range<u64>>,
     /// The newest value of a location that holds an old one: address, size, value.
     displaced: Option<(u64, usize, u64)>,
+    /// The operation that displaced it is a store.
+    overtakes: bool,
     operations: VecDeque<Executed>,
     /// Operations so far.
     count: u32,
@@ -83,6 +88,7 @@ pub fn start(plan: &'static Weak) {
         threads: Vec::new(),
         images: images::extents(),
         displaced: None,
+        overtakes: false,
         operations: VecDeque::new(),
         count: 0,
     });
@@ -131,10 +137,15 @@ pub fn before(clocks: &mut HappensBefore, thread: ThreadId, site: &Site, event: 
         .is_some_and(|state| state.before(clocks, thread, site, event))
 }
 
-/// The load has executed.
+/// The load or store has executed.
 #[inline]
 pub fn loaded() {
-    if let Some((address, size, newest)) = STATE.get().as_mut().and_then(|state| state.displaced.take()) {
+    if let Some(state) = STATE.get()
+        && let Some((address, size, newest)) = state.displaced.take()
+    {
+        if core::mem::take(&mut state.overtakes) {
+            state.stored(address, size);
+        }
         write(address, size, newest);
     }
 }
@@ -210,13 +221,18 @@ impl State {
         strengthened.map_or(order, |(_, order)| *order)
     }
 
-    /// Counts a load or a weak compare-exchange, and decides about it. `most` is the highest age that is allowed.
+    /// Counts a load, a store or a weak compare-exchange, and decides about it. `most` is the highest age that is allowed.
     fn choose(&mut self, thread: ThreadId, most: Option<u8>) -> Option<u8> {
         let ordinal = self.of(thread).ordinal;
         self.of(thread).ordinal += 1;
         let most = most.filter(|_| !*STOPPED.get() && !token::scheduler().others)?;
         self.run.opportunities += 1;
+        self.of(thread).opportunities += 1;
         let age = match &self.plan.choices {
+            Choices::Pattern(bits) => {
+                let is_due = bits >> ((self.of(thread).opportunities - 1) % 8) & 1 == 1;
+                Some(most).filter(|_| is_due && self.run.choices.len() < MAX_CHOICES)?
+            }
             Choices::Listed(all) => {
                 let listed = all.iter().find(|c| (c.thread, c.ordinal) == (thread, ordinal))?;
                 Some(listed.age).filter(|age| *age <= most && (*age == 0) == (most == 0))?
@@ -255,7 +271,7 @@ impl State {
 
     fn before(&mut self, clocks: &mut HappensBefore, thread: ThreadId, site: &Site, event: &mut AtomicEvent) -> bool {
         if self.displaced.is_some() {
-            ending::refuse("the site behind an atomic load is not enabled; hunt with --memory-model sc");
+            ending::refuse("the site behind an atomic operation is not enabled; hunt with --memory-model sc");
         }
         let action = match event.kind {
             AtomicKind::Load => AtomicAction::Load,
@@ -270,8 +286,11 @@ impl State {
         if site.kind == SiteKind::AtomicCompareExchange && self.of(thread).fails {
             self.record(None, newest, newest);
         }
-        if action == AtomicAction::Load && site.flags & FLAG_HAS_RESULT != 0 {
-            self.load(clocks, thread, event, newest);
+        match action {
+            _ if site.flags & FLAG_HAS_RESULT == 0 => {}
+            AtomicAction::Load => self.load(clocks, thread, event, newest),
+            AtomicAction::Store => self.store(clocks, thread, event, newest),
+            _ => {}
         }
         let is_dummy = is_locked && clocks.is_scratch(thread, event.address) && self.is_variable(thread, event.address);
         is_dummy || site.kind == SiteKind::Assembly
@@ -285,17 +304,47 @@ impl State {
         self.images.iter().any(|image| image.contains(&address)) || token::thread(thread).is_some_and(is_own)
     }
 
+    fn allowed(&self, missable: Missable) -> u8 {
+        match self.plan.model {
+            MemoryModel::Sc => 0,
+            MemoryModel::Tso => missable.tso as u8,
+            MemoryModel::C11 => missable.c11 as u8,
+        }
+    }
+
+    fn store(&mut self, clocks: &mut HappensBefore, thread: ThreadId, store: &AtomicEvent, newest: u64) {
+        let overtakable = clocks.overtakable(thread, store);
+        let most = Some(self.allowed(overtakable)).filter(|most| *most > 0);
+        let Some(label) = self.choose(thread, most).and_then(|_| clocks.overtake(store)) else {
+            return;
+        };
+        self.run.on_x86 &= overtakable.tso > 0;
+        self.record(Some(label), 0, newest);
+        (self.displaced, self.overtakes) = (Some((store.address, store.size as usize, newest)), true);
+    }
+
+    /// The value of an overtaking store is known once it has executed.
+    #[cold]
+    fn stored(&mut self, address: u64, size: usize) {
+        let mut bytes = [0; 8];
+        // SAFETY: the program has just stored to these bytes.
+        unsafe { core::ptr::copy_nonoverlapping(address as *const u8, bytes.as_mut_ptr(), size) };
+        let value = u64::from_le_bytes(bytes);
+        if let Some(clocks) = observe::clocks() {
+            clocks.overtaken_with(address, value);
+        }
+        if let Some(recorded) = self.run.reads.last_mut() {
+            recorded.value = value;
+        }
+    }
+
     fn load(&mut self, clocks: &mut HappensBefore, thread: ThreadId, load: &AtomicEvent, newest: u64) {
         let missable = clocks.missable(thread, load);
-        let most = match self.plan.model {
-            MemoryModel::Sc => 0,
-            MemoryModel::Tso => missable.tso,
-            MemoryModel::C11 => missable.c11,
-        };
+        let most = self.allowed(missable);
         let stale = &mut self.of(thread).stale;
         let known = stale.iter().position(|(address, _)| *address == load.address);
         let in_a_row = known.map_or(0, |at| core::mem::take(&mut stale[at].1));
-        let most = Some(most as u8).filter(|most| *most > 0 && in_a_row < MAX_IN_A_ROW);
+        let most = Some(most).filter(|most| *most > 0 && in_a_row < MAX_IN_A_ROW);
         let Some(age) = self.choose(thread, most).map(usize::from) else {
             return;
         };
@@ -310,7 +359,7 @@ impl State {
     }
 }
 
-/// A detecting body has made an atomic load.
+/// A detecting body has made an atomic load or store.
 #[unsafe(no_mangle)]
 extern "C" fn dh_loaded() {
     if token::me_unsettled().is_some() {

@@ -17,7 +17,7 @@ use deadheat_wire::object::FLAG_HAS_RESULT;
 const SEQUENTIALLY_CONSISTENT: i32 = 5;
 
 const fn told(kind: SiteKind, size: usize, orders: [i32; 2]) -> Atomic {
-    let has_result = matches!(kind, SiteKind::AtomicLoad) && size <= 8;
+    let has_result = matches!(kind, SiteKind::AtomicLoad | SiteKind::AtomicStore) && size <= 8;
     Atomic {
         code: Code::new(kind, if has_result { FLAG_HAS_RESULT } else { 0 }, size as u32),
         orders,
@@ -78,6 +78,9 @@ macro_rules! width {
                 object.store(value, SeqCst);
             } else {
                 object.store(value, Release);
+            }
+            if token::me_unsettled().is_some() {
+                weak::loaded();
             }
         }
 

@@ -3,7 +3,7 @@
 
 use super::interpose;
 use crate::base::real::real;
-use crate::detect::observe;
+use crate::detect::{observe, weak};
 use crate::sched::thread::Thread;
 use core::ffi::c_void;
 
@@ -25,13 +25,19 @@ pub struct Arguments {
 #[repr(C)]
 pub struct Waited([u64; 2]);
 
+/// The library also reads counters of its own that `notify` has changed, so the caller's next load must not be stale.
 fn loaded(t: &Thread, arguments: &Arguments) {
+    weak::barrier();
     if arguments.size > 0 && arguments.order != RELAXED {
         observe::library_load(t.id, arguments.object, arguments.size.into());
     }
 }
 
 interpose! {
+    fn _ZNSt8__detail11__wait_args19_M_setup_proxy_waitEPKv(_t; arguments: *mut Arguments, address: *const c_void) -> bool {
+        weak::barrier();
+        real!(_ZNSt8__detail11__wait_args19_M_setup_proxy_waitEPKv: fn(*mut Arguments, *const c_void) -> bool)(arguments, address)
+    }
     fn _ZNSt8__detail11__wait_implEPKvRNS_16__wait_args_baseE(t; address: *const c_void, arguments: *mut Arguments) -> Waited {
         let waited = real!(_ZNSt8__detail11__wait_implEPKvRNS_16__wait_args_baseE:
             fn(*const c_void, *mut Arguments) -> Waited)(address, arguments);

@@ -100,6 +100,9 @@ impl Work<'_> {
         }
         self.found_ends(&self.early.explored.bad, phase);
         self.judge_failures(phase);
+        if !self.has_enough() {
+            self.search_weak_early(phase);
+        }
         Ok(())
     }
 

@@ -3,6 +3,7 @@
 use super::proving::Trials;
 use super::{Extent, Work};
 use crate::findings::describe::Names;
+use crate::predict::candidate::Candidate;
 use crate::predict::phase_one::PhaseOne;
 use crate::program::context::Context;
 use crate::program::site_index::unordered_proves;
@@ -15,6 +16,8 @@ use deadheat_report::Trouble;
 use deadheat_report::finding::Frame;
 use deadheat_report::notice::Limit;
 use deadheat_wire::weak::AtomicOperation;
+use std::collections::HashSet;
+use std::time::Instant;
 
 /// Runs with stale reads, as a share of the hunt's other runs. They detect, so each costs more than most of those.
 const PERCENT: u64 = 30;
@@ -25,53 +28,36 @@ const MOST_RUNS: u64 = 240;
 const LONG_BUDGET_FACTOR: u32 = 8;
 
 impl Work<'_> {
+    /// Makes the first of these runs as soon as the search is quiet, since its remaining tests can take much longer.
+    pub(super) fn search_weak_early(&mut self, phase: &PhaseOne) {
+        let is_due = !self.weak_begun && self.search.is_quiet(phase) && !self.has_searched(phase);
+        if is_due && self.first_failure().is_none() && !self.is_harmed(&[]) {
+            self.weak_begun = true;
+            let known = phase.candidates.iter().map(Candidate::fingerprint).collect();
+            self.run_weak(phase, known, &[], self.after_share(1, 4));
+        }
+    }
+
     /// Adds the failure and the races that stale reads lead to. Where the program fails without any, most of these runs would
-    /// too, so none is made.
+    /// too, so no further one is made.
     pub(super) fn search_weak(&mut self, trials: &mut Trials, bad: &mut Vec<BadRun>, phase: &PhaseOne) {
-        let model = self.options.memory_model;
-        let is_wanted = model != MemoryModel::Sc && self.options.extent == Extent::Hunt;
-        let fails = !bad.is_empty() || self.is_harmed(&trials.cases) || self.baseline.always_fails().is_some();
-        if !is_wanted || fails || self.baseline.has_one_schedule() || !phase.sites.has_weak_atomics() {
-            return;
+        let is_harmed = self.is_harmed(&trials.cases);
+        if bad.is_empty() && !is_harmed && self.weak.bad.is_none() && self.wants_weak(phase) {
+            if self.may_hide_barriers(phase) {
+                return self.notices.push(Limit::NoStaleReads.into());
+            }
+            let all = trials.candidates.iter().zip(&trials.cases);
+            let proven = all.filter(|(_, case)| case.shown.is_some());
+            let known = proven.map(|(candidate, _)| candidate.fingerprint()).collect();
+            self.run_weak(phase, known, &trials.cases, self.after_share(3, 4));
         }
-        let has_children = self
-            .baseline
-            .run
-            .records
-            .ended
-            .as_ref()
-            .is_some_and(|ended| ended.others);
-        let libraries = &self.baseline.opaque_libraries;
-        if has_children || self.stage.has_client() || !libraries.is_empty() || phase.sites.hides_barriers() {
-            return self.notices.push(Limit::NoStaleReads.into());
-        }
-        let share = (self.stage.runs() * PERCENT / 100).min(MOST_RUNS) as u32;
-        let mut runs = share.max(self.effort_beside(&trials.cases).at_most(LEAST_RUNS).min(2 * share));
-        if self.options.budget.is_some_and(|budget| budget > USUAL_BUDGET) {
-            runs *= LONG_BUDGET_FACTOR;
-        }
-        let all = trials.candidates.iter().zip(&trials.cases);
-        let proven = all.filter(|(_, case)| case.shown.is_some());
-        let known = proven.map(|(candidate, _)| candidate.fingerprint());
-        let search = WeakSearch {
-            judge: self.judge,
-            phase,
-            model,
-            known: known.chain(self.options.earlier.shown.keys().cloned()).collect(),
-            proves_races: unordered_proves(libraries, &phase.sites),
-        };
-        self.progress.phase("reading stale values", self.stage.runs());
-        match search.run(self.walks(runs), self.jobs(), &self.until(self.after_share(3, 4))) {
-            Ok(found) => self.weak = found,
-            Err(error) => self.trouble = self.trouble.take().or(Some(Trouble::of(error))),
-        }
-        bad.extend(self.weak.bad.take());
-        self.found_ends(bad, phase);
-        let (mut candidates, cases): (Vec<_>, Vec<_>) = std::mem::take(&mut self.weak.races).into_iter().unzip();
-        self.report_proofs(&candidates, &cases, phase);
-        for (candidate, case) in candidates.drain(..).zip(cases) {
+        // A failure is better explained by a run without stale reads.
+        let failure = self.weak.bad.take().filter(|end| !is_harmed && !end.is_among(bad));
+        bad.extend(failure);
+        for (candidate, case) in std::mem::take(&mut self.weak.races) {
             let print = candidate.fingerprint();
             match trials.candidates.iter().position(|known| known.fingerprint() == print) {
+                Some(index) if trials.cases[index].shown.is_some() => {}
                 Some(index) => trials.cases[index] = case,
                 None => {
                     trials.candidates.push(candidate);
@@ -79,6 +65,49 @@ impl Work<'_> {
                 }
             }
         }
+    }
+
+    fn wants_weak(&self, phase: &PhaseOne) -> bool {
+        let is_asked = self.options.memory_model != MemoryModel::Sc && self.options.extent == Extent::Hunt;
+        let can_differ = self.baseline.always_fails().is_none() && !self.baseline.has_one_schedule();
+        is_asked && can_differ && phase.sites.has_weak_atomics()
+    }
+
+    fn may_hide_barriers(&self, phase: &PhaseOne) -> bool {
+        let ended = self.baseline.run.records.ended.as_ref();
+        let has_peers = ended.is_some_and(|ended| ended.others) || self.stage.has_client();
+        has_peers || !self.baseline.opaque_libraries.is_empty() || phase.sites.hides_barriers()
+    }
+
+    /// Makes as many runs as the hunt's other runs allow by now. The races that are `known` need no proof.
+    fn run_weak(&mut self, phase: &PhaseOne, mut known: HashSet<String>, cases: &[Case], until: Option<Instant>) {
+        if !self.wants_weak(phase) || self.may_hide_barriers(phase) {
+            return;
+        }
+        let others = self.stage.runs().saturating_sub(self.weak.runs.into());
+        let share = (others * PERCENT / 100).min(MOST_RUNS) as u32;
+        let mut runs = share.max(self.effort_beside(cases).at_most(LEAST_RUNS).min(2 * share));
+        if self.options.budget.is_some_and(|budget| budget > USUAL_BUDGET) {
+            runs *= LONG_BUDGET_FACTOR;
+        }
+        known.extend(self.options.earlier.shown.keys().cloned());
+        known.extend(self.weak.races.iter().map(|(candidate, _)| candidate.fingerprint()));
+        let search = WeakSearch {
+            judge: self.judge,
+            phase,
+            edge_tests: &self.search.edge_tests,
+            model: self.options.memory_model,
+            known,
+            proves_races: unordered_proves(&self.baseline.opaque_libraries, &phase.sites),
+        };
+        self.progress.phase("reading stale values", self.stage.runs());
+        let (runs, jobs, stop, before) = (self.walks(runs), self.jobs(), self.until(until), self.weak.races.len());
+        if let Err(error) = search.run(&mut self.weak, runs, jobs, &stop) {
+            self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
+        }
+        self.found_ends(self.weak.bad.as_slice(), phase);
+        let (candidates, cases): (Vec<_>, Vec<_>) = self.weak.races[before..].iter().cloned().unzip();
+        self.report_proofs(&candidates, &cases, phase);
     }
 
     /// Finds the orderings that would forbid the stale reads of these findings: in the user's code, else in a
