@@ -2,9 +2,18 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use crate::Outcome;
 use crate::layout::{self, part};
+use crate::{Outcome, process};
+
+/// Where `deadheat write-manual share` puts its files, and how their names begin.
+const MANUAL: [(&str, &str); 4] = [
+    ("share/man/man1", "deadheat"),
+    ("share/bash-completion/completions", "deadheat"),
+    ("share/zsh/site-functions", "_deadheat"),
+    ("share/fish/vendor_completions.d", "deadheat"),
+];
 
 /// Copies `./dist` below the prefix.
 pub fn run(arguments: &[String]) -> Outcome {
@@ -55,6 +64,13 @@ fn remove(prefix: &Path) -> Result<usize, String> {
             Err(error) => return Err(format!("{}: {error}", path.display())),
         }
     }
+    for (directory, name) in MANUAL {
+        for entry in fs::read_dir(prefix.join(directory)).into_iter().flatten().flatten() {
+            if entry.file_name().to_string_lossy().split(['-', '.']).next() == Some(name) {
+                fs::remove_file(entry.path()).map_err(|error| format!("{}: {error}", entry.path().display()))?;
+            }
+        }
+    }
     Ok(removed)
 }
 
@@ -66,7 +82,7 @@ fn destination(prefix: &str) -> Result<PathBuf, Box<dyn std::error::Error>> {
     })
 }
 
-/// Copies `./dist` into a directory, if it is complete.
+/// Copies `./dist` into a directory, if it is complete, and adds the man pages and completion scripts.
 pub fn copy_dist(place: &Path) -> Outcome {
     let dist = layout::dist();
     for needed in [
@@ -81,7 +97,9 @@ pub fn copy_dist(place: &Path) -> Outcome {
             return Err(format!("{needed} is not built: run `cargo xtask build` first").into());
         }
     }
-    copy(&dist, place)
+    copy(&dist, place)?;
+    let mut tool = Command::new(dist.join(part::TOOL));
+    Ok(process::run(tool.arg("write-manual").arg(place.join("share")))?)
 }
 
 /// Copies a directory; a file is replaced in one step, since it may be running.
@@ -117,8 +135,9 @@ mod tests {
     #[test]
     fn uninstalling_removes_our_files_and_no_others() {
         let prefix = std::env::temp_dir().join(format!("dh-uninstall-{}", std::process::id()));
-        let others = ["bin/other", "include/other.h", "lib/libother.so"];
-        for name in [part::TOOL, part::HEADER, part::PASS].iter().chain(&others) {
+        let others = ["bin/other", "include/other.h", "lib/libother.so", "share/man/man1/deadheater.1"];
+        let page = "share/man/man1/deadheat-hunt.1";
+        for name in [part::TOOL, part::HEADER, part::PASS, page].iter().chain(&others) {
             let path = prefix.join(name);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, "").unwrap();
@@ -126,6 +145,7 @@ mod tests {
         std::os::unix::fs::symlink("deadheat", prefix.join(part::DRIVERS[0])).unwrap();
         assert_eq!((remove(&prefix), remove(&prefix)), (Ok(4), Ok(0)));
         assert!(others.iter().all(|name| prefix.join(name).exists()));
+        assert!(!prefix.join(page).exists());
         fs::remove_dir_all(prefix).unwrap();
     }
 }

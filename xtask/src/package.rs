@@ -29,6 +29,10 @@ pub fn run(arguments: &[String]) -> Outcome {
 
     fs::create_dir_all(root.join("DEBIAN"))?;
     fs::rename(&tree, root.join("usr"))?;
+    // Debian compresses man pages, and its zsh has a directory of its own for the completions of packages.
+    let share = root.join("usr/share");
+    process::run(Command::new("gzip").arg("-9nr").arg(share.join("man")))?;
+    fs::rename(share.join("zsh/site-functions"), share.join("zsh/vendor-completions"))?;
     fs::write(root.join("DEBIAN/control"), control(&glibc_version()?))?;
     let package = output.join(format!("deadheat_{VERSION}_amd64.deb"));
     let mut dpkg = Command::new("dpkg-deb");

@@ -72,7 +72,7 @@ impl Found {
     /// Why there is no module in it.
     pub fn without(&self) -> &'static str {
         if !self.damaged.is_empty() {
-            "no module in it can be made out"
+            "it has no readable module"
         } else if self.optimised {
             "it holds bitcode for link-time optimisation only; build it with deadheat build"
         } else {

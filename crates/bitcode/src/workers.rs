@@ -135,7 +135,7 @@ impl Lane<'_> {
         match worker.lower(&request) {
             Ok((worker, Reply::Module(bytes))) => {
                 self.worker = Some(worker);
-                outcome.module = cache::decode(&bytes).ok_or_else(|| "the worker's answer makes no sense".to_owned());
+                outcome.module = cache::decode(&bytes).ok_or_else(|| "the worker's answer is malformed".to_owned());
                 if outcome.module.is_ok() {
                     self.cache.keep_module(&key, &bytes);
                 }
@@ -217,7 +217,7 @@ impl Worker {
             .trim()
             .to_owned();
         let how = match status.map(|status| (status.signal(), status.code())) {
-            Ok((Some(signal), _)) => format!("LLVM ended on it with signal {signal}"),
+            Ok((Some(signal), _)) => format!("LLVM crashed on it with signal {signal}"),
             Ok((_, Some(code))) if code != 0 => format!("the worker ended on it with status {code}"),
             _ => format!("the worker gave no answer ({error})"),
         };

@@ -173,7 +173,7 @@ pub fn link_notes(report: &LinkReport, module: &Module) -> Vec<String> {
         let unit = |n: usize| module.units.get(n).map_or("?", |unit| unit.source.as_str());
         let (kept, dropped) = (unit(duplicate.kept), unit(duplicate.dropped));
         notes.push(format!(
-            "{} is defined twice: that of {kept} stands, that of {dropped} is left out",
+            "{} is defined twice: the definition in {kept} is used, and that in {dropped} is ignored",
             duplicate.name
         ));
     }
@@ -184,7 +184,7 @@ pub fn link_notes(report: &LinkReport, module: &Module) -> Vec<String> {
         ));
     }
     if report.broken_aliases > 0 {
-        notes.push(format!("{} aliases lead nowhere", report.broken_aliases));
+        notes.push(format!("{} aliases have no target", report.broken_aliases));
     }
     notes
 }

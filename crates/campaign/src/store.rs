@@ -62,7 +62,7 @@ pub struct Store {
 pub enum StoreError {
     /// Another hunt writes to it.
     #[error(
-        "another deadheat (process {1}) is at work in {0}; wait for it, or give this one its own store: --store DIR"
+        "another deadheat (process {1}) is using {0}; wait for it, or give this one its own store: --store DIR"
     )]
     Busy(PathBuf, String),
     /// There is none.
@@ -72,7 +72,7 @@ pub enum StoreError {
     #[error("the store at {0} holds nothing yet: the hunt was ended before it found anything; run it again")]
     Empty(PathBuf),
     /// It has nothing of that program.
-    #[error("the store at {0} knows nothing of {1}; `deadheat report` without --program lists what it knows")]
+    #[error("the store at {0} has no results for {1}; `deadheat report` without --program lists its programs")]
     NoProgram(PathBuf, PathBuf),
     /// It cannot be read.
     #[error("the store at {0} cannot be read: {1}")]

@@ -30,7 +30,7 @@ use std::time::Duration;
 #[derive(Debug, thiserror::Error)]
 pub enum StageError {
     /// No place for plans and records.
-    #[error("no room for plans and records: {0}")]
+    #[error("no space for plans and records: {0}")]
     Scratch(io::Error),
 }
 
@@ -55,10 +55,10 @@ pub enum RunError {
     )]
     NotReady(String),
     /// Files for the run could not be made.
-    #[error("no room for a run's files: {0}{hint}", hint = way_out(.0))]
+    #[error("no space for a run's files: {0}{hint}", hint = way_out(.0))]
     Files(io::Error),
     /// The input changes a file that runs share.
-    #[error("the input changes `{}`, which runs here do not have for themselves (no private files: see the notes on isolation)", .0.display())]
+    #[error("the input changes `{}`, but runs share that file, because they are not isolated (see the notes)", .0.display())]
     NotOwnFile(PathBuf),
     /// The runtime never took control.
     #[error(
@@ -77,7 +77,7 @@ fn way_out(error: &io::Error) -> &'static str {
         Some(libc::ENFILE) => "; the machine has too many files open",
         Some(libc::EAGAIN) => "; raise the limit on processes (ulimit -u), or use fewer jobs: -j 1",
         Some(libc::ENOMEM) => "; there is too little memory",
-        Some(libc::ENOSPC | libc::EDQUOT) => "; make some room, or name another place: TMPDIR=DIRECTORY",
+        Some(libc::ENOSPC | libc::EDQUOT) => "; free some space, or name another place: TMPDIR=DIRECTORY",
         _ => "",
     }
 }

@@ -428,7 +428,7 @@ impl Stage {
         if self.scratch.full() {
             // What it could not write may have changed how it ended.
             return Err(RunError::Files(io::Error::other(format!(
-                "{} is full; make some room, or name another place: TMPDIR=DIRECTORY",
+                "{} is full; free some space, or name another place: TMPDIR=DIRECTORY",
                 self.scratch.place().display()
             ))));
         }

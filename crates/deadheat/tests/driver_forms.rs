@@ -516,7 +516,7 @@ fn builds_with_makefiles() {
     let build = |script: &str| text(&place.shell(script).stderr);
     let said = build("$DEADHEAT build -- make x && ./x");
     assert!(
-        said.contains("2 source files compiled with sites, 1 programs linked"),
+        said.contains("2 source files instrumented, 1 programs linked"),
         "{said}"
     );
     assert!(place.has_sites("x"));

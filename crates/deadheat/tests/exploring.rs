@@ -338,7 +338,7 @@ fn an_exploration_goes_on() {
     assert!(
         second["notices"]
             .to_string()
-            .contains("went on from an earlier exploration of 3 inputs")
+            .contains("continued an earlier exploration of 3 inputs")
     );
     let (_, ended) = explore(&[]);
     let (status, again) = explore(&[]);

@@ -283,7 +283,7 @@ fn hazards_are_notes_with_their_places() {
 }
 
 #[test]
-fn harmless_atomicity_candidates_are_counted_and_listed_on_request() {
+fn harmless_atomicity_candidates_are_listed_on_request() {
     const TWICE: &str = "#include <pthread.h>\npthread_mutex_t m = PTHREAD_MUTEX_INITIALIZER; int n;\n\
         void *twice(void *a) { pthread_mutex_lock(&m); n++; pthread_mutex_unlock(&m);\n\
         pthread_mutex_lock(&m); n--; pthread_mutex_unlock(&m); return a; }\n\
@@ -292,7 +292,7 @@ fn harmless_atomicity_candidates_are_counted_and_listed_on_request() {
     place.build("twice", TWICE);
     let (status, told) = place.run(&["hunt", "--runs", "4", "--", "./twice"]);
     assert!(
-        status == 0 && told.contains("1 atomicity candidate") && !told.contains("twice.c:4"),
+        status == 0 && !told.contains("twice.c:4"),
         "{told}"
     );
     let (status, told) = place.run(&["hunt", "--runs", "4", "--suspected", "--", "./twice"]);

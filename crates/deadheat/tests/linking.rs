@@ -120,7 +120,7 @@ fn a_program_whose_link_is_not_known_proves_by_meetings_alone() {
     shell(&place, "llvm-strip-22 program");
     let (_, told) = place.run(&["hunt", "--runs", "5", "--store", "s", "--", "./program"]);
     assert!(!told.contains("proven") || !real(&told, "x"), "{told}");
-    assert!(told.contains("is not known"), "{told}");
+    assert!(told.contains("has no list of its linked files"), "{told}");
 }
 
 /// A lock of the C library that the program finds by itself.

@@ -43,7 +43,7 @@ fn locks_are_told_by_what_they_are_in() {
         told.contains("(offset 8 of a block of 48 bytes allocated at "),
         "{told}"
     );
-    assert!(told.contains("takes mutex `local.m`"), "{told}");
+    assert!(told.contains("locks mutex `local.m`"), "{told}");
     // The user's own line is quoted, not the library's that locks.
     assert!(
         told.contains("| ") && told.contains("std::lock_guard<std::mutex> b(to.m);"),
@@ -83,7 +83,7 @@ fn a_claimed_flag_is_no_lock_held() {
         place.build_with("cc", "claim.c", CLAIM, &[level]);
         let told = hunt(&place, "claim");
         assert!(told.contains("F1 real data race on global `x`"), "{told}");
-        assert!(!told.contains("hand-made lock"), "{told}");
+        assert!(!told.contains("holding lock"), "{told}");
         assert_eq!(told.matches("holding no lock").count(), 2, "{told}");
         let _ = std::fs::remove_dir_all(place.join("s-claim"));
     }
@@ -125,7 +125,7 @@ fn a_hand_made_lock_is_held_by_name() {
     let place = Place::new("spin");
     place.build("spin", SPIN);
     let told = hunt(&place, "spin");
-    assert!(told.contains("holding hand-made lock `busy"), "{told}");
+    assert!(told.contains("holding lock `busy"), "{told}");
     assert!(told.contains("holding no lock, in careless"), "{told}");
 }
 
@@ -252,7 +252,7 @@ fn creation_and_allocation_inside_libstdcxx_are_traced_to_the_program() {
         ] {
             let place = format!("created.cpp:{}:", line(mark));
             let part = told.split(after).nth(1).unwrap_or_default();
-            let lines: String = part.lines().skip(1).take_while(|l| l.starts_with("    ")).collect();
+            let lines: String = part.lines().take(1).collect();
             assert!(lines.contains(&place), "{level}: {after}: no {place} in {told}");
         }
         let _ = std::fs::remove_dir_all(place.join("s-created"));

@@ -122,7 +122,7 @@ fn a_second_definition_is_told() {
     assert_eq!(status, 0, "{told}");
     // The two modules differ in nothing but their source's name.
     assert!(
-        told.contains("twice is defined twice: that of a.c stands, that of b.c is left out"),
+        told.contains("twice is defined twice: the definition in a.c is used, and that in b.c is ignored"),
         "{told}"
     );
 }

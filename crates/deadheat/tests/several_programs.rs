@@ -105,9 +105,9 @@ fn an_update_in_a_child_comes_apart_and_its_story_is_told() {
     for part in [
         "F1 harmful data race on global `sum`",
         "Assertion `sum == 2' failed",
-        "how it comes about, with 1 preemption:",
-        "reads `sum` and is interrupted before it writes it",
-        "with 2 before 1: the program exits with status 0",
+        "trace, with 1 preemption:",
+        "reads `sum` and is preempted before it writes it",
+        "with step 2 before step 1: the program exits with status 0",
     ] {
         assert!(told.contains(part), "{part}: {told}");
     }
@@ -121,7 +121,7 @@ fn the_order_that_a_started_program_fails_in_is_told_in_its_fewest_switches() {
     place.build("ordered", ORDERED);
     let (status, told) = place.run(&["hunt", "--runs", "6", "--", "./ordered"]);
     assert_eq!(status, 1, "{told}");
-    for part in ["exit status 3 instead of 0", "how it comes about, ", "(needs at "] {
+    for part in ["exit status 3 instead of 0", "trace, with ", "(needs at "] {
         assert!(told.contains(part), "{part}: {told}");
     }
     assert!(!told.contains("may not repeat"), "{told}");

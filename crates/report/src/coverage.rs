@@ -90,7 +90,7 @@ impl Coverage {
         let mut text = String::new();
         let mut line = |name: &str, (seen, all): (usize, usize)| {
             let part = 100.0 * seen as f64 / all.max(1) as f64;
-            let _ = writeln!(text, "{seen:>7} of {all:>7} branch sides {part:>5.1} %  {name}");
+            let _ = writeln!(text, "{seen:>7} of {all:>7} branch edges {part:>5.1} %  {name}");
         };
         let files = self.by_file();
         for (file, counts) in &files {

@@ -199,10 +199,13 @@ pub struct Access {
 }
 
 /// A thread, named by how it came to be.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Thread {
     /// Number in its run, in order of creation; 0 is the main thread.
     pub number: u32,
+    /// The name that the program gave it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
     /// Function that it started in, or the outermost one known.
     pub start: Option<String>,
     /// Number of its creator.
@@ -250,6 +253,9 @@ pub struct Object {
     pub kind: String,
     /// Name with members and indices, for variables; path of a mapped file.
     pub name: Option<String>,
+    /// The variable as the source names it, if `name` leads into the private members of a library's type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<SourceName>,
     /// Size of the whole object in bytes; 0 unknown.
     pub size: u64,
     /// Where in it the accesses are; in a mapped file, from its start.
@@ -260,6 +266,15 @@ pub struct Object {
     pub allocated: Vec<Frame>,
     /// Whether it was freed by then.
     pub freed: bool,
+}
+
+/// A variable without the private members of libraries' types.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SourceName {
+    /// Name with the user's members and indices: `cache.log`.
+    pub name: String,
+    /// Its type, if that is a library's: `std::vector<int>`.
+    pub library_type: Option<String>,
 }
 
 /// What one order of the accesses does.
@@ -295,17 +310,26 @@ pub struct Story {
     pub left_out: u32,
     /// The two events whose swap makes it go away.
     pub swap: Option<Swap>,
+    /// The threads of those two events.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub threads: Vec<Thread>,
 }
 
 /// Something that a thread does.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Event {
     /// From 1, those that are left out counted.
     pub number: u32,
     /// Who; 0 is the main thread.
     pub thread: u32,
-    /// What: `takes mutex `a``.
+    /// What: `locks mutex `a``.
     pub does: String,
+    /// Its effect on synchronisation, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub effect: Option<crate::call::Effect>,
+    /// What it works on: a name in backticks, an address, or a thread.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub object: Option<String>,
     /// Where.
     pub at: Option<Frame>,
     /// Where a replay finds it.
@@ -623,12 +647,26 @@ fn place(file: &str, line: u32, column: u32) -> String {
 }
 
 impl Thread {
-    /// `T1`, or `the main thread`.
+    /// `thread T1 "worker"`, or `main thread`.
     pub fn label(&self) -> String {
-        if self.number == 0 {
-            "main thread".into()
-        } else {
-            format!("thread T{}", self.number)
+        match self.number {
+            0 => "main thread".into(),
+            _ => format!("thread {}", self.id_and_name()),
+        }
+    }
+
+    /// `thread T1`, or `main thread`.
+    pub(crate) fn short_label(&self) -> String {
+        match self.number {
+            0 => "main thread".into(),
+            number => format!("thread T{number}"),
+        }
+    }
+
+    pub(crate) fn id_and_name(&self) -> String {
+        match self.name.as_ref().filter(|name| !name.is_empty()) {
+            Some(name) => format!("T{} \"{name}\"", self.number),
+            None => format!("T{}", self.number),
         }
     }
 }

@@ -44,6 +44,8 @@ impl FromStr for Format {
 pub struct Options {
     /// List suspected findings too.
     pub suspected: bool,
+    /// Print full stacks, whole traces, statistics, and the counters of internal limits.
+    pub verbose: bool,
     /// The options that `replay` needs to find the store, with a trailing space.
     pub store: String,
     /// Nothing is stored: only tokens can be replayed.

@@ -4,8 +4,8 @@ use crate::finding::{FreedBlock, Place, Thread};
 
 /// What was done with it, last things first, and where.
 pub fn steps(block: &FreedBlock) -> Vec<(&str, &Place)> {
-    let freed = block.freed.iter().map(|place| ("had freed the block", place));
-    let allocated = block.allocated.iter().map(|place| ("had allocated it", place));
+    let freed = block.freed.iter().map(|place| ("freed the block", place));
+    let allocated = block.allocated.iter().map(|place| ("allocated the block", place));
     let used = [(block.does.as_str(), &block.used)].into_iter();
     used.chain(freed)
         .chain(allocated)

@@ -5,6 +5,7 @@
 //! - [`symbol`]: addresses to functions, lines and variables, from ELF and DWARF;
 //! - [`cause`], [`location`]: which entries are one bug, and where it is in the user's code;
 //! - [`debugger`]: where `replay --gdb` stops;
+//! - [`call`], [`names`]: a step as the user's code sees it, and names as their authors wrote them;
 //! - [`baseline`]: findings that an earlier report has;
 //! - [`suppression`]: what a user does not want to hear of, in ThreadSanitizer's format;
 //! - [`text_file`]: the reader for files that users write;
@@ -20,10 +21,12 @@
 
 mod as_text;
 pub mod baseline;
+pub mod call;
 pub mod cause;
 pub mod completeness;
 pub mod coverage;
 pub mod debugger;
+mod evidence;
 pub mod exit;
 pub mod finding;
 pub mod format;
@@ -35,6 +38,7 @@ mod json;
 pub mod junit;
 pub mod location;
 mod merge;
+pub mod names;
 pub mod notice;
 pub mod reading;
 pub mod sarif;

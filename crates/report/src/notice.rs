@@ -6,7 +6,7 @@ pub use inputs::{AimedWarnings, InputsNotice, Loss};
 
 use crate::as_text::json_as_text;
 use crate::finding::{Frame, FreedBlock, Misuse, Place, Waiting, own};
-use crate::words::{self, count};
+use crate::words::{self, count, failure};
 use deadheat_model::Harm;
 use std::fmt;
 use std::time::Duration;
@@ -82,6 +82,8 @@ pub enum Notice {
     DefaultSuppressionsUnusable(String),
     /// Where the threads of the first run that the time limit stopped were last seen.
     StoppedRun(Vec<Waiting>),
+    /// The count of something that an analysis skipped or merged at one of its limits, as a sentence.
+    Counter(String),
     /// A message from another component (the runtime, the store, the static analysis), or one read from JSON.
     Text(String),
 }
@@ -149,6 +151,8 @@ pub enum BaselineNotice {
 pub enum Limit {
     /// Linked files that are not instrumented.
     UninstrumentedFiles(Vec<String>),
+    /// A file that has no list of what was linked into it.
+    LinkedFilesUnknown(String),
     /// Loaded libraries that are not instrumented.
     UninstrumentedLibraries(Vec<String>),
     /// An instrumented library that the runtime cannot use.
@@ -234,7 +238,50 @@ impl From<Limit> for Notice {
     }
 }
 
-json_as_text!(Notice, Notice::Text);
+json_as_text!(Notice, Notice::from_text);
+
+/// How the text of a [`Notice::Counter`] begins.
+const COUNTER: &str = "internal limit: ";
+
+impl Notice {
+    fn from_text(text: String) -> Notice {
+        match text.strip_prefix(COUNTER) {
+            Some(counter) => Notice::Counter(counter.into()),
+            None => Notice::Text(text),
+        }
+    }
+
+    fn is_counter(&self) -> bool {
+        match self {
+            Notice::Limit(limit) => limit.is_counter(),
+            Notice::Inputs(notice) => notice.is_counter(),
+            notice => matches!(notice, Notice::Counter(_)),
+        }
+    }
+}
+
+impl Limit {
+    fn is_counter(&self) -> bool {
+        use Limit::*;
+        matches!(
+            self,
+            Capacity { .. } | SiteNotPatched { .. } | RecordsLost(_) | MisusesDropped(_)
+        )
+    }
+}
+
+/// The notes to print. Without `verbose`, one note stands for all counters of internal limits.
+pub(crate) fn for_terminal(notices: &[Notice], verbose: bool) -> Vec<String> {
+    let shown = notices.iter().filter(|notice| verbose || !notice.is_counter());
+    let mut notes: Vec<String> = shown.map(Notice::to_string).collect();
+    if notes.len() < notices.len() {
+        let limits = count((notices.len() - notes.len()) as u64, "internal limit");
+        notes.push(format!(
+            "deadheat reached {limits}, so it may have missed bugs; --verbose gives the counts"
+        ));
+    }
+    notes
+}
 
 impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -244,13 +291,13 @@ impl fmt::Display for Notice {
             Notice::Inputs(notice) => notice.fmt(f),
             Notice::UnusedOption { option, with } => write!(f, "{option} has no effect with {with}"),
             Notice::NoDebugInformation => {
-                f.write_str("the program has no debug information (stripped?), so stacks and variables have no names")
+                f.write_str("the program has no debug information, so stacks and variables have no names; build it with -g, and do not strip it")
             }
             Notice::NoStoredCandidates => {
                 f.write_str("no candidates are stored for this program and input; run `deadheat detect` first")
             }
             Notice::MinimisationCut => f.write_str(
-                "time ran out during minimisation, so traces may be missing or have more preemptions than needed",
+                "time ran out during minimisation, so traces may be missing or longer than needed; raise --budget",
             ),
             Notice::FailuresNotSought(races) => write!(
                 f,
@@ -272,7 +319,7 @@ impl fmt::Display for Notice {
             Notice::Hazard(misuse) => {
                 write!(f, "a thread {}", misuse.what)?;
                 match own(&misuse.stack).or(own(&misuse.taken)) {
-                    Some(frame) => write!(f, ": {} at {}", frame.function, frame.place()),
+                    Some(frame) => write!(f, ": {} at {}", words::short(&frame.function), frame.place()),
                     None => Ok(()),
                 }
             }
@@ -302,9 +349,9 @@ impl fmt::Display for Notice {
                 "`{test}` is hunted as a whole: its test cases cannot be listed, or not selected with its arguments"
             ),
             Notice::MesonDataUnread => f.write_str(
-                "`should_fail` is ignored, because the `meson` that configured the build directory cannot be run",
+                "`should_fail` is ignored, because the `meson` that configured the build directory cannot be run; install it, or configure the directory again",
             ),
-            Notice::UnusedPattern(pattern) => write!(f, "`{pattern}` in the configuration file matches no test"),
+            Notice::UnusedPattern(pattern) => write!(f, "`{pattern}` in the configuration file matches no test; correct or remove it"),
             Notice::Outdated(file) => write!(f, "{file} has changed since these results were stored; test it again"),
             Notice::RunsUnisolated => f.write_str(
                 "the test reaches its fixture only without isolation, so it ran on the real file system and network; \
@@ -333,13 +380,10 @@ impl fmt::Display for Notice {
                     threads.join("; ")
                 )
             }
+            Notice::Counter(text) => write!(f, "{COUNTER}{text}"),
             Notice::Text(text) => f.write_str(text),
         }
     }
-}
-
-fn failure(harm: &Harm) -> String {
-    format!("{}: {}", words::harm(harm.kind), harm.detail)
 }
 
 impl fmt::Display for BaselineNotice {
@@ -349,7 +393,7 @@ impl fmt::Display for BaselineNotice {
             Self::Stopped { stopped, all, longest } => write!(
                 f,
                 "{stopped} of {all} baseline runs were stopped by the time limit and are ignored (the others took at \
-                 most {longest:.1?}); the machine may be busy, or the program may sleep or sometimes hang in a native run"
+                 most {longest:.1?}); the machine may be busy, or the program may sleep or sometimes hang. --timeout raises the limit"
             ),
             Self::Bounded { steps } => write!(
                 f,
@@ -381,7 +425,7 @@ impl fmt::Display for BaselineNotice {
                     write!(f, ", and none of {other_runs} runs under other schedules passed")?;
                 }
                 let so = if *natively {
-                    "the program does it by itself"
+                    "it fails in the same way without deadheat, so fix that first"
                 } else {
                     NOT_ATTRIBUTED
                 };
@@ -398,11 +442,11 @@ impl fmt::Display for BaselineNotice {
                     .map_or("did not end".into(), |harm| format!("failed ({})", failure(harm)));
                 write!(
                     f,
-                    "the run without deadheat {how}: the program fails by itself, at least sometimes"
+                    "the native run {how}, so the program also fails without deadheat, at least sometimes"
                 )
             }
             Self::NotRepeatable => {
-                f.write_str("the baseline runs had different schedules, so something outside the program affects them")
+                f.write_str("the baseline runs had different schedules, so something outside the program affects them and fewer bugs can be proven; use --setup to reset the files or services that it uses")
             }
             Self::ChildrenDie(1) => write!(f, "in baseline runs a child process dies of a signal; {NOT_ATTRIBUTED}"),
             Self::ChildrenDie(n) => write!(
@@ -431,6 +475,9 @@ impl fmt::Display for BaselineNotice {
 
 impl fmt::Display for Limit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_counter() {
+            f.write_str(COUNTER)?;
+        }
         match self {
             Limit::UninstrumentedFiles(files) => {
                 let (named, more) = files.split_at(files.len().min(MAX_NAMES));
@@ -440,9 +487,14 @@ impl fmt::Display for Limit {
                 }
                 f.write_str("): races inside it are not detected; rebuild it with `deadheat build`")
             }
+            Limit::LinkedFilesUnknown(file) => write!(
+                f,
+                "{file} has no list of its linked files, so it may hold uninstrumented code, and a race is proven only \
+                 when both threads were paused at the accesses; link it with `deadheat cc` or `deadheat c++`, and keep its sections"
+            ),
             Limit::UninstrumentedLibraries(libraries) => write!(
                 f,
-                "uninstrumented libraries ({}): synchronisation inside them is not seen",
+                "uninstrumented libraries ({}): races and synchronisation inside them are not seen; to check them, rebuild them with `deadheat build`",
                 libraries.join(", ")
             ),
             Limit::UnusableLibrary { library, why } => write!(f, "races inside {library} are not detected: {why}"),
@@ -452,15 +504,15 @@ impl fmt::Display for Limit {
             ),
             Limit::NotModelled { call, count } => write!(
                 f,
-                "`{call}` is not modelled (called {count} times): schedules around it are not controlled"
+                "`{call}` is not modelled (called {count} times): schedules around it are not controlled, so bugs that depend on it may be missed"
             ),
             Limit::NoStaleReads => f.write_str(
                 "atomic loads always read the newest value, because uninstrumented code, assembly, a client or another \
                  process may act as a barrier; bugs that need a stale read are not found",
             ),
-            Limit::NotIntercepted(call) => write!(f, "`{call}` does not reach deadheat's runtime"),
+            Limit::NotIntercepted(call) => write!(f, "`{call}` does not reach deadheat's runtime, so the scheduler does not see it; check for another definition of it in the program or in LD_PRELOAD"),
             Limit::NotReplayable(reason) => write!(f, "runs may not repeat: {reason}"),
-            Limit::Capacity { what, dropped } => write!(f, "{what}: {dropped} left out at an internal limit"),
+            Limit::Capacity { what, dropped } => write!(f, "{what}: {dropped} dropped"),
             Limit::SiteNotPatched { module, site } => {
                 write!(
                     f,
@@ -475,21 +527,20 @@ impl fmt::Display for Limit {
                 f,
                 "races on memory at unusual addresses are not detected ({accesses} accesses in one run)"
             ),
-            Limit::RecordsLost(records) => write!(f, "{records} records of one run did not fit"),
-            Limit::RecordsDamaged(damage) => write!(f, "a record file was cut short ({damage})"),
+            Limit::RecordsLost(records) => write!(f, "{records} records of one run did not fit in its record file"),
+            Limit::RecordsDamaged(damage) => write!(f, "the records of a run were cut short ({damage}), so bugs in it may have been missed; check the free space with `deadheat doctor`"),
             Limit::DeadlocksNotTried(cycles) => {
-                write!(f, "{cycles} predicted deadlocks were not tried: there are too many")
+                write!(f, "{cycles} predicted deadlocks were not tried, because there are too many; use a smaller input")
             }
             Limit::DetectionNotRepeated => f.write_str(
-                "a run of detection ended differently when it was repeated, so races in it may have been missed",
+                "a run of detection ended differently when it was repeated, so races in it may have been missed; check what outside the program affects its runs",
             ),
             Limit::GroupsNotTried(groups) => write!(
                 f,
-                "no runs were directed at {groups} further groups of locks and atomics: there are too many for runs of \
-                 this length"
+                "no runs were directed at {groups} further groups of locks and atomics: there are too many for runs of this length; use a smaller input"
             ),
             Limit::MisusesDropped(dropped) => {
-                write!(f, "misuses of synchronisation: {dropped} left out at an internal limit")
+                write!(f, "misuses of synchronisation: {dropped} dropped")
             }
         }
     }

@@ -1,13 +1,15 @@
-//! A finding as a person reads it: without control characters, and with the user's frames in front.
+//! A finding as a person reads it: without control characters, and with dependencies named by their crates.
 
 use crate::finding::{Finding, Frame};
 use serde_json::Value;
+use std::path::Path;
 
 /// The text with each control character but the tab written as an escape, so that a terminal cannot act on it.
+/// That includes the controls that reverse the direction of text.
 pub fn printable(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
-        match c.is_control() && c != '\t' {
+        match c.is_control() && c != '\t' || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
             true => out.extend(c.escape_default()),
             false => out.push(c),
         }
@@ -30,18 +32,29 @@ pub fn sanitised(finding: &Finding) -> Finding {
     serde_json::from_value(value).unwrap_or_else(|_| finding.clone())
 }
 
-/// The user's frames, each run of them with the library function that it calls. A stack without any is kept whole.
-pub fn folded(stack: &[Frame]) -> Vec<&Frame> {
-    let calls = |index: usize| stack.get(index + 1).is_some_and(Frame::of_user);
-    let first = stack.iter().position(Frame::of_user);
-    let is_kept =
-        |(index, frame): &(usize, &Frame)| first.is_none_or(|first| frame.of_user() || *index < first && calls(*index));
-    stack
-        .iter()
-        .enumerate()
-        .filter(is_kept)
-        .map(|(_, frame)| frame)
-        .collect()
+/// The text with its lines printable.
+pub fn printable_lines(text: &str) -> String {
+    text.split('\n').map(printable).collect::<Vec<_>>().join("\n")
+}
+
+/// The crate or the fetched project that a frame is in: `tokio 1.55.0`, `fmt`.
+pub(crate) fn dependency(frame: &Frame) -> Option<String> {
+    let path = Path::new("/").join(frame.path());
+    let after = |marker: &str, skipped: usize| path.to_str()?.split_once(marker)?.1.split('/').nth(skipped);
+    if let Some(release) = after("/registry/src/", 1) {
+        let is_version = |at: &usize| {
+            release[at + 1..]
+                .split_once('.')
+                .is_some_and(|(major, _)| major.parse::<u32>().is_ok())
+        };
+        let at = release.match_indices('-').map(|(at, _)| at).find(is_version);
+        return Some(at.map_or(release.into(), |at| {
+            format!("{} {}", &release[..at], &release[at + 1..])
+        }));
+    }
+    let checkout = after("/git/checkouts/", 0).and_then(|name| Some(name.rsplit_once('-')?.0));
+    let fetched = after("/_deps/", 0).map(|name| name.trim_end_matches("-src"));
+    checkout.or(fetched).or(after("/subprojects/", 0)).map(String::from)
 }
 
 /// A frame's place, with a crate or a system header named by itself instead of by its directory on this machine.
@@ -88,11 +101,11 @@ mod tests {
     }
 
     #[test]
-    fn a_deep_library_stack_is_folded_to_its_entry() {
-        let library = "/user/.cargo/registry/src/index/lock-0.1.0/src/raw.rs";
-        let stack = [library, library, "src/a.rs", library, "src/b.rs", library].map(frame);
-        assert_eq!(folded(&stack), [&stack[1], &stack[2], &stack[4]]);
-        assert_eq!(folded(&stack[..2]).len(), 2);
-        assert_eq!(place(&stack[0]), "lock-0.1.0/src/raw.rs:7");
+    fn a_dependency_is_named_by_its_crate() {
+        let library = frame("/user/.cargo/registry/src/index/sha-1-0.1.0-rc.1/src/raw.rs");
+        assert_eq!(place(&library), "sha-1-0.1.0-rc.1/src/raw.rs:7");
+        assert_eq!(dependency(&library).as_deref(), Some("sha-1 0.1.0-rc.1"));
+        assert_eq!(dependency(&frame("_deps/fmt-src/format.cc")).as_deref(), Some("fmt"));
+        assert_eq!(dependency(&frame("src/lib.rs")), None);
     }
 }

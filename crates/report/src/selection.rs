@@ -327,7 +327,7 @@ impl NotMeasured {
             because("one-thread"),
             because("inherits"),
             match self.loop_assumption {
-                true => " (taking it that loops go round at least once; --no-loop-assumption)",
+                true => " (assuming that loops run at least once; --no-loop-assumption)",
                 false => "",
             }
         )

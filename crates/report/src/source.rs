@@ -13,13 +13,7 @@ pub struct Sources {
 const LARGEST: u64 = 16 << 20;
 
 impl Sources {
-    /// The line with this number (from 1), if the file can be found: as named, else in its directory.
-    pub fn line(&mut self, directory: &str, file: &str, line: u32) -> Option<String> {
-        let line = self.lines(directory, file)?.get((line as usize).checked_sub(1)?)?;
-        Some(crate::reading::printable(&line.replace('\t', "    ")))
-    }
-
-    /// All lines of the file, as the compiler counted their columns.
+    /// All lines of the file, as the compiler counted their columns. It is looked for in its directory, else as named.
     pub(crate) fn lines(&mut self, directory: &str, file: &str) -> Option<&[String]> {
         let path = Path::new(directory).join(file);
         let lines = self

@@ -133,4 +133,21 @@ impl fmt::Display for Stop {
     }
 }
 
+impl Stop {
+    /// The reason in plain words, which unlike its value in JSON may change.
+    pub(crate) fn for_terminal(&self) -> String {
+        match self {
+            Stop::Tries => "the runs that --runs allows are used up".into(),
+            Stop::ExploredInputsLeftOut { left, interrupted } => {
+                let why = if *interrupted { Stop::Interrupted } else { Stop::Budget };
+                format!(
+                    "{why}; the candidates of {} were not tried",
+                    count((*left).into(), "input")
+                )
+            }
+            stop => stop.to_string(),
+        }
+    }
+}
+
 json_as_text!(Stop, Stop::Text);

@@ -11,6 +11,8 @@ const LANE: usize = 4;
 const LANES: usize = 8;
 /// Most events of a loop's round that is told once.
 const ROUND: usize = 8;
+/// The most rows with events that are shown without `--verbose`.
+const MAX_ROWS: usize = 11;
 
 /// The threads of a story, each with a lane, by number.
 pub fn threads(story: &Story) -> Vec<u32> {
@@ -84,44 +86,42 @@ pub fn heading(story: &Story) -> String {
         n => format!("with {}", words::count(n.into(), "preemption")),
     };
     match story.stalled_ms {
-        0 => format!("how it comes about, {preemptions}:"),
-        ms => format!(
-            "how it comes about, {preemptions}, where a sleep or time limit ends while other threads stall ({ms} ms):"
-        ),
+        0 => format!("trace, {preemptions}:"),
+        ms => format!("trace, {preemptions}, in which a sleep or timeout ends while other threads stall ({ms} ms):"),
     }
 }
 
 /// The other order of the two events that decide, and what comes of it.
 pub fn swapped(swap: &Swap) -> String {
-    format!("with {} before {}: {}", swap.second, swap.first, swap.outcome)
+    format!("with step {} before step {}: {}", swap.second, swap.first, swap.outcome)
 }
 
 /// Events that are not told.
 pub fn left_out(count: u32) -> String {
-    format!("({} left out)", words::count(count.into(), "event"))
+    format!("({} left out)", words::count(count.into(), "step"))
 }
 
 /// A loop's further rounds.
 pub fn again(events: u32, times: u32, last: u32) -> String {
     let often = match times {
-        1 => "once more".into(),
-        times => format!("{times} times more"),
+        1 => "once".into(),
+        times => format!("{times} times"),
     };
-    format!("(these {events} events {often}, to event {last})")
+    format!("(the last {events} steps repeat {often}, to step {last})")
 }
 
 /// What a thread does, and how often if not once.
 pub fn does(event: &Event, last: u32) -> String {
     match last - event.number + 1 {
         1 => event.does.clone(),
-        times => format!("{}, {times} times (to event {last})", event.does),
+        times => format!("{}, {times} times (to step {last})", event.does),
     }
 }
 
 /// Where it does that: `(function at file:line)`, if it is known.
 pub fn place(event: &Event) -> Option<String> {
     let at = event.at.as_ref().filter(|f| f.line > 0)?;
-    Some(format!("({} at {})", words::short(&at.function), at.place()))
+    Some(format!("({} at {})", words::short(&at.function), crate::reading::place(at)))
 }
 
 /// A thread in its lane.
@@ -132,14 +132,37 @@ pub fn who(thread: u32) -> String {
     }
 }
 
-/// The story as lines of text.
-pub fn text(story: &Story) -> String {
+/// The story with at most [`MAX_ROWS`] rows of events: those nearest to the decisive ones, or to the end.
+fn shortened(story: &Story, marked: &[u32]) -> Story {
+    let numbers = |row: &Row| match row {
+        Row::Event(event, last) => Some(event.number..=*last),
+        _ => None,
+    };
+    let shown: Vec<_> = rows(story).iter().filter_map(numbers).collect();
+    let mut short = story.clone();
+    if shown.len() > MAX_ROWS {
+        let decisive = story.swap.iter().flat_map(|swap| [swap.first, swap.second]);
+        let decisive = decisive.chain(marked.iter().copied());
+        let decisive = decisive.filter_map(|number| shown.iter().position(|row| row.contains(&number)));
+        let centres: Vec<usize> = decisive.chain([shown.len() - 1]).collect();
+        let mut indices: Vec<usize> = (0..shown.len()).collect();
+        indices.sort_by_key(|index| centres.iter().map(|centre| centre.abs_diff(*index)).min());
+        let is_kept = |event: &Event| indices[..MAX_ROWS].iter().any(|index| shown[*index].contains(&event.number));
+        short.events.retain(is_kept);
+    }
+    short
+}
+
+/// The story as lines of text. Without `verbose`, a long one is shortened, but keeps the events with the
+/// `marked` numbers.
+pub fn text(story: &Story, marked: &[u32], verbose: bool) -> String {
+    let story = &if verbose { story.clone() } else { shortened(story, marked) };
     let mut out = format!("  {}\n", heading(story));
     let threads = threads(story);
     for row in rows(story) {
         let _ = match row {
-            Row::LeftOut(count) => writeln!(out, "         {}", left_out(count)),
-            Row::Again { events, times, last } => writeln!(out, "         {}", again(events, times, last)),
+            Row::LeftOut(count) => writeln!(out, "        {}", left_out(count)),
+            Row::Again { events, times, last } => writeln!(out, "        {}", again(events, times, last)),
             Row::Event(event, last) => {
                 let lane = threads.iter().position(|t| *t == event.thread).unwrap_or(0);
                 let indent = " ".repeat(lane.min(LANES - 1) * LANE);
@@ -165,12 +188,12 @@ mod tests {
             number,
             thread,
             does: does.into(),
-            at: None,
-            position: None,
+            ..Event::default()
         };
         let story = Story {
             preemptions: 1,
             stalled_ms: 0,
+            threads: Vec::new(),
             events: vec![
                 event(3, 1, "takes mutex `a`"),
                 event(4, 2, "takes mutex `b`"),
@@ -187,11 +210,11 @@ mod tests {
                 ..Swap::default()
             }),
         };
-        let told = "  how it comes about, with 1 preemption:\n         (2 events left out)\n     3  T1 takes mutex `a`\n\
-                    \u{20}    4      T2 takes mutex `b`\n         (4 events left out)\n     9  T1 waits for mutex `b`\n\
-                    \u{20}   10      T2 updates `x`, 3 times (to event 12)\n\
-                    \u{20} with 9 before 4: the program exits with status 0\n";
-        assert_eq!(text(&story), told);
+        let told = "  trace, with 1 preemption:\n        (2 steps left out)\n     3  T1 takes mutex `a`\n\
+                    \u{20}    4      T2 takes mutex `b`\n        (4 steps left out)\n     9  T1 waits for mutex `b`\n\
+                    \u{20}   10      T2 updates `x`, 3 times (to step 12)\n\
+                    \u{20} with step 9 before step 4: the program exits with status 0\n";
+        assert_eq!(text(&story, &[], false), told);
     }
 
     #[test]
@@ -200,19 +223,19 @@ mod tests {
             number,
             thread: 1,
             does: if number % 2 == 1 { "reads `x`" } else { "writes `x`" }.into(),
-            at: None,
-            position: None,
+            ..Event::default()
         });
         let mut story = Story {
             preemptions: 0,
             stalled_ms: 0,
+            threads: Vec::new(),
             events: events.collect(),
             left_out: 0,
             swap: None,
         };
-        let told = "  how it comes about, without a preemption:\n     1  T1 reads `x`\n     2  T1 writes `x`\n         \
-                    (these 2 events 6 times more, to event 14)\n";
-        assert_eq!(text(&story), told);
+        let told = "  trace, without a preemption:\n     1  T1 reads `x`\n     2  T1 writes `x`\n        \
+                    (the last 2 steps repeat 6 times, to step 14)\n";
+        assert_eq!(text(&story, &[], false), told);
         story.swap = Some(Swap {
             first: 2,
             second: 9,

@@ -4,12 +4,13 @@
 //! shown by its module and offset). Files are read when first asked for; every answer is kept.
 
 mod dwarf;
+mod library_types;
 mod stack_variable;
 mod symbols;
 mod types;
 mod variables;
 
-use crate::finding::Frame;
+use crate::finding::{Frame, SourceName};
 use addr2line::Loader;
 use object::{Object, ObjectSegment};
 use std::collections::HashMap;
@@ -51,6 +52,8 @@ pub struct Registers {
 pub struct Variable {
     /// Name with members and indices: `account[3].balance`.
     pub name: String,
+    /// The name without the private members of libraries' types, if it has any.
+    pub source: Option<SourceName>,
     /// Bytes of the whole variable; 0 unknown.
     pub size: u64,
     /// Offset of the address in it.

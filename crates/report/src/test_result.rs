@@ -4,6 +4,7 @@ use crate::as_text::json_as_text;
 use crate::completeness::Remaining;
 use crate::finding::Report;
 use crate::notice::Notice;
+use crate::reading::printable;
 use crate::verdict;
 use crate::words::{self, count};
 use anstyle::{AnsiColor, Style};
@@ -237,18 +238,22 @@ impl TestResult {
     /// Its line in the text report, with colours.
     pub fn line(&self) -> String {
         let (style, status) = (self.status.style(), self.status.words());
-        let mut line = format!("{style}{status:>16}{style:#} [{:>7.2}s] {}", self.seconds, self.name);
+        let mut line = format!(
+            "{style}{status:>16}{style:#} [{:>7.2}s] {}",
+            self.seconds,
+            printable(&self.name)
+        );
         let findings = (!self.findings.is_empty()).then(|| self.findings.join(", "));
         let details: Vec<String> = findings.into_iter().chain(self.explanation()).collect();
         if !details.is_empty() {
-            let _ = write!(line, " ({})", details.join("; ").replace('\n', " "));
+            let _ = write!(line, " ({})", printable(&details.join("; ").replace('\n', " ")));
         }
         line
     }
 }
 
 /// The tests of a text report and their totals. With `all` unset, only the tests that need attention get a line.
-pub fn summary(tests: &[TestResult], all: bool) -> String {
+pub fn summary(tests: &[TestResult], all: bool, verbose: bool) -> String {
     let mut out = String::new();
     if tests.is_empty() {
         return out;
@@ -258,11 +263,11 @@ pub fn summary(tests: &[TestResult], all: bool) -> String {
     for test in tests.iter().filter(|test| all || is_listed(test)) {
         let _ = writeln!(out, "{}", test.line());
         if test.status.needs_attention() {
-            for notice in &test.notices {
-                let _ = writeln!(out, "{:>16} {notice}", "note:");
+            for note in crate::notice::for_terminal(&test.notices, verbose) {
+                let _ = writeln!(out, "{:>16} {}", "note:", printable(&note));
             }
             for line in test.output.lines() {
-                let _ = writeln!(out, "{:>16} {line}", "|");
+                let _ = writeln!(out, "{:>16} {}", "|", printable(line));
             }
         }
     }

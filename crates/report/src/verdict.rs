@@ -7,8 +7,13 @@ use crate::words::count;
 
 /// The verdict line. Commands that do not hunt have none.
 pub fn line(stats: &Stats) -> Option<String> {
+    line_for_terminal(stats, true)
+}
+
+/// The verdict line; without `verbose` it does not say how edges were tested.
+pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> {
     if stats.complete {
-        return Some(format!("complete: {}", coverage(stats)));
+        return Some(format!("complete: {}", coverage(stats, verbose)));
     }
     if stats.remaining.is_empty() {
         return None;
@@ -20,7 +25,7 @@ pub fn line(stats: &Stats) -> Option<String> {
             advice.push(step);
         }
     }
-    let (coverage, left) = (coverage(stats), left(&stats.remaining));
+    let (coverage, left) = (coverage(stats, verbose), left(&stats.remaining));
     Some(format!(
         "incomplete: {coverage}. Left: {left}. To go on: {}.",
         advice.join("; ")
@@ -48,7 +53,7 @@ pub fn of_several(complete: usize, all: usize, unit: &str) -> String {
     )
 }
 
-fn coverage(stats: &Stats) -> String {
+fn coverage(stats: &Stats, verbose: bool) -> String {
     let search = &stats.search;
     let mut parts = Vec::new();
     if let Some(inputs) = stats.inputs {
@@ -69,7 +74,10 @@ fn coverage(stats: &Stats) -> String {
         (_, 0) => format!("{resolved} of {candidates} resolved"),
         (_, hand_offs) => format!("{resolved} of {candidates} resolved ({hand_offs} by tested hand-offs)"),
     });
-    if search.edges > 0 {
+    if search.edges > 0 && !verbose {
+        let tested = search.edges_reversed + search.edges_forced;
+        parts.push(format!("{tested} of {} tested", count(search.edges.into(), "edge")));
+    } else if search.edges > 0 {
         parts.push(format!(
             "{} of {} tested ({} reversed, {} forced, at {} of {})",
             search.edges_reversed + search.edges_forced,
@@ -116,7 +124,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
 fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
     let has = |reason| stats.remaining.contains(&reason);
     match reason {
-        Remaining::DetectionLimit => "use a smaller input (the notes name the limit)",
+        Remaining::DetectionLimit => "use a smaller input (--verbose names the limit)",
         Remaining::BoundedRuns => "give the program arguments with which it ends, or a client (--with)",
         Remaining::Error => "correct the error",
         Remaining::FailingTests { .. } => "fix the failing tests, or skip them in deadheat.toml",

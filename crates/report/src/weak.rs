@@ -155,15 +155,21 @@ impl WeakMemory {
                 );
                 continue;
             }
+            // A later store may have put the old value back.
+            let instead = if value == newest {
+                String::new()
+            } else {
+                format!(", not {newest}")
+            };
             lines.push(format!(
-                "{thread} reads the old value {value} of {variable}, not {newest} ({load})"
+                "{thread} reads the old value {value} of {variable}{instead} ({load})"
             ));
             let missed = read.missed.iter();
             lines.extend(missed.map(|store| format!("  it misses {}'s {}", who(store.thread), store.describe())));
         }
         lines.push(String::from(match self.on_x86 {
             true => "x86-64 can do this: the store waits in a store buffer",
-            false => "this run needs a processor like ARM, or a compiler that reorders; `--memory-model tso` asks about x86-64 alone",
+            false => "this run needs a processor like ARM, or a compiler that reorders; `--memory-model tso` checks x86-64 alone",
         }));
         lines
     }

@@ -1,8 +1,9 @@
 //! The words by which a reader is told of kinds, verdicts and findings.
 
-use crate::finding::{Access, Finding, Object, own};
-use crate::{freed_block, reading};
-use deadheat_model::{AccessKind, Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
+use crate::call::Call;
+use crate::finding::{Access, Finding, Lock, Object, Waiting, own};
+use crate::{freed_block, names, reading};
+use deadheat_model::{AccessKind, Evidence, FindingKind, Harm, HarmKind, MisuseKind, Verdict};
 
 /// How the outcome of an order begins in which a statement that reads and writes came apart.
 pub const TORN: &str = "between the other's read and its write: ";
@@ -39,33 +40,36 @@ pub fn count(number: u64, what: &str) -> String {
     format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }
 
-/// Names longer than this are shortened.
-const LONG: usize = 100;
-
-/// A function's name without the inner template arguments, if it is long.
+/// A function's name without parameters and template arguments.
 pub fn short(function: &str) -> String {
-    if function.chars().count() <= LONG {
-        return function.into();
+    names::function(function)
+}
+
+/// ``mutex `m` ``, or ``read-write lock `l` for reading``.
+pub fn lock(lock: &Lock) -> String {
+    format!("{} {}{}", lock.kind, lock.name, if lock.shared { " for reading" } else { "" })
+}
+
+/// Whether a thread waits for the end of another.
+pub(crate) fn is_join(waiting: &Waiting) -> bool {
+    waiting.wants.starts_with("the end of thread")
+}
+
+/// What a waiting thread does. A futex inside a library means nothing to the user, but the function that waits on it does.
+pub fn waits(waiting: &Waiting) -> String {
+    let callee = Call::of(&waiting.stack, false).and_then(|call| call.callee);
+    match callee.filter(|callee| waiting.wants.starts_with("futex ") && callee != "syscall") {
+        Some(callee) => format!("waits in `{callee}`"),
+        None => format!("waits for {}", waiting.wants),
     }
-    let (mut out, mut depth) = (String::new(), 0u32);
-    let mut before = ' ';
-    for c in function.chars() {
-        let arrow = c == '>' && before == '-';
-        let operator = out.ends_with("operator") || out.ends_with("operator<");
-        match c {
-            '<' if !operator => {
-                if depth == 0 {
-                    out.push_str("<…>");
-                }
-                depth += 1;
-            }
-            '>' if !arrow && depth > 0 => depth -= 1,
-            c if depth == 0 => out.push(c),
-            _ => {}
-        }
-        before = c;
+}
+
+/// How a run fails.
+pub fn failure(failure: &Harm) -> String {
+    match failure.kind {
+        HarmKind::ExitStatus => format!("failure: {}", failure.detail),
+        kind => format!("{}: {}", harm(kind), failure.detail),
     }
-    out
 }
 
 /// A kind of finding, for people.
@@ -94,7 +98,7 @@ pub fn title(finding: &Finding) -> &'static str {
 pub fn part(kind: MisuseKind) -> &'static str {
     match kind {
         MisuseKind::DestroyAwaited | MisuseKind::TwoMutexes => "waits",
-        _ => "took it",
+        _ => "locked it",
     }
 }
 
@@ -111,8 +115,8 @@ pub fn verdict(verdict: Verdict) -> &'static str {
 pub fn evidence(evidence: Evidence) -> &'static str {
     match evidence {
         Evidence::Created => "both threads were paused at these accesses",
-        Evidence::Unordered => "in one run both accesses were made and nothing ordered them",
-        Evidence::Happened => "it happened",
+        Evidence::Unordered => "one run made both accesses, and nothing ordered them",
+        Evidence::Happened => "it was reproduced twice with the same schedule",
     }
 }
 
@@ -143,7 +147,13 @@ pub fn object(object: &Object) -> String {
             String::new()
         }
     };
-    let name = object.name.as_ref().map(|n| format!("`{}`", reading::declared_name(n)));
+    let name = match &object.source {
+        Some(source) => {
+            let of_type = source.library_type.as_ref().map(|name| format!(" (`{name}`)"));
+            Some(format!("`{}`{}", source.name, of_type.unwrap_or_default()))
+        }
+        None => object.name.as_ref().map(|n| format!("`{}`", reading::declared_name(n))),
+    };
     let freed = if object.freed { "freed " } else { "" };
     match (object.kind.as_str(), name) {
         ("global", Some(name)) => format!("global {name}"),
@@ -181,7 +191,7 @@ pub fn summary(finding: &Finding) -> String {
         text += &format!(": {}", parts.join(", "));
     }
     let mut places: Vec<String> = finding
-        .blocked_threads()
+        .involved_threads()
         .iter()
         .filter_map(|t| own(&t.stack))
         .map(|f| f.place())
@@ -192,10 +202,15 @@ pub fn summary(finding: &Finding) -> String {
         text += &format!(" of tasks at {}", awaits.join(", "));
     // Of a race they tell what it leads to.
     } else if !places.is_empty() && parts.is_empty() {
-        let threads = finding.blocked_threads().len() + finding.threads_left_out as usize;
+        let threads = finding.involved_threads().len() + finding.threads_left_out as usize;
         let more = if threads > PLACES { " and others" } else { "" };
         places.truncate(PLACES);
         text += &format!(" of {} at {}{more}", count(threads as u64, "thread"), places.join(", "));
+    }
+    if let Some(at) = finding.location().filter(|_| text == title(finding) && finding.misuse.is_none() && finding.freed.is_none())
+        && finding.ended_at.as_ref().and_then(|end| own(&end.stack)) != Some(&at)
+    {
+        text += &format!(" at {}", reading::place(&at));
     }
     if let Some(misuse) = &finding.misuse {
         let at = own(&misuse.stack).or_else(|| own(&misuse.taken));
@@ -214,7 +229,7 @@ pub fn summary(finding: &Finding) -> String {
         && finding.kind != FindingKind::Deadlock
         && finding.kind != FindingKind::Hang
     {
-        text += &format!("; {}: {}", harm(h.kind), h.detail);
+        text += &format!("; {}", failure(h));
     }
     reading::printable(&text)
 }
@@ -233,16 +248,4 @@ pub fn first_proof(finding: &Finding, after: std::time::Duration) -> String {
     let at = if places.is_empty() { "" } else { " at " };
     let (seconds, title, places) = (after.as_secs_f64(), title(finding), places.join(" and "));
     reading::printable(&format!("deadheat: first proof after {seconds:.1} s: {title}{at}{places}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::short;
-
-    #[test]
-    fn long_names_lose_their_template_arguments() {
-        assert_eq!(short("std::pair<int, long>::swap"), "std::pair<int, long>::swap");
-        let long = format!("std::map<{}, std::less<int> >::find(int)", "std::string, ".repeat(12));
-        assert_eq!(short(&long), "std::map<…>::find(int)");
-    }
 }

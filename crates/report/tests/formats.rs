@@ -103,10 +103,10 @@ fn the_text_says_what_a_reader_asks() {
         "thread T1 reads 4 bytes",
         "thread T2 writes 4 bytes",
         "holding mutex `audit`",
-        "thread T1 (runs teller) was created by the main thread",
-        "if thread T1 (read) goes first: memory held 0 before, 1 after both; the program exits with status 0",
+        "threads T1, T2 (run teller) were created by the main thread",
+        "if thread T1's read goes first: the program exits with status 0 (the memory held 0 before, 1 after both)",
         "failed assertion: Assertion `total == 100' failed.",
-        "shown in 19 of 20 runs",
+        "reproduced in 19 of 20 runs",
         "again: deadheat replay F2",
         "waits for mutex `b`, which thread T2 holds; holding mutex `a`",
         "2 real, of these 2 harmful",
@@ -163,7 +163,7 @@ fn of_very_many_threads_and_locks_some_are_shown_and_the_rest_is_counted() {
     };
     let plain = strip(&write(&report, Format::Human, &options));
     assert!(plain.lines().count() < 100, "{plain}");
-    for told in ["… 1392 waiting threads more", "and 492 more", "of 1400 threads at"] {
+    for told in ["and 1394 more waiting threads", "and 492 more", "of 1400 threads at"] {
         assert!(plain.contains(told), "missing: {told}\n{plain}");
     }
     let json: serde_json::Value = serde_json::from_str(&write(&report, Format::Json, &options)).expect("JSON");
@@ -203,13 +203,18 @@ fn the_exit_status_follows_the_verdicts() {
 
 #[test]
 fn a_finding_says_how_often_it_is_shown_and_how_sure_that_is() {
-    let human = strip(&text(Format::Human, true));
+    let options = Options {
+        suspected: true,
+        verbose: true,
+        ..Options::default()
+    };
+    let human = strip(&write(&sample::report(), Format::Human, &options));
     assert!(
-        human.contains("shown in 19 of 20 runs (76 to 99 % of such runs, 95 % confidence)"),
+        human.contains("reproduced in 19 of 20 runs (76 to 99 % of such runs, 95 % confidence)"),
         "{human}"
     );
     assert!(
-        human.contains("not shown in 20 runs (0 to 16 % of such runs, 95 % confidence)"),
+        human.contains("not reproduced in 20 runs (0 to 16 % of such runs, 95 % confidence)"),
         "{human}"
     );
     let json: serde_json::Value = serde_json::from_str(&text(Format::Json, true)).expect("JSON");
@@ -277,4 +282,18 @@ fn a_suspected_pair_shows_its_hand_off() {
     }
     let json = write(&report, Format::Json, &Options::default());
     assert_eq!(serde_json::from_str::<Report>(&json).unwrap(), report);
+}
+
+#[test]
+fn counters_of_internal_limits_are_one_note_without_verbose() {
+    use deadheat_report::notice::{Limit, Notice};
+    let mut report = sample::report();
+    report.notices = vec![Limit::RecordsLost(7).into(), Notice::Counter("9 calls were merged".into())];
+    // The store and the cache of a scan keep notices as text.
+    let stored: Report = serde_json::from_str(&write(&report, Format::Json, &Options::default())).unwrap();
+    for (report, verbose) in [(&report, false), (&report, true), (&stored, false), (&stored, true)] {
+        let text = write(report, Format::Human, &Options { verbose, ..Options::default() });
+        assert_eq!(text.contains("reached 2 internal limits"), !verbose, "{text}");
+        assert_eq!(text.contains("7 records") && text.contains("9 calls"), verbose, "{text}");
+    }
 }

@@ -91,6 +91,8 @@ pub enum Record {
     Weak(crate::weak::WeakRun),
     /// The stack of each edge's source, by its location. Only written if locations are made of full stacks.
     EdgeStacks(Vec<(u64, Stack)>),
+    /// The program gave a thread a name.
+    ThreadName(ThreadId, String),
 }
 
 /// The state of a run that has not ended.

@@ -118,9 +118,9 @@ impl Bench<'_> {
         }
         let log = fs::read_to_string(tree.join("build.log")).unwrap_or_default();
         let mut figures = log.lines().filter_map(|line| line.strip_prefix("deadheat build: "));
-        let last = figures.rfind(|line| line.contains("compiled with sites"));
+        let last = figures.rfind(|line| line.contains("source files instrumented"));
         last.map(str::to_owned)
-            .ok_or_else(|| "nothing was compiled with sites".into())
+            .ok_or_else(|| "nothing was instrumented".into())
     }
 
     /// The program's own checks, run plainly.

@@ -47,7 +47,7 @@ pub fn export(inputs: &[Input], given: &Program, directory: &Path) -> Result<(),
         )?;
         let mark = match (differences.is_empty(), beyond) {
             (true, _) => "as given",
-            (_, true) => "not all of it can be given by a shell: ",
+            (_, true) => "a shell cannot provide all of this input: ",
             _ => "",
         };
         list += &format!("sh {id}/run.sh  # {mark}{differences}\n");

@@ -19,6 +19,9 @@ const NEEDS_REUSE: &str = "it needs a new block to get the address of a freed on
 /// (assertion, exception, exit status) is an order violation, since other orders fulfil it.
 fn kind(bad: &BadRun, stuck: Option<&Stuck>) -> FindingKind {
     let kind = by_harm(bad, stuck);
+    if kind == FindingKind::LostWakeup && stuck.is_some_and(|stuck| stuck.sleeps_in_lock) {
+        return FindingKind::Deadlock;
+    }
     // With stale reads, the order of the trace does not tell what a thread saw.
     let is_sc = deadheat_confirm::weak::choices(&bad.shown.run).is_empty();
     let failed = is_sc && matches!(kind, FindingKind::OrderViolation | FindingKind::Crash);
@@ -252,7 +255,7 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         freed,
         harm: Some(Harm {
             detail: match kind {
-                FindingKind::LostWakeup => "every thread waits, and nobody is left to wake them".into(),
+                FindingKind::LostWakeup => "every thread waits, and no thread is left to wake them".into(),
                 _ if records.has_stalled() => STALLED.into(),
                 _ => bad.harm.detail.clone(),
             },

@@ -135,10 +135,11 @@ impl Described<'_> {
         let created = context.threads.iter().find(|t| t.thread == id);
         let start = created
             .and_then(|t| self.symbols.frames(t.start, false).pop())
-            .filter(|f| !deadheat_report::symbol::unnamed(f))
+            .filter(|f| !deadheat_report::symbol::unnamed(f) && (f.of_user() || !f.of_system()))
             .map(|f| f.function);
         Thread {
             number: id.0,
+            name: context.thread_names.get(&id).cloned(),
             start,
             parent: created.map(|t| t.parent.0),
             created: created.map(|t| self.stack(&t.stack, false)).unwrap_or_default(),
@@ -150,7 +151,7 @@ impl Described<'_> {
     pub(crate) fn standing(&mut self, id: ThreadId, stack: &[Frame]) -> Thread {
         let mut thread = self.thread(id);
         if thread.parent.is_some() && thread.start.is_none() {
-            let own = stack.iter().rfind(|f| f.line > 0 && !f.of_system());
+            let own = stack.iter().rfind(|f| deadheat_report::call::is_statement(f));
             thread.start = own.map(|f| f.function.clone());
         }
         thread
@@ -217,7 +218,7 @@ impl Described<'_> {
             Memory::Mapping { .. } => None,
         };
         match variable {
-            Some(variable) => format!("`{}`", deadheat_report::reading::declared_name(&variable.name)),
+            Some(variable) => format!("`{}`", variable.source.map_or(variable.name, |source| source.name)),
             None => format!("at {address:#x}"),
         }
     }
@@ -227,6 +228,7 @@ impl Described<'_> {
         let mut object = Object {
             kind: "unknown".into(),
             name: None,
+            source: None,
             size: 0,
             offset: 0,
             thread: None,
@@ -282,6 +284,7 @@ impl Described<'_> {
         };
         if let Some(variable) = variable {
             object.name = Some(variable.name);
+            object.source = variable.source;
             (object.size, object.offset) = (variable.size, variable.offset);
         }
         object
@@ -306,7 +309,7 @@ impl Described<'_> {
         let exact = matches!(freed_use.kind, FreedUseKind::Use | FreedUseKind::Fault);
         let does = match freed_use.kind {
             FreedUseKind::Use => "uses the freed block",
-            FreedUseKind::Synchronisation => "uses a lock or the like in the freed block",
+            FreedUseKind::Synchronisation => "uses a synchronisation object in the freed block",
             FreedUseKind::Fault => "faults at an address in or from the freed block",
             FreedUseKind::Free => "frees the block again",
             FreedUseKind::Resize => "changes the freed block's size",

@@ -21,8 +21,15 @@ pub fn of_failure(run: &Run) -> Vec<String> {
     let both = || stdout.iter().chain(&stderr).cloned();
     match Outcome::of(run) {
         Outcome::Panic(_) => {
-            let message = both().skip_while(|line| !line.contains(" panicked at ")).skip(2);
-            message.take_while(|line| line.starts_with(' ')).take(LINES).collect()
+            let is_panic = |line: &String| line.contains(" panicked at ");
+            let mut first = both().skip_while(|line| !is_panic(line));
+            let mut lines: Vec<String> = first.by_ref().take(2).collect();
+            // The failure's text is that of the last panic, which is often only the join of a thread that panicked.
+            if both().filter(is_panic).count() == 1 {
+                lines.clear();
+            }
+            lines.extend(first.take_while(|line| line.starts_with(' ')).take(LINES));
+            lines
         }
         Outcome::Exit(1..) | Outcome::Abort | Outcome::Check(_) => {
             let is_check = |line: &String| FAILED_CHECK.iter().any(|start| line.contains(start));

@@ -4,13 +4,16 @@
 //! and hold, and to what a thread was about to touch when it lost the turn. Of the rest nothing is told.
 //!
 //! Of a long story the beginning, what is around the two decisive events, and the end are told; what is between is
-//! counted. Only what is told is given names, so that the cost is that of one pass over the steps.
+//! counted. Each distinct stack is symbolised once, so the cost is that of a few passes over the steps.
 
-use crate::findings::describe::{Described, Names, ending, kind_of_object};
+mod folding;
+mod sentences;
+
+use crate::findings::describe::{Described, Names, ending};
 use crate::program::context::Context;
 use deadheat_confirm::candidate::Shown;
 use deadheat_confirm::minimise::{Story, Swap};
-use deadheat_model::{ByteRange, ObjectId, ObjectKind, SiteKind, ThreadId, WaitReason};
+use deadheat_model::{ByteRange, ObjectId, ObjectKind, ThreadId, WaitReason};
 use deadheat_report::debugger::Position;
 use deadheat_report::finding::{self, Event};
 use deadheat_wire::record::{Deadlock, Step, StepKind};
@@ -39,6 +42,10 @@ impl Matter {
             match waiting.reason {
                 WaitReason::Object(kind, object) => {
                     matter.objects.insert((kind, object));
+                    // Such a lock is taken by atomic operations on its word.
+                    if matches!(kind, ObjectKind::Futex | ObjectKind::LockWord) {
+                        matter.bytes.push(ByteRange { start: object.address, len: 1 });
+                    }
                 }
                 WaitReason::Join(thread) => {
                     matter.objects.insert((ObjectKind::Thread, end_of(thread)));
@@ -60,7 +67,8 @@ impl Matter {
     }
 
     fn has(&self, step: &Step) -> bool {
-        step.object.is_some_and(|o| self.objects.contains(&o))
+        let is_word = |address: u64| self.bytes.iter().any(|bytes| bytes.start == address);
+        step.object.is_some_and(|o| self.objects.contains(&o) || o.0 == ObjectKind::Futex && is_word(o.1.address))
             || step
                 .access
                 .is_some_and(|a| self.bytes.iter().any(|b| b.overlaps(a.bytes)))
@@ -87,17 +95,24 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
     let own = deadlock.filter(|d| d.process == story.process);
     let matter = Matter::of(story, own.map(|d| &d.record));
     plot.follow(story, &matter);
+    let mut teller = Teller {
+        described: names.of(&context),
+        torn,
+        process: shown.run.records.name(story.process).0,
+        // A stale read in the user's own lock is the fault.
+        folds_wrappers: deadheat_confirm::weak::choices(&shown.run).is_empty(),
+    };
+    let decisive: Vec<usize> = story.swap.iter().flat_map(|swap| [swap.first, swap.second]).collect();
+    teller.fold(&mut plot, &story.steps, &decisive);
     let numbers = |swap: &Swap| Some((plot.number(swap.first)?, plot.number(swap.second)?));
     if plot.events.is_empty() {
         return None;
     }
     let swapped = story.swap.as_ref().and_then(numbers);
     let told = chosen(plot.events.len(), swapped);
-    let mut teller = Teller {
-        described: names.of(&context),
-        torn,
-        process: shown.run.records.name(story.process).0,
-    };
+    let events = told.iter().map(|n| teller.event(*n, &plot.events[*n], &story.steps));
+    let events: Vec<Event> = events.collect();
+    let threads = decisive.iter().map(|step| teller.thread(&story.steps[*step])).collect();
     let (passing, second_in_passing) = passing(&mut teller, story, &matter).unwrap_or_default();
     let swap = story
         .swap
@@ -123,10 +138,8 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
             .map_or(0, |end| (end.hurried_ns + 500_000) / 1_000_000),
         left_out: (plot.events.len() - told.len()) as u32,
         swap,
-        events: told
-            .into_iter()
-            .map(|n| teller.event(n, plot.events[n], &story.steps))
-            .collect(),
+        events,
+        threads,
     })
 }
 
@@ -145,11 +158,12 @@ fn passing(teller: &mut Teller<'_>, failing: &Story, matter: &Matter) -> Option<
         .nth(earlier)?;
     let mut plot = Plot::default();
     plot.follow(story, matter);
+    teller.fold(&mut plot, &story.steps, &[second]);
     let second = plot.number(second)?;
     let events = chosen(plot.events.len(), Some((second, second))).into_iter();
     let events = events.map(|n| Event {
         position: None,
-        ..teller.event(n, plot.events[n], &story.steps)
+        ..teller.event(n, &plot.events[n], &story.steps)
     });
     Some((events.collect(), second as u32 + 1))
 }
@@ -178,11 +192,19 @@ fn chosen(all: usize, swapped: Option<(usize, usize)>) -> Vec<usize> {
 }
 
 /// Something to be told: a step, and what of it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 struct Told {
     /// Index of the step.
     step: usize,
     part: Part,
+    /// Its place in the user's code, once the plot is folded.
+    piece: Option<folding::Piece>,
+}
+
+impl Told {
+    fn is_wait(&self, steps: &[Step]) -> bool {
+        self.part == Part::Waits || steps[self.step].kind == StepKind::Waits
+    }
 }
 
 /// What of a step is told.
@@ -194,8 +216,8 @@ enum Part {
     Interrupted,
     /// What was left of it when the thread had the turn again.
     Resumed,
-    /// That the thread waits for this.
-    Waits(ObjectKind, ObjectId),
+    /// That the thread waits for its object.
+    Waits,
 }
 
 /// The events of a story, without names.
@@ -255,21 +277,18 @@ impl Plot {
 
     /// Whether the thread's step before was to come for what it waits for now: that is told in one.
     fn waits(&mut self, at: usize, before: Option<usize>, steps: &[Step]) -> bool {
-        let Some((kind, object)) = steps[at].object else {
-            return false;
-        };
-        let same = before.filter(|b| steps[*b].object == steps[at].object);
+        let same = before.filter(|b| steps[at].object.is_some() && steps[*b].object == steps[at].object);
         let Some(event) = same.and_then(|b| self.number(b)) else {
             return false;
         };
-        self.events[event].part = Part::Waits(kind, object);
+        self.events[event].part = Part::Waits;
         self.of_step.insert(at, event);
         true
     }
 
     fn push(&mut self, step: usize, part: Part) {
         self.of_step.insert(step, self.events.len());
-        self.events.push(Told { step, part });
+        self.events.push(Told { step, part, piece: None });
     }
 }
 
@@ -279,6 +298,8 @@ struct Teller<'n> {
     torn: bool,
     /// The name of the trace's process.
     process: u64,
+    /// Whether the steps inside the user's own lock functions are folded.
+    folds_wrappers: bool,
 }
 
 impl Teller<'_> {
@@ -286,79 +307,35 @@ impl Teller<'_> {
         self.described.stack(&step.stack, step.access.is_some())
     }
 
-    /// The event with this index.
-    fn event(&mut self, index: usize, told: Told, steps: &[Step]) -> Event {
-        let step = &steps[told.step];
+    fn fold(&mut self, plot: &mut Plot, steps: &[Step], decisive: &[usize]) {
+        folding::fold(plot, steps, decisive, self.folds_wrappers, &mut self.described);
+    }
+
+    fn thread(&mut self, step: &Step) -> finding::Thread {
         let stack = self.stack(step);
-        let own = finding::own(&stack);
-        let does = match told.part {
-            Part::Whole => self.does(step),
-            Part::Waits(kind, object) => format!("waits for {}", self.what(kind, object)),
-            Part::Interrupted => match self.halves(step) {
-                Some(what) => format!("reads {what} and is interrupted before it writes it"),
-                None => format!("is interrupted before it {}", self.does(step)),
-            },
-            Part::Resumed => match self.halves(step) {
-                Some(what) => format!("writes {what}"),
-                None => self.does(step),
-            },
-        };
+        self.described.standing(step.thread, &stack)
+    }
+
+    /// The event with this index.
+    fn event(&mut self, index: usize, told: &Told, steps: &[Step]) -> Event {
+        let step = &steps[told.step];
+        let at = told.piece.as_ref().map(|piece| piece.call.at.clone()).or_else(|| {
+            let stack = self.stack(step);
+            finding::own(&stack).or(stack.first()).cloned()
+        });
+        let sentence = sentences::of(told, steps, self.torn, &mut self.described);
         Event {
             number: index as u32 + 1,
             thread: step.thread.0,
-            does,
-            at: own.or(stack.first()).cloned(),
+            does: sentence.does,
+            effect: sentence.effect,
+            object: sentence.object,
+            at,
             position: Some(Position {
                 process: self.process,
                 step: step.step,
                 resumed: told.part == Part::Resumed,
             }),
-        }
-    }
-
-    /// The name of what a step reads and writes, if it comes apart.
-    fn halves(&mut self, step: &Step) -> Option<String> {
-        let access = step.access.filter(|a| self.torn && a.kind == SiteKind::ReadWrite)?;
-        Some(self.described.name(access.bytes.start, &step.memory))
-    }
-
-    fn what(&mut self, kind: ObjectKind, object: ObjectId) -> String {
-        match kind {
-            ObjectKind::Thread => format!("the end of thread T{}", object.address),
-            kind => format!("{} {}", kind_of_object(kind), self.described.named(object)),
-        }
-    }
-
-    fn does(&mut self, step: &Step) -> String {
-        if let Some(access) = step.access {
-            let atomically = if access.kind.is_atomic() { "atomically " } else { "" };
-            let verb = match access.kind {
-                SiteKind::Read | SiteKind::AtomicLoad => "reads",
-                SiteKind::Write | SiteKind::AtomicStore => "writes",
-                SiteKind::Free => "frees",
-                _ => "updates",
-            };
-            let what = self.described.name(access.bytes.start, &step.memory);
-            return format!("{atomically}{verb} {what}");
-        }
-        let Some((kind, object)) = step.object else {
-            return match step.kind {
-                StepKind::Creates => "creates a thread".into(),
-                StepKind::Ends => "ends".into(),
-                _ => "waits".into(),
-            };
-        };
-        let what = self.what(kind, object);
-        match (step.kind, kind) {
-            (StepKind::Takes, ObjectKind::Condition | ObjectKind::Futex | ObjectKind::Barrier) => {
-                format!("comes to wait on {what}")
-            }
-            (StepKind::Takes, ObjectKind::Thread) => format!("comes to wait for {what}"),
-            (StepKind::Takes, _) => format!("takes {what}"),
-            (StepKind::Gives, ObjectKind::Condition | ObjectKind::Futex) => format!("signals {what}"),
-            (StepKind::Gives, ObjectKind::Semaphore) => format!("posts {what}"),
-            (StepKind::Gives, _) => format!("gives {what} back"),
-            _ => format!("waits for {what}"),
         }
     }
 }

@@ -27,6 +27,8 @@ pub(crate) struct Stuck {
     pub process: usize,
     pub threads: Vec<Waiting>,
     pub tasks: Vec<Task>,
+    /// Whether a thread sleeps in the slow path of a library's lock, though its holder may be unknown.
+    pub sleeps_in_lock: bool,
 }
 
 impl Stuck {
@@ -43,21 +45,27 @@ impl Stuck {
         let suspended = records.suspended.iter().filter(|of| of.process == process);
         let mut tasks = Task::all(suspended.map(|stack| described.stack(stack, false)));
         tasks.truncate(MAX_TASKS);
+        let sleeps_in_lock = threads.iter().any(|thread| is_in_slow_path(&mut described, thread));
         Some(Stuck {
             process,
             threads,
             tasks,
+            sleeps_in_lock,
         })
     }
 }
 
+fn is_in_slow_path(described: &mut Described<'_>, thread: &Waiting) -> bool {
+    let is_slow_path = |frame: &Frame| LOCK_SLOW_PATHS.iter().any(|name| frame.function.contains(name));
+    described.stack(&thread.stack, false).iter().any(is_slow_path)
+}
+
 /// If the thread sleeps in the slow path of a lock, it waits for that lock and not for the futex below it.
 fn name_lock(described: &mut Described<'_>, threads: &mut [Waiting], contended: &Contended) {
-    let is_slow_path = |frame: &Frame| LOCK_SLOW_PATHS.iter().any(|name| frame.function.contains(name));
     let Some(sleeper) = threads.iter_mut().find(|t| t.thread == contended.thread) else {
         return;
     };
-    if sleeper.holder.is_some() || !described.stack(&sleeper.stack, false).iter().any(is_slow_path) {
+    if sleeper.holder.is_some() || !is_in_slow_path(described, sleeper) {
         return;
     }
     sleeper.reason = WaitReason::Object(ObjectKind::LockWord, contended.lock);

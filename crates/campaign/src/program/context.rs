@@ -1,7 +1,7 @@
 //! The modules and threads of a process of a run, which give its addresses their names.
 
 use deadheat_confirm::Records;
-use deadheat_model::ObjectId;
+use deadheat_model::{ObjectId, ThreadId};
 use deadheat_wire::plan::Scheduling;
 use deadheat_wire::record::{Memory, Module, ThreadCreated};
 use serde::{Deserialize, Serialize};
@@ -26,6 +26,9 @@ pub struct Context {
     /// What objects lie in; not stored.
     #[serde(skip)]
     pub objects: HashMap<ObjectId, Memory>,
+    /// The names that the program gave its threads; not stored.
+    #[serde(skip)]
+    pub thread_names: HashMap<ThreadId, String>,
 }
 
 impl Context {
@@ -39,6 +42,7 @@ impl Context {
             loaded: lineage().flat_map(|p| p.modules.clone()).collect(),
             threads: lineage().flat_map(|p| p.threads.clone()).collect(),
             schedule: None,
+            thread_names: lineage().take(1).flat_map(|p| p.thread_names.clone()).collect(),
             libraries: records.libraries(process).cloned().collect(),
             // What a process says itself comes first.
             objects: objects.fold(HashMap::new(), |mut all, (object, memory)| {

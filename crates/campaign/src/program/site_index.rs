@@ -22,6 +22,8 @@ struct File {
     variables: Vec<(u64, u64)>,
     /// Objects and archives without sites that were linked into it, by the link's record.
     foreign: Vec<String>,
+    /// The file's name, if it has no list of what was linked into it.
+    unlisted: Option<String>,
     /// Sites that are calls, by index, ascending; such a module has no tables.
     calls: Vec<(u32, Site)>,
     /// Whether some translation unit has inline assembly that may synchronise.
@@ -76,7 +78,8 @@ fn read(path: &Path) -> File {
         meta: section(META),
         units: section(UNITS),
         variables: variables(&elf),
-        foreign: foreign(&elf, path),
+        foreign: foreign(&elf).unwrap_or_default(),
+        unlisted: foreign(&elf).is_none().then(|| path.file_name().unwrap_or_default().to_string_lossy().into()),
         ..File::default()
     };
     let units = file.tables().units();
@@ -101,13 +104,9 @@ fn variables(elf: &object::File<'_>) -> Vec<(u64, u64)> {
 
 /// What brought code without sites into the file, as far as that is known. Shared libraries are judged by the runtime, as
 /// loaded.
-fn foreign(elf: &object::File<'_>, path: &Path) -> Vec<String> {
+fn foreign(elf: &object::File<'_>) -> Option<Vec<String>> {
     let section = elf.section_by_name(linked_files::SECTION);
-    let read = section.and_then(|s| s.data().ok()).unwrap_or_default();
-    linked_files::without_sites(read).unwrap_or_else(|| {
-        let file = path.file_name().unwrap_or_default().to_string_lossy();
-        vec![format!("what else was linked into {file} is not known")]
-    })
+    linked_files::without_sites(section.and_then(|s| s.data().ok()).unwrap_or_default())
 }
 
 impl File {
@@ -326,7 +325,7 @@ impl SiteIndex {
     /// were assembled or built with another compiler.
     pub fn opaque_code(&self) -> bool {
         let assembly = self.files.iter().any(|f| f.opaque_assembly);
-        assembly || self.foreign().next().is_some() || self.has_calls()
+        assembly || self.foreign().chain(self.unlisted()).next().is_some() || self.has_calls()
     }
 
     /// Whether some atomic operation is weaker than sequentially consistent, as far as that is known.
@@ -338,13 +337,18 @@ impl SiteIndex {
     pub fn hides_barriers(&self) -> bool {
         let mut of_sanitizer = self.paths.iter().filter(|(_, calls)| *calls);
         self.files.iter().any(|f| f.opaque_assembly)
-            || self.foreign().next().is_some()
+            || self.foreign().chain(self.unlisted()).next().is_some()
             || of_sanitizer.any(|(path, _)| super::hidden_barriers::are_in(Path::new(path)))
     }
 
     /// Whether some code is instrumented for ThreadSanitizer, which says nothing of its inline assembly.
     pub fn has_calls(&self) -> bool {
         self.files.iter().any(|f| !f.calls.is_empty())
+    }
+
+    /// Files of which it is not known what was linked into them.
+    pub fn unlisted(&self) -> impl Iterator<Item = &str> {
+        self.files.iter().filter_map(|f| f.unlisted.as_deref())
     }
 
     /// Objects and archives without sites that are linked in: what they do is not watched.

@@ -125,7 +125,7 @@ impl ScanMemory {
 
 /// The note on an entry that cannot be read.
 fn damaged(kind: &str) -> String {
-    format!("what an earlier scan kept ({kind}) is damaged: it is rebuilt")
+    format!("the cache of an earlier scan ({kind}) is damaged, so it is rebuilt")
 }
 
 /// A report as it is kept: a line without its findings, then lines of so many.

@@ -70,10 +70,7 @@ pub(crate) fn analyse_with(
         finding.cause.clone_from(&finding.fingerprint);
     }
     let candidates = u32::try_from(findings.len()).unwrap_or(u32::MAX);
-    let notices = notices(&scan, points_to)
-        .into_iter()
-        .map(deadheat_report::Notice::Text)
-        .collect();
+    let notices = notices(&scan, points_to);
     // Millions of small values, which nobody need wait for.
     rayon::spawn(move || drop(scan));
     Ok(Report {
@@ -97,58 +94,62 @@ pub(crate) fn analyse_with(
 }
 
 /// What limits the result, and what it amounted to.
-fn notices(scan: &Scan, points_to: &PointsTo) -> Vec<String> {
+fn notices(scan: &Scan, points_to: &PointsTo) -> Vec<deadheat_report::Notice> {
     let (figures, cut) = (scan.figures, scan.found.cut);
-    let mut notices = vec![format!(
+    let mut notices = vec![deadheat_report::Notice::Text(format!(
         "{} thread roots; {} of {} functions reached in {} contexts; {} classes of accesses",
         scan.found.roots.len(),
         figures.reached,
         figures.functions,
         scan.found.contexts.len(),
         scan.found.classes.len()
-    )];
+    ))];
     let mut tell = |count: usize, what: &str| {
         if count > 0 {
-            notices.push(format!("{count} {what}"));
+            notices.push(deadheat_report::Notice::Counter(format!("{count} {what}")));
         }
     };
     let statistics = points_to.statistics();
-    tell(cut.unknown_starts, "creations of which it is not known what they start");
+    tell(cut.unknown_starts, "thread creations have an unknown start function");
     tell(
         cut.nameless,
-        "acquisitions and releases of locks that have no name: not followed",
+        "lock operations on unidentified locks were ignored",
     );
-    tell(statistics.unresolved, "calls through pointers that lead nowhere known");
+    tell(statistics.unresolved, "indirect calls have no known target");
     tell(
         cut.handed,
-        "functions handed to code that is not seen left out: they are not followed",
+        "callbacks passed to code without bitcode were not analysed",
     );
-    tell(statistics.cut, "targets of calls through pointers left out");
-    tell(cut.contexts, "calls in contexts that were joined with others");
-    tell(cut.functions, "functions of which contexts were joined");
+    tell(statistics.cut, "targets of indirect calls were dropped");
+    tell(cut.contexts, "calls were analysed in merged contexts");
+    tell(cut.functions, "functions had their contexts merged");
     tell(
         cut.calls,
-        "calls not followed: contexts joined with others grew too often",
+        "calls were not followed, because merged contexts grew too often",
     );
     tell(
         cut.roots,
-        "thread roots that are not told apart: they may run at any time",
+        "thread roots were merged, and are assumed to run at any time",
     );
-    tell(cut.occurrences, "accesses like others that are not listed");
+    tell(cut.occurrences, "accesses that resemble others are not listed");
     tell(
         figures.widened,
-        "functions that take long to go through: ways through them were joined early",
+        "expensive functions had their paths merged early",
     );
     tell(
         figures.unsaid,
-        "places and changes of locks that functions do not tell their callers or callees of",
+        "accesses and lock operations were dropped from function summaries",
     );
-    tell(figures.blocks, "blocks left before what is known in them came to rest");
-    tell(figures.unsettled, "functions in recursion that did not settle");
-    tell(scan.warnings.cut, "comparisons of accesses not made");
-    tell(figures.cycles_cut, "searches for lock cycles cut short");
-    tell(scan.warnings.filtered, "warnings dropped by RELAY's filters");
-    tell(scan.warnings.left_out, "more warnings about objects that are listed");
+    tell(figures.blocks, "basic blocks did not reach a fixpoint");
+    tell(figures.unsettled, "recursive functions did not reach a fixpoint");
+    tell(scan.warnings.cut, "pairs of accesses were not compared");
+    tell(figures.cycles_cut, "searches for lock cycles were cut short");
+    for (count, what) in [
+        (scan.warnings.filtered, "warnings dropped by RELAY's filters"),
+        (scan.warnings.left_out, "more warnings about objects that are listed; --per-object lists more"),
+    ] {
+        notices.extend((count > 0).then(|| deadheat_report::Notice::Text(format!("{count} {what}"))));
+    }
     notices
 }
 
@@ -166,6 +167,7 @@ impl Words<'_> {
         let path = narrower.path.as_deref();
         let (kind, name) = naming::object(self.subject, warning.object, path);
         let object = Object {
+            source: None,
             kind: kind.into(),
             name: name.as_deref().map(readable),
             size: 0,
@@ -237,6 +239,7 @@ impl Words<'_> {
         let start = self.scan.found.start(occurrence.context);
         let created = self.scan.found.created.get(&(root, start));
         Thread {
+            name: None,
             number: root as u32,
             start: Some(demangle(self.module.function_name(start))),
             parent: started.creators.first().map(|c| *c as u32),
@@ -298,7 +301,7 @@ impl Words<'_> {
         hash.text("static lock misuse").text(&name).text(&left.held.to_string());
         let told = match left.held {
             true => format!("on some path a thread ends and still holds {name}"),
-            false => format!("on some path a thread gives {name} back more often than it takes it"),
+            false => format!("on some path a thread unlocks {name} more often than it locks it"),
         };
         let start = demangle(self.module.function_name(left.start));
         Finding {

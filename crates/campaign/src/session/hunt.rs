@@ -336,6 +336,8 @@ impl<'a> Work<'a> {
         }
         if phase.sites.has_calls() {
             self.notices.push(Limit::SanitizerCode.into());
+        } else if let Some(file) = phase.sites.unlisted().next() {
+            self.notices.push(Limit::LinkedFilesUnknown(file.into()).into());
         }
         let shared = trials.own..trials.candidates.len();
         let mut bad = std::mem::take(&mut self.failures_found);

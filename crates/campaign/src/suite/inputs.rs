@@ -55,7 +55,7 @@ pub enum InputsError {
     #[error("{0}: {1}")]
     Tests(PathBuf, String),
     /// A program that lists no tests.
-    #[error("{0} lists no tests when asked to (--list --format terse): `cargo` is for what cargo builds of tests")]
+    #[error("{0} lists no tests when asked to (--list --format terse): `cargo` is for Rust test programs")]
     NoTests(PathBuf),
 }
 

@@ -422,20 +422,20 @@ fn number(all: &mut Inputs) {
         one.parts = found;
         if cut > 0 {
             one.notices.push(format!(
-                "{cut} pairs of inlined functions are not looked at: there are too many"
+                "{cut} pairs of inlined functions are ignored, because there are too many"
             ));
         }
         one.notices
             .extend(measured.bad_end.iter().map(|end| format!("its run ends with {end}")));
         if measured.partial && measured.bad_end.is_none() {
-            one.notices.push("its run ends before some thread had a turn".into());
+            one.notices.push("its run ends before every thread has run".into());
         }
         if measured.widened > 0 {
-            one.notices.push(format!("{} function instances were joined with others for want of room: pairs may be claimed that are not concurrent", measured.widened));
+            one.notices.push(format!("{} function instances were merged at an internal limit, so some listed pairs may not be concurrent", measured.widened));
         }
         if measured.dropped > 0 {
             one.notices.push(format!(
-                "{} function instances found no room: pairs may be missing",
+                "{} function instances were dropped at an internal limit, so pairs may be missing",
                 measured.dropped
             ));
         }

@@ -76,12 +76,12 @@ pub fn report(base: &Program, inputs: &Inputs, selection: &Selection) -> Selecti
     let mut notices = inputs.left_out.notices.clone();
     let measured = || inputs.inputs.iter().filter_map(|one| one.measured.as_ref());
     if !inputs.left_out.functions.is_empty() && measured().next().is_some() && measured().all(|m| m.left_out == 0) {
-        notices.push("functions that need no measuring were measured all the same: their pairs are their own".into());
+        notices.push("functions that need no measuring were measured anyway, so their pairs are measured and not inferred".into());
     }
     let in_doubt = inputs.inputs.iter().filter(|one| one.is_in_doubt()).count();
     if in_doubt > 0 {
         notices.push(format!(
-            "{in_doubt} of the inputs could not be measured to their end: detection looks into all functions under them"
+            "{in_doubt} of the inputs could not be measured to their end, so detection checks all functions with them"
         ));
     }
     let bad: Vec<_> = inputs
@@ -92,11 +92,11 @@ pub fn report(base: &Program, inputs: &Inputs, selection: &Selection) -> Selecti
     if let Some((one, end)) = bad.first() {
         let (count, first) = (bad.len(), one.input.command());
         notices.push(format!(
-            "runs end badly under {count} of the inputs, first `{first}` with {end}"
+            "runs fail with {count} of the inputs, first `{first}` with {end}"
         ));
     }
     if selection.all.is_empty() && in_doubt == 0 {
-        notices.push("no two functions ran at the same time under any input, so nothing is looked at: do the inputs make the program start threads?".into());
+        notices.push("no two functions ran at the same time with any input, so nothing is checked; do the inputs make the program start threads?".into());
     }
     SelectionReport {
         version: VERSION,

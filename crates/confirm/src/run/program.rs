@@ -206,7 +206,9 @@ pub fn check(file: &Path) -> Result<Build, ProgramError> {
             .file_name()
             .map(|n| n.to_string_lossy().into_owned())
             .unwrap_or_default();
-        return Err(ProgramError::NotBuilt(file.into(), stem));
+        // The name goes into a command that the user may paste.
+        let is_plain = !stem.is_empty() && stem.chars().all(|c| c.is_ascii_alphanumeric() || "-_.+".contains(c));
+        return Err(ProgramError::NotBuilt(file.into(), if is_plain { stem } else { "program".into() }));
     }
     let version = |row: &[u8]| Some(u32::from_le_bytes(row.first_chunk().copied()?));
     let rows = || units.chunks_exact(UNIT_SIZE).filter_map(version);

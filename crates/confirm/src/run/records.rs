@@ -55,6 +55,8 @@ pub struct Process {
     pub libraries: Vec<(String, u64)>,
     /// Threads, in order of creation, but for its parent's.
     pub threads: Vec<ThreadCreated>,
+    /// The last name that the program gave each thread.
+    pub thread_names: HashMap<ThreadId, String>,
     /// What objects lie in, as far as they are named and not static.
     pub objects: HashMap<ObjectId, Memory>,
     /// Its events, if the plan asked for them.
@@ -234,6 +236,9 @@ impl Records {
                 if seen.threads.insert((process, t.thread)) {
                     own.threads.push(t);
                 }
+            }
+            Record::ThreadName(thread, name) => {
+                own.thread_names.insert(thread, name);
             }
             Record::Library { path, bias } => {
                 if !own.libraries.iter().any(|have| have.0 == path && have.1 == bias) {

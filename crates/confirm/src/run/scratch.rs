@@ -55,7 +55,7 @@ impl Scratch {
         };
         if free < LEAST_FREE {
             return Err(io::Error::other(format!(
-                "neither /dev/shm nor {} has {} MiB free; make some room, or name another place: TMPDIR=DIRECTORY",
+                "neither /dev/shm nor {} has {} MiB free; free some space, or name another place: TMPDIR=DIRECTORY",
                 std::env::temp_dir().display(),
                 LEAST_FREE >> 20
             )));

@@ -35,13 +35,13 @@ or did not replay.";
 pub struct Bundle {
     /// A finding's id, such as F3
     id: String,
-    /// The file to write, a gzip-compressed tar file; ID.tar.gz if not given
+    /// The file to write, a gzip-compressed tar file; ID.tar.gz by default
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// Directory of the store
+    /// Directory that keeps findings and schedules
     #[arg(long, value_name = "DIR")]
     store: Option<PathBuf>,
-    /// Let the runs that find out what is needed work on the real files
+    /// Run on the real file system while finding out which files are needed
     #[arg(long)]
     no_isolation: bool,
     /// Wall-clock limit of a run
@@ -87,7 +87,10 @@ pub fn bundle(arguments: Bundle) -> ExitCode {
 }
 
 fn print_contents(packed: &Packed, file: &Path) -> ExitCode {
-    let (manifest, file) = (&packed.manifest, file.display());
+    let (manifest, file) = (
+        &packed.manifest,
+        deadheat_campaign::input::shell_word(file.as_os_str().as_encoded_bytes()),
+    );
     anstream::eprintln!("deadheat: wrote {} to {file}", manifest.finding.id);
     print_command(manifest);
     for path in &packed.files {
@@ -205,7 +208,7 @@ fn run(file: &Path, arguments: &Replay) -> Result<ExitCode, BundleError> {
     anstream::eprintln!(
         "deadheat: error: this run was not the recorded execution. Use the same system libraries, and provide the files \
          that the program opens by absolute paths of its own. A bug that corrupts memory may also end differently in a \
-         container, where the addresses are others"
+         container, where the addresses differ"
     );
     Ok(ExitCode::from(exit::FAILED))
 }

@@ -16,21 +16,20 @@ use std::num::NonZeroU32;
 use std::ops::ControlFlow;
 use std::process::{Command, ExitCode};
 
-const HELP: &str = "\
+pub(super) const HELP: &str = "\
 cargo deadheat: finds, proves and replays concurrency bugs in Rust programs
 
 Usage: cargo deadheat COMMAND [HUNT OPTIONS] [CARGO OPTIONS] [-- ARGUMENTS]
 
-  build   cargo build, with sites
-  run     cargo run, with sites; an ordinary run of the program
-  hunt    cargo run, as a hunt: detect, confirm, report
-  test    cargo test, as deadheat test: each test hunted by itself, and one report
-  select  cargo test, each test an input: which functions run at the same time under which, and which tests
-          together cover that: deadheat select
-  report  what was found in this workspace: deadheat report
-  replay  one finding again: deadheat replay
-  bundle  one finding in a file, for another machine: deadheat bundle
-  verify  whether a finding is fixed, after a rebuild (build, or test --no-run): deadheat verify
+  test    Hunt in each test, and write one report
+  hunt    Hunt in the program that cargo run would start
+  build   Build with instrumentation
+  run     Build with instrumentation, and run natively
+  select  Choose a small set of tests that covers all pairs of concurrent functions
+  report  Print the findings of earlier hunts in this workspace
+  replay  Repeat the run of a finding
+  bundle  Pack a finding for a replay on another machine
+  verify  Check whether a finding is fixed; rebuild first (build, or test --no-run)
 
 Examples:
 
@@ -41,14 +40,15 @@ Examples:
   cargo deadheat replay F1
   cargo deadheat replay --gdb F1
 
-hunt, test and select take the options of deadheat hunt, deadheat test and deadheat select; see their --help. Cargo's
--j N also says how many runs are made at a time, and its -q makes the hunt quiet too.
+Each command also takes the options of the deadheat command of the same name; see
+deadheat help COMMAND. -j, -q and -v apply to both cargo and deadheat. The instrumented
+build is in target/deadheat, apart from the normal one.
 
-The build lies in target/deadheat and leaves the ordinary one alone. Exit status: 0 nothing real found,
-1 at least one real finding, 2 wrong usage, 3 deadheat could not do the job, 101 cargo failed.";
+Exit status: 0 no bug proven, 1 at least one bug proven, 2 wrong usage, 3 deadheat could
+not finish, 101 cargo failed.";
 
-/// Options of deadheat's commands that cargo has too. They stay cargo's; `--jobs` and `--quiet` are given to both.
-const CARGOS: [&str; 4] = ["--jobs", "--quiet", "--all", "--help"];
+/// Options of deadheat's commands that cargo has too. They stay cargo's; `--jobs`, `--quiet` and `--verbose` are given to both.
+const CARGOS: [&str; 5] = ["--jobs", "--quiet", "--verbose", "--all", "--help"];
 
 const TEST_HELP: &str = "\
 All other arguments are those of cargo test. This is `deadheat test` on the current workspace; see
@@ -74,7 +74,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         }
         other => {
             return super::misused(&format!(
-                "cargo deadheat has no command `{other}`; build, run, hunt, test, select, report, replay, bundle and verify are there"
+                "cargo deadheat has no command `{other}`; the commands are test, hunt, build, run, select, report, replay, bundle and verify"
             ));
         }
     };
@@ -225,6 +225,10 @@ impl Split {
         }
         if split.cargo.iter().any(|word| word == "-q" || word == "--quiet") {
             split.hunt.push("--quiet".into());
+        }
+        let has_verbose = command.get_arguments().any(|option| option.get_id() == "verbose");
+        if has_verbose && split.cargo.iter().any(|word| word == "-v" || word == "--verbose") {
+            split.hunt.push("--verbose".into());
         }
         split.cargo.extend_from_slice(&arguments[own.len()..]);
         split

@@ -206,7 +206,7 @@ fn catch_interrupts() -> Arc<AtomicBool> {
         let again = signal_hook::flag::register_conditional_shutdown(signal, 3, flag.clone());
         let first = signal_hook::flag::register(signal, flag.clone());
         if again.and(first).is_err() {
-            anstream::eprintln!("deadheat: interrupts cannot be caught here");
+            anstream::eprintln!("deadheat: warning: Ctrl-C cannot be caught, so it will end the hunt without a report");
         }
     }
     // Writing beyond the limit on file sizes (`ulimit -f`) is then an error like a full disk.
@@ -264,12 +264,12 @@ pub fn program(words: &[OsString], runs: &Runs, options: &Options) -> Result<Pro
 pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: bool) -> Result<Options, Refusal> {
     if budget.is_some_and(|b| b.is_zero()) && runs.runs.is_none() {
         return Err(Refusal::Usage(
-            "a budget of 0 leaves no time for a single run; give some, for example --budget 10s, or --runs N".into(),
+            "a budget of 0 leaves no time for a single run; use for example --budget 10s, or --runs N".into(),
         ));
     }
     if runs.timeout.is_some_and(|t| t.is_zero()) {
         return Err(Refusal::Usage(
-            "with a limit of 0 no run ends; give some, for example --timeout 10s".into(),
+            "no run can end within a timeout of 0; use for example --timeout 10s".into(),
         ));
     }
     super::tsan_options::check().map_err(Refusal::Usage)?;

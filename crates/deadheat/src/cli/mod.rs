@@ -11,6 +11,7 @@ mod doctor;
 mod duration;
 mod exploring;
 mod hunting;
+pub mod manual;
 mod output;
 mod replay;
 mod report;
@@ -26,6 +27,7 @@ use crate::driver;
 use arguments::{Command, Deadheat};
 use clap::{CommandFactory, FromArgMatches};
 use deadheat_campaign::report::exit;
+use deadheat_campaign::report::reading::printable_lines;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
@@ -64,6 +66,11 @@ pub fn main() -> ExitCode {
         Command::Table(table) => table::table(table, &notices),
         Command::Scan(scan) => scan::scan(scan),
         Command::Doctor => doctor::doctor(),
+        Command::Completions { shell } => manual::print_completions(shell),
+        Command::WriteManual { directory } => match manual::write(&directory) {
+            Ok(()) => ExitCode::SUCCESS,
+            Err(error) => failed(&format!("cannot write to {}: {error}", directory.display())),
+        },
         Command::Cc { arguments } => driver::compile(driver::Language::C, &arguments),
         Command::Cxx { arguments } => driver::compile(driver::Language::Cxx, &arguments),
         Command::Rustc { arguments } => driver::rust::compile(&arguments),
@@ -74,12 +81,14 @@ pub fn main() -> ExitCode {
 
 /// Tells an error and what it means for the exit status.
 fn failed(error: &dyn std::fmt::Display) -> ExitCode {
+    let error = printable_lines(&error.to_string());
     anstream::eprintln!("deadheat: error: {error}");
     ExitCode::from(exit::FAILED)
 }
 
 /// Tells that the command was used wrongly.
 fn misused(error: &dyn std::fmt::Display) -> ExitCode {
+    let error = printable_lines(&error.to_string());
     anstream::eprintln!("deadheat: error: {error}\n\nFor more information, try '--help'.");
     ExitCode::from(exit::USAGE)
 }

@@ -6,6 +6,7 @@ use deadheat_campaign::report::baseline::Baseline;
 use deadheat_campaign::report::coverage::Coverage;
 use deadheat_campaign::report::format::{self, Format};
 use deadheat_campaign::report::{Report, Trouble, Verdict, exit, html};
+use deadheat_campaign::report::reading::printable_lines;
 use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
@@ -72,7 +73,7 @@ pub fn tested(hunt: &Hunt, output: &Output, completeness: Completeness, tests_pr
 fn conclude(hunt: &Hunt, output: &Output, completeness: Completeness, options: &format::Options) -> ExitCode {
     let written = deliver(&|to| format::write_to(&hunt.report, output.format, options, to), output);
     if let Some(why) = &hunt.trouble {
-        anstream::eprintln!("deadheat: error: {why}");
+        anstream::eprintln!("deadheat: error: {}", printable_lines(&why.to_string()));
     }
     // Tests that could not be examined do not hide the findings of the others.
     let is_partial = matches!(hunt.trouble, Some(Trouble::TestsNotExamined(_)));
@@ -99,7 +100,7 @@ pub fn several(reports: &[(String, Report)], output: &Output, store: &Path) -> E
     let one = |(heading, report): &(String, Report)| {
         let text = format::write(report, output.format, &options);
         match output.format {
-            Format::Human => format!("== {heading}\n\n{text}"),
+            Format::Human => format!("== {}\n\n{text}", printable_lines(heading)),
             _ => text,
         }
     };
@@ -130,6 +131,7 @@ fn options(output: &Output, store: Option<&Path>) -> format::Options {
     format::Options {
         // Whatever decides the exit status is listed.
         suspected: output.suspected || output.fail_on.0 == Verdict::Suspected,
+        verbose: output.verbose,
         store: store.map(hint).unwrap_or_default(),
         unstored: store.is_none(),
         ..format::Options::default()

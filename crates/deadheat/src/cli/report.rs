@@ -118,7 +118,7 @@ fn also(store: &Store, others: &[Input]) -> Result<Option<String>, StoreError> {
     }
     Ok((!told.is_empty()).then(|| {
         format!(
-            "this format has one program in a file; the store also knows of {} (--program FILE chooses, --all reports all)",
+            "this format holds one program; the store also has {} (--program FILE chooses, --all reports all)",
             told.join("; ")
         )
     }))
@@ -146,12 +146,12 @@ fn of(store: &Store, input: &Input) -> Result<Report, StoreError> {
     };
     if input.is_outdated() {
         report.notices.push(Notice::Text(format!(
-            "{} has changed since: what its lines say now may not be what they said. Hunt again.",
+            "{} has changed since the hunt, so the source lines shown may be out of date. Hunt again.",
             report.program.file
         )));
     }
     if input.has_other_files() && !report.findings.is_empty() {
-        let told = "a file that the arguments name has changed since: what was found with it may not replay";
+        let told = "a file that the arguments name has changed since the hunt, so its findings may not replay";
         report
             .notices
             .push(Notice::Text(format!("`{}`: {told}", input.command())));

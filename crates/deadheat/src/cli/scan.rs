@@ -32,7 +32,7 @@ pub fn scan(mut scan: Scan) -> ExitCode {
     let whole = |path: &Option<PathBuf>| path.as_ref().and_then(|path| path.canonicalize().ok());
     if whole(&scan.baseline).is_some_and(|known| Some(known) == whole(&scan.output.output)) {
         return super::misused(
-            &"this would leave only what is new in the baseline; to renew it, scan without --baseline",
+            &"--output would replace the baseline with the new warnings only; to renew it, scan without --baseline",
         );
     }
     let baseline = match scan.baseline.as_deref().map(baseline) {

@@ -32,7 +32,7 @@ pub fn capture(file: Option<&Path>) -> Result<Vec<u8>, String> {
         FileType::Fifo | FileType::Socket if !silent(own.as_fd()) => read(duplicate(), "standard input"),
         FileType::Fifo | FileType::Socket => {
             anstream::eprintln!(
-                "deadheat: standard input is silent: the program gets an empty one (or use --stdin FILE)"
+                "deadheat: nothing arrives on standard input, so the program gets an empty one; --stdin FILE gives it a file"
             );
             Ok(Vec::new())
         }

@@ -38,14 +38,14 @@ Each test case is hunted by itself, and a test that starts no thread costs one r
 ends as clean, findings, incomplete, failed by itself, single-threaded or skipped.
 deadheat.toml holds defaults and per-test overrides.
 
-Exit status: 0 nothing real found, 1 at least one real finding, 2 wrong usage, 3 nothing was
-tested, a test got no detection, or (with --require-complete) a test is incomplete or fails
-by itself; 101 cargo failed.";
+Exit status: 0 no bug proven, 1 at least one bug proven, 2 wrong usage, 3 nothing was
+tested, a test could not be checked for races, or (with --require-complete) a test is
+incomplete or fails by itself; 101 cargo failed.";
 
 /// Arguments of `deadheat test`.
 #[derive(Debug, Args)]
 pub struct Test {
-    /// CMake or Meson build directories, cargo workspaces or test executables; the current directory if not given
+    /// CMake or Meson build directories, cargo workspaces or test executables; the current directory by default
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
     #[command(flatten)]
@@ -60,10 +60,10 @@ pub struct Test {
 /// The options that `deadheat test` and `cargo deadheat test` share.
 #[derive(Debug, Args)]
 pub struct TestOptions {
-    /// Maximum time for each test; 10s if not given
+    /// Maximum time for each test; 10s by default
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
     budget: Option<Duration>,
-    /// Maximum time for the suite, without building. Every threaded test gets detection first; the rest goes to the
+    /// Maximum time for the suite, without building. Every threaded test is first checked for races; the rest goes to the
     /// tests that run the most new pairs of functions concurrently
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, conflicts_with = "runs")]
     total_budget: Option<Duration>,

@@ -37,13 +37,13 @@ pub struct Verify {
     /// Maximum time, for example 30s or 5m
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, default_value = "60s")]
     budget: Duration,
-    /// Tries per candidate, exactly; no time limit, so that the result is the same at any -j
+    /// Make exactly N runs per candidate and ignore the time, so the result is the same at any -j
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "budget")]
     runs: Option<u32>,
-    /// Runs at the same time; as many as there are cores if not given
+    /// Number of parallel runs; one per core by default
     #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     jobs: Option<u32>,
-    /// First seed
+    /// Seed of the first random schedule
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
     /// Wall-clock limit of a run
@@ -55,7 +55,7 @@ pub struct Verify {
     /// Run on the real file system
     #[arg(long)]
     no_isolation: bool,
-    /// Directory of the store
+    /// Directory that keeps findings and schedules
     #[arg(long, value_name = "DIR")]
     store: Option<PathBuf>,
     #[command(flatten)]
@@ -65,7 +65,7 @@ pub struct Verify {
     /// human or json
     #[arg(long, value_name = "FORMAT", default_value = "human", value_parser = ["human", "json"])]
     format: String,
-    /// No progress line
+    /// Print no progress line
     #[arg(short, long)]
     quiet: bool,
     /// The new build, if it is not at the path of the old one. It gets the finding's arguments

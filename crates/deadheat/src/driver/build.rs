@@ -33,7 +33,7 @@ pub fn build(command: &[OsString]) -> ExitCode {
     if let Some(name) = program.to_str().and_then(|word| word.strip_prefix("--frontend=")) {
         let variable = super::frontend::VARIABLE;
         eprintln!(
-            "deadheat: error: a whole build's front end is chosen so: {variable}={name} deadheat build -- COMMAND"
+            "deadheat: error: choose the front end of a whole build like this: {variable}={name} deadheat build -- COMMAND"
         );
         return ExitCode::from(2);
     }

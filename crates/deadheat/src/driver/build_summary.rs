@@ -51,8 +51,8 @@ impl Linked<'_> {
         let path = path.strip_prefix(directory).unwrap_or(path).display();
         let with = match self.with_sites {
             0 => String::new(),
-            1 => ": 1 object with sites".to_owned(),
-            n => format!(": {n} objects with sites"),
+            1 => ": 1 instrumented object".to_owned(),
+            n => format!(": {n} instrumented objects"),
         };
         let without = match self.without.len() {
             0 => String::new(),
@@ -114,13 +114,13 @@ pub fn told(entries: &[Entry], command: &OsStr, status: ExitStatus, only_bitcode
         .collect();
     if !status.success() {
         lines.push(format!(
-            "the command failed ({status}); what follows is what it did until then"
+            "the command failed ({status}); this is what it had built"
         ));
     }
     if !watched.is_empty() || !linked.is_empty() {
         lines.push(match only_bitcode {
             true => format!(
-                "{} source files compiled with their bitcode kept, without sites",
+                "{} source files compiled with their bitcode kept, uninstrumented",
                 watched.len()
             ),
             false => count(&watched, &linked),
@@ -132,7 +132,7 @@ pub fn told(entries: &[Entry], command: &OsStr, status: ExitStatus, only_bitcode
     if !unwatched.is_empty() {
         let shown = names(unwatched.iter().copied().map(file_name), unwatched.len());
         lines.push(format!(
-            "without sites (assembly and the like): {shown}; their accesses are not seen, and `unordered` proves nothing in a program that they are linked into"
+            "uninstrumented (assembly, for example): {shown}; races in them are not detected, and in a program that links them a race is proven only when both threads are paused at it"
         ));
     }
     let mut notes: Vec<&str> = entries
@@ -160,7 +160,7 @@ fn count(watched: &BTreeSet<&str>, linked: &[Linked<'_>]) -> String {
         n => format!(", {n} shared libraries"),
     };
     format!(
-        "{} source files compiled with sites, {} programs linked with the runtime{shared}",
+        "{} source files instrumented, {} programs linked with the runtime{shared}",
         watched.len(),
         programs.len()
     )
@@ -193,10 +193,10 @@ fn advice(
             "only libraries were linked: a program that uses them must be linked by deadheat too".into()
         }
         () if program.is_some() => {
-            "nothing was compiled: objects of an earlier build were linked; where they have no sites, clean and build again".into()
+            "nothing was compiled: objects of an earlier build were linked; if they are not instrumented, clean and build again".into()
         }
         () if compiled => format!(
-            "only tests of the compiler were made, as configure steps do: {command} has noted deadheat's compilers, now build: deadheat build -- make"
+            "only the compiler was tested, as in a configure step; {command} has recorded deadheat's compilers, so now build: deadheat build -- make"
         ),
         () => format!(
             "nothing was compiled: everything is up to date (then clean first), or {command} names its own compiler: pass CC=\"$CC\" CXX=\"$CXX\" on its command line"
@@ -244,7 +244,7 @@ mod tests {
         let lines = summary(&[entry.clone(), entry], 0);
         assert!(lines[0].starts_with("1 source files"), "{lines:?}");
         assert!(lines.iter().any(|l| l == "-flto left out (2 times)"), "{lines:?}");
-        assert!(lines.iter().any(|l| l.starts_with("without sites")), "{lines:?}");
+        assert!(lines.iter().any(|l| l.starts_with("uninstrumented")), "{lines:?}");
         assert!(
             lines.last().is_some_and(|l| l.starts_with("nothing was linked")),
             "{lines:?}"

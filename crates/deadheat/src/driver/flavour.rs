@@ -47,7 +47,7 @@ pub enum FlavourError {
     #[error("{0} does not say how it was linked")]
     NoRecord(PathBuf),
     /// The compiler.
-    #[error("the symbolic flavour could not be made:\n{0}")]
+    #[error("the symbolic build failed:\n{0}")]
     Compiler(String),
 }
 

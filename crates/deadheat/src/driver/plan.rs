@@ -75,12 +75,12 @@ pub fn plan(line: &CommandLine, parts: &Parts, probe: bool) -> Result<Plan, Driv
     });
     if plan.links == Some(Output::Executable) && !probe && line.options().any(is_lto) {
         plan.warnings
-            .push("-flto is left out: sites are made per object; the program works the same".to_owned());
+            .push("-flto is left out: each object is instrumented separately; the program works the same".to_owned());
     }
     if plan.links == Some(Output::Executable) && !probe && line.options().any(is_fixed_position) {
         plan.warnings.push(
             "-no-pie is left out: the program is position-independent, so that its memory has a shadow. Where code \
-             needs fixed addresses (assembly, say), the linker will name it; build that part anew or with clang"
+             needs fixed addresses (assembly, say), the linker will name it; build that part with clang"
                 .to_owned(),
         );
     }
@@ -160,7 +160,7 @@ fn refuse(line: &CommandLine) -> Result<(), DriverError> {
     let refused = |text: String| Err(DriverError::Refused(text));
     if let Some(machine) = target::foreign(line) {
         return refused(format!(
-            "{machine}: deadheat watches x86-64 Linux programs only; build this part with clang"
+            "{machine}: deadheat supports x86-64 Linux programs only; build this part with clang"
         ));
     }
     let mut sanitizers = sanitizers::in_the_way(line);
@@ -169,7 +169,7 @@ fn refuse(line: &CommandLine) -> Result<(), DriverError> {
     }
     if !sanitizers.is_empty() {
         return refused(format!(
-            "-fsanitize={} cannot be combined with deadheat: both would watch or replace the same memory and thread \
+            "-fsanitize={} cannot be combined with deadheat: both would intercept the same memory and thread \
              calls. Leave it out of CFLAGS, CXXFLAGS and LDFLAGS (or switch it off in configure), and keep a second \
              build with clang for it; -fsanitize=undefined may stay{}",
             sanitizers.join(","),
@@ -186,7 +186,7 @@ fn refuse(line: &CommandLine) -> Result<(), DriverError> {
         .find(|o| matches!(*o, "-static" | "--static" | "-static-pie"));
     if let (Stage::Link, Some(fixed)) = (line.stage, fixed) {
         return refused(format!(
-            "{fixed}: in a static program the thread calls cannot be taken over. Leave {fixed} out (static archives and \
+            "{fixed}: in a static program the thread calls cannot be intercepted. Leave {fixed} out (static archives and \
              -static-libgcc may stay)"
         ));
     }
@@ -243,11 +243,11 @@ fn instruments(line: &CommandLine, notes: &mut Vec<String>) -> bool {
     }
     let model = line.last_value("-mcmodel=").and_then(|m| m.to_str());
     if matches!(model, Some("kernel" | "large")) {
-        notes.push("-mcmodel: no sites in code that is not an ordinary program's".to_owned());
+        notes.push("-mcmodel: code for this code model is not instrumented".to_owned());
     } else if line.has_content(Content::Foreign) {
-        notes.push("no sites in code with parts for another device or language".to_owned());
+        notes.push("code with parts for another device or language is not instrumented".to_owned());
     } else if line.has("-emit-llvm") {
-        notes.push("-emit-llvm: IR gets its sites when it is compiled to an object".to_owned());
+        notes.push("-emit-llvm: IR is instrumented when it is compiled to an object".to_owned());
     } else {
         return true;
     }
@@ -270,13 +270,13 @@ fn keep(
     }
     let Some(option) = argument.option() else { return true };
     let reason = if is_lto(option) {
-        "sites are made per object"
+        "each object is instrumented separately"
     } else if option == "-gsplit-dwarf" || option.starts_with("-gsplit-dwarf=") {
         "debug information stays in the object"
     } else if matches!(option, "-fomit-frame-pointer" | "-momit-leaf-frame-pointer") {
         "stacks are read by frame pointers"
     } else if option == "-static-libstdc++" {
-        "what libstdc++ does inside is known of the shared library only"
+        "deadheat models only the shared libstdc++"
     } else if !keep_positions && is_fixed_position(option) {
         "programs are position-independent"
     } else if !keep_positions && matches!(option, "-fno-pie" | "-fno-PIE" | "-fno-pic" | "-fno-PIC") {

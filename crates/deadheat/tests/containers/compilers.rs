@@ -17,6 +17,17 @@ fn builds_and_proves(place: &Place, mut compiler: Command, reason: &str) {
 }
 
 #[test]
+fn code_that_gcc_instruments_is_not_called_uninstrumented() {
+    let place = Place::new("gcc-note");
+    place.build_with("cc", "races.c", THREE_RACES, &["--frontend=gcc", "-O1"]);
+    let (status, told) = place.run(&["hunt", "--fail-fast", "--", "./races"]);
+    assert!(
+        status == 1 && told.contains("ThreadSanitizer") && !told.contains("uninstrumented"),
+        "{told}"
+    );
+}
+
+#[test]
 fn another_clang_falls_back_to_the_sanitizer_interface_and_says_so() {
     for (version, reason) in [(17, "no pass for LLVM 17"), (21, "llvm-21-dev")] {
         let place = Place::new(&format!("clang-{version}"));

@@ -170,6 +170,20 @@ impl From<InputsNotice> for Notice {
     }
 }
 
+impl InputsNotice {
+    /// Whether it only counts what an internal limit cut, so that the user can do nothing about it.
+    pub(super) fn is_counter(&self) -> bool {
+        use Loss::*;
+        matches!(
+            self,
+            Self::Lost(
+                Diverged | Pinned | Stale | TraceFull | WrongExpression | WrongModel | SlowMutant,
+                _
+            )
+        )
+    }
+}
+
 impl fmt::Display for InputsNotice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -250,10 +264,11 @@ impl fmt::Display for InputsNotice {
                 }
                 Ok(())
             }
+            Self::Lost(loss, times) if self.is_counter() => write!(f, "{}{times} {}", super::COUNTER, loss.after_count()),
             Self::Lost(loss, times) => write!(f, "{times} {}", loss.after_count()),
             Self::Resumed { inputs, rerun } => write!(
                 f,
-                "went on from an earlier exploration of {inputs} inputs, {rerun} of which had to run again first (--anew \
+                "continued an earlier exploration of {inputs} inputs, {rerun} of which had to run again first (--anew \
                  starts from scratch)"
             ),
             Self::TooLargeToStore => {
@@ -290,19 +305,23 @@ impl Loss {
     fn after_count(self) -> &'static str {
         match self {
             Loss::Diverged => "runs left the path that they were made for",
-            Loss::FlipLimit => "branch flips were skipped at the limit for their branch edge or path",
+            Loss::FlipLimit => {
+                "branch flips were skipped at the limit for their branch edge or path; --per-side raises it"
+            }
             Loss::Pinned => "symbolic addresses or lengths were fixed to their value",
             Loss::Concretised => {
                 "values became concrete in operations that are not modelled (floating point, assembly, …)"
             }
-            Loss::ForeignCall => "calls passed input to code without bitcode, so their results are concrete",
+            Loss::ForeignCall => {
+                "calls passed input to code without bitcode, so their results are concrete; build that code with deadheat"
+            }
             Loss::Stale => "expressions were dropped because uninstrumented code had changed the value",
             Loss::TraceFull => "expressions and constraints did not fit the trace",
             Loss::FixedFile => {
-                "times a run read a file that is no input: it lies elsewhere, is too large, or runs share their files"
+                "reads were of files that cannot be varied: they are outside the working directory or too large, or runs are not isolated"
             }
-            Loss::WrongExpression => "expressions did not have the value that they claimed",
-            Loss::WrongModel => "models of the solver did not hold",
+            Loss::WrongExpression => "expressions disagreed with the concrete value",
+            Loss::WrongModel => "solutions of the solver did not satisfy their query",
             Loss::SlowMutant => "mutated inputs took too long",
             Loss::NotRun => "inputs could not be run",
             Loss::NotResumed => "inputs of the earlier exploration had pending branch flips that were dropped",

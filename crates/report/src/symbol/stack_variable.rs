@@ -81,11 +81,7 @@ impl Variables {
             .find(|start| *start <= address && address - start < size)?;
         let offset = address - start;
         let name = self.debug.name(unit, entry)?;
-        Some(Variable {
-            name: name + &types::path(&self.debug, unit, of, offset),
-            size,
-            offset,
-        })
+        Some(self.part(name, unit, Some(of), size, offset))
     }
 
     /// Whether a scope holds a code address; one without ranges is taken to.

@@ -64,9 +64,17 @@ fn sized(unit: &Unit, at: UnitOffset, depth: u32) -> u64 {
     }
 }
 
-/// The way from a variable of this type to the member or element at an offset: `[3].balance`.
-pub(super) fn path(debug: &Debug, unit: &Unit, mut at: UnitOffset, mut offset: u64) -> String {
-    let mut text = String::new();
+/// One step from a value to a member or an element.
+pub(super) struct Step {
+    /// `.balance` or `[3]`; empty for a base class.
+    pub text: String,
+    /// The type of the value.
+    pub within: UnitOffset,
+}
+
+/// The way from a variable of this type to the member or element at an offset, and the offset that is left in that.
+pub(super) fn path(debug: &Debug, unit: &Unit, mut at: UnitOffset, mut offset: u64) -> (Vec<Step>, u64) {
+    let mut steps = Vec::new();
     for _ in 0..DEEPEST {
         let Some(entry) = resolve(unit, at) else { break };
         let step = match entry.tag() {
@@ -75,10 +83,13 @@ pub(super) fn path(debug: &Debug, unit: &Unit, mut at: UnitOffset, mut offset: u
             _ => None,
         };
         let Some((part, next, rest)) = step else { break };
-        text += &part;
+        steps.push(Step {
+            text: part,
+            within: entry.offset(),
+        });
         (at, offset) = (next, rest);
     }
-    if offset > 0 { text + &format!("+{offset}") } else { text }
+    (steps, offset)
 }
 
 fn element(unit: &Unit, array: &Entry, offset: u64) -> Option<(String, UnitOffset, u64)> {

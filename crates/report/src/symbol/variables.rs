@@ -2,6 +2,7 @@
 
 use super::Variable;
 use super::dwarf::{Debug, Entry, Slice, Unit};
+use super::library_types::LibraryTypes;
 use super::types;
 use gimli::{AttributeValue, Expression, Operation, UnitOffset};
 use std::path::Path;
@@ -28,6 +29,7 @@ pub(super) struct Function {
 pub(super) struct Variables {
     pub(super) debug: Debug,
     pub(super) functions: Vec<Function>,
+    libraries: LibraryTypes,
     statics: Vec<Static>,
     thread_locals: Vec<Static>,
 }
@@ -59,6 +61,7 @@ impl Variables {
         while let Ok(Some(entry)) = entries.next_dfs() {
             let depth = entry.depth();
             scopes.retain(|(d, _)| *d < depth);
+            self.libraries.visit(&self.debug, unit, entry, scopes.first().map(|(_, name)| name.as_str()));
             match entry.tag() {
                 gimli::DW_TAG_namespace => {
                     let name = self
@@ -127,6 +130,7 @@ impl Variables {
         };
         Some(Variable {
             name,
+            source: None,
             size: symbol.size,
             offset,
         })
@@ -144,13 +148,22 @@ impl Variables {
     }
 
     fn describe(&self, variable: &Static, offset: u64) -> Variable {
-        let path = variable
-            .of
-            .map(|of| types::path(&self.debug, &self.debug.units[variable.unit], of, offset));
-        let name = format!("{}{}", variable.name, path.unwrap_or_default());
+        let unit = &self.debug.units[variable.unit];
+        self.part(variable.name.clone(), unit, variable.of, variable.size, offset)
+    }
+
+    /// The member or element at an offset in a variable.
+    pub(super) fn part(&self, name: String, unit: &Unit, of: Option<UnitOffset>, size: u64, offset: u64) -> Variable {
+        let (steps, rest) = of.map_or((Vec::new(), 0), |of| types::path(&self.debug, unit, of, offset));
+        let source = self.libraries.source_name(&self.debug, unit, &name, &steps);
+        let mut name = steps.iter().fold(name, |name, step| name + &step.text);
+        if rest > 0 {
+            name += &format!("+{rest}");
+        }
         Variable {
             name,
-            size: variable.size,
+            source,
+            size,
             offset,
         }
     }

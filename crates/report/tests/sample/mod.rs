@@ -18,6 +18,7 @@ pub fn frame(function: &str, line: u32) -> Frame {
 
 fn thread(number: u32) -> Thread {
     Thread {
+        name: None,
         number,
         start: Some("teller".into()),
         parent: Some(0),
@@ -92,6 +93,7 @@ pub fn report() -> Report {
         access("second", 22, AccessKind::Write, 2),
     ];
     race.object = Some(Object {
+        source: None,
         kind: "global".into(),
         name: Some("account[3].balance".into()),
         size: 64,

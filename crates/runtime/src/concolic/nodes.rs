@@ -58,7 +58,7 @@ pub fn start(symbolic: &Symbolic) -> Result<(), &'static str> {
         at as *mut u8
     };
     if !super::memory::map() || symbolic.touches && !touches::start() {
-        return Err("no room for the shadow of symbolic memory");
+        return Err("no address space for the shadow of symbolic memory");
     }
     let t = TRACE.get();
     t.hits = at;

@@ -234,7 +234,7 @@ pub fn finish() {
     let cut = found.cut + order.cut;
     if cut > 0 {
         crate::base::report::write(&Record::Notice(Notice::Cut {
-            what: "waits and cycles of waiting".into(),
+            what: "waits and lock cycles".into(),
             count: cut,
         }));
     }

@@ -198,7 +198,7 @@ pub fn finish() {
     }
     if OBSERVER.get().purpose != Purpose::Schedule && crate::hooks::intercept::passes_allocations() {
         crate::base::report::write(&Record::Notice(Notice::Text(
-            "the program brings its own `malloc`: use after free and double free are not seen in its blocks".into(),
+            "the program has its own `malloc`, so use after free and double free are not seen in its blocks".into(),
         )));
     }
     if let Some(clocks) = clocks() {

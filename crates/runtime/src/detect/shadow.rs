@@ -99,7 +99,7 @@ pub fn start() -> Result<(), String> {
     for (at, bytes) in ALL.into_iter().flat_map(parts) {
         if !reserve(at, bytes) {
             return Err(format!(
-                "no room for shadow memory: {} GiB of address space at {at:#x} were refused; lift the limit on \
+                "no address space for shadow memory: {} GiB of address space at {at:#x} were refused; lift the limit on \
                  virtual memory (ulimit -v) or strict overcommit (sysctl vm.overcommit_memory=2), whichever is set",
                 bytes >> 30
             ));

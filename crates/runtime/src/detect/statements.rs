@@ -357,7 +357,7 @@ pub fn finish() {
     crate::detect::hand_offs::finish(detector.pairs(), site_of);
     for (what, count) in [
         ("accesses not kept", detector.cut),
-        ("pairs not told apart", detector.pairs_cut),
+        ("pairs that were merged", detector.pairs_cut),
     ] {
         if count > 0 {
             crate::base::report::write(&Record::Notice(Notice::Cut {

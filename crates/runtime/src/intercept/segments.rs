@@ -25,7 +25,7 @@ pub fn refuse_gs(code: c_int) {
 
 fn refuse(by: &str) -> ! {
     crate::os::ending::refuse(&alloc::format!(
-        "the program sets the register GS ({by}), which deadheat needs itself: it can be run, but not hunted in"
+        "the program sets the register GS ({by}), which deadheat needs itself: it can run natively, but not in a hunt"
     ))
 }
 

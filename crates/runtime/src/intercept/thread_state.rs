@@ -3,10 +3,16 @@
 
 use super::interpose;
 use crate::base::real::real;
+use crate::base::report;
 use crate::memory;
 use crate::sched::switching::{bind, exchanges, go_home, stop};
 use crate::sched::thread::Thread;
+use crate::sched::token::scheduler;
+use alloc::string::String;
+use alloc::vec::Vec;
 use core::ffi::c_void;
+use deadheat_model::ThreadId;
+use deadheat_wire::record::Record;
 use libc::{c_char, c_int, c_long, c_uint, c_ulong, gid_t, id_t, pid_t, pthread_t, size_t, uid_t};
 
 macro_rules! at_home {
@@ -23,7 +29,6 @@ at_home! { go_home:
     fn getrusage(who: c_int, usage: *mut c_void) -> c_int;
     fn nice(by: c_int) -> c_int;
     fn pthread_getname_np(thread: pthread_t, name: *mut c_char, size: size_t) -> c_int;
-    fn pthread_setname_np(thread: pthread_t, name: *const c_char) -> c_int;
     fn sched_getparam(process: pid_t, parameters: *mut c_void) -> c_int;
     fn sched_getscheduler(process: pid_t) -> c_int;
     fn sched_setparam(process: pid_t, parameters: *const c_void) -> c_int;
@@ -70,7 +75,20 @@ interpose! {
     }
     fn prctl(t; option: c_int, a: c_ulong, b: c_ulong, c: c_ulong, d: c_ulong) -> c_int {
         comes(t, libc::SYS_prctl, option);
-        real!(prctl: fn(c_int, c_ulong, c_ulong, c_ulong, c_ulong) -> c_int)(option, a, b, c, d)
+        let result = real!(prctl: fn(c_int, c_ulong, c_ulong, c_ulong, c_ulong) -> c_int)(option, a, b, c, d);
+        if option == libc::PR_SET_NAME && result == 0 {
+            record_name(t.id, a as *const c_char);
+        }
+        result
+    }
+    fn pthread_setname_np(t; thread: pthread_t, name: *const c_char) -> c_int {
+        go_home(t);
+        let result = real!(pthread_setname_np: fn(pthread_t, *const c_char) -> c_int)(thread, name);
+        let named = if thread == libc::pthread_self() { Some(t.id) } else { scheduler().threads.find(thread).map(|t| t.id) };
+        if let Some(named) = named.filter(|_| result == 0) {
+            record_name(named, name);
+        }
+        result
     }
     fn mprotect(_t; address: *mut c_void, size: size_t, protection: c_int) -> c_int {
         protects(address, size, protection);
@@ -93,6 +111,14 @@ interpose! {
         }
         real!(sigaltstack: fn(*const c_void, *mut c_void) -> c_int)(new, old)
     }
+}
+
+/// Records the name that the kernel has just accepted. The kernel keeps its first 15 bytes.
+unsafe fn record_name(thread: ThreadId, name: *const c_char) {
+    // SAFETY: the kernel has read the same bytes.
+    let bytes = (0..15).map(|n| unsafe { *name.add(n) } as u8);
+    let bytes: Vec<u8> = bytes.take_while(|byte| *byte != 0).collect();
+    report::write(&Record::ThreadName(thread, String::from_utf8_lossy(&bytes).into()));
 }
 
 fn protects(address: *mut c_void, size: size_t, protection: c_int) {

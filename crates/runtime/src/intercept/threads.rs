@@ -234,7 +234,7 @@ pub unsafe fn create(
         }
         if result == libc::EAGAIN && room_for(size) {
             crate::os::ending::refuse(&alloc::format!(
-                "the system gave no thread number {} (limits on processes: ulimit -u, pids.max): such a run depends on what else runs; raise the limit, or use fewer jobs: -j 1",
+                "the system refused to create thread {} (limits on processes: ulimit -u, pids.max): such a run depends on what else runs; raise the limit, or use fewer jobs: -j 1",
                 child.id.0
             ));
         }

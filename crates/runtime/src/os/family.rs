@@ -360,7 +360,7 @@ fn passes(unless_something_came: bool) -> bool {
 
 fn note_impatience(waiting: &mut Waiting) {
     if !core::mem::replace(&mut waiting.impatient, true) {
-        let reason = "another process of the program did not come to rest, and was not waited for any longer".into();
+        let reason = "another process of the program did not become idle, so deadheat stopped waiting for it".into();
         report::write(&Record::Notice(Notice::NotReplayable { reason }));
     }
 }

@@ -126,7 +126,7 @@ fn come_to_rest() -> Rest {
                 PATIENT_FOR.store((patience / 2).max(LEAST_PATIENCE), Relaxed);
                 if !IMPATIENT.swap(true, Relaxed) {
                     let reason =
-                        "the client did not come to rest (it computes or polls), and was not waited for".into();
+                        "the client did not become idle (it computes or polls), so deadheat stopped waiting for it".into();
                     report::write(&Record::Notice(Notice::NotReplayable { reason }));
                 }
                 return Rest::Runs;

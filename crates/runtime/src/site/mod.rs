@@ -296,7 +296,7 @@ fn report_failures(outcome: &patch::Outcome) {
     }
     if outcome.skipped > 0 {
         crate::base::report::write(&Record::Notice(Notice::Cut {
-            what: "sites or functions that could not be switched on".into(),
+            what: "statements or functions in which detection could not be enabled".into(),
             count: outcome.skipped as u64,
         }));
     }
@@ -369,7 +369,7 @@ impl Module {
         let (path, bias) = crate::memory::module_of(own);
         let Some(number) = crate::base::report::module_number(module_key(&path, calls)) else {
             crate::base::report::write(&Record::Notice(Notice::Cut {
-                what: "files with sites, beyond the most that a run may have, not watched".into(),
+                what: "instrumented files beyond the maximum of a run".into(),
                 count: 1,
             }));
             return None;

@@ -123,7 +123,7 @@ impl Explorer<'_> {
         for (branch, seen) in self.coverage.branches.iter_mut().zip(&kept.seen) {
             branch.seen = *seen;
         }
-        self.progress.phase("going on: tracing earlier inputs", self.runs);
+        self.progress.phase("continuing: tracing earlier inputs", self.runs);
         let is_open = |n: usize| n == 0 || kept.open.binary_search(&(n as u32)).is_ok();
         let left_out = (MOST + 1..kept.inputs.len()).filter(|n| is_open(*n)).count();
         for (n, recipes) in kept.inputs.chunks(AT_ONCE).enumerate() {

@@ -301,7 +301,7 @@ impl Explorer<'_> {
             }
             self.runs += 1;
             let TracedRun { bytes, .. } = traced?.ok_or_else(|| {
-                let told = "it was stopped before all earlier inputs were traced again; what is stored is as it was";
+                let told = "it was stopped before all earlier inputs were traced again; the stored exploration is unchanged";
                 RunError::Refused(told.into())
             })?;
             let path = self.import(&bytes)?;

@@ -27,8 +27,8 @@ pub(super) fn known(store: &Store, input: &Input, labels: &[String]) -> Result<(
             continue;
         }
         return Err(HuntError::Label(match owners.first() {
-            Some(owner) => format!("{label} is not of this program and input, but of {}", owner.told()),
-            None => format!("there is no suspicion {label} in this store; `deadheat report --suspected` lists them"),
+            Some(owner) => format!("{label} does not belong to this program and input, but to {}", owner.told()),
+            None => format!("there is no candidate {label} in this store; `deadheat report --suspected` lists them"),
         }));
     }
     Ok(())

@@ -146,22 +146,22 @@ impl Suspects {
     pub fn unproven(&self) -> impl Iterator<Item = Finding> {
         let tried = self.findings.iter().zip(&self.cases).map(|(finding, case)| {
             let told = match case.tries {
-                0 => "not tried for want of time".into(),
+                0 => "not tried, because time ran out".into(),
                 tries if !case.reached => {
                     format!("in {} none of its statements was executed", count(tries.into(), "run"))
                 }
                 tries if case.together == tries => {
                     format!(
-                        "in {} directed at it and others the two did not meet",
+                        "in {} directed at it and others, the threads were never at both accesses at once",
                         count(tries.into(), "run")
                     )
                 }
-                tries => format!("in {} directed at it the two did not meet", count(tries.into(), "run")),
+                tries => format!("in {} directed at it, the threads were never at both accesses at once", count(tries.into(), "run")),
             };
             (finding, case.tries, told)
         });
         let others = self.without_sites.iter().map(|finding| {
-            let told = "one of its places has no statement that a run can watch: not tried".into();
+            let told = "not tried, because one of its statements is not instrumented".into();
             (finding, 0, told)
         });
         tried.chain(others).map(|(finding, tries, told)| {

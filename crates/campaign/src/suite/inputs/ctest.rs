@@ -78,7 +78,7 @@ pub(crate) fn show(directory: &Path, configuration: Option<&str>) -> Result<Vec<
 pub(crate) fn tests(json: &[u8]) -> Result<Vec<Test>, String> {
     let shown: Shown = serde_json::from_slice(json).map_err(|e| format!("ctest's answer: {e}"))?;
     if shown.kind != "ctestInfo" || shown.version.major != 1 {
-        return Err("ctest's answer is in no form that is known here (json-v1 is, of CMake 3.14 and later)".into());
+        return Err("ctest's output has an unknown format; deadheat needs json-v1, of CMake 3.14 and later".into());
     }
     Ok(shown.tests)
 }

@@ -177,18 +177,18 @@ impl RustcLine {
     /// Why the work cannot be done, with the way out.
     fn refusal(&self) -> Option<String> {
         if let Some(other) = self.target().filter(|t| *t != TARGET) {
-            return Some(format!("--target {other}: deadheat watches {TARGET} programs only"));
+            return Some(format!("--target {other}: deadheat supports {TARGET} programs only"));
         }
         let fixed = |features: &str| features.split(',').any(|f| f.trim() == "+crt-static");
         if self.codegen("target-feature").is_some_and(fixed) {
             return Some(
-                "-C target-feature=+crt-static: in a static program the thread calls cannot be taken over. Leave it out"
+                "-C target-feature=+crt-static: in a static program the thread calls cannot be intercepted. Leave it out"
                     .to_owned(),
             );
         }
         let sanitizer = self.values("-Z").find_map(|z| z.strip_prefix("sanitizer="))?;
         Some(format!(
-            "-Zsanitizer={sanitizer} cannot be combined with deadheat: both would watch or replace the same memory and \
+            "-Zsanitizer={sanitizer} cannot be combined with deadheat: both would intercept the same memory and \
              thread calls. Leave it out of RUSTFLAGS"
         ))
     }
@@ -220,7 +220,7 @@ pub fn plan(
     }
     if parts.pass.as_os_str().as_encoded_bytes().contains(&b' ') {
         return Err(DriverError::Refused(format!(
-            "rustc cannot load a plugin from a path with blanks: {}. Install deadheat elsewhere",
+            "rustc cannot load a plugin from a path with spaces: {}. Install deadheat elsewhere",
             parts.pass.display()
         )));
     }

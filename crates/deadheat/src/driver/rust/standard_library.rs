@@ -186,7 +186,7 @@ fn compile(bitcode: &[u8], output: &Path, library: &Path, plugin: &Plugin) -> Re
     match made.status.success() {
         true => Ok(()),
         false => Err(DriverError::Refused(format!(
-            "{} cannot be given sites: {}",
+            "{} cannot be instrumented: {}",
             library.display(),
             String::from_utf8_lossy(&made.stderr).trim()
         ))),
@@ -202,7 +202,7 @@ pub fn prepare(toolchain: &Toolchain, plugin: &Plugin) -> Result<(), DriverError
         return Ok(());
     }
     eprintln!(
-        "deadheat: giving the standard library of rustc {} its sites, once; this takes about half a minute",
+        "deadheat: instrumenting the standard library of rustc {}, once; this takes about half a minute",
         toolchain.release
     );
     // The largest first.

@@ -1,0 +1,146 @@
+//! Folds the steps inside one call of a library or a lock into one event, and drops the steps that no user code takes part in.
+//!
+//! A call stays in several pieces where other threads matter in between: at a preemption, a wait or a decisive step.
+
+use super::{Part, Plot, Told};
+use crate::findings::describe::Described;
+use deadheat_model::{ObjectKind, ThreadId};
+use deadheat_report::call::Call;
+use deadheat_wire::record::{Step, StepKind};
+use std::collections::{HashMap, HashSet};
+use std::rc::Rc;
+
+/// Where an event is in the user's code.
+#[derive(Clone, Debug)]
+pub(super) struct Piece {
+    pub call: Rc<Call>,
+    /// Whether the event is described by the function that is called, and not by its step.
+    pub is_inside: bool,
+    /// Index of the call's first step that names its object, if there is one so far.
+    pub first: Option<usize>,
+    /// Index of a step of this piece that wakes other threads.
+    pub signal: Option<usize>,
+    /// Whether the call begins in this piece.
+    pub begins: bool,
+    /// Whether it returns in this piece.
+    pub returns: bool,
+}
+
+/// Folds the events of a plot. The steps with the indices in `decisive` keep an event. With `wrappers`, the user's own lock
+/// functions are folded too, unless a thread is preempted inside one, which may then be at fault.
+pub(super) fn fold(plot: &mut Plot, steps: &[Step], decisive: &[usize], wrappers: bool, described: &mut Described<'_>) {
+    let decisive: HashSet<usize> = decisive.iter().filter_map(|step| plot.number(*step)).collect();
+    let mut pieces = pieces(&plot.events, steps, &decisive, wrappers, described);
+    let is_split = |(told, piece): (&Told, &Option<Piece>)| {
+        told.part == Part::Interrupted && piece.as_ref().is_some_and(|p| p.call.is_wrapper && !p.begins)
+    };
+    if plot.events.iter().zip(&pieces).any(is_split) {
+        pieces = self::pieces(&plot.events, steps, &decisive, false, described);
+    }
+    let thread = |told: &Told| steps[told.step].thread;
+    let of_user = plot.events.iter().zip(&pieces).filter(|(_, piece)| piece.is_some());
+    let of_user: HashSet<ThreadId> = of_user.map(|(told, _)| thread(told)).collect();
+    if of_user.is_empty() {
+        return;
+    }
+    let last: HashMap<ThreadId, usize> = plot.events.iter().map(thread).zip(0..).collect();
+    let (mut events, mut numbers) = (Vec::<Told>::new(), HashMap::new());
+    for (index, (told, piece)) in plot.events.iter().zip(pieces).enumerate() {
+        let (is_decisive, is_wait) = (decisive.contains(&index), told.is_wait(steps));
+        let is_kept = match &piece {
+            Some(piece) => {
+                piece.begins || piece.returns || piece.signal.is_some() || is_wait || told.part != Part::Whole
+            }
+            None => is_wait && last[&thread(told)] == index && of_user.contains(&thread(told)),
+        };
+        if !is_kept && !is_decisive {
+            continue;
+        }
+        let told = Told { piece, ..told.clone() };
+        match events
+            .last_mut()
+            .filter(|before| thread(before) == thread(&told) && continues(before, &told))
+        {
+            Some(before) => merge(before, told, is_decisive || is_wait),
+            None => events.push(told),
+        }
+        numbers.insert(index, events.len() - 1);
+    }
+    plot.events = events;
+    let renumber = |(step, event): (&usize, &usize)| Some((*step, *numbers.get(event)?));
+    plot.of_step = plot.of_step.iter().filter_map(renumber).collect();
+}
+
+fn continues(before: &Told, told: &Told) -> bool {
+    let is_open = matches!(before.part, Part::Whole | Part::Resumed) && told.part != Part::Interrupted;
+    is_open && before.piece.is_some() && told.piece.as_ref().is_some_and(|piece| !piece.begins)
+}
+
+/// With `leads`, the later step stands for the event.
+fn merge(before: &mut Told, told: Told, leads: bool) {
+    if let (Some(before), Some(piece)) = (&mut before.piece, &told.piece) {
+        (before.first, before.returns) = (piece.first, piece.returns);
+        before.signal = before.signal.or(piece.signal);
+    }
+    if leads {
+        (before.step, before.part) = (told.step, told.part);
+    }
+}
+
+/// The piece of each event, before any are merged. `None` for an event outside the user's code.
+fn pieces(
+    events: &[Told],
+    steps: &[Step],
+    decisive: &HashSet<usize>,
+    wrappers: bool,
+    described: &mut Described<'_>,
+) -> Vec<Option<Piece>> {
+    let mut calls = HashMap::new();
+    let mut pieces: Vec<Option<Piece>> = Vec::new();
+    let mut latest: HashMap<ThreadId, usize> = HashMap::new();
+    for (index, told) in events.iter().enumerate() {
+        let step = &steps[told.step];
+        let key = (&step.stack, step.access.is_some(), wrappers && may_be_in_lock(step));
+        let (call, is_noise) = calls.entry(key).or_insert_with(|| {
+            let stack = described.stack(key.0, key.1);
+            // Every lock of Rust's standard library reads this counter, to detect poisoning.
+            let is_noise = stack.iter().any(|frame| frame.function.contains("panic_count::"));
+            (Call::of(&stack, key.2).map(Rc::new), is_noise)
+        });
+        let is_noise = *is_noise;
+        let matters = !is_noise || told.part != Part::Whole || decisive.contains(&index);
+        let Some(call) = call.clone().filter(|_| matters) else {
+            pieces.push(None);
+            continue;
+        };
+        let is_primitive = matches!(step.object, None | Some((ObjectKind::Futex | ObjectKind::LockWord, _)));
+        let mut piece = Piece {
+            is_inside: is_primitive && call.callee.is_some(),
+            call,
+            first: (!is_noise).then_some(told.step),
+            signal: (step.kind == StepKind::Gives && matches!(step.object, Some((ObjectKind::Futex, _))))
+                .then_some(told.step),
+            begins: true,
+            returns: true,
+        };
+        if let Some(before) = latest.insert(step.thread, index)
+            && let Some(earlier) = &mut pieces[before]
+            && (earlier.is_inside && piece.is_inside && earlier.call == piece.call)
+        {
+            earlier.returns = false;
+            piece.first = earlier.first.or(piece.first);
+            piece.begins = earlier.begins && events[before].part == Part::Interrupted;
+        }
+        pieces.push(Some(piece));
+    }
+    pieces
+}
+
+fn may_be_in_lock(step: &Step) -> bool {
+    use ObjectKind::*;
+    step.access.is_some_and(|access| access.kind.is_atomic())
+        || matches!(
+            step.object,
+            Some((Mutex | RwLock | SpinLock | LockWord | Futex | Semaphore, _))
+        )
+}

@@ -1,0 +1,130 @@
+//! What a thread does in an event of a trace, in words.
+
+use super::folding::Piece;
+use super::{Part, Told};
+use crate::findings::describe::{Described, kind_of_object};
+use deadheat_model::{ObjectKind, SiteKind};
+use deadheat_report::call::Effect;
+use deadheat_wire::record::{Step, StepKind};
+
+/// An event in words, with its effect and the name of its object.
+pub(super) struct Sentence {
+    pub does: String,
+    pub effect: Option<Effect>,
+    pub object: Option<String>,
+}
+
+/// With `torn`, a statement that reads and writes comes apart where it is preempted.
+pub(super) fn of(told: &Told, steps: &[Step], torn: bool, described: &mut Described<'_>) -> Sentence {
+    let step = &steps[told.step];
+    let is_torn = torn && step.access.is_some_and(|access| access.kind == SiteKind::ReadWrite);
+    let is_torn = is_torn && matches!(told.part, Part::Interrupted | Part::Resumed);
+    let piece = told.piece.as_ref().filter(|piece| piece.is_inside && !is_torn);
+    let mut sentence = match piece {
+        Some(piece) => of_call(told, piece, steps, described),
+        None => of_step(step, told.is_wait(steps), described),
+    };
+    let object = noun(sentence.object.as_deref());
+    match told.part {
+        Part::Interrupted => {
+            sentence.effect = Some(Effect::Preempted);
+            sentence.does = match piece.and_then(|piece| piece.call.callee.as_ref().filter(|_| !piece.begins)) {
+                _ if is_torn => format!("reads {object} and is preempted before it writes it"),
+                Some(callee) => format!("is preempted inside `{callee}`"),
+                None => format!("is preempted before it {}", sentence.does),
+            };
+        }
+        Part::Resumed if is_torn => sentence.does = format!("writes {object}"),
+        _ => {}
+    }
+    sentence
+}
+
+fn name(step: &Step, described: &mut Described<'_>) -> Option<String> {
+    match (step.access, step.object) {
+        (Some(access), _) => Some(described.name(access.bytes.start, &step.memory)),
+        (_, Some((ObjectKind::Thread, object))) => Some(format!("T{}", object.address)),
+        (_, object) => Some(described.named(object?.1)),
+    }
+}
+
+/// A name that can follow a verb.
+fn noun(name: Option<&str>) -> String {
+    match name.unwrap_or_default() {
+        name if name.starts_with('`') => name.into(),
+        address => format!("object {address}"),
+    }
+}
+
+fn of_call(told: &Told, piece: &Piece, steps: &[Step], described: &mut Described<'_>) -> Sentence {
+    let (callee, is_wait) = (piece.call.callee.as_deref().unwrap_or_default(), told.is_wait(steps));
+    let named_by = match piece.call.effect {
+        None if is_wait => Some(told.step),
+        None => piece.signal.or(piece.first),
+        Some(_) => piece.first,
+    };
+    let object = named_by.and_then(|step| name(&steps[step], described));
+    let it = noun(object.as_deref());
+    // A futex may belong to the thread and not to the object that the user knows.
+    let is_known = named_by.is_some_and(|step| !matches!(steps[step].object, Some((ObjectKind::Futex, _))));
+    let is_whole = piece.returns || told.part == Part::Interrupted;
+    let (does, effect) = match piece.call.effect {
+        Some(Effect::Locks) if is_wait && is_known => (format!("waits to lock {it}"), Some(Effect::Waits)),
+        _ if is_wait => (format!("waits in `{callee}`"), Some(Effect::Waits)),
+        Some(Effect::Locks) if is_known && is_whole => (format!("locks {it}"), Some(Effect::Locks)),
+        Some(Effect::Locks) if is_known => (format!("tries to lock {it}"), None),
+        Some(Effect::Unlocks) if is_known && piece.begins => (format!("unlocks {it}"), Some(Effect::Unlocks)),
+        effect => {
+            let does = match piece.begins {
+                true if is_known => format!("calls `{callee}`, which uses {it}"),
+                true => format!("calls `{callee}`"),
+                false => format!("continues in `{callee}`"),
+            };
+            (does, piece.signal.filter(|_| effect.is_none()).map(|_| Effect::Signals))
+        }
+    };
+    Sentence { does, effect, object }
+}
+
+fn of_step(step: &Step, is_wait: bool, described: &mut Described<'_>) -> Sentence {
+    let object = name(step, described);
+    let (does, effect) = match (step.access, step.object) {
+        (Some(access), _) => {
+            let atomically = if access.kind.is_atomic() { "atomically " } else { "" };
+            let verb = match access.kind {
+                SiteKind::Read | SiteKind::AtomicLoad => "reads",
+                SiteKind::Write | SiteKind::AtomicStore => "writes",
+                SiteKind::Free => "frees",
+                _ => "updates",
+            };
+            (format!("{atomically}{verb} {}", noun(object.as_deref())), None)
+        }
+        (_, Some((kind, _))) => {
+            let (verb, effect) = verb(if is_wait { StepKind::Waits } else { step.kind }, kind);
+            let name = object.as_deref().unwrap_or_default();
+            (format!("{verb} {} {name}", kind_of_object(kind)), effect)
+        }
+        _ => match step.kind {
+            StepKind::Creates => ("creates a thread".into(), None),
+            StepKind::Ends => ("ends".into(), None),
+            _ => ("waits".into(), Some(Effect::Waits)),
+        },
+    };
+    Sentence { does, effect, object }
+}
+
+fn verb(step: StepKind, object: ObjectKind) -> (&'static str, Option<Effect>) {
+    use ObjectKind::*;
+    match (step, object) {
+        (StepKind::Takes, Mutex | RwLock | SpinLock | LockWord | Stream) => ("locks", Some(Effect::Locks)),
+        (StepKind::Gives, Mutex | RwLock | SpinLock | LockWord | Stream) => ("unlocks", Some(Effect::Unlocks)),
+        (StepKind::Takes, Condition | Futex | Barrier) => ("starts to wait on", None),
+        (StepKind::Takes, Thread) => ("joins", None),
+        (StepKind::Takes, _) => ("acquires", None),
+        (StepKind::Gives, Condition | Futex) => ("signals", Some(Effect::Signals)),
+        (StepKind::Gives, Semaphore) => ("posts", None),
+        (StepKind::Gives, _) => ("releases", None),
+        (_, Thread) => ("waits for the end of", Some(Effect::Waits)),
+        _ => ("waits for", Some(Effect::Waits)),
+    }
+}

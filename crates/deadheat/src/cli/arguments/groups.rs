@@ -1,0 +1,255 @@
+//! The groups of options that several commands share.
+
+use crate::cli::duration;
+use clap::Args;
+use deadheat_campaign::MemoryModel;
+use deadheat_campaign::report::Format;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// What an incomplete hunt means for the exit status.
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct Completeness {
+    /// Exit with status 3 if nothing was found and the hunt is incomplete
+    #[arg(long)]
+    pub require_complete: bool,
+}
+
+/// Further conditions under which a run counts as failing.
+#[derive(Debug, Args)]
+pub struct Oracles {
+    /// Count a run as failing if its standard output or exit status differs from the first baseline run's
+    #[arg(long, value_name = "same", value_parser = ["same"], help_heading = "Failures")]
+    pub expect_output: Option<String>,
+    /// Count a run as failing if this shell command fails. It gets the run's output on standard input, and its exit
+    /// status in DEADHEAT_STATUS
+    #[arg(long, value_name = "CMD", help_heading = "Failures")]
+    pub check: Option<String>,
+}
+
+/// Many inputs.
+#[derive(Debug, Args)]
+pub struct Many {
+    /// Use many inputs: a list of command lines, a directory of files (for @@ or standard input), a store, ctest:DIR (this
+    /// program's tests in a build directory), or cargo (a Rust test program's tests). Detection uses only as many inputs
+    /// and functions as it needs to cover all pairs of concurrent functions
+    #[arg(long, value_name = "FILE", help_heading = "Many inputs")]
+    pub inputs: Option<PathBuf>,
+    /// With --inputs: run detection with every input and in all functions
+    #[arg(long, requires = "inputs", conflicts_with_all = ["leave_out", "pairs_only"], help_heading = "Many inputs")]
+    pub no_select: bool,
+    #[command(flatten)]
+    pub measuring: Measuring,
+}
+
+/// Which functions are measured.
+#[derive(Debug, Args)]
+pub struct Measuring {
+    /// With --inputs: read the program's bitcode to skip functions that need no measuring
+    #[arg(long, requires = "inputs", help_heading = "Many inputs")]
+    pub leave_out: bool,
+    /// With --leave-out: do not assume that every loop runs at least once
+    #[arg(long, requires = "leave_out", help_heading = "Many inputs")]
+    pub no_loop_assumption: bool,
+    /// With --inputs: choose by concurrent function pairs alone; code that only the other inputs reach is not
+    /// checked
+    #[arg(long, requires = "inputs", help_heading = "Many inputs")]
+    pub pairs_only: bool,
+}
+
+/// How inputs are searched for.
+#[derive(Debug, Args)]
+pub struct Searching {
+    /// generational (the most promising inputs first) or depth-first (every path once)
+    #[arg(long, value_name = "ORDER", default_value = "generational", value_parser = order, help_heading = "Exploring inputs")]
+    pub search: deadheat_campaign::explore::Order,
+    /// Skip branch flips that other paths make redundant: off, branch (may miss races) or race-safe
+    #[arg(long, value_name = "MODE", default_value = "off", value_parser = prune, help_heading = "Exploring inputs")]
+    pub prune: deadheat_campaign::explore::Prune,
+    /// Maximum number of inputs to generate
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..), help_heading = "Exploring inputs")]
+    pub most_inputs: Option<u64>,
+    /// Get inputs from the solver only, without random mutation
+    #[arg(long, help_heading = "Exploring inputs")]
+    pub no_mutation: bool,
+    /// Do not vary these parts of the input: any of arguments,environment,stdin,files,connections,random,time
+    #[arg(long, value_name = "KINDS", help_heading = "Exploring inputs")]
+    pub fixed: Option<deadheat_campaign::explore::Fixed>,
+    /// Maximum number of flips towards one branch edge
+    #[arg(long, value_name = "N", default_value_t = 40, value_parser = clap::value_parser!(u32).range(1..), help_heading = "Exploring inputs")]
+    pub per_side: u32,
+    /// Start from scratch instead of continuing a stored exploration
+    #[arg(long, help_heading = "Exploring inputs")]
+    pub anew: bool,
+    /// Print the branch coverage of each source file
+    #[arg(long, help_heading = "Exploring inputs")]
+    pub coverage: bool,
+    /// Write branch coverage in lcov's format
+    #[arg(long, value_name = "FILE", help_heading = "Exploring inputs")]
+    pub lcov: Option<PathBuf>,
+    /// Write the generated inputs to this directory, each with a shell script that runs it natively
+    #[arg(long, value_name = "DIR", help_heading = "Exploring inputs")]
+    pub export: Option<PathBuf>,
+    /// Bytes by which an argument, a variable or standard input may grow
+    #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(u32).range(..4096), help_heading = "Exploring inputs")]
+    pub room: u32,
+}
+
+fn order(name: &str) -> Result<deadheat_campaign::explore::Order, String> {
+    use deadheat_campaign::explore::Order;
+    match name {
+        "generational" => Ok(Order::Generational),
+        "depth-first" => Ok(Order::DepthFirst),
+        _ => Err("generational or depth-first".into()),
+    }
+}
+
+fn prune(name: &str) -> Result<deadheat_campaign::explore::Prune, String> {
+    use deadheat_campaign::explore::Prune;
+    match name {
+        "off" => Ok(Prune::Off),
+        "branch" => Ok(Prune::Branch),
+        "race-safe" => Ok(Prune::RaceSafe),
+        _ => Err("off, branch or race-safe".into()),
+    }
+}
+
+/// How the program is run.
+#[derive(Debug, Args)]
+pub struct Runs {
+    /// Make exactly N runs per candidate and ignore the time, so the result is the same at any -j
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..), help_heading = "Search")]
+    pub runs: Option<u32>,
+    /// Maximum number of runs per candidate; 20 by default, fewer if there are many candidates
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100_000), conflicts_with = "runs", help_heading = "Search")]
+    pub tries: Option<u32>,
+    /// Maximum number of random schedules; by default they continue while they show new orders of events
+    #[arg(long, value_name = "N", help_heading = "Search")]
+    pub walks: Option<u32>,
+    /// Which old values atomic loads may read: none (sc), those of x86-64 (tso), or all that the language allows (c11)
+    #[arg(long, value_name = "MODEL", default_value = "c11", value_parser = memory_model(), help_heading = "Search")]
+    pub memory_model: MemoryModel,
+    /// Stop at the first proven finding. Unless --fail-on is harmful, a race is then not checked for failures
+    #[arg(long)]
+    pub fail_fast: bool,
+    /// Number of parallel runs; one per core by default
+    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub jobs: Option<u32>,
+    /// A suppression file in ThreadSanitizer's format. Matching findings are only counted
+    #[arg(long, value_name = "FILE", help_heading = "Known findings")]
+    pub suppressions: Option<PathBuf>,
+    /// Accept the findings of an earlier report (--format json): only new ones are listed and fail, and fixed ones are named
+    #[arg(long, value_name = "REPORT", help_heading = "Known findings")]
+    pub baseline: Option<PathBuf>,
+    /// Seed of the first random schedule
+    #[arg(long, value_name = "N", default_value_t = 1, help_heading = "Search")]
+    pub seed: u64,
+    /// Probability that a random schedule switches threads at a scheduling point, from 0 to 1
+    #[arg(long, value_name = "P", default_value_t = 0.2, value_parser = probability, help_heading = "Search")]
+    pub switch: f64,
+    /// Shell command that prepares each run
+    #[arg(long, value_name = "CMD", help_heading = "Running the program")]
+    pub setup: Option<String>,
+    #[command(flatten)]
+    pub serving: Serving,
+    /// Run on the real file system. Exit statuses are then not attributed to schedules
+    #[arg(long, help_heading = "Running the program")]
+    pub no_isolation: bool,
+    /// Wall-clock limit of a run; derived from the baseline runs by default
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, help_heading = "Running the program")]
+    pub timeout: Option<Duration>,
+    /// File for the program's standard input; deadheat's own standard input by default
+    #[arg(long, value_name = "FILE", help_heading = "Running the program")]
+    pub stdin: Option<PathBuf>,
+    /// Use an input that --explore generated, such as i1a2b3c4d
+    #[arg(
+        long,
+        value_name = "ID",
+        conflicts_with = "stdin",
+        help_heading = "Running the program"
+    )]
+    pub input: Option<String>,
+    /// Directory that keeps findings and schedules; .deadheat beside the program by default
+    #[arg(long, value_name = "DIR")]
+    pub store: Option<PathBuf>,
+}
+
+/// Programs that serve, and programs of several processes.
+#[derive(Debug, Args)]
+pub struct Serving {
+    /// Shell command of a client. It starts when the program is ready; when it ends, the program gets SIGTERM
+    #[arg(long, value_name = "CMD", help_heading = "Servers and child processes")]
+    pub with: Option<String>,
+    /// What shows that the program is ready: port:N (TCP or UDP), file:PATH, or line:TEXT in its output; any listening
+    /// socket by default
+    #[arg(
+        long,
+        value_name = "PORT|FILE|LINE",
+        requires = "with",
+        help_heading = "Servers and child processes"
+    )]
+    pub ready: Option<deadheat_campaign::confirm::Ready>,
+    /// Do not control or check child processes
+    #[arg(long, help_heading = "Servers and child processes")]
+    pub no_follow: bool,
+}
+
+impl Serving {
+    /// The client, if there is one.
+    pub fn client(&self) -> Option<deadheat_campaign::confirm::Client> {
+        let command = self.with.clone()?;
+        let ready = self.ready.clone().unwrap_or_default();
+        Some(deadheat_campaign::confirm::Client { command, ready })
+    }
+}
+
+/// What is written where.
+#[derive(Clone, Debug, Args)]
+pub struct Output {
+    /// human, json, sarif, junit or html
+    #[arg(long, value_name = "FORMAT", default_value = "human")]
+    pub format: Format,
+    /// Write the report to a file
+    #[arg(short, long, value_name = "FILE")]
+    pub output: Option<PathBuf>,
+    /// Also list the candidates that were not proven, and why
+    #[arg(long, help_heading = "Report")]
+    pub suspected: bool,
+    /// Print full stacks, whole traces, statistics, and the counters of internal limits
+    #[arg(short, long, help_heading = "Report")]
+    pub verbose: bool,
+    /// The weakest verdict that gives exit status 1: suspected, real or harmful
+    #[arg(long, value_name = "VERDICT", default_value = "real", value_parser = verdict, help_heading = "Report")]
+    pub fail_on: deadheat_campaign::report::exit::Threshold,
+    /// Exit with this status, not 1, if something was found (ThreadSanitizer's is 66)
+    #[arg(long, value_name = "N", default_value_t = usual_exit_code(), help_heading = "Report")]
+    pub exit_code: u8,
+    /// Print no progress line, and do not announce the first proven bug
+    #[arg(short, long, help_heading = "Report")]
+    pub quiet: bool,
+}
+
+fn usual_exit_code() -> u8 {
+    let named = crate::cli::tsan_options::value("exitcode").and_then(|code| code.parse().ok());
+    named.unwrap_or(deadheat_campaign::report::exit::FOUND)
+}
+
+fn verdict(name: &str) -> Result<deadheat_campaign::report::exit::Threshold, String> {
+    name.parse()
+}
+
+fn memory_model() -> impl clap::builder::TypedValueParser<Value = MemoryModel> {
+    use clap::builder::TypedValueParser;
+    clap::builder::PossibleValuesParser::new(["sc", "tso", "c11"]).map(|name| match name.as_str() {
+        "sc" => MemoryModel::Sc,
+        "tso" => MemoryModel::Tso,
+        _ => MemoryModel::C11,
+    })
+}
+
+fn probability(text: &str) -> Result<f64, String> {
+    match text.parse() {
+        Ok(p) if (0.0..=1.0).contains(&p) => Ok(p),
+        _ => Err("write a number from 0 to 1".into()),
+    }
+}

@@ -1,0 +1,129 @@
+//! What the trace of a finding says about its cause.
+
+use crate::call::{Call, Effect, is_statement};
+use crate::finding::{Event, Finding, Frame, Waiting};
+use crate::location::{is_same_line, is_same_place, user_frame};
+use crate::words;
+use deadheat_model::FindingKind;
+
+impl Finding {
+    pub(crate) fn events(&self) -> &[Event] {
+        self.story.as_ref().map_or(&[], |story| &story.events)
+    }
+
+    /// The two steps whose order decides the outcome, in the order that fails.
+    pub(crate) fn decisive_events(&self) -> Option<[&Event; 2]> {
+        let swap = self.story.as_ref()?.swap.as_ref()?;
+        let event = |number| self.events().iter().find(|event| event.number == number);
+        Some([event(swap.first)?, event(swap.second)?])
+    }
+
+    /// The two statements of an atomicity violation that should be one step.
+    pub(crate) fn split_steps(&self) -> Option<(&Frame, &Frame)> {
+        let after = self.atomicity_gap()?;
+        let swap = self.story.as_ref()?.swap.as_ref()?;
+        let mut stack = swap.previous_stack.iter();
+        let before = stack.find(|frame| frame.function == after.function);
+        let mut steps = (before.or(user_frame(&swap.previous_stack))?, after);
+        // Both may be in one call of the user's own lock function, which is then at fault.
+        if is_same_place(steps.0, steps.1) {
+            steps = (user_frame(&swap.previous_stack)?, user_frame(&swap.second_stack)?);
+        }
+        // Or both are in one call of a library's lock, and the other thread queued there for the gap that follows.
+        let [_, resumed] = self.decisive_events()?;
+        let is_in_lock = Call::of(&swap.second_stack, false).is_some_and(|call| call.effect.is_some());
+        if is_same_place(steps.0, steps.1) && is_in_lock {
+            let later = self
+                .events()
+                .iter()
+                .filter(|e| e.thread == resumed.thread && e.number > resumed.number);
+            let next = later
+                .filter_map(|event| event.at.as_ref())
+                .find(|at| !is_same_line(at, steps.0));
+            steps.1 = next.filter(|at| at.function == steps.0.function).unwrap_or(steps.1);
+        }
+        (is_statement(steps.0) && is_statement(steps.1)).then_some(steps)
+    }
+
+    /// The two steps of the user's code whose order matters: the one that comes too early, and the one that comes too late.
+    /// If the decisive steps are inside a library, such as an executor, these are the last preemption in the user's code and
+    /// the step of another thread that follows it.
+    pub(crate) fn misordered_events(&self) -> Option<[&Event; 2]> {
+        let is_users = |event: &&Event| event.at.as_ref().is_some_and(is_statement);
+        if let Some(events) = self.decisive_events().filter(|events| events.iter().all(is_users)) {
+            return Some(events);
+        }
+        let events: Vec<&Event> = self.events().iter().filter(is_users).collect();
+        let preempted = events
+            .iter()
+            .rposition(|event| event.effect == Some(Effect::Preempted))?;
+        let thread = events[preempted].thread;
+        let early = preempted + events[preempted..].iter().position(|event| event.thread != thread)?;
+        let late = events[early..].iter().find(|event| event.thread == thread)?;
+        Some([events[early], late])
+    }
+
+    /// The blocked threads, and those that wait for their locks. Threads that only join one are not part of a deadlock.
+    pub(crate) fn involved_threads(&self) -> Vec<&Waiting> {
+        let mut threads = self.blocked_threads();
+        let is_behind = |waiting: &&Waiting| {
+            let mut blocked = threads.iter().map(|thread| Some(thread.thread.number));
+            !threads.contains(waiting) && !words::is_join(waiting) && blocked.any(|thread| thread == waiting.holder)
+        };
+        threads.extend(self.threads.iter().filter(is_behind).collect::<Vec<_>>());
+        threads
+    }
+
+    /// The wait of a lost wake-up that began first, and a signal on its object that did not end it.
+    pub(crate) fn missed_signal(&self) -> Option<(&Event, &Event)> {
+        let events = self.events();
+        let last_wait = |waiting: &&Waiting| {
+            let index = events.iter().rposition(|event| event.thread == waiting.thread.number)?;
+            (events[index].effect == Some(Effect::Waits) && !words::is_join(waiting)).then_some(index)
+        };
+        let index = self.blocked_threads().iter().filter_map(last_wait).min()?;
+        let object = without_description(events[index].object.as_ref()?);
+        let is_signal = |event: &&Event| {
+            event.effect == Some(Effect::Signals) && event.object.as_deref().map(without_description) == Some(object)
+        };
+        let signal = events[index..]
+            .iter()
+            .find(is_signal)
+            .or(events.iter().rfind(is_signal))?;
+        let is_users = |event: &Event| event.at.as_ref().is_some_and(is_statement);
+        let is_lost = matches!(self.kind, FindingKind::LostWakeup | FindingKind::Hang) && self.weak_memory.is_none();
+        (is_lost && is_users(signal) && is_users(&events[index])).then_some((&events[index], signal))
+    }
+
+    /// The steps in which a waiting thread acquired the locks that it still holds, in order.
+    pub(crate) fn acquisitions(&self, waiting: &Waiting) -> Vec<&Event> {
+        let mut held: Vec<&Event> = Vec::new();
+        for event in self.events().iter().filter(|e| e.thread == waiting.thread.number) {
+            match event.effect {
+                Some(Effect::Locks) => held.push(event),
+                Some(Effect::Unlocks) => {
+                    if let Some(index) = held.iter().rposition(|lock| lock.object == event.object) {
+                        held.remove(index);
+                    }
+                }
+                _ => {}
+            }
+        }
+        held.retain(|event| waiting.holds_object_of(event));
+        held
+    }
+}
+
+impl Waiting {
+    pub(crate) fn holds_object_of(&self, event: &Event) -> bool {
+        let object = event.object.as_deref().map(without_description);
+        self.locks
+            .iter()
+            .any(|lock| Some(without_description(&lock.name)) == object)
+    }
+}
+
+/// An object's name or address, without the description of its heap block, which only its first mention has in full.
+pub(crate) fn without_description(name: &str) -> &str {
+    name.split(" (").next().unwrap_or(name)
+}

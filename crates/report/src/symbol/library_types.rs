@@ -1,0 +1,92 @@
+//! Tells the types of libraries from the user's, so that a variable is named `log`, a `std::vector<int>`, and not
+//! `log._M_impl._M_start`.
+//!
+//! A type belongs to a library if its outermost namespace does. Rust's types have no source file in DWARF, so a namespace is
+//! judged by the file of its first function.
+
+use super::dwarf::{Debug, Entry, Unit};
+use super::types::Step;
+use crate::finding::{Frame, SourceName};
+use crate::names;
+use gimli::{AttributeValue, DebugInfoOffset, Reader as _, UnitOffset};
+use std::collections::HashMap;
+
+const STANDARD_NAMESPACES: [&str; 4] = ["std", "core", "alloc", "__gnu_cxx"];
+
+/// The outermost namespaces of a file's debug information.
+#[derive(Default)]
+pub(super) struct LibraryTypes {
+    /// The offsets at which the outermost namespace changes, ascending.
+    changes: Vec<(DebugInfoOffset, Option<String>)>,
+    is_library: HashMap<String, bool>,
+}
+
+impl LibraryTypes {
+    /// Must be called for every entry, in order.
+    pub(super) fn visit(&mut self, debug: &Debug, unit: &Unit, entry: &Entry, namespace: Option<&str>) {
+        if self.changes.last().and_then(|(_, name)| name.as_deref()) != namespace {
+            let offset = entry.offset().to_debug_info_offset(&unit.header);
+            self.changes.extend(offset.map(|at| (at, namespace.map(String::from))));
+        }
+        if entry.tag() == gimli::DW_TAG_subprogram
+            && let Some(name) = namespace.filter(|name| !self.is_library.contains_key(*name))
+            && let Some(frame) = declaration(debug, unit, entry)
+        {
+            // Every file has an anonymous namespace of its own.
+            let is_library = !frame.of_user() && !name.starts_with('(');
+            self.is_library.insert(name.into(), is_library);
+        }
+    }
+
+    fn library_of(&self, unit: &Unit, of: UnitOffset) -> Option<&str> {
+        let offset = of.to_debug_info_offset(&unit.header)?;
+        let after = self.changes.partition_point(|(start, _)| *start <= offset);
+        let name = self.changes[..after].last()?.1.as_deref()?;
+        (STANDARD_NAMESPACES.contains(&name) || self.is_library.get(name) == Some(&true)).then_some(name)
+    }
+
+    /// The name of a variable's part without the members of libraries' types. `None` if that is its whole name.
+    pub(super) fn source_name(&self, debug: &Debug, unit: &Unit, variable: &str, steps: &[Step]) -> Option<SourceName> {
+        let (mut name, mut library_type) = (String::from(variable), None::<String>);
+        // Indices inside a library's type, which are kept only if they lead to a member of the user's.
+        let mut indices = String::new();
+        for step in steps {
+            let library = self.library_of(unit, step.within);
+            let is_public = matches!(step.text.as_str(), ".first" | ".second");
+            if step.text.starts_with('[') {
+                match &library_type {
+                    Some(of) if !str::starts_with(of, "std::array<") => indices += &step.text,
+                    _ => (name, library_type) = (name + &step.text, None),
+                }
+            } else if let Some(library) = library.filter(|_| !is_public) {
+                let own = unit.entry(step.within).ok().and_then(|entry| debug.name(unit, &entry));
+                library_type = library_type.or(own.map(|own| names::library_type(library, &own)));
+            } else if !step.text.is_empty() {
+                // Rust calls the first field of a tuple `__0`.
+                let number = step.text.strip_prefix(".__").filter(|n| n.parse::<u32>().is_ok());
+                name += &std::mem::take(&mut indices);
+                name += &number.map_or(step.text.clone(), |number| format!(".{number}"));
+                library_type = None;
+            }
+        }
+        let whole: String = steps.iter().map(|step| step.text.as_str()).collect();
+        (name != format!("{variable}{whole}")).then_some(SourceName { name, library_type })
+    }
+}
+
+/// The file that declares an entry.
+fn declaration(debug: &Debug, unit: &Unit, entry: &Entry) -> Option<Frame> {
+    let AttributeValue::FileIndex(index) = entry.attr_value(gimli::DW_AT_decl_file)? else {
+        return None;
+    };
+    let header = unit.line_program.as_ref()?.header();
+    let file = header.file(index)?;
+    let mut path = std::path::PathBuf::from(&*unit.comp_dir.as_ref()?.to_string_lossy().ok()?);
+    path.extend(file.directory(header).and_then(|directory| debug.text(unit, directory)));
+    path.push(debug.text(unit, file.path_name())?);
+    Some(Frame {
+        file: super::normal(path.to_str()?),
+        line: 1,
+        ..Frame::default()
+    })
+}

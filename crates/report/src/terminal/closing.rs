@@ -1,0 +1,98 @@
+//! The end of a finding: what to try, how certain it is, how to replay it, and its further entries.
+
+use super::style::{BOLD, DIM, colour, paint};
+use crate::finding::{Access, Finding, Frame};
+use crate::format::Options;
+use crate::interval::Interval;
+use crate::{hint, test_result, words};
+use deadheat_model::Evidence;
+use std::collections::BTreeSet;
+use std::fmt::{Result, Write};
+
+/// The most further entries that are listed, without and with `--verbose`.
+const MAX_ENTRIES: [usize; 2] = [3, 100];
+
+/// `entries` are those of one cause, the main one first.
+pub fn write(out: &mut String, entries: &[Finding], options: &Options) -> Result {
+    let Some((main, others)) = entries.split_first() else {
+        return Ok(());
+    };
+    for line in hint::all(main, &Vec::from_iter(others)) {
+        writeln!(out, "  {} {line}", paint(BOLD, "help:"))?;
+    }
+    let tests: BTreeSet<&str> = entries.iter().flat_map(|f| &f.tests).map(String::as_str).collect();
+    if !tests.is_empty() {
+        writeln!(out, "  {}", test_result::named_by_finding(&Vec::from_iter(tests)))?;
+    }
+    if let Some(input) = &main.input {
+        writeln!(out, "  with input {}: {}", input.id, input.differences.join(", "))?;
+    }
+    if !main.reasons.is_empty() {
+        writeln!(out, "  why: {}", main.reasons.join("; "))?;
+    }
+    further_entries(out, main, others, options.verbose)?;
+    writeln!(out, "  {}", evidence(main, options.verbose))?;
+    let command = match &main.replay {
+        Some(token) if options.unstored => format!("deadheat replay {token} -- PROGRAM ARGS"),
+        Some(_) => format!("deadheat replay {}{}", options.store, main.id),
+        None => return Ok(()),
+    };
+    writeln!(out, "  again: {}", paint(BOLD, command))
+}
+
+fn further_entries(out: &mut String, main: &Finding, others: &[Finding], verbose: bool) -> Result {
+    if !others.is_empty() {
+        let likely = if main.origin.is_none() { "likely " } else { "" };
+        writeln!(out, "  {likely}of the same cause (`--format json` has each in full):")?;
+    }
+    let limit = MAX_ENTRIES[usize::from(verbose)];
+    for entry in others.iter().take(limit) {
+        let head = format!("{} {}", entry.id, words::verdict(entry.verdict));
+        let place = |a: &Access| a.user_frames().first().map_or_else(|| a.place(), Frame::place);
+        let access = |a: &Access| format!("{} at {}", words::access(a.kind), place(a));
+        let places = match (&entry.accesses[..], entry.location()) {
+            ([], Some(frame)) => format!("{} at {}", words::title(entry), frame.place()),
+            ([], None) => words::title(entry).into(),
+            (accesses, _) => accesses.iter().map(access).collect::<Vec<_>>().join(", "),
+        };
+        let failure = entry.harm.as_ref().map(|harm| format!("; {}", words::failure(harm)));
+        let head = paint(colour(entry.verdict), head);
+        writeln!(out, "    {head}  {places}{}", failure.unwrap_or_default())?;
+    }
+    match others.len().saturating_sub(limit) {
+        0 => Ok(()),
+        more => writeln!(out, "    {}", paint(DIM, format!("and {more} more"))),
+    }
+}
+
+fn evidence(finding: &Finding, verbose: bool) -> String {
+    let (hits, tries) = (finding.hits, words::count(finding.tries.into(), "run"));
+    let (directed_hits, directed) = finding.share();
+    let interval = Interval::wilson(directed_hits, directed).filter(|_| verbose);
+    let statistics = interval.map_or(String::new(), |interval| {
+        let share = match directed == finding.tries {
+            true => String::new(),
+            false => format!(", and in {directed_hits} of the {directed} directed at it"),
+        };
+        format!("{share} ({} of such runs, 95 % confidence)", interval.percent())
+    });
+    let Some(evidence) = finding.evidence else {
+        return match (hits, finding.tries) {
+            (0, 0) => "not tried".into(),
+            (0, _) => format!("not reproduced in {tries}{statistics}"),
+            _ => format!("not proven: seen in {hits} of {tries}{statistics}, but never again with the same schedule"),
+        };
+    };
+    let mut line = match (hits > 1, finding.varies) {
+        (true, _) => format!("reproduced in {hits} of {tries}{statistics}"),
+        (false, false) => "reproduced twice with the same schedule".into(),
+        (false, true) => "reproduced twice".into(),
+    };
+    if finding.varies {
+        line += ", with schedules that differ because the client's speed does";
+    }
+    if evidence != Evidence::Happened {
+        line += &format!(": {}", words::evidence(evidence));
+    }
+    line
+}

@@ -1,0 +1,67 @@
+//! Stacks: the user's frames and the library function that they call, or with `--verbose` every frame.
+
+use super::style::{DIM, paint};
+use crate::call::is_statement;
+use crate::finding::Frame;
+use crate::{names, reading};
+use std::fmt::{Result, Write};
+
+/// The most frames of a stack that are shown without `--verbose`.
+const MAX_FRAMES: usize = 3;
+
+/// Writes a stack. With `is_introduced`, its first statement has been named already.
+pub fn write(out: &mut String, stack: &[Frame], is_introduced: bool, verbose: bool) -> Result {
+    let lines = if verbose {
+        stack.iter().map(in_full).collect()
+    } else {
+        folded(stack, is_introduced)
+    };
+    lines
+        .iter()
+        .try_for_each(|line| writeln!(out, "    {}", paint(DIM, line)))
+}
+
+fn folded(stack: &[Frame], is_introduced: bool) -> Vec<String> {
+    let mut frames: Vec<&Frame> = stack.iter().filter(|frame| is_statement(frame)).collect();
+    if frames.is_empty() {
+        let mut known = crate::location::user_frames(stack).into_iter().chain(stack);
+        return Vec::from_iter(known.next().map(in_short));
+    }
+    // clang makes two functions of one OpenMP region.
+    frames.dedup_by(|a, b| a.function.contains(".omp") && names::function(&a.function) == names::function(&b.function));
+    let entry = library_entry(stack).map(|entry| format!("inside {entry}"));
+    let more = frames.len().saturating_sub(MAX_FRAMES);
+    let shown = frames.into_iter().take(MAX_FRAMES).skip(usize::from(is_introduced));
+    let mut lines: Vec<String> = entry.into_iter().chain(shown.map(in_short)).collect();
+    if let Some(last) = lines.last_mut().filter(|_| more > 0) {
+        *last += &format!(" (and {})", crate::words::count(more as u64, "more caller"));
+    }
+    lines
+}
+
+/// The library function that the user's innermost statement calls, with its crate.
+fn library_entry(stack: &[Frame]) -> Option<String> {
+    let entry = stack[..stack.iter().position(is_statement)?].last()?;
+    let function = names::library_function(&entry.function);
+    Some(match reading::dependency(entry) {
+        Some(dependency) => format!("`{function}` of {dependency}"),
+        None => format!("`{function}`"),
+    })
+}
+
+fn in_short(frame: &Frame) -> String {
+    format!("in {}{}", names::function(&frame.function), at(frame))
+}
+
+fn in_full(frame: &Frame) -> String {
+    let inlined = if frame.inlined { " (inlined)" } else { "" };
+    format!("in {}{}{inlined}", names::demangled(&frame.function), at(frame))
+}
+
+/// ` at FILE:LINE:COLUMN`, or nothing.
+pub fn at(frame: &Frame) -> String {
+    match frame.file.is_empty() {
+        true => String::new(),
+        false => format!(" at {}", reading::place(frame)),
+    }
+}

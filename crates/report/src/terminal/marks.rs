@@ -1,0 +1,225 @@
+//! The statements of a finding that are marked in the source. The one that most likely has to change comes first.
+
+use crate::call::{Call, is_statement};
+use crate::finding::{Access, Event, Finding, Frame, Waiting};
+use crate::location::{is_same_place, synchronising_frame, user_frame};
+use crate::story::who;
+use crate::task::Task;
+use crate::weak::Operation;
+use crate::{freed_block, words};
+use deadheat_model::{FindingKind, HarmKind};
+
+/// A statement and what happens there.
+pub struct Mark {
+    pub frame: Frame,
+    pub label: String,
+    /// Whether the lines around it are shown too.
+    pub with_context: bool,
+}
+
+#[derive(Default)]
+struct Marks(Vec<Mark>);
+
+/// All marks of a finding.
+pub fn of(finding: &Finding) -> Vec<Mark> {
+    let mut marks = Marks::default();
+    marks.weak_memory(finding);
+    if finding.accesses.is_empty() {
+        marks.atomicity(finding);
+        marks.misuse(finding);
+        marks.waits(finding);
+        marks.signal(finding);
+        marks.freed(finding);
+        marks.decisive_steps(finding);
+    } else {
+        marks.accesses(&finding.accesses);
+    }
+    if let Some(end) = &finding.ended_at {
+        let at = user_frame(&end.stack).filter(|frame| is_statement(frame) || marks.0.is_empty());
+        marks.aside(at, format!("{} fails here", end.thread.short_label()));
+    }
+    if marks.0.iter().all(|mark| !is_statement(&mark.frame)) {
+        marks.add(first_panic(finding).as_ref(), "a thread panics here".into());
+    }
+    if marks.0.iter().any(|mark| is_statement(&mark.frame)) {
+        // A race keeps both accesses, wherever they are.
+        marks
+            .0
+            .retain(|mark| is_statement(&mark.frame) || !finding.accesses.is_empty());
+    }
+    if marks.0.is_empty() {
+        marks.add(finding.location().as_ref(), "the trace starts here".into());
+    }
+    marks.0
+}
+
+impl Marks {
+    fn add(&mut self, frame: Option<&Frame>, label: String) {
+        self.push(frame, label, true);
+    }
+
+    /// A mark that is less likely to be the fault.
+    fn aside(&mut self, frame: Option<&Frame>, label: String) {
+        self.push(frame, label, self.0.is_empty());
+    }
+
+    fn push(&mut self, frame: Option<&Frame>, label: String, with_context: bool) {
+        let Some(frame) = frame.filter(|frame| frame.line > 0) else {
+            return;
+        };
+        if !self
+            .0
+            .iter()
+            .any(|m| m.label == label && is_same_place(&m.frame, frame))
+        {
+            self.0.push(Mark {
+                frame: frame.clone(),
+                label,
+                with_context,
+            });
+        }
+    }
+
+    fn has(&self, frame: &Frame) -> bool {
+        self.0.iter().any(|mark| is_same_place(&mark.frame, frame))
+    }
+
+    fn accesses(&mut self, accesses: &[Access]) {
+        let mut accesses: Vec<&Access> = accesses.iter().collect();
+        accesses.sort_by_key(|access| access.locks.iter().any(|lock| !lock.shared) || access.atomic);
+        for access in accesses {
+            let label = format!("{} {}", access.thread.short_label(), words::act(access));
+            self.add(access.user_frames().first(), label);
+        }
+    }
+
+    fn weak_memory(&mut self, finding: &Finding) {
+        let Some(weak) = &finding.weak_memory else { return };
+        let at = |operation: &Operation| operation.statement().cloned();
+        for change in &weak.strengthening {
+            let (from, to) = (change.operation.ordering, change.to);
+            let [from, to] = [from, to].map(|ordering| crate::schema::name(&ordering));
+            self.aside(at(&change.operation).as_ref(), format!("is {from}, needs {to}"));
+        }
+        for read in &weak.stale_reads {
+            let what = match read.load.action {
+                crate::weak::Action::Load => "reads an old value",
+                crate::weak::Action::Store => "stores a value that an earlier store replaces",
+                _ => "fails spuriously",
+            };
+            self.aside(at(&read.load).as_ref(), format!("{} {what}", who(read.load.thread)));
+        }
+    }
+
+    fn atomicity(&mut self, finding: &Finding) {
+        let (Some((before, after)), Some([between, resumed])) = (finding.split_steps(), finding.decisive_events())
+        else {
+            return;
+        };
+        let (thread, other) = (who(resumed.thread), who(between.thread));
+        self.add(Some(after), format!("third: {thread} continues here"));
+        self.add(Some(before), format!("first: {thread} runs up to here"));
+        let at = between.at.as_ref().filter(|frame| is_statement(frame));
+        self.add(at, format!("second: {other} runs in between, from here"));
+    }
+
+    fn misuse(&mut self, finding: &Finding) {
+        let Some(misuse) = &finding.misuse else { return };
+        let label = format!("{} {}", misuse.thread.short_label(), misuse.what);
+        self.add(synchronising_frame(&misuse.stack), label);
+        if let Some(other) = &misuse.other {
+            let label = format!("{} {} here", other.short_label(), words::part(misuse.kind));
+            self.add(synchronising_frame(&misuse.taken), label);
+        }
+    }
+
+    fn waits(&mut self, finding: &Finding) {
+        let for_locks = finding.tasks.iter().any(Task::awaits_lock);
+        for task in finding.tasks.iter().filter(|task| task.awaits_lock() == for_locks) {
+            self.add(task.await_point(), "a task is suspended here".into());
+        }
+        let blocked = finding.involved_threads();
+        for waiting in &blocked {
+            let label = format!("{} {}", waiting.thread.short_label(), words::waits(waiting));
+            if finding.tasks.is_empty() {
+                self.add(wait_statement(waiting).as_ref(), label);
+            }
+        }
+        for waiting in blocked {
+            for event in finding.acquisitions(waiting) {
+                let at = event.at.as_ref().filter(|frame| is_statement(frame));
+                self.add(at, format!("{} {}", waiting.thread.short_label(), event.does));
+            }
+        }
+    }
+
+    /// The signal that a waiting thread missed. If it went to another waiter, it is the fault.
+    fn signal(&mut self, finding: &Finding) {
+        let Some((wait, signal)) = finding.missed_signal() else {
+            return;
+        };
+        let (thread, before) = (who(signal.thread), self.0.len());
+        if signal.number < wait.number {
+            self.add(signal.at.as_ref(), format!("{thread} signals before the wait begins"));
+        } else {
+            self.add(signal.at.as_ref(), format!("{thread} wakes another waiter"));
+            let added = self.0.len() - before;
+            self.0.rotate_right(added);
+        }
+    }
+
+    fn freed(&mut self, finding: &Finding) {
+        for (what, place) in finding.freed.iter().flat_map(freed_block::steps).take(2) {
+            self.add(
+                user_frame(&place.stack),
+                format!("{} {what}", place.thread.short_label()),
+            );
+        }
+    }
+
+    /// The two steps whose order decides the outcome, unless the other marks explain the finding.
+    fn decisive_steps(&mut self, finding: &Finding) {
+        let is_explained = finding.kind == FindingKind::Deadlock
+            || finding.missed_signal().is_some()
+            || finding.freed.is_some()
+            || finding.weak_memory.is_some()
+            || finding.split_steps().is_some();
+        if is_explained && !self.0.is_empty() {
+            return;
+        }
+        let events = finding.misordered_events().or(finding.decisive_events());
+        for event in events.iter().flatten().rev() {
+            let Event { number, does, .. } = event;
+            let at = event
+                .at
+                .as_ref()
+                .filter(|frame| is_statement(frame) && !self.has(frame));
+            self.add(at, format!("step {number}: {} {does}", who(event.thread)));
+        }
+    }
+}
+
+/// Where the first panic was. Only its message says that, since a panic unwinds before the program ends.
+fn first_panic(finding: &Finding) -> Option<Frame> {
+    let harm = finding.harm.as_ref().filter(|harm| harm.kind == HarmKind::Panic)?;
+    let earlier = finding.output.iter().find_map(|line| line.split_once(" panicked at "));
+    let mut parts = earlier.map_or(harm.detail.as_str(), |(_, place)| place).split(':');
+    let (file, line, column) = (parts.next()?, parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+    let threads = finding.story.iter().flat_map(|story| &story.threads);
+    let known = threads
+        .flat_map(|thread| &thread.created)
+        .find(|frame| frame.file == file);
+    Some(Frame {
+        file: file.into(),
+        directory: known.map(|frame| frame.directory.clone()).unwrap_or_default(),
+        line,
+        column,
+        ..Frame::default()
+    })
+}
+
+/// The statement that waits. Only a wait for a lock is placed in the caller of the user's own wrapper, since the wrapper of
+/// any other wait tests the condition.
+fn wait_statement(waiting: &Waiting) -> Option<Frame> {
+    Call::of(&waiting.stack, waiting.holder.is_some()).map(|call| call.at)
+}

@@ -1,0 +1,21 @@
+//! The colours of the terminal report.
+
+use anstyle::{AnsiColor, Style};
+use deadheat_model::Verdict;
+
+pub const BOLD: Style = Style::new().bold();
+pub const DIM: Style = Style::new().dimmed();
+pub const GUTTER: Style = AnsiColor::Blue.on_default().bold();
+pub const MARK: Style = AnsiColor::Red.on_default().bold();
+
+pub fn colour(verdict: Verdict) -> Style {
+    match verdict {
+        Verdict::Harmful => AnsiColor::Red.on_default().bold(),
+        Verdict::Real => AnsiColor::Yellow.on_default().bold(),
+        Verdict::Suspected => AnsiColor::Cyan.on_default(),
+    }
+}
+
+pub fn paint(style: Style, text: impl std::fmt::Display) -> String {
+    format!("{style}{text}{style:#}")
+}

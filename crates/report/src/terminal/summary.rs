@@ -1,0 +1,105 @@
+//! The end of a report: a line for each finding and test, the totals, the notes, and whether the hunt is complete.
+
+use super::style::{BOLD, colour, paint};
+use crate::cause::{self, Group};
+use crate::finding::{AtomicityCandidate, Finding, Report, Stats, own};
+use crate::format::Options;
+use crate::reading::{printable, printable_lines};
+use crate::words::{self, count};
+use crate::{baseline, test_result, verdict};
+use deadheat_model::Verdict;
+use std::fmt::{Result, Write};
+
+pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Options) -> Result {
+    let groups = cause::grouped(shown.iter().copied());
+    if groups.len() > 1 {
+        for finding in groups.iter().map(Group::main) {
+            let head = format!("{:>4}  {:<9}", printable(&finding.id), words::verdict(finding.verdict));
+            writeln!(
+                out,
+                "{}  {}",
+                paint(colour(finding.verdict), head),
+                words::summary(finding)
+            )?;
+        }
+        out.push('\n');
+    }
+    out.push_str(&test_result::summary(
+        &report.tests,
+        !options.tests_printed,
+        options.verbose,
+    ));
+    let stats = &report.stats;
+    // A store keeps the verdict of each test, but not its coverage.
+    let last_line = match stats.schedules == 0 && report.tests.iter().any(|test| test.threaded) {
+        true => Some(verdict::short(stats.complete, &stats.remaining)),
+        false => verdict::line_for_terminal(stats, options.verbose),
+    };
+    totals(out, report, options)?;
+    work(out, stats, last_line.is_none())?;
+    for line in baseline::lines(report) {
+        writeln!(out, "{}", printable(&line))?;
+    }
+    harmless(out, &stats.harmless, options)?;
+    for note in crate::notice::for_terminal(&report.notices, options.verbose) {
+        writeln!(out, "{} {}", paint(BOLD, "note:"), printable_lines(&note))?;
+    }
+    last_line.map_or(Ok(()), |line| writeln!(out, "{}", paint(BOLD, line)))
+}
+
+fn totals(out: &mut String, report: &Report, options: &Options) -> Result {
+    let (harmful, real) = (report.count(Verdict::Harmful), report.count(Verdict::Real));
+    let totals = match (real, harmful) {
+        (0, _) if report.stats.baseline.is_some() => paint(BOLD, "nothing new found"),
+        (0, _) => paint(BOLD, "nothing real found"),
+        (_, 0) => paint(colour(Verdict::Real), format!("{real} real")),
+        _ => paint(
+            colour(Verdict::Harmful),
+            format!("{real} real, of these {harmful} harmful"),
+        ),
+    };
+    match report.count(Verdict::Suspected) - real {
+        0 => write!(out, "{totals}"),
+        suspected if options.suspected => write!(out, "{totals}, {suspected} suspected"),
+        suspected => write!(out, "{totals}, {suspected} suspected (--suspected lists them)"),
+    }
+}
+
+/// The rest of the line of totals. Candidates are counted once in a report: here only if it has no last line to do that.
+fn work(out: &mut String, stats: &Stats, with_candidates: bool) -> Result {
+    let mut parts = Vec::new();
+    if with_candidates && (stats.schedules > 0 || stats.candidates > 0) {
+        parts.push(count(stats.candidates.into(), "candidate"));
+        parts.extend((stats.schedules > 0).then(|| count(stats.schedules.into(), "schedule")));
+    }
+    parts.extend((stats.runs > 0).then(|| format!("{}, {:.1} s", count(stats.runs, "run"), stats.seconds)));
+    parts.extend((stats.inconclusive > 0).then(|| format!("{} stopped by a limit", stats.inconclusive)));
+    parts.extend((stats.suppressed > 0).then(|| format!("{} suppressed", stats.suppressed)));
+    let separator = if parts.is_empty() { "" } else { "; " };
+    writeln!(out, "{separator}{}", parts.join(", "))?;
+    let Some(why) = stats.stopped.as_ref().map(|stop| printable_lines(&stop.for_terminal())) else {
+        return Ok(());
+    };
+    if stats.complete {
+        writeln!(out, "{why}; only steps that the verdict does not need were cut")
+    } else if with_candidates && stats.untried > 0 {
+        writeln!(out, "{why}: {} of the candidates were not tried", stats.untried)
+    } else {
+        writeln!(out, "{why}")
+    }
+}
+
+fn harmless(out: &mut String, harmless: &[AtomicityCandidate], options: &Options) -> Result {
+    if harmless.is_empty() || !options.suspected && !options.verbose {
+        return Ok(());
+    }
+    let places = count(harmless.len() as u64, "place");
+    writeln!(out, "no atomicity violation was found by delaying threads at {places}:")?;
+    for AtomicityCandidate { stack, tries } in harmless {
+        let at = own(stack).map_or("unknown code".into(), |frame| {
+            format!("{} at {}", words::short(&frame.function), crate::reading::place(frame))
+        });
+        writeln!(out, "  in {}, {}", printable(&at), count((*tries).into(), "run"))?;
+    }
+    Ok(())
+}
