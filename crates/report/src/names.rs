@@ -14,6 +14,9 @@ const DEFAULT_ARGUMENTS: [&str; 8] = [
     "std::hash::random::RandomState",
 ];
 
+/// How deeply a `requires` clause may be nested in names and template arguments.
+const MAX_OPEN_LISTS: usize = 4;
+
 /// A function's qualified name, without return type, parameters and template arguments.
 pub fn function(name: &str) -> String {
     let name = demangled(name);
@@ -128,7 +131,8 @@ fn unbracketed(text: &str) -> impl Iterator<Item = (usize, char)> {
 /// it cannot change.
 ///
 /// cpp_demangle does not know constrained template parameters (`Tk`). Read as non-type parameters (`Tn`) they give the right
-/// name, but may shift the references in the parameter list, which is therefore left out.
+/// name, but may shift the references in the parameter list, which is therefore left out. It does not know
+/// `requires` clauses (`Q`) either, so the symbol is cut there and its open lists are closed.
 pub(crate) fn demangled(name: &str) -> Cow<'_, str> {
     if !name.starts_with("_Z") {
         return name.into();
@@ -141,6 +145,7 @@ pub(crate) fn demangled(name: &str) -> Cow<'_, str> {
         let identifier = length.and_then(|length| rest.get(..digits.checked_add(length)?));
         let piece = match identifier {
             Some(identifier) => identifier,
+            None if rest.starts_with('Q') => break,
             None if rest.starts_with("Tk") => "Tn",
             None => &rest[..first.len_utf8()],
         };
@@ -148,7 +153,9 @@ pub(crate) fn demangled(name: &str) -> Cow<'_, str> {
         rest = &rest[piece.len()..];
     }
     let options = cpp_demangle::DemangleOptions::new().no_params().no_return_type();
-    let parsed = cpp_demangle::Symbol::new(&symbol).ok();
+    let closed = (0..=MAX_OPEN_LISTS).map(|open| format!("{symbol}{}vv", "E".repeat(open)));
+    let mut candidates = std::iter::once(symbol.clone()).chain(closed);
+    let parsed = candidates.find_map(|symbol| cpp_demangle::Symbol::new(symbol).ok());
     let text = parsed.and_then(|symbol| symbol.demangle_with_options(&options).ok());
     text.map_or(name.into(), |text| match text.find('<') {
         Some(_) => format!("{}<…>", outside_brackets(&text)).into(),
