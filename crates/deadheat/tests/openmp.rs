@@ -25,10 +25,10 @@ fn what_regions_order_is_not_suspected() {
     place.build_with("cc", "regions.c", PROGRAM, &["-O1", "-fopenmp"]);
     let plain = Command::new(place.join("regions")).output().expect("the program runs");
     assert!(plain.status.success() && text(&plain).is_empty(), "{}", text(&plain));
-    let (status, told) = place.run(&["hunt", "--", "./regions"]);
+    let (status, told) = place.run(&["hunt", "--verbose", "--", "./regions"]);
     assert!(status == 1 && told.contains("on global `lost`"), "{told}");
     assert!(told.contains("\n1 real") && !told.contains("uninstrumented"), "{told}");
-    assert!(!told.contains("atomicity candidate"), "the library's own locks: {told}");
+    assert!(!told.contains("by delaying threads"), "the library's own locks: {told}");
 }
 
 /// Crashes if `libomp`'s registration file of this process exists, which a run that is stopped would leave behind.

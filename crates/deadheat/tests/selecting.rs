@@ -271,7 +271,7 @@ fn what_need_not_be_measured_is_told_and_changes_no_pair() {
     assert_eq!(pairs(&strict), pairs(&all));
     let (_, text) = place.run(&["select", "--leave-out", "--inputs", "inputs.txt", "--", "./kernel"]);
     assert!(text.contains("3 of 7 functions need no measuring"), "{text}");
-    assert!(text.contains("loops go round at least once"), "{text}");
+    assert!(text.contains("loops run at least once"), "{text}");
 }
 
 #[test]
