@@ -15,7 +15,7 @@ mod timeline;
 use crate::coverage::Coverage;
 use crate::finding::{Frame, Report};
 use crate::format::Options;
-use crate::reading::printable;
+use crate::reading::printable_lines;
 use crate::source::Sources;
 use askama::Template;
 use askama::filters::HtmlSafe;
@@ -38,7 +38,7 @@ impl Page<'_> {
     /// The rows of the longest timeline. The style sheet needs a rule for each.
     fn timeline_rows(&self) -> usize {
         let cards = self.reports.iter().flat_map(|report| &report.cards);
-        cards.map(card::Card::timeline_rows).max().unwrap_or(0)
+        cards.map(|card| card.timeline_rows).max().unwrap_or(0)
     }
 }
 
@@ -59,10 +59,7 @@ pub fn several<'a>(reports: impl IntoIterator<Item = (&'a str, &'a Report)>, opt
 
 /// Control characters become escapes here, since HTML has no way to show them.
 fn render(page: &impl Template) -> String {
-    page.to_string()
-        .split('\n')
-        .map(|line| printable(line) + "\n")
-        .collect()
+    printable_lines(&page.to_string()) + "\n"
 }
 
 /// A sentence of the report, with what it has in backticks set as code.

@@ -3,12 +3,12 @@
 //! Each finding answers, in this order: what happened, where in the user's code, why (threads and trace), what to try, and
 //! how to replay it. A typical one fits 40 lines, and `--verbose` has the rest.
 
-mod aliases;
-mod closing;
+pub(crate) mod aliases;
+pub(crate) mod closing;
 mod details;
 mod excerpt;
 mod frames;
-mod marks;
+pub(crate) mod marks;
 mod style;
 mod summary;
 

@@ -49,7 +49,7 @@ fn stored(arguments: &Arguments) -> Result<Vec<(String, Report)>, StoreError> {
             None => StoreError::Empty(arguments.store.clone()),
         });
     }
-    if arguments.output.format == Format::Human {
+    if matches!(arguments.output.format, Format::Human | Format::Html) {
         return latest
             .iter()
             .map(|input| Ok((heading(input), of(&store, input)?)))

@@ -1,83 +1,111 @@
 //! One finding: what happened, where, why, what to try and how to replay it.
 
-use super::excerpt::Excerpt;
+use super::excerpt::{Excerpt, Mark};
 use super::orders::Side;
-use super::party::{self, Party};
+use super::party::Parties;
 use super::timeline::Timeline;
-use super::{file_and_line, prose};
+use super::{Badge, file_and_line, prose};
 use crate::cause::Group;
 use crate::finding::{Finding, Frame};
 use crate::format::Options;
-use crate::interval::Interval;
+use crate::location::is_same_place;
 use crate::source::Sources;
+use crate::terminal::aliases::Aliases;
+use crate::terminal::{closing, marks};
 use crate::{hint, reading, words};
 use askama::Template;
-use askama::filters::HtmlSafe;
 use deadheat_model::Verdict;
 use std::collections::BTreeSet;
 
-#[derive(Template)]
-#[template(path = "card.html")]
+/// A rendered finding, and what the list around it needs to know.
 pub struct Card<'a> {
     pub main: &'a Finding,
-    pub anchor: String,
     pub location: Option<Frame>,
     pub tests: BTreeSet<&'a str>,
+    pub timeline_rows: usize,
+    pub markup: String,
+}
+
+#[derive(Template)]
+#[template(path = "card.html")]
+struct View<'a> {
+    main: &'a Finding,
     /// The further entries with the same cause.
     others: Vec<&'a Finding>,
-    parties: Vec<Party<'a>>,
+    anchor: String,
+    location: Option<&'a Frame>,
+    tests: &'a BTreeSet<&'a str>,
+    parties: Parties<'a>,
     excerpts: Vec<Excerpt>,
     sides: Vec<Side>,
     timeline: Option<Timeline>,
-    /// What follows `deadheat replay`.
-    replay: Option<String>,
-    is_stored: bool,
+    aliases: Aliases,
+    options: &'a Options,
 }
-
-impl HtmlSafe for Card<'_> {}
 
 impl<'a> Card<'a> {
     pub fn new(group: Group<'a>, prefix: &str, options: &Options, sources: &mut Sources) -> Card<'a> {
-        let main = group.main();
+        let (mut main, mut aliases) = (group.main().clone(), Aliases::default());
+        aliases.apply(&mut main);
+        let location = group.location();
+        let tests = group.entries.iter().flat_map(|entry| &entry.tests);
+        let tests = tests.map(String::as_str).collect();
         let anchor = format!("{prefix}{}", main.id);
-        let parties = party::all(main);
-        let marks = parties.iter().filter_map(Party::mark).collect();
-        let replay = main.replay.as_ref().map(|token| match options.unstored {
-            true => format!("{token} -- PROGRAM ARGS"),
-            false => format!("{}{}", options.store, main.id),
-        });
-        Card {
-            main,
-            location: group.location(),
-            tests: group
-                .entries
-                .iter()
-                .flat_map(|e| &e.tests)
-                .map(String::as_str)
-                .collect(),
+        let parties = Parties::of(&main);
+        let mark = |mark: marks::Mark| Mark {
+            colour: thread_at(&main, &parties, &mark.frame),
+            frame: mark.frame,
+            label: mark.label,
+        };
+        let view = View {
+            main: &main,
             others: group.entries[1..].to_vec(),
-            excerpts: Excerpt::all(marks, sources),
-            sides: Side::all(main),
-            timeline: Timeline::new(main, &anchor, &parties, sources),
+            location: location.as_ref(),
+            tests: &tests,
+            excerpts: Excerpt::all(marks::of(&main).into_iter().map(mark).collect(), sources),
+            sides: Side::all(&main),
+            timeline: Timeline::new(&main, &anchor, &parties.threads(&main), sources),
             parties,
             anchor,
-            replay,
-            is_stored: !options.unstored,
+            aliases,
+            options,
+        };
+        Card {
+            main: group.main(),
+            timeline_rows: view.timeline.as_ref().map_or(0, Timeline::rows),
+            markup: view.to_string(),
+            location,
+            tests,
         }
     }
+}
 
-    pub fn timeline_rows(&self) -> usize {
-        self.timeline.as_ref().map_or(0, Timeline::rows)
-    }
+/// The thread that is at a statement, if only one is.
+fn thread_at(finding: &Finding, parties: &Parties<'_>, at: &Frame) -> Option<Badge> {
+    let is_there = |stack: &[Frame]| stack.iter().any(|frame| is_same_place(frame, at));
+    let accesses = finding.accesses.iter().filter(|access| is_there(&access.user_frames()));
+    let events = finding.events().iter().filter(|event| is_there(event.at.as_slice()));
+    let parties = parties.all().filter(|party| is_there(party.stack));
+    let sources: [BTreeSet<u32>; 3] = [
+        accesses.map(|access| access.thread.number).collect(),
+        parties.filter_map(|party| Some(party.badge?.0)).collect(),
+        events.map(|event| event.thread).collect(),
+    ];
+    let threads = sources.into_iter().find(|threads| !threads.is_empty())?;
+    threads.first().copied().filter(|_| threads.len() == 1).map(Badge)
+}
 
+impl View<'_> {
     fn fails_in_every_order(&self) -> bool {
         let orders = &self.main.orders;
         self.main.verdict == Verdict::Real && orders.len() > 1 && orders.iter().all(|order| order.fails)
     }
 
-    /// The runs that showed it, those that tried, and the 95 % interval of that share.
-    fn frequency(&self) -> Option<(u32, u32, String)> {
-        let (hits, tries) = self.main.share();
-        Some((hits, tries, Interval::wilson(hits, tries)?.percent()))
+    /// What each `#1` on the card stands for.
+    fn legend(&self) -> Vec<String> {
+        let steps = self.main.events().iter().map(|event| &*event.does);
+        let texts: Vec<&str> = self.parties.all().map(|party| &*party.does).chain(steps).collect();
+        let legend = self.aliases.legend(&texts.join("\n"));
+        legend.lines().map(|line| line.trim().to_owned()).collect()
     }
 }

@@ -17,7 +17,8 @@ const MAX_LINE: usize = 300;
 
 pub struct Mark {
     pub frame: Frame,
-    pub badge: Option<Badge>,
+    /// The thread whose colour it has.
+    pub colour: Option<Badge>,
     pub label: String,
 }
 
@@ -39,23 +40,30 @@ struct Line {
 }
 
 impl Excerpt {
-    /// Files come in the order of their first marks.
-    pub fn all(mut marks: Vec<Mark>, sources: &mut Sources) -> Vec<Excerpt> {
-        let paths: Vec<_> = marks.iter().map(|mark| mark.frame.path()).collect();
-        marks.sort_by_cached_key(|mark| {
-            let path = mark.frame.path();
-            (paths.iter().position(|other| *other == path), mark.frame.line)
-        });
-        let mut groups: Vec<Vec<Mark>> = Vec::new();
-        for mark in marks {
+    /// Excerpts come in the order of their first marks.
+    pub fn all(marks: Vec<Mark>, sources: &mut Sources) -> Vec<Excerpt> {
+        let mut marks: Vec<(usize, Mark)> = marks.into_iter().enumerate().collect();
+        marks.sort_by_cached_key(|(_, mark)| (mark.frame.path(), mark.frame.line));
+        let mut groups: Vec<(usize, Vec<Mark>)> = Vec::new();
+        for (rank, mark) in marks {
             let is_close =
                 |last: &Mark| last.frame.path() == mark.frame.path() && mark.frame.line - last.frame.line <= CLOSE;
-            match groups.last_mut().filter(|group| group.last().is_some_and(is_close)) {
-                Some(group) => group.push(mark),
-                None => groups.push(vec![mark]),
+            match groups
+                .last_mut()
+                .filter(|(_, group)| group.last().is_some_and(is_close))
+            {
+                Some((first, group)) => {
+                    *first = rank.min(*first);
+                    group.push(mark);
+                }
+                None => groups.push((rank, vec![mark])),
             }
         }
-        groups.into_iter().map(|marks| Excerpt::new(marks, sources)).collect()
+        groups.sort_by_key(|(first, _)| *first);
+        groups
+            .into_iter()
+            .map(|(_, marks)| Excerpt::new(marks, sources))
+            .collect()
     }
 
     /// `marks` are in one file, in order, and at least one.
@@ -82,7 +90,7 @@ impl Excerpt {
 impl Line {
     fn class(&self) -> String {
         match self.marks.first() {
-            Some(mark) => format!("marked {}", mark.badge.map(|badge| badge.class()).unwrap_or_default()),
+            Some(mark) => format!("marked {}", mark.colour.map_or("shared".into(), |badge| badge.class())),
             None => String::new(),
         }
     }

@@ -92,9 +92,10 @@ impl Side {
     fn of_swap(finding: &Finding, events: &[Event], swap: &Swap) -> Option<Vec<Side>> {
         let numbered = |number| events.iter().find(|event| event.number == number);
         let (first, second) = (numbered(swap.first)?, numbered(swap.second)?);
-        let failure = finding.harm.as_ref();
-        let failure = failure.map(|harm| format!("{}: {}", words::harm(harm.kind), harm.detail));
-        let failure = failure.unwrap_or_else(|| words::title(finding).into());
+        let failure = finding
+            .harm
+            .as_ref()
+            .map_or_else(|| words::title(finding).into(), words::failure);
         let is_first = |e: &&Event| e.number > swap.second_in_passing && (e.thread, &e.at) == (first.thread, &first.at);
         let passing = match swap.passing.iter().find(is_first) {
             Some(later) => around(&swap.passing, &[swap.second_in_passing, later.number]),

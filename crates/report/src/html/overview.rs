@@ -7,7 +7,7 @@ use crate::finding::{Frame, Report, own};
 use crate::format::Options;
 use crate::source::Sources;
 use crate::test_result::{TestResult, TestStatus};
-use crate::{baseline, cause, reading, schema, terminal, verdict, words};
+use crate::{baseline, cause, notice, reading, schema, terminal, verdict, words};
 use askama::Template;
 use askama::filters::HtmlSafe;
 use deadheat_model::Verdict;
@@ -107,7 +107,7 @@ impl<'a> Overview<'a> {
         if stats.schedules == 0 && self.tests.iter().any(|test| test.threaded) {
             return Some(verdict::short(stats.complete, &stats.remaining));
         }
-        verdict::line(stats)
+        verdict::line_for_terminal(stats, self.options.verbose)
     }
 
     /// What the work amounted to, and what of it was cut or left out.

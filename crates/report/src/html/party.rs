@@ -1,20 +1,30 @@
-//! What each thread contributes to a finding, and where. The source excerpts and the list of stacks are made of these.
+//! What each thread contributes to a finding, with its stack.
 
-use super::Badge;
-use super::excerpt::Mark;
-use crate::finding::{Finding, Frame, Lock, Thread};
-use crate::location::{synchronising_frame, user_frame};
-use crate::{freed_block, story, words};
+use super::{Badge, prose};
+use crate::finding::{Finding, Frame, Lock, Thread, Waiting};
+use crate::{freed_block, reading, story, words};
+use askama::Template;
+use askama::filters::HtmlSafe;
 use deadheat_model::Verdict;
 use std::collections::BTreeSet;
 
+#[derive(Template)]
+#[template(path = "party.html")]
 pub struct Party<'a> {
     pub badge: Option<Badge>,
     pub thread: Option<&'a Thread>,
     pub does: String,
     pub stack: &'a [Frame],
-    /// Where the source is marked. None for what is only listed with its stack.
-    marked: Option<Frame>,
+}
+
+impl HtmlSafe for Party<'_> {}
+
+/// The parties of a finding.
+pub struct Parties<'a> {
+    /// The accesses and waits that make the bug.
+    pub main: Vec<Party<'a>>,
+    /// Other waits, and where threads and memory come from.
+    pub further: Vec<Party<'a>>,
 }
 
 impl<'a> Party<'a> {
@@ -24,7 +34,6 @@ impl<'a> Party<'a> {
             thread: None,
             does: does.into(),
             stack,
-            marked: None,
         }
     }
 
@@ -35,144 +44,107 @@ impl<'a> Party<'a> {
         }
     }
 
-    fn at(self, frame: Option<&Frame>) -> Party<'a> {
-        Party {
-            marked: frame.cloned(),
-            ..self
-        }
+    fn waiting(waiting: &'a Waiting) -> Party<'a> {
+        let holder = waiting.holder.filter(|_| !words::is_join(waiting));
+        let holder = holder.map(|thread| format!(" (held by {})", story::who(thread)));
+        let (waits, holding) = (words::waits(waiting), holding(&waiting.locks));
+        let does = format!("{waits}{}, {holding}", holder.unwrap_or_default());
+        Party::of(&waiting.thread, does, &waiting.stack)
     }
 
-    pub fn mark(&self) -> Option<Mark> {
-        Some(Mark {
-            frame: self.marked.clone()?,
-            badge: self.badge,
-            label: self.does.clone(),
-        })
+    fn name(&self) -> Option<&str> {
+        self.thread?.name.as_deref()
     }
 }
 
-/// The parties of a finding, the most telling first.
-pub fn all(finding: &Finding) -> Vec<Party<'_>> {
-    let mut parties = Vec::new();
-    for access in &finding.accesses {
-        let does = format!("{}, {}", words::act(access), holding(&access.locks));
-        parties.push(Party::of(&access.thread, does, &access.stack).at(access.user_frames().first()));
-    }
-    parties.extend(stale_reads(finding));
-    parties.extend(waits(finding));
-    if let Some(misuse) = &finding.misuse {
-        parties.push(Party::of(&misuse.thread, &misuse.what, &misuse.stack).at(synchronising_frame(&misuse.stack)));
-        let other = misuse.other.iter().filter(|_| !misuse.taken.is_empty());
-        let other = other.map(|thread| Party::of(thread, words::part(misuse.kind), &misuse.taken));
-        parties.extend(other.map(|party| party.at(synchronising_frame(&misuse.taken))));
-    }
-    if parties.is_empty() {
-        parties.extend(swapped(finding));
-    }
-    for (does, place) in finding.freed.iter().flat_map(freed_block::steps) {
-        let is_news = finding.accesses.is_empty();
-        let frame = user_frame(&place.stack).filter(|_| is_news);
-        parties.push(Party::of(&place.thread, does, &place.stack).at(frame));
-    }
-    for place in finding.ended_at.iter().filter(|place| !place.stack.is_empty()) {
-        parties.push(Party::of(&place.thread, "ends the program", &place.stack).at(user_frame(&place.stack)));
-    }
-    if let Some(hand_off) = finding
-        .hand_off
-        .as_ref()
-        .filter(|_| finding.verdict == Verdict::Suspected)
-    {
-        parties.push(Party::new(None, "one thread unlocks", &hand_off.release));
-        parties.push(Party::new(None, "the other then locks", &hand_off.acquire));
-    }
-    for object in finding.object.iter().filter(|object| !object.allocated.is_empty()) {
-        parties.push(Party::new(object.thread, "allocated the block", &object.allocated));
-    }
-    let mut seen = BTreeSet::new();
-    let threads: Vec<&Thread> = parties.iter().filter_map(|party| party.thread).collect();
-    for thread in threads {
-        if !thread.created.is_empty() && seen.insert(thread.number) {
-            let does = format!("created {}", thread.label());
-            parties.push(Party::new(thread.parent, does, &thread.created));
+impl<'a> Parties<'a> {
+    pub fn of(finding: &'a Finding) -> Parties<'a> {
+        let (mut main, mut further) = (Vec::new(), Vec::new());
+        for access in &finding.accesses {
+            let does = format!("{}, {}", words::act(access), holding(&access.locks));
+            main.push(Party::of(&access.thread, does, &access.stack));
         }
+        for task in &finding.tasks {
+            main.push(Party::new(
+                None,
+                format!("task `{}` is suspended", task.function),
+                &task.stack,
+            ));
+        }
+        // Beside tasks, the threads are those of the executor.
+        let involved = finding.involved_threads();
+        for waiting in &finding.threads {
+            let is_main = involved.contains(&waiting) && finding.tasks.is_empty();
+            if is_main { &mut main } else { &mut further }.push(Party::waiting(waiting));
+        }
+        if let Some(misuse) = &finding.misuse {
+            main.push(Party::of(&misuse.thread, &misuse.what, &misuse.stack));
+            let other = misuse.other.iter().filter(|_| !misuse.taken.is_empty());
+            further.extend(other.map(|thread| Party::of(thread, words::part(misuse.kind), &misuse.taken)));
+        }
+        for hand_off in finding
+            .hand_off
+            .iter()
+            .filter(|_| finding.verdict == Verdict::Suspected)
+        {
+            further.push(Party::new(None, "one thread unlocks", &hand_off.release));
+            further.push(Party::new(None, "the other then locks", &hand_off.acquire));
+        }
+        for read in finding.weak_memory.iter().flat_map(|weak| &weak.stale_reads) {
+            let operations = read.missed.iter().map(|store| (store, "stores to"));
+            for (operation, verb) in operations.chain([(&read.load, "reads")]) {
+                further.push(Party::new(
+                    Some(operation.thread),
+                    format!("{verb} {}", read.variable),
+                    &operation.stack,
+                ));
+            }
+        }
+        for (event, stack) in finding
+            .decisive_events()
+            .into_iter()
+            .flatten()
+            .zip(finding.swapped_stacks().into_iter().rev())
+        {
+            further.push(Party::new(
+                Some(event.thread),
+                format!("{} (step {})", event.does, event.number),
+                stack,
+            ));
+        }
+        for (does, place) in finding.freed.iter().flat_map(freed_block::steps) {
+            further.push(Party::of(&place.thread, does, &place.stack));
+        }
+        let end = finding.ended_at.iter();
+        further.extend(end.map(|place| Party::of(&place.thread, "ends the program", &place.stack)));
+        let object = finding.object.iter();
+        further.extend(object.map(|object| Party::new(object.thread, "allocated the block", &object.allocated)));
+        let mut parties = Parties { main, further };
+        let created =
+            |thread: &'a Thread| Party::new(thread.parent, format!("created {}", thread.label()), &thread.created);
+        parties
+            .further
+            .extend(parties.threads(finding).into_iter().map(created));
+        parties.further.retain(|party| !party.stack.is_empty());
+        parties
     }
-    parties
+
+    pub fn all(&self) -> impl Iterator<Item = &Party<'a>> {
+        self.main.iter().chain(&self.further)
+    }
+
+    /// Each thread of which more than its number is known.
+    pub fn threads(&self, finding: &'a Finding) -> Vec<&'a Thread> {
+        let of_trace = finding.story.iter().flat_map(|trace| &trace.threads);
+        let threads = self.all().filter_map(|party| party.thread).chain(of_trace);
+        let mut seen = BTreeSet::new();
+        threads.filter(|thread| seen.insert(thread.number)).collect()
+    }
 }
 
 fn holding(locks: &[Lock]) -> String {
-    let name = |lock: &Lock| {
-        format!(
-            "{} {}{}",
-            lock.kind,
-            lock.name,
-            if lock.shared { " (shared)" } else { "" }
-        )
-    };
     match locks {
         [] => "holding no lock".into(),
-        locks => format!("holding {}", locks.iter().map(name).collect::<Vec<_>>().join(", ")),
+        locks => format!("holding {}", Vec::from_iter(locks.iter().map(words::lock)).join(", ")),
     }
-}
-
-fn stale_reads(finding: &Finding) -> Vec<Party<'_>> {
-    let mut parties = Vec::new();
-    for read in finding.weak_memory.iter().flat_map(|weak| &weak.stale_reads) {
-        let load = (&read.load, format!("misses the newest value of {}", read.variable));
-        let load = match read.load.action {
-            crate::weak::Action::Load => load,
-            _ => (&read.load, "fails spuriously".into()),
-        };
-        let store = read
-            .missed
-            .iter()
-            .map(|store| (store, format!("stores to {}", read.variable)));
-        for (operation, does) in std::iter::once(load).chain(store) {
-            parties.push(Party::new(Some(operation.thread), does, &operation.stack).at(user_frame(&operation.stack)));
-        }
-    }
-    parties
-}
-
-/// Threads that merely wait for the stuck ones are not marked, nor are an executor's threads beside its tasks.
-fn waits(finding: &Finding) -> Vec<Party<'_>> {
-    let mut parties = Vec::new();
-    for task in &finding.tasks {
-        let awaits = task.awaits.iter().map(|what| format!(" in `{what}`"));
-        let does = format!("task `{}` is suspended{}", task.function, awaits.collect::<String>());
-        parties.push(Party::new(None, does, &task.stack).at(task.await_point()));
-    }
-    let blocked = finding.blocked_threads();
-    let others = finding.threads.iter().filter(|waiting| !blocked.contains(waiting));
-    for waiting in blocked.iter().copied().chain(others) {
-        let holder = waiting.holder.filter(|_| !waiting.wants.starts_with("the end of"));
-        let holder = holder.map(|thread| format!(" (held by {})", story::who(thread)));
-        let (wants, holding) = (&waiting.wants, holding(&waiting.locks));
-        let does = format!("waits for {wants}{}, {holding}", holder.unwrap_or_default());
-        let frame = synchronising_frame(&waiting.stack);
-        let frame = frame.filter(|frame| blocked.contains(&waiting) && (finding.tasks.is_empty() || frame.of_user()));
-        parties.push(Party::of(&waiting.thread, does, &waiting.stack).at(frame));
-    }
-    parties
-}
-
-/// The two steps whose order decides the outcome.
-fn swapped(finding: &Finding) -> Vec<Party<'_>> {
-    let Some((trace, swap)) = finding.story.as_ref().and_then(|s| Some((s, s.swap.as_ref()?))) else {
-        return Vec::new();
-    };
-    let steps = [swap.second, swap.first].into_iter().zip(finding.swapped_stacks());
-    let party = |(number, stack)| {
-        let event = trace.events.iter().find(|event| event.number == number)?;
-        let gap = finding.atomicity_gap().filter(|_| number == swap.second);
-        let party = Party::new(Some(event.thread), format!("{} (step {number})", event.does), stack);
-        Some(party.at(gap.or(synchronising_frame(stack))))
-    };
-    let mut parties: Vec<Party<'_>> = steps.filter_map(party).collect();
-    if let (Some(gap), Some(resumed)) = (finding.atomicity_gap(), parties.first()) {
-        let before = swap.previous_stack.iter().find(|frame| frame.function == gap.function);
-        let thread = resumed.badge.map(|badge| badge.0);
-        let party = Party::new(thread, "used the same object before", &swap.previous_stack);
-        parties.extend(before.map(|frame| party.at(Some(frame))));
-    }
-    parties
 }

@@ -1,9 +1,8 @@
 //! A finding's trace with a lane for each thread. Each step is a radio button that selects its source excerpt.
 
 use super::excerpt::{Excerpt, Mark};
-use super::party::Party;
 use super::{Badge, file_and_line, prose};
-use crate::finding::{Event, Finding, Frame};
+use crate::finding::{Event, Finding, Frame, Thread};
 use crate::source::Sources;
 use crate::story::{self, Row};
 use crate::words;
@@ -29,8 +28,8 @@ impl HtmlSafe for Timeline {}
 
 struct Lane {
     badge: Badge,
-    /// The function that the thread runs.
-    start: String,
+    /// The thread's name, or else the function that it runs.
+    name: String,
 }
 
 struct Step {
@@ -48,7 +47,7 @@ struct Step {
 }
 
 impl Timeline {
-    pub fn new(finding: &Finding, anchor: &str, parties: &[Party<'_>], sources: &mut Sources) -> Option<Timeline> {
+    pub fn new(finding: &Finding, anchor: &str, known: &[&Thread], sources: &mut Sources) -> Option<Timeline> {
         let trace = finding.story.as_ref().filter(|trace| !trace.events.is_empty())?;
         let threads = story::threads(trace);
         let decisive: Vec<u32> = trace.swap.iter().flat_map(|swap| [swap.first, swap.second]).collect();
@@ -66,12 +65,14 @@ impl Timeline {
             }
         }
         let lane = |number: u32| {
-            let mut known = parties.iter().filter_map(|party| party.thread);
-            let start = known.find(|thread| thread.number == number && number > 0);
-            let start = start.and_then(|thread| thread.start.as_deref());
+            let thread = known.iter().find(|thread| thread.number == number);
+            let start = || thread?.start.as_deref().filter(|_| number > 0).map(words::short);
             Lane {
                 badge: Badge(number),
-                start: start.map(words::short).unwrap_or_default(),
+                name: thread
+                    .and_then(|thread| thread.name.clone())
+                    .or_else(start)
+                    .unwrap_or_default(),
             }
         };
         Some(Timeline {
@@ -96,8 +97,8 @@ impl Step {
         let at = event.at.clone().filter(|frame| frame.line > 0);
         let mark = at.clone().map(|frame| Mark {
             frame,
-            badge: Some(badge),
-            label: does.clone(),
+            colour: Some(badge),
+            label: format!("{} {does}", story::who(event.thread)),
         });
         Step {
             gaps: Vec::new(),

@@ -28,6 +28,10 @@ impl Aliases {
             self.replace(&mut event.does);
             event.object.iter_mut().for_each(|object| self.replace(object));
         }
+        let swap = finding.story.iter_mut().flat_map(|story| &mut story.swap);
+        for event in swap.flat_map(|swap| &mut swap.passing) {
+            self.replace(&mut event.does);
+        }
     }
 
     fn locks(&mut self, locks: &mut [Lock]) {

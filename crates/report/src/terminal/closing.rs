@@ -65,7 +65,8 @@ fn further_entries(out: &mut String, main: &Finding, others: &[Finding], verbose
     }
 }
 
-fn evidence(finding: &Finding, verbose: bool) -> String {
+/// How often the finding was reproduced, and what proves it.
+pub fn evidence(finding: &Finding, verbose: bool) -> String {
     let (hits, tries) = (finding.hits, words::count(finding.tries.into(), "run"));
     let (directed_hits, directed) = finding.share();
     let interval = Interval::wilson(directed_hits, directed).filter(|_| verbose);
