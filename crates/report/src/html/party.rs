@@ -2,6 +2,7 @@
 
 use super::{Badge, prose};
 use crate::finding::{Finding, Frame, Lock, Thread, Waiting};
+use crate::weak::Action;
 use crate::{freed_block, reading, story, words};
 use askama::Template;
 use askama::filters::HtmlSafe;
@@ -91,8 +92,12 @@ impl<'a> Parties<'a> {
             further.push(Party::new(None, "the other then locks", &hand_off.acquire));
         }
         for read in finding.weak_memory.iter().flat_map(|weak| &weak.stale_reads) {
-            let operations = read.missed.iter().map(|store| (store, "stores to"));
-            for (operation, verb) in operations.chain([(&read.load, "reads")]) {
+            for operation in read.missed.iter().chain([&read.load]) {
+                let verb = match operation.action {
+                    Action::Load => "reads",
+                    Action::Store => "stores to",
+                    Action::ReadModifyWrite | Action::Fence => "updates",
+                };
                 further.push(Party::new(
                     Some(operation.thread),
                     format!("{verb} {}", read.variable),
