@@ -71,7 +71,7 @@ const COMMANDS: &[Command] = &[
     ),
     (
         "cases",
-        "[--smoke|--cross-section|--sample|--full] [--restricted] [--filter S] [--level O1] [--seeds N] [-j N]: hunts the annotated programs",
+        "[--smoke|--cross-section|--sample|--full] [--restricted] [--opaque] [--filter S] [--level O1] [--seeds N] [-j N]: hunts the annotated programs",
         cases::run,
     ),
     (

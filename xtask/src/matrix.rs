@@ -14,7 +14,10 @@ use crate::{Outcome, cases, layout, process, symbols};
 const RELEASES: [(&str, &str); 3] = [
     ("bullseye", "make"),
     ("trixie", "clang-22,lld-22"),
-    ("sid", "clang-22,lld-22,clang-21,llvm-21-dev,clang-23,llvm-23-dev"),
+    (
+        "sid",
+        "clang-22,lld-22,clang-21,llvm-21-dev,clang-23,llvm-23-dev,libc++-22-dev,libc++abi-22-dev",
+    ),
 ];
 
 /// What is changed.
@@ -26,7 +29,7 @@ enum Factor {
     Root(&'static str, &'static str),
     /// This machine's clang of this name compiles.
     Clang(&'static str),
-    /// C++ programs use libc++.
+    /// C++ programs use libc++, in sid.
     Libcxx,
     /// This allocator is preloaded.
     Allocator(&'static str),
@@ -81,6 +84,20 @@ pub fn run(arguments: &[String]) -> Outcome {
                 // Its libstdc++ has no `std::barrier`.
                 cases.args(["--skip", "cpp/sync/barrier"]);
             }
+            if matches!(factor, Factor::Libcxx) {
+                // No load is stale beside it.
+                cases.args(["--opaque", "--skip", "/weak/"]);
+                if options.is_empty() {
+                    cases.args([
+                        "--filter",
+                        if *choice == ["--sample"] {
+                            "cpp/"
+                        } else {
+                            "cpp/environments/"
+                        },
+                    ]);
+                }
+            }
             if process::run(&mut cases).is_err() && !failed.contains(&name) {
                 failed.push(name);
             }
@@ -115,7 +132,10 @@ fn changed(factor: Factor, program: &Path) -> Result<Command, Box<dyn std::error
     match factor {
         Factor::Sysroot(release) => command.env("DEADHEAT_CLANG", cross_compiler(&root(release)?)?),
         Factor::Clang(clang) => command.env("DEADHEAT_CLANG", clang),
-        Factor::Libcxx => command.env("DEADHEAT_CLANG", libcxx_compiler()?),
+        Factor::Libcxx => {
+            command = changed(Factor::Root("sid", "clang-22"), program)?;
+            command.env("DEADHEAT_CLANG", libcxx_compiler()?)
+        }
         Factor::Allocator(library) => command.env(cases::PRELOAD, library),
         Factor::Root(release, clang) => {
             let toolchain = process::output(Command::new("rustc").args(["--print", "sysroot"]))?;
@@ -170,7 +190,7 @@ exec clang-22 --sysroot="$root" --start-no-unused-arguments "-Wl,--dynamic-linke
     script(root.join("cross-clang"), text)
 }
 
-/// A script that runs clang with libc++ as the C++ library. It needs the package `libc++-22-dev`.
+/// A script that runs clang with libc++ as the C++ library.
 fn libcxx_compiler() -> Result<OsString, Box<dyn std::error::Error>> {
     let text = r#"#!/bin/sh
 exec clang-22 "$@" --start-no-unused-arguments -stdlib=libc++ --end-no-unused-arguments

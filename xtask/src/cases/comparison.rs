@@ -24,6 +24,16 @@ impl fmt::Display for Difference {
     }
 }
 
+/// As [`compare`], but only a proven finding can be surplus, and a suspected one stands for its proof.
+pub fn compare_beside_opaque_code(case: &Case, stage: Stage, reported: &[Reported]) -> Vec<Difference> {
+    let proven: Vec<Reported> = reported.iter().filter(|r| r.real).cloned().collect();
+    let promoted = reported.iter().map(|r| Reported { real: true, ..r.clone() });
+    let both: Vec<Reported> = promoted.chain(reported.iter().cloned()).collect();
+    let surplus = compare(case, stage, &proven).into_iter().filter(|d| matches!(d, Difference::Surplus(_)));
+    let missing = compare(case, stage, &both).into_iter().filter(|d| matches!(d, Difference::Missing(_)));
+    surplus.chain(missing).collect()
+}
+
 /// Compares what `stage` reported on a case with its annotations.
 pub fn compare(case: &Case, stage: Stage, reported: &[Reported]) -> Vec<Difference> {
     let mut differences: Vec<_> = reported.iter().filter_map(|r| surplus(case, stage, r)).collect();

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use super::comparison::{Difference, compare};
+use super::comparison::{Difference, compare, compare_beside_opaque_code};
 use super::container::Container;
 use super::reported;
 use super::selection::Job;
@@ -215,7 +215,10 @@ fn hunt(
     let json = fs::read_to_string(&report).map_err(|error| failed(format!("no report: {error}")))?;
     let source = job.case.path.file_name().unwrap_or_default().to_string_lossy();
     let found = reported::read(&json, &source).map_err(|error| failed(format!("unreadable report: {error}")))?;
-    let mut differences = compare(job.case, stage, &found);
+    let mut differences = match job.opaque {
+        true => compare_beside_opaque_code(job.case, stage, &found),
+        false => compare(job.case, stage, &found),
+    };
     if stage == Stage::Scan && found.iter().any(|r| r.real) {
         differences.push(Difference::Surplus("a static warning that is called real".into()));
     }

@@ -18,6 +18,8 @@ pub struct Options {
     pub sample: bool,
     /// Everything runs in a container.
     pub restricted: bool,
+    /// Whether a library synchronises unseen, so that candidates may be surplus or stay unproven.
+    pub opaque: bool,
     /// Only cases whose name contains this.
     pub filter: String,
     /// Only this level, for all cases.
@@ -66,6 +68,8 @@ pub struct Job<'a> {
     pub walks: Option<u32>,
     /// Whether it runs as in a container without privileges.
     pub restricted: bool,
+    /// Whether a library synchronises unseen, so that candidates may be surplus or stay unproven.
+    pub opaque: bool,
 }
 
 /// Most undirected runs of a hunt whose directed runs show what is expected. The time that such a run may take says
@@ -89,6 +93,7 @@ impl Options {
             cross_section: false,
             sample: false,
             restricted: false,
+            opaque: false,
             filter: String::new(),
             level: None,
             seeds: None,
@@ -110,6 +115,7 @@ impl Options {
                 "--cross-section" => options.cross_section = true,
                 "--sample" => (options.cross_section, options.sample) = (true, true),
                 "--restricted" => options.restricted = true,
+                "--opaque" => options.opaque = true,
                 "--filter" => options.filter = value()?.clone(),
                 "--skip" => options.skip = Some(value()?.clone()),
                 "--level" => options.level = Some(value()?.parse()?),
@@ -179,8 +185,9 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
                     level,
                     frontend: None,
                     seeds: options.seeds(case),
-                    walks: Options::walks(case),
+                    walks: Options::walks(case).or(options.opaque.then_some(4 * WALKS)),
                     restricted: options.restricted || options.cross_section && sampled && !options.sample,
+                    opaque: options.opaque,
                 };
                 let frontends = case.frontends.iter().map(|name| Job {
                     frontend: Some(name),
