@@ -287,3 +287,27 @@ fn a_report_says_that_the_program_changed_and_needs_a_place_to_be_written_to() {
     let (_, told) = place.run(&["report"]);
     assert!(told.contains("has changed since"), "{told}");
 }
+
+/// Only one thread ever takes the lock, and only once, as with a Rust `Mutex` that the other side forgets.
+const TAKEN_ONCE: &str = r#"#include <pthread.h>
+#include <stdatomic.h>
+atomic_int busy;
+int x;
+static void *careful(void *a)
+{
+    for (int free = 0; !atomic_compare_exchange_strong(&busy, &free, 1); free = 0)
+        ;
+    x++;
+    atomic_exchange_explicit(&busy, 0, memory_order_release);
+    return a;
+}
+int main(void) { pthread_t t; pthread_create(&t, 0, careful, 0); x++; pthread_join(t, 0); }
+"#;
+
+#[test]
+fn a_lock_that_is_taken_only_once_is_held() {
+    let place = Place::new("once");
+    place.build_with("cc", "once.c", TAKEN_ONCE, &["-O1"]);
+    let told = hunt(&place, "once");
+    assert!(told.contains("holding lock `busy"), "{told}");
+}

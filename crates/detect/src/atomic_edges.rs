@@ -158,6 +158,13 @@ impl HappensBefore {
         confirmed
     }
 
+    /// Words that were taken and given back once, so that nothing has confirmed them as locks.
+    pub fn words_used_once(&self) -> impl Iterator<Item = u64> {
+        let words = self.atomics.granules().flat_map(|g| &g.words);
+        let once = words.filter(|w| w.standing == Standing::Tentative && w.given_back);
+        once.map(|w| w.address)
+    }
+
     /// Hybrid edges that were given by words before they were known to be locks. If not 0, a run that
     /// knows the words from the start may find more.
     pub fn learned_late(&self) -> u64 {

@@ -78,7 +78,7 @@ pub(crate) struct Word {
     pub holder: Option<ThreadId>,
     free: u64,
     /// The holder has given it back; the next event tells what that left.
-    given_back: bool,
+    pub given_back: bool,
     /// The holder took it by a read-modify-write, which may have been the counting of something.
     updated: bool,
     /// Hybrid edges that it gave while tentative.

@@ -6,7 +6,7 @@ use crate::finding::{Access, Event, Finding, Frame, Lock, Waiting};
 use crate::location::user_frame;
 use crate::story::who;
 use crate::words;
-use deadheat_model::{AccessKind, FindingKind, HarmKind, MisuseKind, Verdict};
+use deadheat_model::{AccessKind, Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
 use std::collections::BTreeSet;
 
 /// The hints of a proven finding. `others` are the further entries with its cause.
@@ -24,7 +24,11 @@ pub fn all(finding: &Finding, others: &[&Finding]) -> Vec<String> {
             .or_else(|| order(finding)),
         _ => atomicity(finding).or_else(|| freed(finding)).or_else(|| order(finding)),
     };
-    Vec::from_iter(hint)
+    // Accesses that never met may be kept apart by a flag whose ordering is too weak.
+    let is_apart = finding.evidence == Some(Evidence::Unordered) && finding.accesses.iter().all(|a| a.locks.is_empty());
+    let flag = is_apart
+        .then(|| "if one thread waits for an atomic flag, store that with release and load it with acquire".into());
+    hint.into_iter().chain(flag).collect()
 }
 
 fn place(access: &Access) -> String {

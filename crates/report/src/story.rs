@@ -93,7 +93,10 @@ pub fn heading(story: &Story) -> String {
 
 /// The other order of the two events that decide, and what comes of it.
 pub fn swapped(swap: &Swap) -> String {
-    format!("with step {} before step {}: {}", swap.second, swap.first, swap.outcome)
+    // An operation before which its thread was preempted is listed where it began.
+    let finished = if swap.second < swap.first { " finished" } else { "" };
+    let (second, first, outcome) = (swap.second, swap.first, &swap.outcome);
+    format!("with step {second}{finished} before step {first}: {outcome}")
 }
 
 /// Events that are not told.

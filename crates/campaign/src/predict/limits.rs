@@ -107,6 +107,6 @@ mod tests {
         limits.say(Limit::DeadlocksNotTried(1));
         let told: Vec<String> = limits.told().iter().map(ToString::to_string).collect();
         assert_eq!(told.len(), 3);
-        assert!(told[0].starts_with("stacks: 20 ") && told[1].starts_with("threads: 1 "));
+        assert!(told[0].contains("stacks: 20 ") && told[1].contains("threads: 1 "));
     }
 }

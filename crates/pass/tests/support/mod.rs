@@ -217,7 +217,7 @@ pub fn describe(site: &Site) -> String {
         (FLAG_INEXACT, "inexact"),
     ];
     for (flag, name) in flags {
-        let has_result = flag == FLAG_HAS_RESULT && site.desc.kind == SiteKind::AtomicLoad;
+        let has_result = flag == FLAG_HAS_RESULT && site.desc.kind.is_atomic();
         if site.desc.flags & flag != 0 && !has_result {
             text += &format!(" {name}");
         }

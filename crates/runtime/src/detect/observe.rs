@@ -202,7 +202,12 @@ pub fn finish() {
         )));
     }
     if let Some(clocks) = clocks() {
-        crate::base::report::write(&Record::LockWords(clocks.lock_words()));
+        let mut words = clocks.lock_words();
+        // These runs only tell a report which locks were held; no detection learns from them.
+        if OBSERVER.get().purpose == Purpose::Confirm {
+            words.extend(clocks.words_used_once());
+        }
+        crate::base::report::write(&Record::LockWords(words));
         let count = clocks.atomics_cut() + clocks.contexts().cut;
         if count > 0 {
             crate::base::report::write(&Record::Notice(Notice::Cut {

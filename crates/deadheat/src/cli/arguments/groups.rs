@@ -207,7 +207,7 @@ impl Serving {
 #[derive(Clone, Debug, Args)]
 pub struct Output {
     /// human, json, sarif, junit or html
-    #[arg(long, value_name = "FORMAT", default_value = "human")]
+    #[arg(long, value_name = "FORMAT", default_value = "human", value_hint = clap::ValueHint::Other)]
     pub format: Format,
     /// Write the report to a file
     #[arg(short, long, value_name = "FILE")]
