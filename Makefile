@@ -37,6 +37,7 @@ check:
 	$(XTASK) cases --smoke
 
 # Lint, every test, and a cross-section of the cases.
+test: export XTASK_QUICK_TOOL = 1
 test:
 	$(XTASK) deps --tests
 	$(XTASK) test

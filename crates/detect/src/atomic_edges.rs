@@ -158,7 +158,7 @@ impl HappensBefore {
         confirmed
     }
 
-    /// Words that were taken and given back once, so that nothing has confirmed them as locks.
+    /// Words that were locked and unlocked once, so that nothing has confirmed them as locks.
     pub fn words_used_once(&self) -> impl Iterator<Item = u64> {
         let words = self.atomics.granules().flat_map(|g| &g.words);
         let once = words.filter(|w| w.standing == Standing::Tentative && w.given_back);

@@ -170,8 +170,8 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
             }
             kinds.push(kind);
         }
-        // CI has no time for a fifth of the hunted cases.
-        let is_spare = case.stages.contains(&Stage::Hunt) && name_hash(case).is_multiple_of(5) && !case.name.contains("/environments/");
+        // CI has no time for the hunted cases outside the sample.
+        let is_spare = case.stages.contains(&Stage::Hunt) && !sampled && !case.name.contains("/environments/");
         let is_left_to_full = options.cross_section && (is_spare || SLOW.contains(&case.name.as_str()));
         if is_left_to_full || options.sample && !sampled || options.skip.as_ref().is_some_and(|text| case.name.contains(text)) {
             continue;
@@ -245,16 +245,16 @@ mod tests {
     }
 
     #[test]
-    fn the_cross_section_keeps_every_kind_of_every_folder_but_a_fifth() {
+    fn the_cross_section_keeps_every_kind_of_every_folder_that_is_sampled() {
         let case = |name: String, head: &str| Case::parse(Path::new(&name), &name, head).unwrap();
         let silent = |name: String| case(name, "//@ expect: none\n");
-        let mut cases: Vec<Case> = (0..3).map(|i| silent(format!("c/t/{i}_many.c"))).collect();
-        cases.push(case("c/t/explored.c".into(), "//@ expect: none\n//@ stages: explore\n"));
-        // The first one's hash puts it in that fifth.
+        let mut cases: Vec<Case> = (0..3).map(|i| silent(format!("c/a/{i}_many.c"))).collect();
+        cases.push(case("c/a/explored.c".into(), "//@ expect: none\n//@ stages: explore\n"));
+        // The first one's hash leaves it out of the sample.
         cases.extend([silent("c/u/alone.c".into()), silent("c/v/alone.c".into())]);
         let chosen = jobs(&cases, &options(&["--cross-section"]).unwrap());
         let names: Vec<&str> = chosen.iter().map(|job| job.case.name.as_str()).collect();
-        assert_eq!(names, ["c/t/0_many.c", "c/t/explored.c", "c/v/alone.c"]);
+        assert_eq!(names, ["c/a/0_many.c", "c/a/explored.c", "c/v/alone.c"]);
     }
 
     #[test]
