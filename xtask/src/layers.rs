@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use crate::layout;
 
-const LAYERED_CRATES: [&str; 3] = ["campaign", "confirm", "runtime"];
+const LAYERED_CRATES: [&str; 4] = ["campaign", "confirm", "relay", "runtime"];
 
 /// The layers that the comment of a `lib.rs` lists.
 fn layers(lib: &str) -> Vec<Vec<&str>> {

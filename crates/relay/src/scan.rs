@@ -1,36 +1,27 @@
 //! The whole analysis of one program.
 
+#[cfg(test)]
+mod exhaustive_tests;
+#[cfg(test)]
+mod top_down_tests;
+
 use crate::bottom_up::BottomUp;
-use crate::execution::Summaries;
-use crate::lock_order::{self, LeftLock, LockCycle};
-use crate::memo::Memo;
-use crate::models::Models;
-use crate::parallelism::Parallelism;
-use crate::start_only::StartOnly;
-use crate::state::Threads;
-use crate::subject::{Aliasing, Subject};
-use crate::thread_root::{RootKey, Start};
-use crate::top_down::{self, TopDown};
-use crate::warning::{self, Warnings};
+use crate::cache::memo::Memo;
+use crate::contexts::top_down::{self, TopDown};
+use crate::domain::state::Threads;
+use crate::exec::execution::Summaries;
+use crate::options::Options;
+use crate::program::models::Models;
+use crate::program::start_only::StartOnly;
+use crate::program::subject::{Aliasing, Subject};
+use crate::threads::parallelism::Parallelism;
+use crate::threads::thread_root::{RootKey, Start};
+use crate::warnings::lock_order::{self, LeftLock, LockCycle};
+use crate::warnings::warning::{self, Warnings};
 use deadheat_ir::{FunctionId, Module, SymbolKind};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-
-/// What is asked for.
-#[derive(Clone, Debug, Default)]
-pub struct Options {
-    /// Functions that any thread may call at any time; a name that ends in `*` stands for all that begin so.
-    pub entries: Vec<String>,
-    /// All threads run beside each other: creation, join and barriers are not looked at.
-    pub always_parallel: bool,
-    /// Drop what RELAY's filters drop.
-    pub relay_filters: bool,
-    /// Warnings about one object that are listed; none: two dozen, and one for any two functions.
-    pub per_object: Option<usize>,
-    /// Execute each function once and put what is seen in each context's terms, as in a large program.
-    pub views: bool,
-}
 
 /// What was found.
 #[derive(Clone, Debug, Default)]

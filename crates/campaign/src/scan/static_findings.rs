@@ -9,13 +9,13 @@ use crate::scan::baseline;
 use deadheat_ir::{LocationId, Module};
 use deadheat_model::{AccessKind, FindingKind, Verdict};
 use deadheat_points_to::{Limits, PointsTo};
-use deadheat_relay::execution::AccessKind as Accessed;
-use deadheat_relay::guarded_access::Occurrence;
-use deadheat_relay::lock_order::{LeftLock, LockCycle};
-use deadheat_relay::relative_lockset::Mode;
-use deadheat_relay::subject::Subject;
-use deadheat_relay::warning::{Side, Warning};
-use deadheat_relay::{Models, Options, Remembered, Scan, ScanError, naming, points_to::Pointers};
+use deadheat_relay::contexts::guarded_access::Occurrence;
+use deadheat_relay::domain::relative_lockset::Mode;
+use deadheat_relay::exec::execution::AccessKind as Accessed;
+use deadheat_relay::program::subject::Subject;
+use deadheat_relay::warnings::lock_order::{LeftLock, LockCycle};
+use deadheat_relay::warnings::warning::{Side, Warning};
+use deadheat_relay::{Models, Options, Remembered, Scan, ScanError, program::points_to::Pointers, warnings::naming};
 use deadheat_report::finding::{
     Access, Finding, Frame, Lock, Object, Program, Report, Stats, Thread, VERSION, Waiting,
 };
@@ -111,15 +111,9 @@ fn notices(scan: &Scan, points_to: &PointsTo) -> Vec<deadheat_report::Notice> {
     };
     let statistics = points_to.statistics();
     tell(cut.unknown_starts, "thread creations have an unknown start function");
-    tell(
-        cut.nameless,
-        "lock operations on unidentified locks were ignored",
-    );
+    tell(cut.nameless, "lock operations on unidentified locks were ignored");
     tell(statistics.unresolved, "indirect calls have no known target");
-    tell(
-        cut.handed,
-        "callbacks passed to code without bitcode were not analysed",
-    );
+    tell(cut.handed, "callbacks passed to code without bitcode were not analysed");
     tell(statistics.cut, "targets of indirect calls were dropped");
     tell(cut.contexts, "calls were analysed in merged contexts");
     tell(cut.functions, "functions had their contexts merged");
@@ -132,10 +126,7 @@ fn notices(scan: &Scan, points_to: &PointsTo) -> Vec<deadheat_report::Notice> {
         "thread roots were merged, and are assumed to run at any time",
     );
     tell(cut.occurrences, "accesses that resemble others are not listed");
-    tell(
-        figures.widened,
-        "expensive functions had their paths merged early",
-    );
+    tell(figures.widened, "expensive functions had their paths merged early");
     tell(
         figures.unsaid,
         "accesses and lock operations were dropped from function summaries",
@@ -146,7 +137,10 @@ fn notices(scan: &Scan, points_to: &PointsTo) -> Vec<deadheat_report::Notice> {
     tell(figures.cycles_cut, "searches for lock cycles were cut short");
     for (count, what) in [
         (scan.warnings.filtered, "warnings dropped by RELAY's filters"),
-        (scan.warnings.left_out, "more warnings about objects that are listed; --per-object lists more"),
+        (
+            scan.warnings.left_out,
+            "more warnings about objects that are listed; --per-object lists more",
+        ),
     ] {
         notices.extend((count > 0).then(|| deadheat_report::Notice::Text(format!("{count} {what}"))));
     }
