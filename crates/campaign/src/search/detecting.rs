@@ -12,7 +12,7 @@ use crate::predict::phase_one::PhaseOne;
 use crate::prove::confirmation::in_parallel;
 use deadheat_confirm::RunError;
 use deadheat_confirm::judge::Judge;
-use deadheat_report::completeness::QUIET_SCHEDULES;
+use deadheat_report::completeness::{QUIET_SCHEDULES, Search};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -86,6 +86,25 @@ impl Detecting {
         &self.schedules.frontier
     }
 
+    /// The number of edges that are neither reversed nor forced.
+    pub fn untested(&self) -> u32 {
+        let frontiers = self.schedules.frontiers();
+        frontiers.map(|frontier| frontier.untested().count() as u32).sum()
+    }
+
+    /// The figures for the report.
+    pub fn coverage(&self) -> Search {
+        let mut total = Search::default();
+        for part in self.schedules.frontiers().map(Frontier::coverage) {
+            total.edges += part.edges;
+            total.edges_reversed += part.edges_reversed;
+            total.edges_forced += part.edges_forced;
+            total.occurrences += part.occurrences;
+            total.occurrences_tested += part.occurrences_tested;
+        }
+        total
+    }
+
     /// What the steps that run without detection can afford.
     pub fn effort(&self) -> Effort {
         self.effort_at(self.price.1)
@@ -138,7 +157,7 @@ impl Detecting {
 
     /// Whether every edge is tested and enough schedules in a row showed nothing new.
     pub fn has_tested_all(&self, phase: &PhaseOne) -> bool {
-        self.frontier().untested().next().is_none() && self.is_quiet(phase)
+        self.untested() == 0 && self.is_quiet(phase)
     }
 
     /// Whether enough schedules in a row showed nothing new.

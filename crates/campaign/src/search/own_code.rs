@@ -2,7 +2,8 @@
 //!
 //! When there are too many edges, the search tells them apart by fewer stack frames. That merges the few edges of the
 //! user's code with those inside an async runtime or a thread pool, which use the same atomics and locks. So these edges
-//! keep their full stacks here, and each gets runs of its own before the merged ones are tested.
+//! keep their full stacks here, and each gets a run of its own before the merged ones are tested. A complete hunt needs those
+//! runs, however long they take. Only the tests of pairs depend on the price of a run.
 
 use super::frontier::{Frontier, Test};
 use crate::findings::describe::Names;
@@ -58,17 +59,58 @@ impl OwnEdges {
         self.frontier.observe(test, &processes);
     }
 
-    /// Whether a test is left, of at most `most`.
-    pub fn has_tests(&self, most: u32) -> bool {
-        self.made < most && (self.frontier.open() > 0 || self.frontier.has_new_pairs())
+    /// The edges and how far they are tested.
+    pub fn frontier(&self) -> &Frontier {
+        &self.frontier
     }
 
-    /// The next test, of at most `most`.
-    pub fn next(&mut self, most: u32) -> Option<Test> {
-        if !self.has_tests(most) {
+    /// Whether a test is left. Only the first `single` may test a pair.
+    pub fn has_tests(&self, single: u32) -> bool {
+        self.frontier.open() > 0 || self.made < single && self.frontier.has_new_pairs()
+    }
+
+    /// The next test; `single` is as in [`OwnEdges::has_tests`].
+    pub fn next(&mut self, single: u32) -> Option<Test> {
+        if !self.has_tests(single) {
             return None;
         }
         self.made += 1;
         self.frontier.test_source(false).or_else(|| self.frontier.test_pair())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use deadheat_model::ThreadId;
+    use deadheat_model::search::{Edge, Occurrence, Slice, SliceEnd};
+
+    #[test]
+    fn every_edge_gets_a_run_even_if_no_optional_run_is_affordable() {
+        let edge = |location| Edge {
+            source: Occurrence {
+                thread: ThreadId(0),
+                point: location,
+                location,
+                slice: 0,
+            },
+            reader: ThreadId(1),
+            target: 1000 + location,
+        };
+        let observed = Observed {
+            slices: vec![Slice {
+                thread: ThreadId(0),
+                until: 100,
+                end: SliceEnd::Blocked,
+            }],
+            edges: (1..=40).map(edge).collect(),
+            ..Observed::default()
+        };
+        let mut own = OwnEdges::default();
+        own.frontier
+            .observe(&Test::default(), &[(ProcessName::default(), &observed)]);
+        let tested: Vec<Vec<u64>> = std::iter::from_fn(|| own.next(0)).map(|test| test.sources).collect();
+        assert_eq!(tested, (1..=40).map(|location| vec![location]).collect::<Vec<_>>());
+        assert!(own.has_tests(41), "the pairs are left for a hunt that can afford them");
     }
 }

@@ -30,8 +30,6 @@ const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
 const EDGES_PER_SINGLE_RUN: usize = 1;
 const MIN_EDGE_LIMIT: usize = 128;
 const MAX_EDGE_LIMIT: usize = 256;
-/// Runs for the edges of the user's code that even a long program gets.
-const MIN_OWN_RUNS: u32 = 16;
 /// Random schedules switch with these multiples of the requested probability in turn, in tenths.
 const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
 /// A random schedule pauses at one in this many edges.
@@ -130,12 +128,14 @@ impl Schedules {
         self.reversals.frames == FRAMES[0]
     }
 
+    /// The edges that a complete search must test: the user's own, if they are kept apart, and all others.
+    pub fn frontiers(&self) -> impl Iterator<Item = &Frontier> {
+        self.own.iter().map(OwnEdges::frontier).chain([&self.frontier])
+    }
+
     /// Whether fixed schedules or tests are left. Only the first `single` schedules may test a single edge or pair.
     pub fn has_tests(&self, single: u32) -> bool {
-        let own = self
-            .own
-            .as_ref()
-            .is_some_and(|own| own.has_tests(single.max(MIN_OWN_RUNS)));
+        let own = self.own.as_ref().is_some_and(|own| own.has_tests(single));
         own || self.made < FIXED || self.frontier.open() > 0 || self.made < single && self.frontier.has_pairs()
     }
 
@@ -144,7 +144,7 @@ impl Schedules {
         let number = self.made;
         self.made += 1;
         let own = self.own.as_mut().filter(|_| number >= FIXED);
-        if let Some(test) = own.and_then(|own| own.next(single.max(MIN_OWN_RUNS))) {
+        if let Some(test) = own.and_then(|own| own.next(single)) {
             let mut schedule = self.schedule(number, Base::Fifo, test);
             schedule.reversals.frames = FULL_STACK;
             return schedule;

@@ -378,7 +378,7 @@ impl Work<'_> {
                 hand_offs: hand_offs as u32,
                 weak_runs: self.weak.runs,
                 stale_reads: self.weak.stale_reads,
-                ..self.search.frontier().coverage()
+                ..self.search.coverage()
             },
             ..Stats::default()
         };
@@ -399,7 +399,7 @@ impl Work<'_> {
             .filter(|case| case.settled.is_none() && case.shown.is_none());
         let untried = (pairs.count() + rings.count()) as u32;
         let quiet = self.search.is_quiet(phase) || self.baseline.has_one_schedule();
-        let untested = self.search.frontier().untested().count() as u32;
+        let untested = self.search.untested();
         let reasons = [
             (untried > 0, Remaining::UntriedCandidates { count: untried }),
             (
