@@ -6,7 +6,7 @@
 
 use deadheat_confirm::{End, Program, Run, Stage, StageOptions, replay};
 use deadheat_model::{SiteId, ThreadId};
-use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
+use deadheat_wire::plan::{Mode, Plan, Policy, ProcessName, Stop, Targets};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -167,7 +167,11 @@ fn observable(run: &Run) -> String {
 
 /// Makes the run in both stages, and demands that it is the same.
 fn same(stages: &[Stage; 2], mode: Mode, policy: Policy) -> Run {
-    let plan = Plan::new(mode, policy);
+    let trace = matches!(&mode, Mode::Confirm(targets) if targets.stop.is_some());
+    let plan = Plan {
+        trace,
+        ..Plan::new(mode, policy)
+    };
     let [alone, forked] = stages.each_ref().map(|stage| stage.run(&plan).unwrap());
     assert_eq!(observable(&alone), observable(&forked), "{plan:?}");
     alone
@@ -228,9 +232,28 @@ fn a_run_forked_after_the_start_up_is_the_run_from_scratch() {
         let run = same(&stages, Mode::Confirm(targets.clone()), directed(seed, None));
         meetings += run.records.meetings.len();
         let switches = run.records.switches.clone();
-        let replayed = same(&stages, Mode::Confirm(targets), Policy::Replay { switches });
+        let replayed = same(&stages, Mode::Confirm(targets.clone()), Policy::Replay { switches });
         assert_eq!(replayed.records.schedule_hash(), run.records.schedule_hash());
-        runs += 2;
+        // The attribution of a failure logs the accesses at further sites.
+        let module = targets.first[0].module;
+        let stop = Some(Stop {
+            process: ProcessName::FIRST,
+            thread: ThreadId::MAIN,
+            point: u64::MAX,
+            at: (0..512).map(|index| SiteId { module, index }).collect(),
+        });
+        let logged = same(
+            &stages,
+            Mode::Confirm(Targets {
+                stop,
+                ..targets.clone()
+            }),
+            Policy::Fifo,
+        );
+        let mut accesses = logged.records.processes[0].steps.iter().filter_map(|step| step.access);
+        let is_target = |site| targets.first.contains(&site) || targets.second.contains(&site);
+        assert!(accesses.any(|access| !access.kind.is_atomic() && !is_target(access.site)));
+        runs += 3;
     }
     assert!(meetings > 0);
     assert_eq!(stages[1].forked_after_start_up(), runs);

@@ -1,6 +1,7 @@
 //! The events of a run in order, for the story of a finding: only in runs that the plan asks it of.
 
 use crate::base::held::Held;
+use crate::base::settings;
 use crate::direct::meeting;
 use crate::memory;
 use crate::os::family;
@@ -23,14 +24,12 @@ const FRAMES: usize = 14;
 
 struct Trace {
     on: bool,
-    compared: bool,
     steps: Vec<Step>,
     count: u64,
 }
 
 static TRACE: Held<Trace> = Held::new(Trace {
     on: false,
-    compared: false,
     steps: Vec::new(),
     count: 0,
 });
@@ -38,8 +37,12 @@ static TRACE: Held<Trace> = Held::new(Trace {
 /// Events are kept from now on.
 pub fn start() {
     TRACE.get().on = true;
-    TRACE.get().compared =
-        matches!(crate::base::settings::mode(), Some(Mode::Confirm(targets)) if targets.stop.is_some());
+}
+
+/// Whether the log is for comparing two runs. A run that is forked after the start-up gets its plan only then, so the
+/// start-up is always logged in the usual way.
+fn is_compared() -> bool {
+    !settings::in_start_up() && matches!(settings::mode(), Some(Mode::Confirm(targets)) if targets.stop.is_some())
 }
 
 /// Whether events are kept.
@@ -75,7 +78,7 @@ fn note(t: &Thread, step: u64, next: &Operation) {
 /// The running thread makes an access at a watched site, which is no scheduling point. Once the log is full, the site is
 /// switched off.
 pub fn watched_access(site: &Site, address: u64, len: u64) {
-    let Some(t) = crate::sched::token::me().filter(|_| TRACE.get().compared) else {
+    let Some(t) = crate::sched::token::me().filter(|_| on() && is_compared()) else {
         return;
     };
     if TRACE.get().count >= MOST_COMPARED {
@@ -136,7 +139,7 @@ fn push(
     meeting::stop_if(|at| at == StopAt::Step(family::name(), t.id, step));
     let trace = TRACE.get();
     trace.count += 1;
-    if trace.count > if trace.compared { MOST_COMPARED } else { MOST } {
+    if trace.count > if is_compared() { MOST_COMPARED } else { MOST } {
         return;
     }
     let mut event = Step {
@@ -148,7 +151,7 @@ fn push(
         memory: Memory::Static,
         stack: Default::default(),
     };
-    if !trace.compared {
+    if !is_compared() {
         event.stack = stuck::stack(t);
         event.stack.truncate(FRAMES);
         memory::tell(object.map(|(_, object)| object));
@@ -180,7 +183,7 @@ pub fn forked() {
 pub fn finish() {
     let count = TRACE.get().count.saturating_sub(MOST);
     flush();
-    if count > 0 && !TRACE.get().compared {
+    if count > 0 && !is_compared() {
         crate::base::report::write(&Record::Notice(Notice::Cut {
             what: "events of a story".into(),
             count,
