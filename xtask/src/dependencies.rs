@@ -153,6 +153,30 @@ const TEST_PACKAGES: &[Package] = &[
     },
 ];
 
+/// What only `cargo xtask cluster` needs.
+const CLUSTER_PACKAGES: &[Package] = &[
+    Package {
+        name: "slurmctld",
+        shows: "/usr/sbin/slurmctld",
+        purpose: "Slurm's controller",
+    },
+    Package {
+        name: "slurmd",
+        shows: "/usr/sbin/slurmd",
+        purpose: "Slurm's nodes",
+    },
+    Package {
+        name: "slurm-client",
+        shows: "/usr/bin/sbatch",
+        purpose: "Slurm's commands",
+    },
+    Package {
+        name: "munge",
+        shows: "/usr/sbin/munged",
+        purpose: "Slurm's authentication",
+    },
+];
+
 /// Says what is missing and installs it where it may.
 pub fn run(arguments: &[String]) -> Outcome {
     match arguments {
@@ -167,6 +191,11 @@ pub fn run(arguments: &[String]) -> Outcome {
 /// Installs what lint needs, if it is missing.
 pub fn for_lint() -> Outcome {
     provide(&[LINT_PACKAGES], false)
+}
+
+/// Installs Slurm, if it is missing.
+pub fn for_cluster() -> Outcome {
+    provide(&[CLUSTER_PACKAGES], false)
 }
 
 fn provide(lists: &[&[Package]], only_check: bool) -> Outcome {

@@ -4,6 +4,7 @@
 mod bench;
 mod build;
 mod cases;
+mod cluster;
 mod dependencies;
 #[cfg(test)]
 mod edges;
@@ -78,6 +79,11 @@ const COMMANDS: &[Command] = &[
         "matrix",
         "[ROW...] [OPTIONS OF cases]: a sample of the cases with other releases of Debian, clangs and allocators",
         matrix::run,
+    ),
+    (
+        "cluster",
+        "[-- COMMAND...]: starts Slurm with three nodes on this machine and checks `--engine slurm`, or runs a command there",
+        cluster::run,
     ),
     (
         "symbols",

@@ -2,6 +2,7 @@
 //!
 //! The layers, top to bottom. A layer imports only those below it; a test in `xtask` reads this list.
 //!
+//! - [`shard`]: parts of a job for several machines, and the merge of their stores;
 //! - [`verify`]: a hunt in a rebuilt program, aimed at a stored finding;
 //! - [`session`]: the budget, the collected findings, and the pipeline for one program and input;
 //! - [`suite`]: lists of inputs and test suites, measured and selected;
@@ -35,6 +36,7 @@ pub mod prove;
 pub mod scan;
 pub mod search;
 pub mod session;
+pub mod shard;
 pub mod source;
 pub mod store;
 pub mod suite;

@@ -197,3 +197,16 @@ pub struct Hunt {
     /// For hunts with further inputs.
     pub handed_on: HandedOn,
 }
+
+impl Hunt {
+    /// A result that consists of a report alone.
+    pub fn of(report: Report) -> Hunt {
+        Hunt {
+            report,
+            interrupted: false,
+            trouble: None,
+            store: None,
+            handed_on: HandedOn::default(),
+        }
+    }
+}

@@ -9,6 +9,7 @@ pub mod replay;
 pub mod token;
 
 mod explorations;
+mod import;
 mod libraries;
 mod measurements;
 mod migrations;
@@ -104,6 +105,9 @@ pub enum StoreError {
     /// The results of a suite's tests cannot be written.
     #[error("test results could not be stored: {0}")]
     Tests(std::io::Error),
+    /// The record of a shard cannot be written.
+    #[error("the results of a shard could not be stored: {0}")]
+    Shard(std::io::Error),
     /// It cannot be written.
     #[error("results could not be stored: {0}{hint}", hint = if full(.0) { " (the disk is full)" } else { "" })]
     Write(#[from] rusqlite::Error),

@@ -46,7 +46,7 @@ pub struct Accepted {
     pub status: Status,
     /// The commands that showed it and have not been hunted completely.
     #[serde(skip)]
-    unchecked: BTreeSet<String>,
+    pub unchecked: BTreeSet<String>,
 }
 
 /// What a run says about a finding of the baseline.

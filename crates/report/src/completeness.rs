@@ -97,9 +97,19 @@ pub enum Remaining {
         /// How many.
         count: u32,
     },
+    /// Shards whose result is missing or damaged. The notices name them.
+    MissingShards {
+        /// How many.
+        count: u32,
+    },
 }
 
 impl Remaining {
+    /// Whether a part of the job failed, as opposed to running out of time.
+    pub fn is_error(&self) -> bool {
+        matches!(self, Remaining::Error | Remaining::MissingShards { .. })
+    }
+
     /// Adds a reason to a list that has each kind once.
     pub fn add_to(self, all: &mut Vec<Remaining>) {
         use Remaining::*;
@@ -110,6 +120,7 @@ impl Remaining {
             | (Some(UntestedEdges { count }), UntestedEdges { count: more })
             | (Some(StoppedRuns { count }), StoppedRuns { count: more })
             | (Some(InputsNotHunted { count }), InputsNotHunted { count: more })
+            | (Some(MissingShards { count }), MissingShards { count: more })
             | (Some(FailingTests { count }), FailingTests { count: more })
             | (Some(UninstrumentedTests { count }), UninstrumentedTests { count: more })
             | (Some(UnexploredBranches { count }), UnexploredBranches { count: more }) => {

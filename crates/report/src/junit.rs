@@ -42,6 +42,9 @@ pub fn text(report: &Report, options: &Options) -> String {
         let cases = suites.entry(&report.program.file).or_default();
         cases.extend(bugs.iter().map(of_bug));
         cases.extend(without_findings(report));
+    } else if (report.stats.remaining.iter()).any(|left| matches!(left, Remaining::MissingShards { .. })) {
+        // Their tests are unknown, so one error stands for all.
+        suites.entry("deadheat").or_default().extend(without_findings(report));
     }
     let notices = report.notices.iter().map(ToString::to_string);
     let mut lines: Vec<String> = notices
@@ -131,11 +134,12 @@ fn of_bug(bug: &Bug<'_>) -> TestCase {
 
 /// The case that stands for a hunt that failed or found nothing.
 fn without_findings(report: &Report) -> Option<TestCase> {
-    if report.stats.remaining.contains(&Remaining::Error) {
+    if report.stats.remaining.iter().any(Remaining::is_error) {
         let why = report.stats.stopped.as_ref().map(ToString::to_string);
+        let why = why.unwrap_or_else(|| format!("left: {}", crate::verdict::left(&report.stats.remaining)));
         return Some(TestCase::new(
             "deadheat",
-            error(why.unwrap_or("an error ended the hunt".into()), ""),
+            error(why, ""),
         ));
     }
     report

@@ -1,8 +1,10 @@
 //! Notices: facts that limit a result or help to read it. JSON has each as a sentence.
 
 mod inputs;
+mod shards;
 
 pub use inputs::{AimedWarnings, InputsNotice, Loss};
+pub use shards::{Mismatch, ShardNotice, Work};
 
 use crate::as_text::json_as_text;
 use crate::finding::{Frame, FreedBlock, Misuse, Place, Waiting, own};
@@ -23,6 +25,8 @@ pub enum Notice {
     Limit(Limit),
     /// About a list of inputs or an exploration.
     Inputs(InputsNotice),
+    /// About shards and their merge.
+    Shard(ShardNotice),
     /// An option that was given has no effect.
     UnusedOption {
         /// Its name, with dashes.
@@ -380,6 +384,7 @@ impl fmt::Display for Notice {
                     threads.join("; ")
                 )
             }
+            Notice::Shard(notice) => notice.fmt(f),
             Notice::Counter(text) => write!(f, "{COUNTER}{text}"),
             Notice::Text(text) => f.write_str(text),
         }

@@ -59,9 +59,7 @@ fn invocation(report: &Report, trouble: Option<&Trouble>, notes: &[String]) -> V
     let stopped = stats.stopped.as_ref();
     let failed = stopped.filter(|stop| matches!(stop, Stop::Trouble(_) | Stop::Interrupted));
     let error = trouble.map(ToString::to_string).or(failed.map(ToString::to_string));
-    let is_cut_off = [Remaining::Error, Remaining::Interrupted]
-        .iter()
-        .any(|reason| stats.remaining.contains(reason));
+    let is_cut_off = stats.remaining.contains(&Remaining::Interrupted) || stats.remaining.iter().any(Remaining::is_error);
     let notification = |level, text: &String| json!({ "level": level, "message": { "text": text } });
     let errors = error.iter().map(|text| notification("error", text));
     let notes = notes.iter().map(|text| notification("note", text));

@@ -38,6 +38,8 @@ pub enum Trouble {
     NoInstrumentedTest,
     /// This many tests had an error, or too little time for one run with detection.
     TestsNotExamined(usize),
+    /// This many shards are missing, damaged, or ended with an error.
+    ShardsWithoutResult(usize),
 }
 
 impl Trouble {
@@ -73,6 +75,11 @@ impl fmt::Display for Trouble {
             Trouble::NoInstrumentedTest => f.write_str(
                 "the tests were not built with deadheat, so nothing was tested. Configure a new build directory with \
                  CC=deadheat-cc CXX=deadheat-c++ and build it",
+            ),
+            Trouble::ShardsWithoutResult(shards) => write!(
+                f,
+                "the result of {} is missing or partial; the report gives the reasons",
+                count(*shards as u64, "shard")
             ),
             Trouble::TestsNotExamined(tests) => write!(
                 f,

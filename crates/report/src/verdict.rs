@@ -25,11 +25,13 @@ pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> 
             advice.push(step);
         }
     }
-    let (coverage, left) = (coverage(stats, verbose), left(&stats.remaining));
-    Some(format!(
-        "incomplete: {coverage}. Left: {left}. To go on: {}.",
-        advice.join("; ")
-    ))
+    // The merge of a scan can be incomplete too.
+    let coverage = match stats.remaining[..] {
+        [Remaining::MissingShards { .. }] if stats.runs == 0 => String::new(),
+        _ => format!(": {}", coverage(stats, verbose)),
+    };
+    let (left, advice) = (left(&stats.remaining), advice.join("; "));
+    Some(format!("incomplete{coverage}. Left: {left}. To go on: {advice}."))
 }
 
 /// The verdict without coverage and advice, for one row of a list of programs or tests.
@@ -115,6 +117,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::Interrupted => "what the interrupt cut off".into(),
         Remaining::FailFast => "what --fail-fast cut off".into(),
         Remaining::Error => "what an error cut off".into(),
+        Remaining::MissingShards { count: n } => count(n.into(), "missing shard"),
         Remaining::FailingTests { count: n } => count(n.into(), "failing test"),
         Remaining::UninstrumentedTests { count: n } => count(n.into(), "uninstrumented test"),
     };
@@ -132,6 +135,7 @@ fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         // Whatever else is left then may well be a consequence.
         _ if has(Remaining::Interrupted) => "run the command again",
         _ if has(Remaining::FailFast) => "hunt without --fail-fast",
+        Remaining::MissingShards { .. } => "run the missing shards and merge again",
         Remaining::StoppedRuns { .. } => "raise --timeout and --budget",
         Remaining::UnexploredBranches { .. } => "run the command again, which continues the exploration",
         _ if stats.stopped == Some(Stop::Tries) => "raise --runs, or use --budget instead",

@@ -64,6 +64,8 @@ pub struct TestSuite {
     pub settings: Vec<Option<Settings>>,
     /// They come before those of the hunts.
     pub notices: Vec<Notice>,
+    /// Other shards have further tests, so it is no error if none of these can be tested.
+    pub is_part: bool,
 }
 
 /// Called with each test's final result as soon as it is known.
@@ -130,7 +132,7 @@ impl Session<'_> {
             suite.notices.push(Notice::Text(error.to_string()));
         }
         let was_cut = self.budget.is_interrupted() || self.collector.has_enough();
-        let trouble = trouble(suite.tests.len(), &examinations).filter(|_| !was_cut);
+        let trouble = trouble(&suite, &examinations).filter(|_| !was_cut);
         let all = suite.tests.iter().zip(&suite.settings);
         let selected = all.filter_map(|(test, settings)| Some((test, settings.as_ref()?)));
         let tests = selected
@@ -185,34 +187,49 @@ fn as_input(test: &str) -> ChosenInput {
     }
 }
 
+/// Prepares a finding of a suite's report for being merged again.
+pub(crate) fn tests_as_inputs(finding: &mut finding::Finding) {
+    let mut tests = finding.tests.drain(..);
+    if let Some(first) = tests.next() {
+        (finding.input, finding.inputs) = (Some(as_input(&first)), tests.collect());
+    }
+}
+
 /// Turns the inputs of a merged finding back into the names of tests.
-fn name_tests(finding: &mut finding::Finding) {
+pub(crate) fn name_tests(finding: &mut finding::Finding) {
     let first = finding.input.take().map(|input| input.id);
     finding.tests = first.into_iter().chain(finding.inputs.drain(..)).collect();
 }
 
 /// What keeps a suite from counting as tested.
-fn trouble(all: usize, selected: &[Examination]) -> Option<Trouble> {
-    let active = || selected.iter().filter(|test| test.result.status != TestStatus::Skipped);
-    let is_uninstrumented = |test: &Examination| {
-        let reason = &test.result.reason;
-        matches!(reason, Some(Reason::NotBuilt | Reason::NotInstrumented(_)))
-    };
+fn trouble(suite: &TestSuite, selected: &[Examination]) -> Option<Trouble> {
     let lacking = selected.iter().filter(|test| test.lacks_detection).count();
-    if all == 0 {
+    if lacking > 0 {
+        Some(Trouble::TestsNotExamined(lacking))
+    } else if suite.is_part {
+        None
+    } else if suite.tests.is_empty() {
         Some(Trouble::EmptySuite)
     } else if selected.is_empty() {
-        Some(Trouble::NoTestSelected(all))
-    } else if active().next().is_none() {
+        Some(Trouble::NoTestSelected(suite.tests.len()))
+    } else {
+        untested(selected.iter().map(|test| &test.result))
+    }
+}
+
+/// Why none of these tests has run, if none has.
+pub(crate) fn untested<'t>(tests: impl IntoIterator<Item = &'t TestResult>) -> Option<Trouble> {
+    let active = tests.into_iter().filter(|test| test.status != TestStatus::Skipped);
+    let active: Vec<&TestResult> = active.collect();
+    let is_uninstrumented = |test: &&TestResult| test.remaining.contains(&Remaining::UninstrumentedTests { count: 1 });
+    if active.is_empty() {
         Some(Trouble::AllTestsSkipped)
-    } else if lacking > 0 {
-        Some(Trouble::TestsNotExamined(lacking))
-    } else if active().any(|test| test.result.runs > 0) {
+    } else if active.iter().any(|test| test.runs > 0) {
         None
-    } else if active().any(is_uninstrumented) {
+    } else if active.iter().any(is_uninstrumented) {
         Some(Trouble::NoInstrumentedTest)
     } else {
-        Some(Trouble::TestsNotExamined(active().count()))
+        Some(Trouble::TestsNotExamined(active.len()))
     }
 }
 

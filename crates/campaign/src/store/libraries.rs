@@ -32,31 +32,37 @@ impl Store {
             hash.bytes(&file.to_le_bytes());
         }
         let (program, input, hash) = (key(input.program), key(input.hash()), key(hash.number()));
+        if files.is_empty() || self.libraries(program, input)? == Some(hash) {
+            return Ok(());
+        }
+        self.together(|| self.set_libraries(program, input, hash))
+    }
+
+    fn libraries(&self, program: i64, input: i64) -> Result<Option<i64>, StoreError> {
         let sql = "SELECT hash FROM libraries WHERE program = ?1 AND input = ?2";
         let known = self
             .connection
             .query_row(sql, params![program, input], |row| row.get(0));
-        let known: Option<i64> = known.optional()?;
-        if known == Some(hash) || files.is_empty() {
-            return Ok(());
-        }
-        self.together(|| {
-            if let Some(old) = known {
-                for table in [
-                    "inputs",
-                    "findings",
-                    "candidates",
-                    "suspicions",
-                    "hunts",
-                    "measurements",
-                ] {
-                    let sql = format!("UPDATE OR REPLACE {table} SET program = ?3 WHERE program = ?1 AND input = ?2");
-                    self.connection.execute(&sql, params![program, input, program ^ old])?;
-                }
+        Ok(known.optional()?)
+    }
+
+    /// Records the hash of the libraries, and sets aside the results for others.
+    pub(super) fn set_libraries(&self, program: i64, input: i64, hash: i64) -> Result<(), StoreError> {
+        if let Some(old) = self.libraries(program, input)?.filter(|old| *old != hash) {
+            for table in [
+                "inputs",
+                "findings",
+                "candidates",
+                "suspicions",
+                "hunts",
+                "measurements",
+            ] {
+                let sql = format!("UPDATE OR REPLACE {table} SET program = ?3 WHERE program = ?1 AND input = ?2");
+                self.connection.execute(&sql, params![program, input, program ^ old])?;
             }
-            let sql = "INSERT OR REPLACE INTO libraries (program, input, hash) VALUES (?1, ?2, ?3)";
-            self.connection.execute(sql, params![program, input, hash])?;
-            Ok(())
-        })
+        }
+        let sql = "INSERT OR REPLACE INTO libraries (program, input, hash) VALUES (?1, ?2, ?3)";
+        self.connection.execute(sql, params![program, input, hash])?;
+        Ok(())
     }
 }

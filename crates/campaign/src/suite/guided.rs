@@ -8,7 +8,7 @@ use crate::options::{HuntError, Options};
 use crate::program::explored_input::told;
 use crate::source::{Item, Source, Summary, Task};
 use crate::store::Store;
-use crate::suite::inputs;
+use crate::suite::inputs::List;
 use crate::suite::left_out::{self, LeftOut, Reading};
 use crate::suite::measuring::{Inputs, measure};
 use crate::suite::selecting::{self, Granularity};
@@ -18,7 +18,6 @@ use deadheat_report::notice::InputsNotice;
 use deadheat_report::selection::SelectionReport;
 use deadheat_report::{Finding, Notice, Stop, Verdict};
 use std::collections::BTreeMap;
-use std::path::Path;
 
 /// Measuring may take so many of ten parts of a budget.
 const MEASURING: u32 = 3;
@@ -35,12 +34,11 @@ pub struct Measuring {
 /// Measures the inputs and chooses among them.
 pub fn select(
     program: &Program,
-    from: &Path,
+    list: List,
     options: &Options,
     measuring: &Measuring,
     budget: &Budget,
 ) -> Result<(Inputs, Vec<Chosen>, SelectionReport), HuntError> {
-    let list = inputs::read(from, program).map_err(|e| HuntError::Label(e.to_string()))?;
     let directory = options.store_directory(program);
     let store = Store::open(&directory)?;
     let mut left_out = LeftOut::default();
@@ -92,18 +90,17 @@ pub struct Suite {
 }
 
 impl Suite {
-    /// Reads the inputs that `from` names. Without `measuring` all of them are used, with detection in all functions.
+    /// Without `measuring` all inputs of the list are used, with detection in all functions.
     pub fn open(
         given: &Program,
-        from: &Path,
+        list: List,
         options: &Options,
         measuring: Option<&Measuring>,
         budget: &Budget,
     ) -> Result<Suite, HuntError> {
         let (inputs, chosen, selection) = match measuring {
-            Some(measuring) => select(given, from, options, measuring, &budget.first_part(MEASURING, 10))?,
+            Some(measuring) => select(given, list, options, measuring, &budget.first_part(MEASURING, 10))?,
             None => {
-                let list = inputs::read(from, given).map_err(|e| HuntError::Label(e.to_string()))?;
                 let report = SelectionReport {
                     notices: list.notices,
                     ..SelectionReport::default()
@@ -112,7 +109,7 @@ impl Suite {
             }
         };
         let mut chosen = in_order(&inputs, chosen);
-        if chosen.is_empty() && !options.warnings.is_empty() {
+        if chosen.is_empty() && !inputs.inputs.is_empty() && !options.warnings.is_empty() {
             // Static warnings are tried even if no input ran two functions at the same time.
             chosen.push((0, None));
         }

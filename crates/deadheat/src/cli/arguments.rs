@@ -57,6 +57,15 @@ pub enum Command {
     /// Print the findings of earlier hunts
     #[command(after_help = help::REPORT)]
     Report(Report),
+    /// Combine the stores of shards into one store and one report
+    #[command(after_help = super::merge::EXAMPLES)]
+    Merge(super::merge::Merge),
+    /// Run one shard of `--engine slurm` on a node
+    #[command(hide = true)]
+    SlurmTask {
+        /// The directory of the submitted command
+        directory: PathBuf,
+    },
     /// Hunt in each program of a list, and print a table of times and findings
     #[command(after_help = help::TABLE)]
     Table(Table),
@@ -143,6 +152,8 @@ pub struct Hunt {
     pub runs: Runs,
     #[command(flatten)]
     pub output: Output,
+    #[command(flatten)]
+    pub sharding: super::sharding::Sharding,
     /// The program and its arguments
     #[arg(required = true, trailing_var_arg = true, value_name = "PROGRAM")]
     pub program: Vec<OsString>,

@@ -3,16 +3,20 @@
 use super::arguments::{
     Completeness, Confirm, Deadheat, Detect, Explore, Hunt, Many, Oracles, Output, Runs, Searching,
 };
+use super::sharding::{self, Share, Sharding};
 use super::{exploring, failed, misused, output, scan, selecting, stdin};
 use clap::CommandFactory;
 use deadheat_campaign::budget::Budget;
 use deadheat_campaign::confirm::{Oracle, Program};
 use deadheat_campaign::guided::Suite;
+use deadheat_campaign::inputs::{self, List};
 use deadheat_campaign::report::coverage::Coverage;
 use deadheat_campaign::report::{Format, Notice, Suppressions, Verdict};
+use deadheat_campaign::shard::job::{Whole, Work};
 use deadheat_campaign::{Extent, Hunt as Hunted, HuntError, Options, Session, Store};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::ffi::OsString;
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
@@ -31,10 +35,14 @@ struct Request<'a> {
     many: Option<&'a Many>,
     search: Option<&'a Searching>,
     completeness: Completeness,
+    sharding: Option<&'a Sharding>,
 }
 
 /// `deadheat hunt`.
 pub fn hunt(mut hunt: Hunt, has_budget: bool, notices: Vec<Notice>) -> ExitCode {
+    if let Err(refusal) = hunt.sharding.prepare(&mut hunt.output) {
+        return refusal.exit();
+    }
     match hunt.configured.load(&[], hunt.output.quiet) {
         Ok(config) => {
             config.complete(&mut hunt.runs, &mut hunt.completeness);
@@ -48,6 +56,7 @@ pub fn hunt(mut hunt: Hunt, has_budget: bool, notices: Vec<Notice>) -> ExitCode 
         many: Some(&hunt.many),
         search: hunt.explore.then_some(&hunt.search),
         completeness: hunt.completeness,
+        sharding: Some(&hunt.sharding),
         ..Request::new(Extent::Hunt, Some(hunt.budget), &hunt.runs, &hunt.output, &hunt.program)
     };
     request.serve(notices)
@@ -111,22 +120,17 @@ impl<'a> Request<'a> {
             many: None,
             search: None,
             completeness: Completeness::default(),
+            sharding: None,
         }
     }
 
     /// Runs the session and writes its report.
     fn serve(&self, notices: Vec<Notice>) -> ExitCode {
         swallowed(self.program.get(1..).unwrap_or_default());
-        match self.run() {
-            Ok((mut hunt, coverage)) => {
-                hunt.report.notices.extend(notices);
-                output::hunted(&hunt, self.output, self.completeness, coverage)
-            }
-            Err(refusal) => refusal.exit(),
-        }
+        self.run(notices).unwrap_or_else(|refusal| refusal.exit())
     }
 
-    fn run(&self) -> Result<(Hunted, Option<Coverage>), Refusal> {
+    fn run(&self, notices: Vec<Notice>) -> Result<ExitCode, Refusal> {
         let mut options = reporting(self.extent.clone(), self.budget, self.runs, self.output)?;
         if let Some(oracles) = self.oracles {
             options.oracle = Oracle {
@@ -138,6 +142,56 @@ impl<'a> Request<'a> {
         if self.runs.input.is_none() {
             program.stdin = stdin::capture(self.runs.stdin.as_deref()).map_err(Refusal::Failed)?;
         }
+        let list = self.many.and_then(|many| many.inputs.as_ref());
+        let list = list.map(|list| inputs::read(list, &program)).transpose();
+        let mut list = list.map_err(|error| Refusal::Failed(error.to_string()))?;
+        let share = match self.share(&program, list.as_ref(), &options)? {
+            ControlFlow::Continue(share) => share,
+            ControlFlow::Break(status) => return Ok(status),
+        };
+        if let Some(share) = &share {
+            options.store = Some(share.store.clone());
+            match &mut list {
+                Some(list) => list.programs = share.part.select(std::mem::take(&mut list.programs)),
+                None => options.seed = share.part.shard.seed(options.seed),
+            }
+        }
+        let (mut hunt, coverage) = self.session(program, list, options)?;
+        hunt.report.notices.extend(notices);
+        share.map_or(Ok(()), |share| share.finish(&mut hunt))?;
+        Ok(output::hunted(&hunt, self.output, self.completeness, coverage))
+    }
+
+    /// This process's part of the inputs or seeds, if the hunt is split.
+    fn share(
+        &self,
+        program: &Program,
+        list: Option<&List>,
+        options: &Options,
+    ) -> Result<ControlFlow<ExitCode, Option<Share>>, Refusal> {
+        let Some(sharding) = self.sharding else {
+            return Ok(ControlFlow::Continue(None));
+        };
+        let request = sharding::Request {
+            store: options.store_directory(program),
+            is_default_store: options.store.is_none(),
+            stdin: &program.stdin,
+            enough: options.enough,
+            output: self.output,
+            completeness: self.completeness,
+        };
+        match list {
+            Some(list) => sharding.begin(Work::Inputs, || Whole::of_inputs(&list.programs), &request),
+            None => sharding.begin(Work::Seeds, || Whole::of_seeds(program, options.seed), &request),
+        }
+    }
+
+    fn session(
+        &self,
+        program: Program,
+        list: Option<List>,
+        mut options: Options,
+    ) -> Result<(Hunted, Option<Coverage>), Refusal> {
         if self.scan {
             let (file, store, own) = (program.file.clone(), options.store_directory(&program), options.clone());
             options.warnings = before_budget(move || scan::warnings(&file, &store, &own))?;
@@ -147,7 +201,7 @@ impl<'a> Request<'a> {
             return Ok((hunt, Some(coverage)));
         }
         let session = Session::start(&options);
-        let Some((many, list)) = self.many.and_then(|many| Some((many, many.inputs.as_ref()?))) else {
+        let Some((many, list)) = self.many.zip(list) else {
             return Ok((session.run_one(program)?, None));
         };
         let measuring = (!many.no_select).then(|| selecting::measuring(&many.measuring, &program, options.jobs));

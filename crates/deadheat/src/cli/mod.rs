@@ -12,11 +12,14 @@ mod duration;
 mod exploring;
 mod hunting;
 pub mod manual;
+mod merge;
 mod output;
 mod replay;
 mod report;
 mod scan;
 mod selecting;
+mod sharding;
+mod slurm;
 mod stdin;
 mod table;
 mod test;
@@ -63,6 +66,8 @@ pub fn main() -> ExitCode {
         Command::Bundle(bundle) => bundle::bundle(bundle),
         Command::Verify(verify) => verify::verify(verify),
         Command::Report(report) => report::report(report),
+        Command::Merge(merge) => merge::merge(merge),
+        Command::SlurmTask { directory } => slurm::task::run(&directory),
         Command::Table(table) => table::table(table, &notices),
         Command::Scan(scan) => scan::scan(scan),
         Command::Doctor => doctor::doctor(),

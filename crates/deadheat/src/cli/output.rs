@@ -76,7 +76,7 @@ fn conclude(hunt: &Hunt, output: &Output, completeness: Completeness, options: &
         anstream::eprintln!("deadheat: error: {}", printable_lines(&why.to_string()));
     }
     // Tests that could not be examined do not hide the findings of the others.
-    let is_partial = matches!(hunt.trouble, Some(Trouble::TestsNotExamined(_)));
+    let is_partial = matches!(hunt.trouble, Some(Trouble::TestsNotExamined(_) | Trouble::ShardsWithoutResult(_)));
     if written.is_err() || hunt.trouble.is_some() && !is_partial {
         return failed(written);
     }

@@ -10,6 +10,7 @@ use deadheat_campaign::input::Input;
 use deadheat_campaign::report::finding::{Program, Report, Stats, VERSION};
 use deadheat_campaign::report::{Format, Notice, Verdict};
 use deadheat_campaign::session::test_suite::stored;
+use deadheat_campaign::shard::merge as shards;
 use deadheat_campaign::store::StoreError;
 use deadheat_campaign::{Store, confirm};
 use std::ffi::OsStr;
@@ -19,6 +20,11 @@ use std::process::ExitCode;
 
 /// `deadheat report`.
 pub fn report(arguments: Arguments) -> ExitCode {
+    match shards::stored_scan(&arguments.store) {
+        Ok(Some(report)) => return super::merge::print_scan(report, &arguments.output, arguments.all),
+        Ok(None) => {}
+        Err(error) => return failed(&error),
+    }
     let all = || {
         let report = stored::report(&Store::read(&arguments.store)?, &arguments.store)?;
         Ok(vec![(report.program.file.clone(), report)])
@@ -29,7 +35,12 @@ pub fn report(arguments: Arguments) -> ExitCode {
         Some(reports) => reports,
     };
     match reports {
-        Ok(reports) => output::several(&reports, &arguments.output, &arguments.store),
+        Ok(mut reports) => {
+            for (_, report) in &mut reports {
+                shards::note_missing_shards(&arguments.store, report);
+            }
+            output::several(&reports, &arguments.output, &arguments.store)
+        }
         Err(error) => failed(&error),
     }
 }

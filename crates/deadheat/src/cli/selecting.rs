@@ -59,9 +59,13 @@ pub fn select(select: Select) -> ExitCode {
         store_is_locked: false,
         replay_setup: None,
     };
+    let list = match deadheat_campaign::inputs::read(&select.inputs, &program) {
+        Ok(list) => list,
+        Err(error) => return failed(&error),
+    };
     let mut report = match guided::select(
         &program,
-        &select.inputs,
+        list,
         &options,
         &measuring(&select.measuring, &program, options.jobs),
         &Budget::start(&options),

@@ -5,12 +5,14 @@ pub mod cargo_targets;
 use super::arguments::{Completeness, Output, Runs};
 use super::config::{Config, Configured, Scope};
 use super::hunting::{self, Refusal};
+use super::sharding::{Request, Sharding};
 use super::{duration, output, stdin};
 use clap::Args;
 use deadheat_campaign::confirm::Program;
 use deadheat_campaign::report::test_result::TestResult;
 use deadheat_campaign::report::{Format, Notice};
 use deadheat_campaign::session::test_suite::{Settings, TestSuite};
+use deadheat_campaign::shard::job::{Whole, Work};
 use deadheat_campaign::suite::discovery::{BuildSystem, Discovery};
 use deadheat_campaign::suite::test_case;
 use deadheat_campaign::{Extent, HuntError, Options, Session, store};
@@ -87,6 +89,8 @@ pub struct TestOptions {
     runs: Runs,
     #[command(flatten)]
     output: Output,
+    #[command(flatten)]
+    sharding: Sharding,
 }
 
 /// Where tests come from.
@@ -198,6 +202,7 @@ impl TestOptions {
                 "--input cannot be used with `deadheat test`, where each test is its own input".into(),
             ));
         }
+        self.sharding.prepare(&mut self.output)?;
         let homes: Vec<PathBuf> = places.iter().take(1).flat_map(Place::homes).collect();
         let config = self.configured.load(&homes, self.output.quiet)?;
         let command_line = Scope::of_command_line(self.budget, &self.runs);
@@ -231,13 +236,41 @@ impl TestOptions {
                 .then(|| settings(test, &config, &command_line, &options))
         };
         let names: Vec<_> = places.iter().map(|place| place.path().to_string_lossy()).collect();
-        let suite = TestSuite {
+        let mut suite = TestSuite {
             name: names.join(" "),
             store: self.runs.store.clone().or(default_store).unwrap_or_default(),
+            is_part: false,
             settings: found.tests.iter().map(settings).collect(),
             tests: found.tests,
             notices,
         };
+        let request = Request {
+            store: suite.store.clone(),
+            is_default_store: self.runs.store.is_none(),
+            stdin: &stdin,
+            enough: options.enough,
+            output: &self.output,
+            completeness: self.completeness,
+        };
+        let selected = suite.tests.iter().zip(&suite.settings);
+        let selected: Vec<_> = selected.filter_map(|(test, own)| own.as_ref().map(|_| test)).collect();
+        // Without any test, every shard fails as the whole would.
+        let sharding = if selected.is_empty() {
+            &Sharding::default()
+        } else {
+            &self.sharding
+        };
+        let share = match sharding.begin(Work::Tests, || Whole::of_tests(&selected), &request)? {
+            ControlFlow::Continue(share) => share,
+            ControlFlow::Break(status) => return Ok(status),
+        };
+        if let Some(share) = &share {
+            let selected = suite.settings.iter_mut().filter(|settings| settings.is_some());
+            for (_, settings) in selected.enumerate().filter(|(position, _)| !share.part.has(*position)) {
+                *settings = None;
+            }
+            (suite.store, suite.is_part) = (share.store.clone(), true);
+        }
         let on_stdout = self.output.format == Format::Human && self.output.output.is_none();
         let print = |test: &TestResult| {
             // A closed pipe must not end the suite.
@@ -247,7 +280,8 @@ impl TestOptions {
                 false => Ok(()),
             };
         };
-        let hunt = Session::start(&options).run_tests(suite, &print)?;
+        let mut hunt = Session::start(&options).run_tests(suite, &print)?;
+        share.map_or(Ok(()), |share| share.finish(&mut hunt))?;
         if on_stdout && !hunt.report.tests.is_empty() {
             let _ = writeln!(anstream::stdout());
         }

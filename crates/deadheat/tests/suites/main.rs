@@ -6,4 +6,6 @@ mod frameworks;
 mod programs;
 mod project;
 mod properties;
+mod shards;
 mod shop;
+mod slurm;

@@ -1,0 +1,115 @@
+//! Merges the stores of shards into one store and one report.
+//!
+//! A shard may have been run more than once. Findings come from every attempt; tests and figures come from the attempt
+//! that got furthest, so nothing is lost and nothing is counted twice.
+
+mod attempts;
+mod total;
+
+use super::job::Work;
+use super::record;
+use crate::options::Hunt;
+use crate::store::{Store, StoreError};
+use attempts::Attempt;
+use deadheat_report::notice::{Mismatch, ShardNotice};
+use deadheat_report::{Remaining, Report};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use total::Total;
+
+/// Why stores cannot be merged. The merged store is then unchanged.
+#[derive(Debug, thiserror::Error)]
+pub enum MergeError {
+    /// None of the stores has a finished shard.
+    #[error(
+        "there is no finished shard to merge; name the stores of commands that ran with --shard{}",
+        .0.iter().map(|notice| format!("\n  {notice}")).collect::<String>()
+    )]
+    NoShard(Vec<ShardNotice>),
+    /// Two stores belong to different jobs.
+    #[error("{} and {} cannot be merged: {}", .0.display(), .1.display(), .2)]
+    Mismatch(PathBuf, PathBuf, Mismatch),
+    /// The merged store cannot be used.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+/// The result of a merge.
+#[derive(Debug)]
+pub struct Merged {
+    /// What the shards split.
+    pub work: Work,
+    /// The report of the whole job.
+    pub hunt: Hunt,
+}
+
+/// Merges stores, or directories of stores, into `out`. The shards that `out` has count only if it is named too.
+pub fn merge(out: &Path, stores: &[PathBuf]) -> Result<Merged, MergeError> {
+    let (job, attempts, notices) = attempts::find(stores)?;
+    let merged = Store::open(out)?;
+    let Some(own) = merged.directory().and_then(|directory| directory.canonicalize().ok()) else {
+        return Err(StoreError::Shard(std::io::Error::other(merged.warnings.join("; "))).into());
+    };
+    let mut total = Total::new(job, notices, &merged.warnings);
+    let mut read: Vec<&Attempt> = Vec::new();
+    merged.together(|| {
+        let mut imported = BTreeSet::from([own.clone()]);
+        for attempt in &attempts {
+            if attempt.is_sound && imported.insert(attempt.store.canonicalize().unwrap_or_default()) {
+                merged.import(&Store::read(&attempt.store)?)?;
+            }
+            read.extend(total.add(attempt, Some(&merged))?.then_some(attempt));
+        }
+        Ok(())
+    })?;
+    let (mut result, tests) = total.finish();
+    if result.work == Work::Tests {
+        merged.save_tests(&tests)?;
+    }
+    keep_records(&own, &read).map_err(StoreError::Shard)?;
+    result.hunt.store = Some(out.into());
+    Ok(result)
+}
+
+/// Makes the records of these attempts the only ones of a store.
+fn keep_records(store: &Path, attempts: &[&Attempt]) -> std::io::Result<()> {
+    let mut kept = BTreeSet::new();
+    for attempt in attempts.iter().filter(|attempt| attempt.is_sound) {
+        record::place(store, attempt.name(), &std::fs::read(&attempt.file)?)?;
+        kept.insert(store.join(record::DIRECTORY).join(attempt.name()));
+    }
+    let mut others = record::files(store).into_iter().filter(|file| !kept.contains(file));
+    others.try_for_each(std::fs::remove_file)
+}
+
+/// The report of the scan whose shards a store has, if it has any.
+pub fn stored_scan(store: &Path) -> Result<Option<Report>, MergeError> {
+    if !record::headers(store).any(|header| header.job.work == Work::Files) {
+        return Ok(None);
+    }
+    let (job, attempts, notices) = attempts::find(&[store.into()])?;
+    let mut total = Total::new(job, notices, &[]);
+    for attempt in &attempts {
+        total.add(attempt, None)?;
+    }
+    Ok(Some(total.finish().0.hunt.report))
+}
+
+/// Marks a report of a store as incomplete if the store has only some shards of a job.
+pub fn note_missing_shards(store: &Path, report: &mut Report) {
+    let shards: Vec<_> = record::headers(store).map(|header| header.shard).collect();
+    let present = shards.iter().map(|shard| shard.index).collect();
+    note_missing(shards.first().map_or(0, |shard| shard.count), &present, report);
+}
+
+/// Returns the number of missing shards.
+fn note_missing(count: u32, present: &BTreeSet<u32>, report: &mut Report) -> usize {
+    let shards: Vec<u32> = (1..=count).filter(|index| !present.contains(index)).collect();
+    let missing = shards.len();
+    if missing > 0 {
+        report.stats.complete = false;
+        Remaining::MissingShards { count: missing as u32 }.add_to(&mut report.stats.remaining);
+        report.notices.insert(0, ShardNotice::Missing { shards, count }.into());
+    }
+    missing
+}

@@ -1,0 +1,118 @@
+//! Finds the records in the stores that a merge is given, and checks that they belong to one job.
+
+use super::MergeError;
+use crate::shard::job::Job;
+use crate::shard::record::{self, Header};
+use crate::store::{Store, StoreError};
+use deadheat_report::notice::{Mismatch, ShardNotice};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+/// One run of one shard.
+#[derive(Debug)]
+pub(super) struct Attempt {
+    pub store: PathBuf,
+    /// Its record.
+    pub file: PathBuf,
+    pub header: Header,
+    /// Whether the store's database is undamaged.
+    pub is_sound: bool,
+}
+
+impl Attempt {
+    /// The record's file name, which includes a hash of its contents.
+    pub fn name(&self) -> &Path {
+        Path::new(self.file.file_name().unwrap_or_default())
+    }
+}
+
+/// The job, its attempts by shard with the best one first, and what could not be used.
+pub(super) fn find(named: &[PathBuf]) -> Result<(Job, Vec<Attempt>, Vec<ShardNotice>), MergeError> {
+    let stores = named.iter().flat_map(|path| expand(path));
+    let stores: BTreeMap<PathBuf, PathBuf> = stores
+        .map(|store| (store.canonicalize().unwrap_or_else(|_| store.clone()), store))
+        .collect();
+    let (mut attempts, mut notices) = (Vec::new(), Vec::new());
+    for store in stores.values() {
+        read(store, &mut attempts, &mut notices)?;
+    }
+    attempts.sort_by_cached_key(|attempt| {
+        let header = &attempt.header;
+        let flaws = (header.interrupted, header.error.is_some(), !header.complete);
+        (header.shard, !attempt.is_sound, flaws, attempt.name().to_owned())
+    });
+    let Some(first) = attempts.first() else {
+        return Err(MergeError::NoShard(notices));
+    };
+    for other in &attempts {
+        if let Some(mismatch) = mismatch(&first.header.job, &other.header.job) {
+            return Err(MergeError::Mismatch(first.store.clone(), other.store.clone(), mismatch));
+        }
+    }
+    Ok((first.header.job.clone(), attempts, notices))
+}
+
+/// A store, or the stores that a directory holds.
+fn expand(path: &Path) -> Vec<PathBuf> {
+    let is_store = |path: &Path| Store::exists(path) || !record::files(path).is_empty();
+    let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
+    let inside: Vec<PathBuf> = entries
+        .map(|entry| entry.path())
+        .filter(|path| is_store(path))
+        .collect();
+    match inside.is_empty() || !record::files(path).is_empty() {
+        true => vec![path.into()],
+        false => inside,
+    }
+}
+
+fn read(store: &Path, attempts: &mut Vec<Attempt>, notices: &mut Vec<ShardNotice>) -> Result<(), StoreError> {
+    let files = record::files(store);
+    if files.is_empty() {
+        let name = store.display().to_string();
+        notices.push(match store.exists() {
+            true => ShardNotice::Unfinished(name),
+            false => ShardNotice::NoStore(name),
+        });
+        return Ok(());
+    }
+    let mut damaged = |path: &Path, why: String| {
+        let path = path.display().to_string();
+        notices.push(ShardNotice::Damaged { path, why });
+    };
+    let is_sound = match Store::read(store).and_then(|database| database.check()) {
+        Ok(()) => true,
+        Err(error @ StoreError::Newer(..)) => return Err(error),
+        Err(StoreError::Unreadable(_, why)) => {
+            damaged(store, why);
+            false
+        }
+        Err(_) => {
+            damaged(store, "its database is missing".into());
+            false
+        }
+    };
+    for file in files {
+        match record::header(&file) {
+            Ok(header) => attempts.push(Attempt {
+                store: store.into(),
+                file,
+                header,
+                is_sound,
+            }),
+            Err(error) => damaged(&file, error.to_string()),
+        }
+    }
+    Ok(())
+}
+
+fn mismatch(first: &Job, other: &Job) -> Option<Mismatch> {
+    let mut differing = first.builds.difference(&other.builds);
+    let rebuilt = differing.find(|(name, _)| other.builds.iter().any(|build| build.0 == *name));
+    match rebuilt {
+        _ if first.work != other.work => Some(Mismatch::Work(first.work, other.work)),
+        Some((name, _)) => Some(Mismatch::Build(name.clone())),
+        None if first.count != other.count => Some(Mismatch::Count(first.count, other.count)),
+        None => (first != other).then_some(Mismatch::Split(first.work)),
+    }
+}

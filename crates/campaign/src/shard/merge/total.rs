@@ -1,0 +1,188 @@
+//! Adds up the reports of shards.
+
+use super::attempts::Attempt;
+use super::{Merged, note_missing};
+use crate::findings::merge;
+use crate::options::Hunt;
+use crate::session::test_suite::{name_tests, tests_as_inputs, untested};
+use crate::shard::job::{Job, Work};
+use crate::shard::record::{self, Body};
+use crate::store::{Store, StoreError, StoredTest};
+use deadheat_report::finding::{self, Stats};
+use deadheat_report::notice::ShardNotice;
+use deadheat_report::test_result::TestResult;
+use deadheat_report::{Finding, Notice, Remaining, Report, Trouble};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+/// The sum of the shards so far.
+pub(super) struct Total {
+    job: Job,
+    program: finding::Program,
+    /// The shards whose tests and figures are counted.
+    counted: BTreeSet<u32>,
+    /// Those of them whose store is undamaged.
+    present: BTreeSet<u32>,
+    failed: usize,
+    interrupted: bool,
+    /// By fingerprint.
+    findings: BTreeMap<String, Finding>,
+    /// The best position that each warning of a scan has in a shard's report.
+    ranks: HashMap<String, usize>,
+    tests: BTreeMap<usize, TestResult>,
+    stored_tests: Vec<StoredTest>,
+    stats: Stats,
+    own_notices: Vec<Notice>,
+    /// The shards' notices by their text: the position of the first, and the shards that have it.
+    notices: HashMap<String, (usize, Notice, Vec<u32>)>,
+    conditional: BTreeSet<String>,
+}
+
+impl Total {
+    pub fn new(job: Job, notices: Vec<ShardNotice>, warnings: &[String]) -> Total {
+        let warnings = warnings.iter().cloned().map(Notice::Text);
+        Total {
+            job,
+            program: finding::Program::default(),
+            counted: BTreeSet::new(),
+            present: BTreeSet::new(),
+            failed: 0,
+            interrupted: false,
+            findings: BTreeMap::new(),
+            ranks: HashMap::new(),
+            tests: BTreeMap::new(),
+            stored_tests: Vec::new(),
+            stats: Stats {
+                complete: true,
+                ..Stats::default()
+            },
+            own_notices: notices.into_iter().map(Notice::from).chain(warnings).collect(),
+            notices: HashMap::new(),
+            conditional: BTreeSet::new(),
+        }
+    }
+
+    /// Adds an attempt; `store` gives the findings of hunts their ids. Returns whether its record could be read.
+    pub fn add(&mut self, attempt: &Attempt, store: Option<&Store>) -> Result<bool, StoreError> {
+        let mut body = match record::body(&attempt.file) {
+            Ok(body) => body,
+            Err(error) => {
+                let (path, why) = (attempt.file.display().to_string(), error.to_string());
+                self.own_notices.push(ShardNotice::Damaged { path, why }.into());
+                return Ok(false);
+            }
+        };
+        let findings = std::mem::take(&mut body.report.to_mut().findings);
+        for (rank, mut finding) in findings.into_iter().enumerate() {
+            if self.job.work == Work::Files {
+                let best = self.ranks.entry(finding.fingerprint.clone()).or_insert(usize::MAX);
+                if rank < *best {
+                    *best = rank;
+                    self.findings.insert(finding.fingerprint.clone(), finding);
+                }
+                continue;
+            }
+            store.map_or(Ok(()), |store| store.identify(&mut finding))?;
+            tests_as_inputs(&mut finding);
+            merge::add(&mut self.findings, finding);
+        }
+        if self.counted.insert(attempt.header.shard.index) {
+            self.count(attempt, body);
+        }
+        Ok(true)
+    }
+
+    /// Takes the tests, figures and notices of a shard's best attempt.
+    fn count(&mut self, attempt: &Attempt, body: Body<'_>) {
+        let (header, report) = (&attempt.header, body.report.into_owned());
+        let index = header.shard.index;
+        self.present.extend(attempt.is_sound.then_some(index));
+        self.interrupted |= header.interrupted;
+        if let Some(error) = header.error.clone() {
+            self.failed += 1;
+            self.own_notices.push(ShardNotice::Failed { index, error }.into());
+        }
+        if self.counted.len() == 1 {
+            self.program = report.program;
+        }
+        self.tests.extend(body.positions.into_iter().zip(report.tests));
+        self.stored_tests.extend(body.tests);
+        let mut stats = report.stats;
+        for (accepted, unchecked) in stats.baseline.iter_mut().flatten().zip(body.unchecked) {
+            accepted.unchecked = unchecked;
+        }
+        if let (Some(sum), Some(inputs)) = (&mut self.stats.inputs, stats.inputs) {
+            (sum.known, sum.hunted) = (sum.known + inputs.known, sum.hunted + inputs.hunted);
+        }
+        self.stats.take_in(stats);
+        self.conditional.extend(body.conditional.iter().map(Notice::to_string));
+        for notice in report.notices {
+            let position = self.notices.len();
+            let entry = self.notices.entry(notice.to_string());
+            entry.or_insert((position, notice, Vec::new())).2.push(index);
+        }
+    }
+
+    /// The result, and the tests for the merged store.
+    pub fn finish(mut self) -> (Merged, Vec<StoredTest>) {
+        let work = self.job.work;
+        let notices = self.all_notices();
+        let mut report = Report {
+            version: finding::VERSION,
+            program: self.program,
+            findings: Vec::new(),
+            stats: self.stats,
+            notices,
+            tests: self.tests.into_values().collect(),
+        };
+        if work == Work::Files {
+            report.findings = self.findings.into_values().collect();
+            report.findings.sort_by_cached_key(|f| self.ranks[&f.fingerprint]);
+            for (number, finding) in (1..).zip(&mut report.findings) {
+                finding.id = format!("F{number}");
+            }
+            report.stats.candidates = u32::try_from(report.findings.len()).unwrap_or(u32::MAX);
+        } else {
+            report.findings = merge::each_once(self.findings);
+            if work == Work::Tests {
+                report.findings.iter_mut().for_each(name_tests);
+            }
+            report.sort();
+            report.link_tests();
+        }
+        let lacking = note_missing(self.job.count, &self.present, &mut report) + self.failed;
+        let trouble = match lacking {
+            0 if work == Work::Tests && !self.interrupted && report.findings.is_empty() => untested(&report.tests),
+            0 => None,
+            _ => Some(Trouble::ShardsWithoutResult(lacking)),
+        };
+        if trouble.is_some() && report.stats.remaining.is_empty() {
+            report.stats.conclude(vec![Remaining::Error]);
+        }
+        let positions: HashMap<&str, usize> = report.tests.iter().map(|test| &*test.name).zip(0..).collect();
+        self.stored_tests.sort_by_key(|test| positions.get(&*test.result.name));
+        let hunt = Hunt {
+            interrupted: self.interrupted,
+            trouble,
+            ..Hunt::of(report)
+        };
+        (Merged { work, hunt }, self.stored_tests)
+    }
+
+    /// The merge's own notices, then each of the shards' once. Counts of single slices or lists name their shards.
+    fn all_notices(&mut self) -> Vec<Notice> {
+        let mut notices = std::mem::take(&mut self.own_notices);
+        let (work, count) = (self.job.work, self.job.count);
+        notices.extend((work == Work::Files && count > 1).then_some(ShardNotice::Sliced(count).into()));
+        let mut of_shards: Vec<_> = self.notices.drain().collect();
+        of_shards.sort_by_key(|(_, (position, ..))| *position);
+        for (text, (_, notice, shards)) in of_shards {
+            let is_of_all = shards.len() >= count as usize;
+            match work {
+                _ if !is_of_all && self.conditional.contains(&text) => {}
+                Work::Files | Work::Inputs if !is_of_all => notices.push(notice.of_shards(shards)),
+                _ => notices.push(notice),
+            }
+        }
+        notices
+    }
+}

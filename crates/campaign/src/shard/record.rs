@@ -1,0 +1,172 @@
+//! What a finished shard leaves in its store: `shards/I-of-N-HASH.json.gz`.
+//!
+//! The file has two lines of JSON, a [`Header`] and a [`Body`]. It is renamed into place after all else is stored, and
+//! gzip's checksum shows any damage. A store can hold several records; a merged store has those of all its shards.
+
+use super::Shard;
+use super::job::{Job, Part, Work};
+use super::times::Times;
+use crate::options::Hunt;
+use crate::program::hash::Fnv;
+use crate::store::{Store, StoreError, StoredTest};
+use deadheat_report::{Notice, Report, Trouble, Verdict};
+use flate2::Compression;
+use flate2::read::GzDecoder;
+use flate2::write::GzEncoder;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+use std::collections::{BTreeSet, HashSet};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+use std::path::{Path, PathBuf};
+
+/// The directory of the records in a store.
+pub const DIRECTORY: &str = "shards";
+const SUFFIX: &str = ".json.gz";
+/// The version of this format. Fields may be added without raising it.
+const VERSION: u32 = 1;
+/// The most bytes of an unpacked header, and of a whole record.
+const HEADER_LIMIT: u64 = 64 << 20;
+const LIMIT: u64 = 4 << 30;
+
+/// Which shard a record is of, and how it ended.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Header {
+    version: u32,
+    /// The shard.
+    pub shard: Shard,
+    /// Its job.
+    pub job: Job,
+    /// Whether a signal ended it early.
+    pub interrupted: bool,
+    /// Whether its search is complete.
+    pub complete: bool,
+    /// What kept it from doing its job.
+    pub error: Option<String>,
+    /// The strongest verdict of its findings.
+    pub verdict: Option<Verdict>,
+    /// The seconds of a scan, spread over its files.
+    pub times: Times,
+}
+
+/// The results of a shard.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Body<'a> {
+    pub report: Cow<'a, Report>,
+    /// The notices of the report that are true of the job only if every shard has them.
+    pub conditional: Vec<Notice>,
+    /// For each finding of the baseline, the commands that showed it and that this shard did not hunt completely.
+    pub unchecked: Vec<BTreeSet<String>>,
+    /// The position of each of the report's tests in the suite.
+    pub positions: Vec<usize>,
+    /// The same tests, as the store keeps them.
+    pub tests: Vec<StoredTest>,
+}
+
+/// The files of a store's records, sorted.
+pub fn files(store: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(store.join(DIRECTORY)).into_iter().flatten().flatten();
+    let records = entries.filter(|entry| entry.file_name().to_string_lossy().ends_with(SUFFIX));
+    let mut files: Vec<PathBuf> = records.map(|entry| entry.path()).collect();
+    files.sort();
+    files
+}
+
+/// The headers of a store's records, as far as they can be read.
+pub fn headers(store: &Path) -> impl Iterator<Item = Header> {
+    files(store).into_iter().filter_map(|file| header(&file).ok())
+}
+
+/// Reads the header of a record.
+pub(super) fn header(file: &Path) -> io::Result<Header> {
+    let header: Header = line(&mut open(file, HEADER_LIMIT)?)?;
+    let Shard { index, count } = header.shard;
+    match header.version {
+        VERSION if count == header.job.count && format!("{index}/{count}").parse::<Shard>().is_ok() => Ok(header),
+        VERSION => Err(io::Error::other("its shard number is out of range")),
+        _ => Err(io::Error::other("a newer deadheat wrote it")),
+    }
+}
+
+/// Reads the body of a record, and verifies the checksum.
+pub(super) fn body(file: &Path) -> io::Result<Body<'static>> {
+    let mut lines = open(file, LIMIT)?;
+    lines.skip_until(b'\n')?;
+    let body = line(&mut lines)?;
+    io::copy(&mut lines, &mut io::sink())?;
+    Ok(body)
+}
+
+fn open(file: &Path, limit: u64) -> io::Result<impl BufRead + use<>> {
+    Ok(BufReader::new(GzDecoder::new(File::open(file)?).take(limit)))
+}
+
+fn line<T: DeserializeOwned>(lines: &mut impl BufRead) -> io::Result<T> {
+    let mut line = Vec::new();
+    lines.read_until(b'\n', &mut line)?;
+    Ok(serde_json::from_slice(&line)?)
+}
+
+/// Removes the records that are damaged or whose headers meet a condition.
+pub fn remove(store: &Path, is_outdated: impl Fn(&Header) -> bool) -> io::Result<()> {
+    let files = files(store).into_iter();
+    let mut outdated = files.filter(|file| header(file).ok().is_none_or(|header| is_outdated(&header)));
+    outdated.try_for_each(std::fs::remove_file)
+}
+
+/// Writes a file of a store's records by renaming it into place.
+pub(super) fn place(store: &Path, name: &Path, bytes: &[u8]) -> io::Result<()> {
+    let directory = store.join(DIRECTORY);
+    std::fs::create_dir_all(&directory)?;
+    let mut draft = tempfile::NamedTempFile::new_in(&directory)?;
+    draft.write_all(bytes)?;
+    draft.as_file().sync_all()?;
+    draft.persist(directory.join(name))?;
+    Ok(())
+}
+
+/// Records the results of a shard in its store.
+pub fn save(directory: &Path, part: &Part, hunt: &Hunt) -> Result<(), StoreError> {
+    let report = &hunt.report;
+    let mut tests = Store::open(directory)?.tests()?;
+    let own: HashSet<&str> = report.tests.iter().map(|test| &*test.name).collect();
+    tests.retain(|test| own.contains(&*test.result.name));
+    let bytes: u64 = part.units.iter().map(|(_, unit)| unit.weight).sum();
+    let files = part.units.iter().filter(|_| part.job.work == Work::Files);
+    let rate = report.stats.seconds / bytes.max(1) as f64;
+    let times = files.map(|(_, unit)| (unit.name.clone(), unit.weight as f64 * rate));
+    let header = Header {
+        version: VERSION,
+        shard: part.shard,
+        job: part.job.clone(),
+        interrupted: hunt.interrupted,
+        complete: report.stats.complete,
+        error: hunt.trouble.as_ref().map(Trouble::to_string),
+        verdict: report.findings.iter().map(|finding| finding.verdict).max(),
+        times: Times(times.collect()),
+    };
+    let is_conditional =
+        |notice: &&Notice| matches!(notice, Notice::UnusedSuppression(_) | Notice::MoreUnusedSuppressions(_));
+    let accepted = report.stats.baseline.iter().flatten();
+    let body = Body {
+        report: Cow::Borrowed(report),
+        conditional: report.notices.iter().filter(is_conditional).cloned().collect(),
+        unchecked: accepted.map(|accepted| accepted.unchecked.clone()).collect(),
+        positions: part.units.iter().map(|unit| unit.0).take(report.tests.len()).collect(),
+        tests,
+    };
+    write(directory, &header, &body).map_err(StoreError::Shard)
+}
+
+fn write(store: &Path, header: &Header, body: &Body<'_>) -> io::Result<()> {
+    let mut packed = BufWriter::with_capacity(1 << 16, GzEncoder::new(Vec::new(), Compression::fast()));
+    serde_json::to_writer(&mut packed, header)?;
+    packed.write_all(b"\n")?;
+    serde_json::to_writer(&mut packed, body)?;
+    packed.write_all(b"\n")?;
+    let bytes = packed.into_inner()?.finish()?;
+    let Shard { index, count } = header.shard;
+    let name = format!("{index}-of-{count}-{}{SUFFIX}", Fnv::default().bytes(&bytes).hex());
+    place(store, Path::new(&name), &bytes)
+}

@@ -1,0 +1,70 @@
+//! `deadheat merge`.
+
+use super::arguments::{Completeness, Output};
+use super::{failed, misused, output};
+use clap::Args;
+use deadheat_campaign::report::Report;
+use deadheat_campaign::shard::job::Work;
+use deadheat_campaign::shard::merge::{self, Merged};
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+/// The end of `deadheat merge --help`.
+pub const EXAMPLES: &str = "\
+Examples:
+
+  deadheat test build --shard 1/2 --store shards/1      on one machine
+  deadheat test build --shard 2/2 --store shards/2      on another
+  deadheat merge --store .deadheat shards/1 shards/2    or: ... shards
+  deadheat merge shards --format junit -o deadheat.xml
+
+The order of the stores does not matter, and merging again changes nothing. A bug that
+several shards found is one finding, and `deadheat replay` finds it in the merged store.
+
+Exit status: 0 no bug proven, 1 at least one bug proven, 2 wrong usage, 3 the stores do
+not belong together, a shard is missing, damaged or failed, or (with --require-complete)
+a shard is incomplete.";
+
+/// Arguments of `merge`.
+#[derive(Debug, Args)]
+pub struct Merge {
+    /// The stores of the shards, or directories that hold them
+    #[arg(required = true, value_name = "STORE")]
+    stores: Vec<PathBuf>,
+    /// Directory of the merged store
+    #[arg(long, value_name = "DIR", default_value = ".deadheat")]
+    store: PathBuf,
+    /// For a scan: list all warnings, not only the confident ones
+    #[arg(long)]
+    all: bool,
+    #[command(flatten)]
+    completeness: Completeness,
+    #[command(flatten)]
+    output: Output,
+}
+
+/// `deadheat merge`.
+pub fn merge(mut arguments: Merge) -> ExitCode {
+    if let Err(refusal) = output::check(&arguments.output) {
+        return misused(&refusal);
+    }
+    arguments.output.suspected |= arguments.all;
+    match merge::merge(&arguments.store, &arguments.stores) {
+        Ok(merged) => print(merged, &arguments.output, arguments.completeness),
+        Err(error) => failed(&error),
+    }
+}
+
+/// Writes the report of a merge as the command of its shards would, and gives the exit status.
+pub fn print(merged: Merged, output: &Output, completeness: Completeness) -> ExitCode {
+    match merged.work {
+        Work::Tests => output::tested(&merged.hunt, output, completeness, false),
+        Work::Inputs | Work::Seeds => output::hunted(&merged.hunt, output, completeness, None),
+        Work::Files => print_scan(merged.hunt.report, output, false),
+    }
+}
+
+/// Writes the merged report of a scan.
+pub fn print_scan(report: Report, output: &Output, _all: bool) -> ExitCode {
+    output::scanned(&report, output)
+}

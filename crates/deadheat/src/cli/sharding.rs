@@ -1,0 +1,162 @@
+//! `--shard` and `--engine`, which `test`, `hunt` and `scan` share.
+
+use super::arguments::{Completeness, Output};
+use super::hunting::Refusal;
+use super::slurm::{self, task::Task};
+use clap::{Args, ValueEnum};
+use deadheat_campaign::report::notice::ShardNotice;
+use deadheat_campaign::report::{Format, Verdict};
+use deadheat_campaign::shard::job::{Part, Whole, Work};
+use deadheat_campaign::shard::times::Times;
+use deadheat_campaign::shard::{MAX_SHARDS, Shard, record};
+use deadheat_campaign::store::StoreError;
+use deadheat_campaign::{Hunt, HuntError};
+use std::ffi::OsString;
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+const HEADING: &str = "Several machines";
+
+/// How a job is split among machines.
+#[derive(Clone, Debug, Default, Args)]
+pub struct Sharding {
+    /// Do only part I of N, counted from 1; `deadheat merge` combines the parts. The default store is then
+    /// .deadheat/shard-I-of-N
+    #[arg(long, value_name = "I/N", conflicts_with = "shards", help_heading = HEADING)]
+    shard: Option<Shard>,
+    /// Balance the shards by the times in this earlier store. Every shard needs the same one
+    #[arg(long, value_name = "STORE", help_heading = HEADING)]
+    shard_times: Option<PathBuf>,
+    /// Where the work runs: on this machine, or as a Slurm job array. The same command resumes a Slurm job
+    #[arg(long, value_name = "ENGINE", default_value = "local", help_heading = HEADING)]
+    engine: Engine,
+    /// With --engine slurm: the number of shards
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_SHARDS)), help_heading = HEADING)]
+    shards: Option<u32>,
+    /// With --engine slurm: one argument for sbatch, such as --sbatch=--time=30; may be repeated
+    #[arg(long, value_name = "ARGUMENT", allow_hyphen_values = true, help_heading = HEADING)]
+    sbatch: Vec<OsString>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+enum Engine {
+    #[default]
+    Local,
+    Slurm,
+}
+
+/// What splitting needs to know of the command.
+pub struct Request<'a> {
+    /// The store of the whole job.
+    pub store: PathBuf,
+    /// Whether the user has named none.
+    pub is_default_store: bool,
+    /// The program's standard input.
+    pub stdin: &'a [u8],
+    /// The verdict that ends the job, with `--fail-fast`.
+    pub enough: Option<Verdict>,
+    pub output: &'a Output,
+    pub completeness: Completeness,
+}
+
+/// The shard that this process runs.
+pub struct Share {
+    pub part: Part,
+    /// Its own store.
+    pub store: PathBuf,
+    /// About how the job was split.
+    notice: Option<ShardNotice>,
+}
+
+impl Sharding {
+    /// Whether the job is split.
+    pub fn is_used(&self) -> bool {
+        self.shard.is_some() || self.engine == Engine::Slurm
+    }
+
+    /// Checks the options before any work is done. A task on a node only writes its log, not the user's report.
+    pub fn prepare(&self, output: &mut Output) -> Result<(), Refusal> {
+        let refusal = match (self.engine, self.shards) {
+            (Engine::Slurm, None) => "--engine slurm needs the number of shards: --shards N",
+            (Engine::Local, Some(_)) => "--shards needs --engine slurm; to run one part here, use --shard I/N",
+            (Engine::Local, _) if !self.sbatch.is_empty() => "--sbatch needs --engine slurm",
+            _ if self.shard_times.is_some() && !self.is_used() => "--shard-times needs --shard or --engine slurm",
+            _ => {
+                if self.task().is_some() {
+                    (output.output, output.format) = (None, Format::Human);
+                }
+                return Ok(());
+            }
+        };
+        Err(Refusal::Usage(refusal.into()))
+    }
+
+    fn task(&self) -> Option<Task> {
+        Task::of_this_process().filter(|_| self.engine == Engine::Slurm)
+    }
+
+    /// Decides what this process does of a job. It goes on with the whole job or with a share, or it has the job done by
+    /// Slurm, writes the report, and breaks with the exit status.
+    pub fn begin(
+        &self,
+        work: Work,
+        whole: impl FnOnce() -> Whole,
+        request: &Request<'_>,
+    ) -> Result<ControlFlow<ExitCode, Option<Share>>, Refusal> {
+        let (shard, store, (times, notice)) = match (self.task(), self.shards, self.shard) {
+            (Some(task), ..) => (task.shard, task.store.clone(), (task.times()?, None)),
+            (None, Some(count), _) => {
+                let (times, notice) = self.times()?;
+                notice.inspect(|notice| anstream::eprintln!("deadheat: note: {notice}"));
+                return slurm::run(&whole(), count, &times, &self.sbatch, request).map(ControlFlow::Break);
+            }
+            (None, None, Some(shard)) => {
+                let own = format!("shard-{}-of-{}", shard.index, shard.count);
+                let store = match request.is_default_store {
+                    true => request.store.join(own),
+                    false => request.store.clone(),
+                };
+                (shard, store, self.times()?)
+            }
+            (None, None, None) => {
+                // The results of shards that the store has are replaced. A store that cannot be written keeps both.
+                let _ = record::remove(&request.store, |header| header.job.work == work);
+                return Ok(ControlFlow::Continue(None));
+            }
+        };
+        let part = whole().part(shard, &times);
+        let outdated = record::remove(&store, |header| header.shard == shard || header.job != part.job);
+        outdated.map_err(|error| HuntError::from(StoreError::Shard(error)))?;
+        Ok(ControlFlow::Continue(Some(Share { part, store, notice })))
+    }
+
+    /// The first run of a CI pipeline has no earlier store, so a missing one is no error.
+    fn times(&self) -> Result<(Times, Option<ShardNotice>), HuntError> {
+        match self.shard_times.as_deref().map(Times::of_store) {
+            None => Ok((Times::default(), None)),
+            Some(Ok(times)) => Ok((times, None)),
+            Some(Err(StoreError::Missing(store))) => {
+                let notice = ShardNotice::NoTimes(store.display().to_string());
+                Ok((Times::default(), Some(notice)))
+            }
+            Some(Err(error)) => Err(error.into()),
+        }
+    }
+}
+
+impl Share {
+    /// Stores the shard's results for a merge, and makes its report say that it is one shard's.
+    pub fn finish(self, hunt: &mut Hunt) -> Result<(), Refusal> {
+        hunt.report.notices.extend(self.notice.map(Into::into));
+        record::save(&self.store, &self.part, hunt).map_err(HuntError::from)?;
+        let part = ShardNotice::Part {
+            shard: (self.part.shard.index, self.part.shard.count),
+            work: self.part.job.work,
+            units: (self.part.units.len(), self.part.all),
+            store: self.store.display().to_string(),
+        };
+        hunt.report.notices.insert(0, part.into());
+        Ok(())
+    }
+}

@@ -1,0 +1,125 @@
+//! Slurm's commands. The jobs of a deadheat command are found again by their names.
+
+use super::run_directory::RunDirectory;
+use crate::cli::hunting::Refusal;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+/// The jobs of one command.
+pub(super) struct Queue<'a> {
+    directory: PathBuf,
+    array_name: String,
+    merge_name: String,
+    /// The user's arguments for `sbatch`.
+    arguments: &'a [OsString],
+}
+
+/// What is in the queue.
+#[derive(Default)]
+pub(super) struct State {
+    pub running: usize,
+    pub pending: usize,
+    has_merge: bool,
+}
+
+impl State {
+    pub fn is_empty(&self) -> bool {
+        self.running + self.pending == 0 && !self.has_merge
+    }
+}
+
+impl<'a> Queue<'a> {
+    pub fn new(directory: &RunDirectory, arguments: &'a [OsString]) -> Queue<'a> {
+        Queue {
+            directory: directory.path.clone(),
+            array_name: format!("deadheat-{}", directory.key),
+            merge_name: format!("deadheat-{}-merge", directory.key),
+            arguments,
+        }
+    }
+
+    /// Submits these shards and the merge into `store`. Returns the id of the array.
+    pub fn submit(&self, shards: &[u32], store: &Path) -> Result<String, Refusal> {
+        let range = |range: &[u32]| format!("{}-{}", range[0], range[range.len() - 1]);
+        let ranges: Vec<String> = shards.chunk_by(|a, b| a + 1 == *b).map(range).collect();
+        let options = [format!("--array={}", ranges.join(",")), "--output=logs/%a.log".into()];
+        let array = self.sbatch(
+            &self.array_name,
+            &options,
+            &["slurm-task".as_ref(), self.directory.as_ref()],
+        )?;
+        let store = std::path::absolute(store).map_err(|error| Refusal::Failed(error.to_string()))?;
+        let stores = self.directory.join(super::run_directory::STORES);
+        let words = ["merge", "--exit-code=0", "--store"].map(OsStr::new);
+        let words = [&words[..], &[store.as_ref(), stores.as_ref()]].concat();
+        let options = [
+            format!("--dependency=afterany:{array}"),
+            "--output=logs/merge.log".into(),
+        ];
+        // Without its merge the command has failed, so it must not leave jobs behind.
+        self.sbatch(&self.merge_name, &options, &words)
+            .inspect_err(|_| drop(self.cancel()))?;
+        Ok(array)
+    }
+
+    /// The user's arguments may override the defaults before them, but not what the engine relies on.
+    fn sbatch(&self, name: &str, options: &[String], words: &[&OsStr]) -> Result<String, Refusal> {
+        let tool = std::env::current_exe().map_err(|error| Refusal::Failed(error.to_string()))?;
+        let mut sbatch = Command::new("sbatch");
+        sbatch.args(["--requeue", "--open-mode=append"]).args(self.arguments);
+        sbatch.args(["--parsable", "--job-name", name, "--chdir"]);
+        sbatch.arg(&self.directory).args(options);
+        sbatch.arg(self.directory.join(super::run_directory::SCRIPT));
+        let answer = output(sbatch.arg(tool).args(words))?;
+        let id = answer.lines().last().and_then(|line| line.split(';').next());
+        match id.filter(|id| id.parse::<u64>().is_ok()) {
+            Some(id) => Ok(id.into()),
+            None => Err(Refusal::Failed(format!("sbatch printed no job id: {answer}"))),
+        }
+    }
+
+    pub fn state(&self) -> Result<State, Refusal> {
+        let mut squeue = Command::new("squeue");
+        squeue.args(["--noheader", "--all", "--array", "--me", "--format=%j %T"]);
+        squeue.arg(format!("--name={},{}", self.array_name, self.merge_name));
+        // These would hide some of the jobs, or show those that have ended.
+        for variable in ["SQUEUE_STATES", "SQUEUE_PARTITION", "SQUEUE_ACCOUNT", "SQUEUE_QOS"] {
+            squeue.env_remove(variable);
+        }
+        let mut state = State::default();
+        for (name, job) in output(&mut squeue)?.lines().filter_map(|line| line.split_once(' ')) {
+            match job {
+                _ if name == self.merge_name => state.has_merge = true,
+                "RUNNING" | "COMPLETING" => state.running += 1,
+                _ => state.pending += 1,
+            }
+        }
+        Ok(state)
+    }
+
+    /// The merge comes first, since the end of the array would start it.
+    pub fn cancel(&self) -> Result<(), Refusal> {
+        let user = format!("--user={}", rustix::process::getuid().as_raw());
+        for name in [&self.merge_name, &self.array_name] {
+            output(Command::new("scancel").args([&user, "--name", name]))?;
+        }
+        Ok(())
+    }
+}
+
+/// Runs a command of Slurm, out of reach of the terminal's Ctrl-C.
+pub(super) fn output(command: &mut Command) -> Result<String, Refusal> {
+    let name = command.get_program().display().to_string();
+    match command.stdin(Stdio::null()).process_group(0).output() {
+        Ok(output) if output.status.success() => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
+        Ok(output) => Err(Refusal::Failed(format!(
+            "{name} failed: {}",
+            String::from_utf8_lossy(&output.stderr).trim()
+        ))),
+        Err(error) => Err(Refusal::Failed(format!(
+            "{name} cannot be run ({error}); --engine slurm needs Slurm's commands in PATH"
+        ))),
+    }
+}

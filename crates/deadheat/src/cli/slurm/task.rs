@@ -1,0 +1,112 @@
+//! One task of the job array: runs the submitted command as one shard, and delivers its store.
+//!
+//! The shard works in a store on the node's own disk. That store is copied to the shared file system and renamed into
+//! place when the shard has ended, so no SQLite file is ever open on two machines, and a killed task leaves no half result.
+
+use super::run_directory::{STDIN, STORES, Submitted, running_mark};
+use crate::cli::failed;
+use crate::cli::hunting::{Refusal, interrupts};
+use deadheat_campaign::shard::times::Times;
+use deadheat_campaign::shard::{Shard, record};
+use serde::{Deserialize, Serialize};
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+
+/// Tells the submitted command that it runs as a task. Its value is a [`Message`].
+const VARIABLE: &str = "DEADHEAT_SLURM_TASK";
+
+/// The shard, its store and the run directory.
+#[derive(Serialize, Deserialize)]
+struct Message(Shard, OsString, OsString);
+
+/// What a command knows when it runs as a task.
+pub struct Task {
+    pub shard: Shard,
+    pub store: PathBuf,
+    directory: PathBuf,
+}
+
+impl Task {
+    pub fn of_this_process() -> Option<Task> {
+        let Message(shard, store, directory) = serde_json::from_str(&std::env::var(VARIABLE).ok()?).ok()?;
+        Some(Task {
+            shard,
+            store: store.into(),
+            directory: directory.into(),
+        })
+    }
+
+    /// The times by which the job is split.
+    pub fn times(&self) -> Result<Times, Refusal> {
+        match Submitted::read(&self.directory) {
+            Ok(submitted) => Ok(submitted.times),
+            Err(error) => Err(Refusal::Failed(format!("{}: {error}", self.directory.display()))),
+        }
+    }
+}
+
+/// `deadheat slurm-task`. It succeeds if the shard has delivered a result, whatever that is.
+pub fn run(directory: &Path) -> ExitCode {
+    match run_shard(directory) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => failed(&format!("the task of {} failed: {error}", directory.display())),
+    }
+}
+
+fn run_shard(directory: &Path) -> io::Result<()> {
+    // Slurm signals every process of a task. The shard then stores what it has, and this process must live to deliver it.
+    interrupts();
+    let submitted = Submitted::read(directory)?;
+    let index = std::env::var("SLURM_ARRAY_TASK_ID").unwrap_or_default();
+    let shard = format!("{index}/{}", submitted.count).parse::<Shard>();
+    let shard = shard.map_err(|_| io::Error::other("it is not a task of deadheat's job array"))?;
+    let [name, arguments @ ..] = &submitted.words[..] else {
+        return Err(io::Error::other("its command is empty"));
+    };
+    let mark = running_mark(directory, shard.index);
+    File::create(&mark)?;
+    let store = tempfile::TempDir::with_prefix("deadheat-shard-")?;
+    let message = serde_json::to_string(&Message(shard, store.path().into(), directory.into()))?;
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg0(name).args(arguments).env(VARIABLE, message);
+    command
+        .current_dir(&submitted.directory)
+        .env("PWD", &submitted.directory);
+    let status = command.stdin(File::open(directory.join(STDIN))?).status()?;
+    let Some(header) = record::headers(store.path()).next() else {
+        if status.signal() != Some(signal_hook::consts::SIGKILL) {
+            fs::remove_file(mark)?;
+        }
+        return Err(io::Error::other(format!("shard {shard} has no result ({status})")));
+    };
+    deliver(store.path(), directory, shard)?;
+    fs::remove_file(mark)?;
+    drop(store);
+    if let Some(array) = std::env::var_os("SLURM_ARRAY_JOB_ID").filter(|_| super::is_enough(&header, submitted.enough))
+    {
+        super::queue::output(Command::new("scancel").arg(array)).map_err(io::Error::other)?;
+    }
+    Ok(())
+}
+
+/// Copies a store without its caches. Every attempt gets a directory of its own.
+fn deliver(store: &Path, directory: &Path, shard: Shard) -> io::Result<()> {
+    let draft = tempfile::TempDir::with_prefix_in(format!("{}-", shard.index), directory)?;
+    for part in ["", record::DIRECTORY] {
+        fs::create_dir_all(draft.path().join(part))?;
+        for entry in fs::read_dir(store.join(part))? {
+            let entry = entry?;
+            if entry.file_type()?.is_file() {
+                let copy = draft.path().join(part).join(entry.file_name());
+                fs::copy(entry.path(), &copy)?;
+                File::open(copy)?.sync_all()?;
+            }
+        }
+    }
+    let name = draft.path().file_name().unwrap_or_default();
+    fs::rename(draft.path(), directory.join(STORES).join(name))
+}

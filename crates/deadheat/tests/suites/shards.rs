@@ -1,0 +1,221 @@
+//! `--shard` and `deadheat merge`.
+
+use crate::programs::Place;
+use crate::project::{Project, Report};
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+/// The first letter of its argument, or else of its file name, chooses what two threads do.
+pub const SOURCE: &str = r#"
+#include <pthread.h>
+#include <string.h>
+pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+volatile int apples, beans, guarded;
+static void *count_apples(void *p) { apples = 1; return p; }
+static void *count_beans(void *p) { beans = 1; return p; }
+static void *count_safely(void *p) { pthread_mutex_lock(&lock); guarded++; pthread_mutex_unlock(&lock); return p; }
+int main(int count, char **words) {
+    char kind = count > 1 ? words[1][0] : strrchr(words[0], '/')[1];
+    if (kind == 's') return 0;
+    pthread_t threads[2];
+    for (int i = 0; i < 2; i++) pthread_create(&threads[i], 0, kind == 'a' ? count_apples : kind == 'b' ? count_beans : count_safely, 0);
+    for (int i = 0; i < 2; i++) pthread_join(threads[i], 0);
+    return 0;
+}
+"#;
+
+/// With three shards, each of the first three goes to another one.
+pub const TESTS: [&str; 5] = ["./a1", "./a2", "./b", "./clean", "./single"];
+pub const QUICK: [&str; 2] = ["--runs=1", "--walks=0"];
+
+pub fn project(name: &str) -> Project {
+    let place = Place::new(&format!("suites-{name}"));
+    let program = place.build("program", SOURCE);
+    for test in TESTS {
+        std::fs::copy(&program, place.join(test)).unwrap();
+    }
+    Project(place)
+}
+
+pub fn suite(project: &Project, options: &[&str]) -> Report {
+    project.test(&[&TESTS[..], &QUICK, options].concat())
+}
+
+/// Each proven finding's cause, verdict and tests.
+pub fn findings(report: &Report) -> BTreeSet<String> {
+    let all = report.json["findings"].as_array().unwrap().iter();
+    let proven = all.filter(|finding| finding["verdict"] != "suspected");
+    proven
+        .map(|finding| format!("{} {} {}", finding["cause"], finding["verdict"], finding["tests"]))
+        .collect()
+}
+
+pub fn statuses(report: &Report) -> Vec<(&Value, &Value)> {
+    report.tests().map(|test| (&test["name"], &test["status"])).collect()
+}
+
+fn merge(project: &Project, out: &str, stores: &[&str]) -> Report {
+    project.json("merge", &[&["--store", out], stores].concat())
+}
+
+fn assert_every_finding_replays(project: &Project, report: &Report, store: &str) {
+    let all = report.json["findings"].as_array().unwrap();
+    for finding in all.iter().filter(|finding| finding["verdict"] != "suspected") {
+        let (_, text) = project
+            .0
+            .run(&["replay", "--store", store, finding["id"].as_str().unwrap()]);
+        let variable = finding["object"]["name"].as_str().unwrap();
+        assert!(
+            text.contains(&format!("`{variable}`")) && text.contains("same schedule"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn the_merge_of_a_suites_shards_is_the_suite() {
+    let project = project("shards");
+    let whole = suite(&project, &["--store=whole"]);
+    assert_eq!(
+        (whole.causes().len(), whole.is_complete()),
+        (2, true),
+        "{:#}",
+        whole.json
+    );
+    for index in 1..=3 {
+        let shard = suite(
+            &project,
+            &[&format!("--shard={index}/3"), &format!("--store=shards/{index}")],
+        );
+        assert!(shard.json["notices"][0].as_str().unwrap().contains(" of 5 tests"));
+    }
+    let merged = merge(&project, "out", &["shards/3", "shards/1", "shards/2"]);
+    assert_eq!((merged.status, merged.is_complete()), (1, true));
+    assert_eq!(
+        (findings(&merged), statuses(&merged)),
+        (findings(&whole), statuses(&whole))
+    );
+    assert_every_finding_replays(&project, &merged, "out");
+    for (out, stores) in [("out", "shards"), ("out", "out"), ("other", "shards"), ("third", "out")] {
+        assert_eq!(merge(&project, out, &[stores]).json, merged.json, "{stores} into {out}");
+    }
+    let stored = project.json("report", &["--all", "--store=out"]);
+    assert_eq!((findings(&stored), stored.is_complete()), (findings(&whole), true));
+
+    // A shard that ran twice counts once.
+    suite(&project, &["--shard=2/3", "--store=again"]);
+    let twice = merge(&project, "out", &["shards", "again"]);
+    assert_eq!(
+        (findings(&twice), statuses(&twice)),
+        (findings(&whole), statuses(&whole))
+    );
+    assert_eq!(twice.json["stats"]["runs"], merged.json["stats"]["runs"]);
+
+    lost_shards_are_named(&project);
+    other_jobs_are_refused(&project);
+}
+
+fn lost_shards_are_named(project: &Project) {
+    let assert_lacks_the_third = |stores: &[&str], note: &str| {
+        let merged = merge(
+            project,
+            "partial",
+            &[&["shards/1", "shards/2", "--fail-on=harmful"], stores].concat(),
+        );
+        let notices = merged.json["notices"].to_string();
+        assert!(
+            notices.contains("shard 3 of 3 is missing") && notices.contains(note),
+            "{notices}"
+        );
+        assert_eq!(merged.json["stats"]["remaining"][0]["reason"], "missing-shards");
+        assert_eq!((merged.status, merged.is_complete()), (3, false));
+        assert!(!project.json("report", &["--all", "--store=partial"]).is_complete());
+    };
+    assert_lacks_the_third(&["nowhere"], "nowhere does not exist");
+    assert_lacks_the_third(&["whole"], "whole has no finished shard");
+    project.must("sh", &["-c", "cp -r shards/3 cut && truncate -s -5 cut/shards/*"]);
+    assert_lacks_the_third(&["cut"], "is damaged");
+    project.must("sh", &["-c", "cp -r shards/3 junk && echo junk > junk/store.sqlite"]);
+    assert_lacks_the_third(&["junk"], "junk is damaged");
+    let (_, junit) = project
+        .0
+        .run(&["merge", "--store=partial", "shards/1", "--format=junit"]);
+    assert!(junit.contains("<error message=\"left: 2 missing shards\""), "{junit}");
+}
+
+fn other_jobs_are_refused(project: &Project) {
+    let assert_refused = |options: &[&str], reason: &str| {
+        suite(project, &[options, &["--store=odd"]].concat());
+        let (status, text) = project.0.run(&["merge", "--store=refused", "shards/1", "odd"]);
+        assert!(
+            status == 3 && text.contains("shards/1 and odd") && text.contains(reason),
+            "{text}"
+        );
+        assert!(!project.0.join("refused").exists());
+    };
+    assert_refused(&["--shard=9/9"], "into 3 shards and the other into 9");
+    assert_refused(&["--shard=3/3", "--filter=^[as]"], "different tests");
+    project.0.build("single", "int main(void) { return 0; }");
+    assert_refused(&["--shard=3/3", "--filter=single"], "different builds of single");
+}
+
+#[test]
+fn a_finding_is_fixed_only_if_the_shard_with_its_test_says_so() {
+    let project = project("shards-baseline");
+    let tests = |options: &[&str]| project.test(&[&["./b", "./single"], &QUICK[..], options].concat());
+    project
+        .0
+        .write("known.json", &tests(&["--store=whole"]).json.to_string());
+    project.0.write("rules", "race:count_beans\nrace:nowhere\n");
+    for index in 1..=2 {
+        let (shard, store) = (format!("--shard={index}/2"), format!("--store=shards/{index}"));
+        tests(&[&shard, &store, "--baseline=known.json"]);
+        tests(&[&shard, &format!("--store=quiet/{index}"), "--suppressions=rules"]);
+    }
+    let status = |stores| merge(&project, "out", &[stores]).json["stats"]["baseline"][0]["status"].clone();
+    assert_eq!([status("shards"), status("shards/2")], ["known", "not-checked"]);
+    let quiet = merge(&project, "out", &["quiet"]);
+    let notices = quiet.json["notices"].as_array().unwrap().iter().map(Value::to_string);
+    let unused: Vec<String> = notices.filter(|notice| notice.contains("matched nothing")).collect();
+    assert!(
+        quiet.status == 0 && unused.len() == 1 && unused[0].contains("nowhere"),
+        "{:#}",
+        quiet.json
+    );
+}
+
+#[test]
+fn shards_of_inputs_find_what_the_list_does_and_shards_of_a_hunt_have_their_own_seeds() {
+    let project = project("shards-inputs");
+    project.0.write("list", "a\nb\nclean\n");
+    let hunt = |options: &[&str], input: &[&str]| {
+        project.json("hunt", &[&QUICK[..], options, &["--", "./program"], input].concat())
+    };
+    let whole = hunt(&["--inputs=list", "--store=whole"], &[]);
+    // One shard gets no input.
+    for index in 1..=4 {
+        hunt(
+            &["--inputs=list", &format!("--shard={index}/4"), "--shard-times=whole"],
+            &[],
+        );
+    }
+    let merged = merge(&project, ".deadheat", &[".deadheat"]);
+    assert_eq!((merged.causes().len(), findings(&merged)), (2, findings(&whole)));
+    assert_eq!(
+        (merged.is_complete(), &merged.json["stats"]["inputs"]["known"]),
+        (true, &3.into())
+    );
+    assert_every_finding_replays(&project, &merged, ".deadheat");
+
+    let seeds = [1, 2].map(|index| {
+        hunt(
+            &[&format!("--shard={index}/2"), &format!("--store=seeds/{index}")],
+            &["a"],
+        )
+    });
+    let [first, second] = seeds.each_ref().map(|shard| &shard.json["findings"][0]["replay"]);
+    assert!(first.is_string() && second.is_string() && first != second);
+    let merged = merge(&project, "out", &["seeds"]);
+    assert_eq!(merged.json["findings"].as_array().unwrap().len(), 1);
+    assert_eq!(findings(&merged), findings(&seeds[1]));
+}
