@@ -10,12 +10,13 @@ mod framework;
 mod gtest;
 mod meson;
 
+use crate::program::input::hash_file;
 use crate::suite::test_case::{Test, file_name};
 use deadheat_confirm::{Program, ProgramError, program};
 use deadheat_report::Notice;
 use deadheat_report::test_result::Reason;
 use framework::{Cases, Framework};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -235,11 +236,15 @@ fn make_names_unique(tests: &mut [Test]) {
     }
 }
 
-/// The store identifies an input by its command line. Tests that share one, and differ in environment or directory, would
-/// share stored results, so each gets a variable that names it.
+/// The store identifies an input by the executable's contents and its arguments. Tests that share both, and differ in
+/// environment, directory or file name, would share stored results, so each gets a variable that names it.
 fn make_inputs_unique(tests: &mut [Test]) {
     const VARIABLE: &str = "DEADHEAT_TEST_NAME";
-    let key = |test: &Test| (test.program.file.clone(), test.program.args.clone());
+    let copies = copies(tests.iter().map(|test| test.program.file.clone()).collect());
+    let key = |test: &Test| {
+        let file = copies.get(&test.program.file).unwrap_or(&test.program.file);
+        (file.clone(), test.program.args.clone())
+    };
     let mut counts: HashMap<_, usize> = HashMap::new();
     for test in tests.iter() {
         *counts.entry(key(test)).or_default() += 1;
@@ -249,6 +254,22 @@ fn make_inputs_unique(tests: &mut [Test]) {
         let variable = (VARIABLE.into(), Some(test.name.clone().into_bytes()));
         test.program.chosen.variables.push(variable);
     }
+}
+
+/// For each file that may have a copy, the first file with the same contents. Only files of equal size are read.
+fn copies(files: BTreeSet<PathBuf>) -> HashMap<PathBuf, PathBuf> {
+    let mut by_size: HashMap<u64, Vec<PathBuf>> = HashMap::new();
+    for file in files {
+        let size = file.metadata().map_or(0, |file| file.len());
+        by_size.entry(size).or_default().push(file);
+    }
+    let mut originals: HashMap<u64, PathBuf> = HashMap::new();
+    let original = |file: PathBuf| {
+        let original = originals.entry(hash_file(&file).ok()?).or_insert_with(|| file.clone());
+        Some((file, original.clone()))
+    };
+    let alike = by_size.into_values().filter(|files| files.len() > 1);
+    alike.flatten().filter_map(original).collect()
 }
 
 #[cfg(test)]

@@ -5,22 +5,22 @@ use crate::project::{Project, Report};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// The first letter of its argument, or else of its file name, chooses what two threads do.
+/// The first letter of its argument, or else of its file name, chooses what two threads do. With `B`, a lost update fails.
 pub const SOURCE: &str = r#"
 #include <pthread.h>
 #include <string.h>
 pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 volatile int apples, beans, guarded;
 static void *count_apples(void *p) { apples = 1; return p; }
-static void *count_beans(void *p) { beans = 1; return p; }
+static void *count_beans(void *p) { beans++; return p; }
 static void *count_safely(void *p) { pthread_mutex_lock(&lock); guarded++; pthread_mutex_unlock(&lock); return p; }
 int main(int count, char **words) {
     char kind = count > 1 ? words[1][0] : strrchr(words[0], '/')[1];
     if (kind == 's') return 0;
     pthread_t threads[2];
-    for (int i = 0; i < 2; i++) pthread_create(&threads[i], 0, kind == 'a' ? count_apples : kind == 'b' ? count_beans : count_safely, 0);
+    for (int i = 0; i < 2; i++) pthread_create(&threads[i], 0, kind == 'a' ? count_apples : (kind | 32) == 'b' ? count_beans : count_safely, 0);
     for (int i = 0; i < 2; i++) pthread_join(threads[i], 0);
-    return 0;
+    return kind == 'B' && beans != 2;
 }
 "#;
 
@@ -208,14 +208,15 @@ fn shards_of_inputs_find_what_the_list_does_and_shards_of_a_hunt_have_their_own_
     assert_every_finding_replays(&project, &merged, ".deadheat");
 
     let seeds = [1, 2].map(|index| {
-        hunt(
-            &[&format!("--shard={index}/2"), &format!("--store=seeds/{index}")],
-            &["a"],
+        let (shard, store) = (format!("--shard={index}/2"), format!("--store=seeds/{index}"));
+        project.json(
+            "hunt",
+            &["--runs=4", "--walks=0", &shard, &store, "--", "./program", "B"],
         )
     });
     let [first, second] = seeds.each_ref().map(|shard| &shard.json["findings"][0]["replay"]);
     assert!(first.is_string() && second.is_string() && first != second);
     let merged = merge(&project, "out", &["seeds"]);
-    assert_eq!(merged.json["findings"].as_array().unwrap().len(), 1);
-    assert_eq!(findings(&merged), findings(&seeds[1]));
+    assert_eq!(merged.causes().len(), 1);
+    assert!(seeds.iter().all(|shard| findings(shard).is_subset(&findings(&merged))));
 }
