@@ -34,12 +34,11 @@ pub fn run(arguments: &[String]) -> Outcome {
 }
 
 /// Installs everything but the tool. `more` names further packages to build.
-fn parts(dist: &Path, more: &[&str]) -> Outcome {
+pub fn parts(dist: &Path, more: &[&str]) -> Outcome {
     let mut packages = [&["-p", "deadheat-pass", "-p", "deadheat-lowering"], more].concat();
     // For `make test`, where compiling takes longer than running. The runtime is optimised as always.
     if std::env::var_os("XTASK_QUICK_TOOL").is_some() {
         packages.extend(["--config", "profile.release.opt-level=1"]);
-        packages.extend(["--config", "profile.release.package.deadheat-relay.codegen-units=16"]);
     }
     // The runtime is built apart: cargo would give the crates that it shares the features of all, and the runtime
     // has no room for the standard library.

@@ -15,7 +15,7 @@ use std::process::Command;
 use crate::{Outcome, dependencies, layout, process};
 use exempt::Exempt;
 
-pub use clippy::cargo_with_clippy;
+pub use clippy::{PROFILE, cargo_with_clippy};
 
 /// The Python package of `replay --gdb`.
 const GDB_PACKAGE: &str = "crates/confirm/src/stage/debugger";

@@ -1,8 +1,8 @@
-//! `cargo xtask test`: the release build, lint and all Rust tests, arranged to keep every core busy.
+//! `cargo xtask test`: an installation, lint and all Rust tests, arranged to keep every core busy.
 //!
-//! It checks what `cargo xtask build`, `cargo xtask lint` and `cargo test --workspace` check, in less time: clippy is the
-//! compiler of the tests, so nothing is compiled a second time for lint; both builds run side by side; and test programs
-//! run side by side, against the release build of the tool.
+//! It checks what `cargo xtask build`, `cargo xtask lint` and `cargo test --workspace` check, in less time. Clippy is the
+//! compiler of the tests, so nothing is compiled a second time for lint. The same build, in the lightly optimised profile
+//! `ci`, gives the tool. The runtime and the pass are built beside it, and test programs run side by side.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -42,14 +42,18 @@ pub fn run(arguments: &[String]) -> Outcome {
         return Err("usage: cargo xtask test".into());
     }
     let (built, linted) = thread::scope(|scope| {
-        let build = scope.spawn(|| build::run(&[]).map_err(|error| error.to_string()));
+        let build = scope.spawn(|| build::parts(&layout::dist(), &[]).map_err(|error| error.to_string()));
         let linted = lint::while_building_tests();
         (build.join().expect("the build does not panic"), linted)
     });
     built?;
-    let failed = run_programs(test_programs(&linted?));
+    let artifacts = linted?;
+    let tool = layout::target().join(lint::PROFILE).join("deadheat");
+    build::place(&tool, &layout::dist().join(part::TOOL))?;
+    let failed = run_programs(test_programs(&artifacts));
     let mut doc_tests = lint::cargo_with_clippy();
-    let doc_tests = process::run(doc_tests.args(["test", "--workspace", "--doc", "--quiet"]));
+    let doc_tests =
+        process::run(doc_tests.args(["test", "--workspace", "--doc", "--quiet", "--profile", lint::PROFILE]));
     if !failed.is_empty() {
         return Err(format!("tests failed in {}", failed.join(", ")).into());
     }

@@ -59,6 +59,8 @@ fn normalized(path: &str) -> String {
 /// Not `--benches`: that would link the plugin as an executable.
 const TARGETS: [&str; 4] = ["--workspace", "--tests", "--examples", "--bench=*"];
 const OUTPUT: [&str; 2] = ["--keep-going", "--message-format=json"];
+/// Cargo's profile for building the tests.
+pub const PROFILE: &str = "ci";
 /// Without the cap, a deny-by-default lint in an exempt file would stop the build.
 const CAP: &str = "--cap-lints=warn";
 
@@ -89,7 +91,7 @@ pub fn check() -> Command {
 /// The command that lints and builds. Executables are linted as their unit tests.
 pub fn build() -> Command {
     let mut cargo = cargo_with_clippy();
-    cargo.arg("build").args(TARGETS).args(OUTPUT);
+    cargo.args(["build", "--profile", PROFILE]).args(TARGETS).args(OUTPUT);
     cargo
 }
 
