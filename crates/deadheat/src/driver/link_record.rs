@@ -246,7 +246,8 @@ impl Census {
 /// rustc makes to name the allocator.
 pub fn is_rusts_own<'data, R: ReadRef<'data>>(file: &object::File<'data, R>, name: &str) -> bool {
     let archive = Path::new(name.split('(').next().unwrap_or_default());
-    let names_allocator = |name: &str| name.contains("___rustc") && name.contains("__rust_");
+    // Older versions of rustc do not mangle these names.
+    let names_allocator = |name: &str| name.starts_with("__rust_") || name.contains("___rustc") && name.contains("__rust_");
     let mut functions = file
         .symbols()
         .filter(|s| s.is_definition() && s.kind() == SymbolKind::Text)
