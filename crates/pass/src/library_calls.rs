@@ -139,6 +139,21 @@ impl Call<'_> {
         Extent::Dynamic(self.argument(n))
     }
 
+    /// At most as many bytes of a string as another argument says. A large limit (`INT_MAX`) means the whole string, so it
+    /// is measured then. Under a small limit it may lack a terminator, and measuring could read further than the call does.
+    fn string_at_most(&self, string: u32, limit: u32) -> Extent {
+        const LARGE: u64 = 4096;
+        let (ir, limit) = (self.ir, self.argument(limit));
+        if constant(limit).is_some_and(|bytes| bytes < LARGE) {
+            return Extent::Dynamic(limit);
+        }
+        ir.position(self.call, self.call);
+        let is_large = ir.compare(LLVMIntPredicate::LLVMIntUGE, limit, ir.int(LARGE));
+        let measured = ir.select(is_large, ir.add(limit, ir.int(u64::MAX)), ir.int(0));
+        let length = crate::plain_body::bounded_length(ir, self.argument(string), measured);
+        Extent::Dynamic(ir.select(is_large, ir.add(length, ir.int(1)), limit))
+    }
+
     /// Items of a size: as many bytes; none if they are fewer than `least`.
     fn items(&self, count: u32, size: u32, least: u64) -> Value {
         let (ir, number) = (self.ir, self.argument(count));
@@ -237,15 +252,15 @@ impl Call<'_> {
                 self.may_read(1, CString);
             }
             "strncmp" if self.shaped("ppn") => {
-                self.may_read(0, self.at_most(2));
-                self.may_read(1, self.at_most(2));
+                self.may_read(0, self.string_at_most(0, 2));
+                self.may_read(1, self.string_at_most(1, 2));
             }
             "strcpy" | "stpcpy" if self.shaped("pp") => {
                 self.read(1, CString);
                 self.write(0, CopyOf(self.argument(1)));
             }
             "strncpy" | "stpncpy" if self.shaped("ppn") => {
-                self.may_read(1, self.at_most(2));
+                self.may_read(1, self.string_at_most(1, 2));
                 self.write(0, self.bytes(2));
             }
             "strlcpy" | "strlcat" if self.shaped("ppn") => {
