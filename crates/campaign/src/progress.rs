@@ -80,6 +80,11 @@ impl Progress {
         ));
     }
 
+    /// Shows work that comes before the first run.
+    pub fn waiting(&self, text: &str) {
+        self.bar.set_message(text.to_owned());
+    }
+
     /// Says how many candidates there are.
     pub fn candidates(&self, count: usize) {
         if let Ok(mut state) = self.state.lock() {

@@ -15,6 +15,7 @@ pub mod program;
 pub mod records;
 pub(crate) mod scratch;
 pub(crate) mod server;
+pub mod tied;
 pub(crate) mod working_copy;
 
 use crate::run::client::ClientEnd;

@@ -1,5 +1,7 @@
 //! Explorations: every path, findings with their inputs, stored inputs used again, coverage.
 
+#[path = "exploring/ordinary_programs.rs"]
+mod ordinary_programs;
 mod programs;
 
 use programs::Place;
@@ -499,7 +501,8 @@ fn static_warnings_ask_for_the_inputs_that_reach_them() {
         ];
         place.run(&[&options, more, &["--", "./far"]].concat())
     };
-    assert_eq!(hunt(&[]).0, 0);
+    // Without warnings, the search steers toward the start of a thread.
+    assert_eq!(hunt(&[]).0, 1);
     let (status, told) = hunt(&["--scan"]);
     assert!(
         status == 1 && told.contains("real data race on global `shared`"),

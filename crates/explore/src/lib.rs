@@ -7,6 +7,7 @@
 //!   what it read and wrote between them; `aliases`: whether two threads' addresses are equal;
 //! - [`query`]: slicing by shared symbols, the model cache, and the re-check of every model;
 //! - [`mutation`]: inputs by chance; [`corpus`]: which input they are made of;
+//! - [`edits`]: the program's words, tried one by one in arguments and short texts;
 //! - [`Flow`]: how far the sides of branches are from lines that are to be reached;
 //! - [`search`]: which branch to turn next; `novelty`: what is new about a path, and when others only repeat it;
 //!   `search/pruning`: which turns of a path another one stands for.
@@ -21,6 +22,7 @@ mod aliases;
 pub mod bit_blast;
 pub mod corpus;
 mod distance;
+pub mod edits;
 pub mod evaluate;
 pub mod expression;
 pub mod mutation;

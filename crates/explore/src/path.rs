@@ -5,10 +5,10 @@
 //! was, so that nothing false gets into a query.
 
 use crate::accesses::Accesses;
-use crate::aliases::Aliases;
+use crate::aliases::{Aliases, overlaps};
 use crate::evaluate::{Assignment, binary, compare};
 use crate::expression::{Expr, Op, Store, Symbol, Test, mask, signed};
-use deadheat_wire::trace::{self, Node, Trace, constraint, op};
+use deadheat_wire::trace::{self, Access, Node, Trace, constraint, note, op};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -82,7 +82,7 @@ pub struct Losses {
     pub wrong: u64,
     /// Files that were read and are no input.
     pub files: u64,
-    /// Calls that handed input to code without instrumentation, and whose result was used.
+    /// Calls that handed input to code without instrumentation.
     pub foreign: u64,
 }
 
@@ -218,6 +218,16 @@ impl Path {
             }
             path.constraints.push(constraint);
         }
+        let mut shared = Vec::new();
+        for access in trace.notes(note::ACCESS).filter_map(|(_, row)| Access::decode(row)) {
+            let address = match access.node {
+                0 => Some(store.constant_of(access.address, 64)),
+                node => taken.get(node as usize).map(|(address, _)| *address),
+            };
+            shared.extend(address.filter(|a| store.width(*a) == 64).map(|a| (access, a)));
+        }
+        let segment = path.constraints.last().map_or(0, |last| last.segment);
+        path.constraints.extend(overlaps(store, &shared, segment));
         Ok(path)
     }
 

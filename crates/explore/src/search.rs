@@ -18,9 +18,11 @@
 
 mod open_sides;
 mod pruning;
+mod short_numbers;
 mod state;
 
 pub use pruning::{Prune, Pruned};
+pub use short_numbers::ShortNumber;
 pub use state::State;
 
 use self::open_sides::Refuted;
@@ -185,6 +187,10 @@ pub struct Search {
     credit: u64,
     /// See [`Search::aim`].
     distances: FxHashMap<Side, u32>,
+    default_distance: u32,
+    /// Numbers that should get another digit, and how often that was asked for an edge at a number of digits.
+    short_numbers: Vec<ShortNumber>,
+    lengthened: FxHashMap<(Side, u32), u8>,
 }
 
 /// What the run of an input counts as work, in conflicts of the solver.
@@ -260,6 +266,9 @@ impl Search {
             hard: BinaryHeap::new(),
             credit: 0,
             distances: FxHashMap::default(),
+            default_distance: u32::MAX,
+            short_numbers: Vec::new(),
+            lengthened: FxHashMap::default(),
         }
     }
 
@@ -314,23 +323,34 @@ impl Search {
     }
 
     /// From now on, of wishes that promise the same, those come first whose sides are nearest to something by these distances;
-    /// a side that has none is furthest.
-    pub fn aim(&mut self, distances: impl IntoIterator<Item = (Side, u32)>) {
+    /// a side that has none is `otherwise` away.
+    pub fn aim(&mut self, distances: impl IntoIterator<Item = (Side, u32)>, otherwise: u32) {
         if self.order == Order::DepthFirst {
             return;
         }
-        self.distances = distances.into_iter().collect();
+        (self.distances, self.default_distance) = (distances.into_iter().collect(), otherwise);
         self.begin_batch();
         let heaps = [std::mem::take(&mut self.queue), std::mem::take(&mut self.hard)];
         let ranked = |mut queued: Queued| {
-            queued.rank.1 = self.nearness(queued.in_the_way.unwrap_or(queued.wish.turn.0));
+            queued.rank.1 = match queued.in_the_way {
+                Some(side) => self.nearness(side),
+                None => self.nearness_of(&queued.wish),
+            };
             queued
         };
         [self.queue, self.hard] = heaps.map(|heap| heap.into_iter().map(ranked).collect());
     }
 
     fn nearness(&self, side: Side) -> Reverse<u32> {
-        Reverse(self.distances.get(&side).copied().unwrap_or(u32::MAX))
+        Reverse(self.distances.get(&side).copied().unwrap_or(self.default_distance))
+    }
+
+    /// Nothing is nearer to a race than two accesses that meet.
+    fn nearness_of(&self, wish: &Wish) -> Reverse<u32> {
+        match wish.turned().kind {
+            Kind::Alias if !self.distances.is_empty() => Reverse(0),
+            _ => self.nearness(wish.turn.0),
+        }
     }
 
     /// The run that was added last brought something that its path does not show.
@@ -359,7 +379,7 @@ impl Search {
             }
             let turn = times.turn(c);
             news |= self.turns.insert(turn);
-            if matches!(c.kind, Kind::Branch | Kind::Decided | Kind::Divisor) {
+            if matches!(c.kind, Kind::Branch | Kind::Decided | Kind::Divisor | Kind::Alias) {
                 self.sides.insert(turn.0);
             }
             if self.own.has(c) {
@@ -371,7 +391,7 @@ impl Search {
             let position = next.wish.position as usize;
             if prefixes.get(position) == Some(&next.wish.prefix) {
                 from = position + 1;
-            } else {
+            } else if next.wish.turned().kind != Kind::Alias {
                 self.tally.diverged += 1;
             }
             self.tally.repetitions += u64::from(next.is_repetition);
@@ -431,6 +451,9 @@ impl Search {
                 }
                 _ => None,
             };
+            if n >= from && c.kind == Kind::Decided {
+                self.lengthen_numbers(run, path, n);
+            }
             // Pruning has to know that a repeated condition has no other side.
             if self.says_nothing(c) || !self.prunes() && times.repeats(c) {
                 before = prefixes[n];
@@ -463,7 +486,7 @@ impl Search {
                     continue;
                 }
                 self.known.insert(other);
-                let near = self.nearness(turn.0);
+                let near = self.nearness_of(&wish);
                 let asked = self.asked.entry((turn, wish.is_repetition)).or_default();
                 if self.order == Order::Generational && (made >= self.bounds.per_path || *asked >= self.bounds.per_side)
                 {
@@ -571,6 +594,9 @@ impl Search {
             let before = self.prover.effort();
             let turned = match self.order {
                 Order::Generational => self.prover.turn_freely(store, path, &slice, wish.position, patience),
+                Order::DepthFirst if wish.turned().kind == Kind::Alias => {
+                    self.prover.turn_freely(store, path, &slice, wish.position, Patience::Full)
+                }
                 Order::DepthFirst => self.prover.turn(store, path, &slice, wish.position, Patience::Full),
             };
             let effort = self.prover.effort() - before;
@@ -599,6 +625,7 @@ impl Search {
                     {
                         *asked = asked.saturating_sub(1);
                     }
+                    self.lengthen_numbers(wish.parent, &wish.path, wish.position as usize);
                     self.learn(wish.parent, &wish.path, wish.position, &core);
                     if wish.way.is_some() {
                         self.refute(&wish.path, wish.position, wish.turn.0, wish.comes_by, &core);

@@ -284,6 +284,16 @@ impl Store {
                 }
             }
             Node::SignExtend(inner) if low + width <= self.width(inner) => self.extract(inner, low, width),
+            // Small structures travel in one integer, with their fields shifted into place.
+            Node::Binary(op @ (Op::Shl | Op::LShr), a, by) if self.constant(by).is_some() => {
+                let by = self.constant(by).map_or(0, |by| by.min(64) as u32);
+                match op {
+                    Op::Shl if low + width <= by => self.constant_of(0, width),
+                    Op::Shl if low >= by => self.extract(a, low - by, width),
+                    Op::LShr if low + by + width <= from => self.extract(a, low + by, width),
+                    _ => self.intern(Node::Extract { of, low }, width),
+                }
+            }
             Node::Binary(op, a, b) if by_bits(op) || by_low_bits(op) && low == 0 => {
                 if let Some(known) = self.extracts.get(&(of, low, width)) {
                     return *known;

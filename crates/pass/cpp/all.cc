@@ -6,6 +6,7 @@
 #include "instructions.cc"
 #include "loops.cc"
 #include "own_memory.cc"
+#include "plain_loops.cc"
 #include "rust_allocator.cc"
 #include "suspensions.cc"
 #include "variable_lifetime.cc"

@@ -6,6 +6,7 @@
 #include "llvm/IR/Module.h"
 #include "llvm/IR/Operator.h"
 #include "llvm/Support/CommandLine.h"
+#include "llvm/Transforms/Utils/BasicBlockUtils.h"
 #include "llvm/Transforms/Utils/ModuleUtils.h"
 
 using namespace llvm;
@@ -45,6 +46,19 @@ extern "C" void dh_split_at_calls(LLVMValueRef function) {
   for (CallInst *C : Calls)
     if (Instruction *Next = C->getNextNode(); !Next->isTerminator() || isa<BranchInst>(Next))
       C->getParent()->splitBasicBlock(Next);
+}
+
+// Gives each invoke a normal destination of its own, where the expression of its result can be taken.
+extern "C" void dh_split_invoke_edges(LLVMValueRef function) {
+  SmallVector<InvokeInst *, 16> Invokes;
+  for (BasicBlock &B : *unwrap<Function>(function))
+    if (auto *I = dyn_cast<InvokeInst>(B.getTerminator()))
+      Invokes.push_back(I);
+  for (InvokeInst *I : Invokes)
+    if (I->getNormalDest()->getSinglePredecessor())
+      FoldSingleEntryPHINodes(I->getNormalDest());
+    else
+      SplitCriticalEdge(I, 0);
 }
 
 // Whether an argument of a call is standard output or standard error as <stdio.h> names them.

@@ -73,7 +73,11 @@ LLVMValueRef dh_result_point(LLVMValueRef call);
 LLVMTypeRef dh_element_type(LLVMValueRef call, unsigned argument);
 LLVMTypeRef dh_byval_type(LLVMValueRef call, unsigned argument);
 
+// plain_loops.cc
+void dh_copy_plain_loops(LLVMValueRef function);
+
 // concolic.cc
+void dh_split_invoke_edges(LLVMValueRef function);
 int dh_symbolic();
 void dh_let_call_use_memory(LLVMValueRef call);
 int dh_touches();

@@ -102,6 +102,8 @@ pub enum Remaining {
         /// How many.
         count: u32,
     },
+    /// An exploration handed input to functions without bitcode, which the notices name.
+    InputLost,
 }
 
 impl Remaining {

@@ -111,6 +111,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         }
         Remaining::InputsNotHunted { count: n } => format!("{} not hunted", count(n.into(), "input")),
         Remaining::UnexploredBranches { count: n } => format!("{} not tried", count(n.into(), "branch flip")),
+        Remaining::InputLost => "what code without bitcode decides about the input".into(),
         Remaining::BoundedRuns => "what the program does after its runs were ended".into(),
         Remaining::StaleReads => "runs with stale atomic reads".into(),
         Remaining::DetectionLimit => "what detection dropped at an internal limit".into(),
@@ -137,6 +138,7 @@ fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         _ if has(Remaining::FailFast) => "hunt without --fail-fast",
         Remaining::MissingShards { .. } => "run the missing shards and merge again",
         Remaining::StoppedRuns { .. } => "raise --timeout and --budget",
+        Remaining::InputLost => "build the code that the notes name with deadheat, or keep its input as it is (--fixed)",
         Remaining::UnexploredBranches { .. } => "run the command again, which continues the exploration",
         _ if stats.stopped == Some(Stop::Tries) => "raise --runs, or use --budget instead",
         _ => "hunt again with a larger --budget",

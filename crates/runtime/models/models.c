@@ -58,6 +58,8 @@ __attribute__((constructor(101))) static void dh_model_start(void)
 
 // ---- arguments and environment
 
+extern char rust_eh_personality[] __attribute__((weak));
+
 // A copy with room behind it: the terminator and the bytes after it are input, too, so that the string may grow.
 static char *dh_model_grown(const char *text, unsigned source)
 {
@@ -68,6 +70,10 @@ static char *dh_model_grown(const char *text, unsigned source)
     if (!copy) return 0;
     for (size_t i = 0; i < n; i++) copy[i] = text[i];
     dh_sym_mark(copy, room, source, 0);
+    // Rust's `env::args` panics on what is not UTF-8, which says nothing about the program: ASCII stays ASCII.
+    if (rust_eh_personality)
+        for (size_t i = 0; i < room; i++)
+            if (i >= n || text[i] > 0) dh_sym_assume((u8)copy[i] < 128);
     return copy;
 }
 
@@ -906,3 +912,6 @@ int dh_model_pthread_join(pthread_t id, void **result)
     }
     return 0;
 }
+
+#include "variants.c"
+#include "options.c"

@@ -5,11 +5,20 @@
 /// Name of the section: edges, end to end.
 pub const SECTION: &str = ".dh.flow";
 
+/// Whether a source file is a system header or belongs to a crate that cargo downloaded.
+pub fn is_dependency(path: &str) -> bool {
+    let parts = ["/usr/include/", "/usr/local/include/", "/registry/src/", "/git/checkouts/"];
+    parts.iter().any(|part| path.contains(part))
+}
+
 /// What control comes to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Node(u64);
 
 impl Node {
+    /// The start of a thread.
+    pub const THREAD: Node = Node(2);
+
     /// The entry of a function, by its symbol.
     pub fn function(name: &str) -> Node {
         Node(0xcbf2_9ce4_8422_2325).named(name)

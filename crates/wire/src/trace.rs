@@ -7,7 +7,7 @@
 //! | offset | what |
 //! |---|---|
 //! | 0 | [`MAGIC`], then `u32` words at the `*_AT` offsets |
-//! | [`NAMES_AT`] | names of hashed sources: `source u32, length u32, bytes`, end to end |
+//! | [`NAMES_AT`] | names of hashed sources: `source u32, length u32, bytes`, end to end; also the [`note`]s |
 //! | [`HITS_AT`] | two bytes per row of `dh_branches`: how often not taken, taken, at most 255 |
 //! | [`CONSTRAINTS_AT`] | rows of [`CONSTRAINT_SIZE`]: `site u64, node u32, thread u16, kind u8, taken u8, place u64` |
 //! | [`NODES_AT`] | rows of [`NODE_SIZE`]: `op u8, width u8, low u16, a u32, b u32, c u32, value u64` |
@@ -41,7 +41,7 @@ pub const CUT_CONSTRAINTS_AT: usize = 40;
 pub const TABLES_AT: usize = 44;
 /// Files that were read and are no input.
 pub const FILES_LEFT_OUT_AT: usize = 64;
-/// Calls that handed input to code without instrumentation, and whose result was used.
+/// Calls that handed input to code without instrumentation.
 pub const FOREIGN_AT: usize = 68;
 
 /// Used touches.
@@ -176,6 +176,66 @@ pub mod source {
             .iter()
             .fold(0x811c_9dc5u32, |h, b| (h ^ u32::from(*b)).wrapping_mul(0x0100_0193));
         (hash ^ hash >> 24) & 0xff_ffff
+    }
+}
+
+/// Entries among the names that are no names. Their kinds take the place of a source's.
+pub mod note {
+    /// The symbol of a function without bitcode that got input, empty for calls through pointers. The low bits count the calls.
+    pub const FOREIGN: u8 = 0x80;
+    /// An [`Access`](super::Access).
+    pub const ACCESS: u8 = 0x81;
+    /// Eight bytes that name the memory around a symbolic address. If a plan's values have them under this kind, its run
+    /// also notes accesses at concrete addresses there.
+    pub const WINDOW: u8 = 0x82;
+    /// Rows of `dh_branches` (`u32` each) that ran after the start of a second thread and have an edge that was not taken.
+    pub const CONCURRENT: u8 = 0x83;
+}
+
+/// An access to memory after the start of a second thread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Access {
+    /// The statement.
+    pub site: u64,
+    /// The address in this run.
+    pub address: u64,
+    /// The expression of the address; 0 if it is concrete.
+    pub node: u32,
+    /// The thread.
+    pub thread: u16,
+    /// Bytes, at most 255.
+    pub size: u8,
+    /// Whether it writes.
+    pub writes: bool,
+    /// Whether it became a table look-up, which leaves the address free.
+    pub is_look_up: bool,
+}
+
+impl Access {
+    /// The bytes of its note.
+    pub fn encode(&self) -> [u8; 24] {
+        let mut row = [0; 24];
+        row[..8].copy_from_slice(&self.site.to_le_bytes());
+        row[8..16].copy_from_slice(&self.address.to_le_bytes());
+        row[16..20].copy_from_slice(&self.node.to_le_bytes());
+        row[20..22].copy_from_slice(&self.thread.to_le_bytes());
+        row[22] = self.size;
+        row[23] = u8::from(self.writes) | u8::from(self.is_look_up) << 1;
+        row
+    }
+
+    /// Reads a note; `None` if it is too short.
+    pub fn decode(row: &[u8]) -> Option<Access> {
+        let flags = *row.get(23)?;
+        Some(Access {
+            site: u64::from_le_bytes(row[..8].try_into().ok()?),
+            address: u64::from_le_bytes(row[8..16].try_into().ok()?),
+            node: u32::from_le_bytes(row[16..20].try_into().ok()?),
+            thread: u16::from_le_bytes([row[20], row[21]]),
+            size: row[22],
+            writes: flags & 1 != 0,
+            is_look_up: flags & 2 != 0,
+        })
     }
 }
 
@@ -406,6 +466,16 @@ impl<'a> Trace<'a> {
 
     /// Names of hashed sources.
     pub fn names(&self) -> impl Iterator<Item = (u32, &'a [u8])> + use<'a> {
+        self.entries().filter(|(number, _)| source::split(*number).0 < note::FOREIGN)
+    }
+
+    /// The notes of one kind: the low bits and the bytes of each.
+    pub fn notes(&self, kind: u8) -> impl Iterator<Item = (u32, &'a [u8])> + use<'a> {
+        let entries = self.entries().map(|(number, bytes)| (source::split(number), bytes));
+        entries.filter_map(move |((own, low), bytes)| (own == kind).then_some((low, bytes)))
+    }
+
+    fn entries(&self) -> impl Iterator<Item = (u32, &'a [u8])> + use<'a> {
         let length = (self.word(NAME_BYTES_AT) as usize).min(NAME_ROOM);
         let mut rest = self.bytes.get(NAMES_AT..NAMES_AT + length).unwrap_or_default();
         core::iter::from_fn(move || {

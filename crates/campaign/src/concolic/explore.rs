@@ -11,6 +11,7 @@
 
 mod aiming;
 mod bad_ends;
+mod editing;
 mod fixed;
 mod growth;
 mod hunting;
@@ -18,7 +19,9 @@ mod input_files;
 mod kept;
 mod mutating;
 mod running;
+mod steering;
 mod telling;
+mod texts;
 
 pub use fixed::Fixed;
 pub use kept::KeptExploration;
@@ -36,13 +39,15 @@ pub use deadheat_explore::{Bounds, Order, Prune};
 use deadheat_explore::{Next, Own, Path, Prover, Search, Side, sat_solver::SatSolver};
 use deadheat_report::Notice;
 use deadheat_report::notice::InputsNotice;
+use editing::Editing;
 use hunting::Queue;
 use input_files::InputFiles;
 use mutating::Mutating;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use steering::Steering;
 
 /// What an exploration may do.
 #[derive(Clone, Debug)]
@@ -137,6 +142,10 @@ pub struct Explorer<'a> {
     /// Bytes by which texts and files may grow now.
     room: u32,
     mutating: Mutating,
+    editing: Editing,
+    steering: Steering,
+    /// Calls that handed input to code without bitcode, by the callee's symbol.
+    foreign: BTreeMap<String, u64>,
     /// Inputs since the last one that took a new side.
     stale: u32,
     most_arguments: u32,
@@ -187,6 +196,7 @@ pub fn explore<'a>(
     let prover = Prover::new(Box::<SatSolver>::default(), how.conflicts);
     let coverage = coverage::of(&how.flavour);
     let own = Own::Sites(coverage.branches.iter().map(|b| b.site).collect());
+    let words = texts::words(&how.flavour);
     let mut explorer = Explorer {
         options,
         how,
@@ -207,9 +217,12 @@ pub fn explore<'a>(
         queue: Queue::default(),
         wakeless: BTreeSet::new(),
         bad: Vec::new(),
+        editing: Editing::new(&words, &coverage),
+        steering: Steering::default(),
+        foreign: BTreeMap::new(),
         coverage,
         room: how.room,
-        mutating: Mutating::new(&how.flavour, options.seed),
+        mutating: Mutating::new(words.concat(), options.seed),
         stale: 0,
         most_arguments: program.args.len() as u32 + 1 + MORE_ARGUMENTS,
         files: InputFiles::default(),

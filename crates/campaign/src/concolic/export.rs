@@ -7,11 +7,13 @@
 //! | `ID/argv` | the arguments, each ended by a zero byte |
 //! | `ID/env` | variables that were set (`NAME=VALUE`) or taken away (`NAME`), each ended by a zero byte |
 //! | `ID/stdin` | standard input |
+//! | `ID/connections/N` | what the program received over its n-th connection, if a client's bytes were changed |
 //! | `ID/files/NAME` | files in the working directory with their changed contents; others lie at `ID/elsewhere/NAME` |
 
 use crate::program::explored_input::told;
 use crate::program::input::Input;
 use deadheat_confirm::Program;
+use deadheat_wire::trace::source;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
@@ -37,6 +39,12 @@ pub fn export(inputs: &[Input], given: &Program, directory: &Path) -> Result<(),
             let place = if elsewhere(name) { "elsewhere" } else { "files" };
             let name = String::from_utf8_lossy(name);
             write(&own, &format!("{place}/{}", name.trim_start_matches('/')), contents)?;
+        }
+        for (number, bytes) in &program.chosen.values {
+            if let (source::CONNECTION, n) = source::split(*number) {
+                let bytes: Vec<u8> = bytes.iter().map(|byte| byte.unwrap_or(b'?')).collect();
+                write(&own, &format!("connections/{}", n + 1), &bytes)?;
+            }
         }
         let variables = program.chosen.variables.iter().map(variable);
         write(&own, "env", &zero_ended(variables))?;
@@ -77,8 +85,9 @@ fn variable((name, value): &(Vec<u8>, Option<Vec<u8>>)) -> Vec<u8> {
 fn script(program: &Program, setup: Option<&str>, differences: &str, beyond: bool) -> Vec<u8> {
     let mut text = format!("#!/bin/sh\n# {differences}\n").into_bytes();
     if beyond {
-        text.extend(b"# Random numbers, the time, marked bytes and a client's are not given here: they are as they come. Files outside the\n");
+        text.extend(b"# Random numbers, the time and marked bytes are not given here: they are as they come. Files outside the\n");
         text.extend(b"# working directory, if there are any in `elsewhere`, have to be put there by hand.\n");
+        text.extend(b"# A client has to send the files in `connections`, if there are any, each over a connection of its own.\n");
     }
     let mut line = |words: &[&[u8]]| {
         text.extend(words.concat());
@@ -167,7 +176,7 @@ mod tests {
             stdin: b"in\0put".to_vec(),
             chosen: Chosen {
                 variables: vec![(b"MODE".to_vec(), Some(b"a 'b'".to_vec())), (b"GONE".to_vec(), None)],
-                values: Vec::new(),
+                values: vec![(source::number(source::CONNECTION, 1), vec![Some(b'h'), Some(0)])],
                 files: Vec::new(),
             },
             ..given.clone()
@@ -181,9 +190,11 @@ mod tests {
             .unwrap();
         let wanted = [argument.as_slice(), b"|a 'b'|none|in\0put"].concat();
         assert_eq!(ran.stdout, wanted, "{}", String::from_utf8_lossy(&ran.stderr));
+        let sent = std::fs::read(directory.join(input.id()).join("connections/2"));
+        assert_eq!(sent.unwrap(), b"h\0");
         let list = std::fs::read_to_string(directory.join("inputs.txt")).unwrap();
         assert!(
-            list.starts_with(&format!("sh {}/run.sh  # arguments", input.id())),
+            list.starts_with(&format!("sh {}/run.sh  # a shell cannot provide all of this input: arguments", input.id())),
             "{list}"
         );
         std::fs::remove_dir_all(&directory).unwrap();

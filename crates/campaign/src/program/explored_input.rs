@@ -63,7 +63,7 @@ pub fn changed(parent: &Program, path: &Path, changes: &Assignment) -> Program {
             source::ARGUMENT | source::VARIABLE => texts.entry(symbol.source).or_default().push((at, *value)),
             source::VARIABLE_SET => {
                 if let Some(name) = path.names.get(&source::number(source::VARIABLE, low)) {
-                    set(&mut program, name, (*value != 0).then(Vec::new));
+                    set_variable(&mut program, name, (*value != 0).then(Vec::new));
                 }
             }
             _ => {
@@ -103,13 +103,22 @@ pub fn changed(parent: &Program, path: &Path, changes: &Assignment) -> Program {
         } else if let Some(name) = path.names.get(&number) {
             let current = variable(&program, name).unwrap_or_default();
             let changed = text(&current, &bytes);
-            set(&mut program, name, Some(changed));
+            set_variable(&mut program, name, Some(changed));
         }
     }
     program.chosen.values.sort();
     program.chosen.variables.sort();
     program.chosen.files.sort();
     program
+}
+
+/// Makes all that a run has received over a changed connection part of the input, which then has whole requests.
+pub fn complete_connections(program: &mut Program, path: &Path) {
+    let is_connection = |number| source::split(number).0 == source::CONNECTION;
+    if program.chosen.values.iter().any(|(number, _)| is_connection(*number)) {
+        let received = path.values.iter().filter(|(symbol, _)| is_connection(symbol.source));
+        *program = changed(program, path, &received.map(|(symbol, byte)| (*symbol, *byte)).collect());
+    }
 }
 
 /// The contents of a file that is input, to be changed; none if it is gone.
@@ -144,18 +153,20 @@ fn text(before: &[u8], changes: &[(usize, u8)]) -> Vec<u8> {
 /// The program with what was chosen, whose variables its environment gets.
 pub fn with_variables(mut program: Program, chosen: Chosen) -> Program {
     for (name, value) in &chosen.variables {
-        set(&mut program, name, value.clone());
+        set_variable(&mut program, name, value.clone());
     }
     program.chosen = chosen;
     program
 }
 
-fn variable(program: &Program, name: &[u8]) -> Option<Vec<u8>> {
+/// The value of a variable in the program's environment.
+pub fn variable(program: &Program, name: &[u8]) -> Option<Vec<u8>> {
     let found = program.environment.iter().find(|(key, _)| key.as_bytes() == name);
     found.map(|(_, value)| value.as_bytes().to_vec())
 }
 
-fn set(program: &mut Program, name: &[u8], value: Option<Vec<u8>>) {
+/// Sets or removes a variable, and notes that as chosen.
+pub fn set_variable(program: &mut Program, name: &[u8], value: Option<Vec<u8>>) {
     let key = OsStr::from_bytes(name);
     let place = program.environment.iter().position(|(k, _)| k == key);
     match (place, &value) {
@@ -215,7 +226,8 @@ fn chosen(chosen: &Chosen) -> Vec<String> {
             source::CONNECTION => {
                 let text: Vec<u8> = bytes.iter().map(|byte| byte.unwrap_or(b'?')).collect();
                 let n = source::split(*number).1 + 1;
-                format!("connection {n} bringing {} (? as the client sends it)", shown(&text))
+                let gaps = if bytes.contains(&None) { " (? as the client sends it)" } else { "" };
+                format!("connection {n} bringing {}{gaps}", shown(&text))
             }
             source::RANDOM => format!("random bytes {}", hex(bytes)),
             _ => format!("marked bytes {}", hex(bytes)),

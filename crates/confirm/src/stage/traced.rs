@@ -14,8 +14,8 @@ use std::os::unix::fs::FileExt;
 /// the others are not asked for.
 pub(super) fn read(directory: &RunDirectory) -> io::Result<Vec<u8>> {
     let file = File::open(directory.join("trace"))?;
-    let mut bytes = vec![0; NAMES_AT];
-    file.read_exact_at(&mut bytes, 0)?;
+    let mut head = vec![0; NAMES_AT];
+    file.read_exact_at(&mut head, 0)?;
     let words = [
         NAME_BYTES_AT,
         HIT_BYTES_AT,
@@ -24,30 +24,22 @@ pub(super) fn read(directory: &RunDirectory) -> io::Result<Vec<u8>> {
         TOUCH_COUNT_AT,
     ];
     let [names, hits, constraints, nodes, touches] =
-        words.map(|at| Trace::new(&bytes).map_or(0, |t| t.word(at)) as usize);
-    for (from, length) in [
-        (NAMES_AT, names.min(NAME_ROOM)),
-        (HITS_AT, hits.min(HIT_ROOM)),
-        (
-            CONSTRAINTS_AT,
-            constraints.min(MOST_CONSTRAINTS as usize) * CONSTRAINT_SIZE,
-        ),
-    ] {
-        if length > 0 {
-            bytes.resize(from + length, 0);
-            file.read_exact_at(&mut bytes[from..], from as u64)?;
-        }
-    }
-    if nodes > 0 {
-        bytes.resize(NODES_AT, 0);
-    }
-    for (from, length) in [
-        (NODES_AT, nodes.min(MOST_NODES as usize) * NODE_SIZE),
-        (TOUCHES_AT, touches.min(MOST_TOUCHES as usize) * TOUCH_SIZE),
-    ] {
-        let at = bytes.len();
-        bytes.resize(at + length, 0);
-        file.read_exact_at(&mut bytes[at..], from as u64)?;
+        words.map(|at| Trace::new(&head).map_or(0, |t| t.word(at)) as usize);
+    let nodes = nodes.min(MOST_NODES as usize) * NODE_SIZE;
+    let constraints = constraints.min(MOST_CONSTRAINTS as usize) * CONSTRAINT_SIZE;
+    // Of each part: its offset in the file, its offset in the result, and its length.
+    let parts = [
+        (0, 0, NAMES_AT + names.min(NAME_ROOM)),
+        (HITS_AT, HITS_AT, hits.min(HIT_ROOM)),
+        (CONSTRAINTS_AT, CONSTRAINTS_AT, constraints),
+        (NODES_AT, NODES_AT, nodes),
+        (TOUCHES_AT, NODES_AT + nodes, touches.min(MOST_TOUCHES as usize) * TOUCH_SIZE),
+    ];
+    let used = || parts.into_iter().filter(|(.., length)| *length > 0);
+    // Allocated as zeros in one step, so that the gaps need not be written.
+    let mut bytes = vec![0; used().map(|(_, to, length)| to + length).max().unwrap_or(0)];
+    for (from, to, length) in used() {
+        file.read_exact_at(&mut bytes[to..to + length], from as u64)?;
     }
     Ok(bytes)
 }

@@ -2,10 +2,11 @@
 
 use super::arguments::Searching;
 use super::hunting::{Refusal, before_budget};
-use crate::driver::flavour;
+use crate::driver::flavour::{self, Building};
 use deadheat_campaign::confirm::Program;
 use deadheat_campaign::explore::{Bounds, Exploration, Prune, explore};
 use deadheat_campaign::input::{Input, hash_file};
+use deadheat_campaign::progress::Progress;
 use deadheat_campaign::report::coverage::Coverage;
 use deadheat_campaign::{Hunt, HuntError, Options, Session, Store};
 use std::path::Path;
@@ -15,10 +16,22 @@ pub fn run(program: &Program, options: &Options, search: &Searching) -> Result<(
     program.check().map_err(HuntError::from)?;
     let store = options.store_directory(program);
     let (file, cache, jobs, quiet) = (program.file.clone(), store.clone(), options.jobs, options.quiet);
-    let announce = move |modules| {
-        if modules > 1 && !quiet {
-            anstream::eprintln!("deadheat: compiling {modules} modules once more, for symbolic execution");
+    let progress = Progress::new(quiet);
+    let announce = move |building| match building {
+        Building::Begins { modules, cached } if !quiet && modules > 1 => {
+            let once = match cached {
+                0 => "",
+                _ => "; large ones, such as a standard library, are cached for later builds",
+            };
+            progress.print(&format!("deadheat: compiling {modules} modules once more, for symbolic execution{once}"));
+            progress.waiting(&format!("symbolic build: 0 of {modules} modules"));
         }
+        Building::Begins { .. } => {}
+        Building::Compiled { done, modules } if done == modules => progress.finish(),
+        Building::Compiled { done, modules } => progress.waiting(&format!("symbolic build: {done} of {modules} modules")),
+        Building::NoCxxLibrary(error) => progress.print(&format!(
+            "deadheat: warning: the C++ library's strings and streams stay concrete, because {error}"
+        )),
     };
     let touches = search.prune == Prune::RaceSafe;
     let flavour =

@@ -5,21 +5,26 @@
 //! how. Objects without bitcode (assembly, other compilers) and libraries go in as they are, their code
 //! concrete. A flavour is kept in the store's directory under the hash of its program.
 
+mod cxx_library;
+mod modules;
+
+pub use modules::Building;
+
 use std::ffi::OsString;
 use std::fs;
-use std::io::Read;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Mutex;
 
+use deadheat_campaign::confirm::run::tied::tie_to_this_thread;
 use deadheat_campaign::hash::Fnv;
 use object::{Object, ObjectSection};
 
+use self::modules::{Compiler, Module};
 use super::clang::Clang;
 use super::command_line::{Argument, CommandLine, Content};
 use super::installation::{self, Parts};
-use super::link_record::{self, InputKind, LinkRecord};
+use super::link_record::{self, InputKind, LinkInput, LinkRecord};
 use super::{DriverError, Language};
 
 /// Name of the section with bitcode, and what each piece begins with (`deadheat_wire::object`).
@@ -46,19 +51,22 @@ pub enum FlavourError {
     /// No link record.
     #[error("{0} does not say how it was linked")]
     NoRecord(PathBuf),
+    /// The link record lacks the allocator shim.
+    #[error("{0} was built with an older deadheat, whose Rust programs cannot be explored; build it again")]
+    OldRustProgram(PathBuf),
     /// The compiler.
     #[error("the symbolic build failed:\n{0}")]
     Compiler(String),
 }
 
 /// The symbolic flavour of a program, made if it is not there yet. `store` is the store's directory; `touches` says
-/// whether it is to tell of accesses; `announce` is told how many modules are about to be compiled.
+/// whether it is to tell of accesses; `report` is told how compiling goes on.
 pub fn symbolic(
     program: &Path,
     store: &Path,
     jobs: usize,
     touches: bool,
-    announce: impl FnOnce(usize),
+    report: impl Fn(Building) + Sync,
 ) -> Result<PathBuf, FlavourError> {
     let file = |path: &Path| {
         let path = path.to_owned();
@@ -74,7 +82,7 @@ pub fn symbolic(
     for part in [&parts.pass, &parts.runtime, &models(touches)] {
         stamp(part, &mut hash).map_err(file(part))?;
     }
-    hash.bytes(&[touches.into()]);
+    hash.bytes(&[touches.into()]).text(cxx_library::SOURCE);
     let directory = store.join("symbolic").join(format!("{:016x}", hash.number()));
     let made = directory.join("program");
     if made.is_file() {
@@ -95,14 +103,27 @@ pub fn symbolic(
     let own = |r: &&LinkRecord| Path::new(&r.output).file_name() == program.file_name();
     let record = records.iter().rev().find(own).or(records.last());
     let record = record.ok_or_else(|| FlavourError::NoRecord(program.into()))?;
+    let is_rust = record.inputs.iter().any(|input| input.path.ends_with(".rcgu.o"));
+    if is_rust && record.inputs.iter().all(|input| input.contents.is_empty()) {
+        return Err(FlavourError::OldRustProgram(program.into()));
+    }
     let record = &LinkRecord {
         directory: program.with_file_name("").join(&record.directory).display().to_string(),
         ..record.clone()
     };
     fs::create_dir_all(&directory).map_err(file(&directory))?;
     let work = tempfile::tempdir_in(&directory).map_err(file(&directory))?;
-    announce(pieces.len());
-    let objects = compile(&clang.path, &pieces, work.path(), &parts, jobs, touches)?;
+    let mut modules: Vec<Module> = pieces.into_iter().map(Module::Bitcode).collect();
+    modules.extend(cxx_library::used_by(&elf).map(Module::CxxLibrary));
+    let mut compiler = Compiler::new(&clang.path, &parts.pass, touches, work.path());
+    // A debug build of Rust is many times the code of a release build, for which rustc has the linker optimise too.
+    compiler.is_quick = is_rust && !record.arguments.iter().any(|word| word == "-Wl,-O1");
+    let mut objects = compiler.compile_all(&modules, jobs, report)?;
+    for (n, shim) in record.inputs.iter().filter(|i| !i.contents.is_empty()).enumerate() {
+        let object = work.path().join(format!("shim{n}.o"));
+        fs::write(&object, &shim.contents).map_err(file(&object))?;
+        objects.push(object);
+    }
     let near = work.path().join("program");
     link(record, &objects, &parts, &models(touches), &near)?;
     fs::rename(&near, &made).map_err(file(&made))?;
@@ -129,8 +150,8 @@ fn models(touches: bool) -> PathBuf {
     installation::directory().join(name)
 }
 
-/// The pieces of bitcode in a section; a damaged rest is left out.
-fn pieces(mut section: &[u8]) -> Vec<Vec<u8>> {
+/// The compressed pieces of bitcode in a section; a damaged rest is left out.
+fn pieces(mut section: &[u8]) -> Vec<&[u8]> {
     let mut all = Vec::new();
     while let Some(start) = section.windows(MAGIC.len()).position(|w| w == MAGIC) {
         let rest = &section[start + MAGIC.len()..];
@@ -143,68 +164,10 @@ fn pieces(mut section: &[u8]) -> Vec<Vec<u8>> {
         else {
             break;
         };
-        let mut bitcode = Vec::new();
-        let read =
-            ruzstd::decoding::StreamingDecoder::new(frame).map(|mut decoder| decoder.read_to_end(&mut bitcode).is_ok());
-        if matches!(read, Ok(true)) {
-            all.push(bitcode);
-        }
+        all.push(frame);
         section = rest;
     }
     all
-}
-
-/// Compiles every piece, several at a time.
-fn compile(
-    clang: &Path,
-    pieces: &[Vec<u8>],
-    work: &Path,
-    parts: &Parts,
-    jobs: usize,
-    touches: bool,
-) -> Result<Vec<PathBuf>, FlavourError> {
-    let next = Mutex::new(0..pieces.len());
-    let failed: Mutex<Option<FlavourError>> = Mutex::new(None);
-    let one = |n: usize| {
-        let (source, object) = (work.join(format!("{n}.bc")), work.join(format!("{n}.o")));
-        fs::write(&source, &pieces[n]).map_err(|e| FlavourError::File(source.clone(), e))?;
-        let mut plugin = OsString::from("-fpass-plugin=");
-        plugin.push(&parts.pass);
-        let mut command = Command::new(clang);
-        command
-            .arg(plugin)
-            .args(["-Xclang", "-load", "-Xclang"])
-            .arg(&parts.pass);
-        command.args(["-mllvm", "-deadheat-symbolic", "-mllvm", "-enable-shrink-wrap=false"]);
-        if touches {
-            command.args(["-mllvm", "-deadheat-touches"]);
-        }
-        command.args([
-            "-O1",
-            "-fPIC",
-            "-fno-omit-frame-pointer",
-            "-mno-omit-leaf-frame-pointer",
-            "-Wno-everything",
-        ]);
-        command.args(["-c", "-x", "ir"]).arg(&source).arg("-o").arg(&object);
-        run(&mut command)
-    };
-    std::thread::scope(|scope| {
-        for _ in 0..jobs.clamp(1, pieces.len()) {
-            scope.spawn(|| {
-                while let Some(n) = next.lock().ok().and_then(|mut range| range.next()) {
-                    if let (Err(error), Ok(mut slot)) = (one(n), failed.lock()) {
-                        slot.get_or_insert(error);
-                        return;
-                    }
-                }
-            });
-        }
-    });
-    match failed.into_inner().ok().flatten() {
-        Some(error) => Err(error),
-        None => Ok((0..pieces.len()).map(|n| work.join(format!("{n}.o"))).collect()),
-    }
 }
 
 /// Links as the program was linked, with these objects in the place of what they were made from: with the linker that is
@@ -253,14 +216,9 @@ fn link_command(
         match argument {
             Argument::Input(n) => {
                 let input = &line.inputs[*n];
-                let has_bitcode = |path: &str| {
-                    record
-                        .inputs
-                        .iter()
-                        .any(|i| i.path == path && i.kind == InputKind::Object && i.watched > 0)
-                };
+                let recorded = record.inputs.iter().find(|i| *i.path == input.path);
                 let gone = matches!(input.content, Content::Source | Content::Header | Content::Ir)
-                    || has_bitcode(&input.path.to_string_lossy());
+                    || recorded.is_some_and(|recorded| is_replaced(recorded, record));
                 if !gone {
                     command.arg(&input.path);
                 }
@@ -283,6 +241,17 @@ fn link_command(
     Ok(command)
 }
 
+/// Whether the new objects hold all that an input of the old link gave. rustc deletes its inputs after the link.
+fn is_replaced(input: &LinkInput, record: &LinkRecord) -> bool {
+    let is_deleted = !Path::new(&record.directory).join(&input.path).exists();
+    match input.kind {
+        InputKind::Object if input.watched > 0 || !input.contents.is_empty() => true,
+        InputKind::Object => is_deleted && input.unwatched == 0,
+        InputKind::Archive => is_deleted && input.unwatched == 0 && input.watched > 0,
+        _ => false,
+    }
+}
+
 /// Whether an option of the old link has a place in this one.
 fn belongs(option: &str) -> bool {
     let reads_archives_whole = option.contains("whole-archive");
@@ -298,7 +267,8 @@ fn belongs(option: &str) -> bool {
 
 fn run(command: &mut Command) -> Result<(), FlavourError> {
     let name = command.get_program().to_owned();
-    let output = command.output().map_err(|e| FlavourError::File(name.into(), e))?;
+    let output = tie_to_this_thread(command).output();
+    let output = output.map_err(|e| FlavourError::File(name.into(), e))?;
     if output.status.success() {
         return Ok(());
     }

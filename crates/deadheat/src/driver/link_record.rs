@@ -59,6 +59,9 @@ pub struct LinkInput {
     pub unwatched: u32,
     /// Names of those, as far as they fit.
     pub unwatched_names: Vec<String>,
+    /// The file itself, if rustc made it without bitcode and deletes it after the link: the shim that names the allocator.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub contents: Vec<u8>,
 }
 
 /// What an input is.
@@ -263,6 +266,7 @@ fn counted(path: &Path, kind: InputKind, census: Census) -> LinkInput {
         watched: census.watched,
         unwatched: census.unwatched,
         unwatched_names: census.names,
+        contents: Vec::new(),
     }
 }
 
@@ -271,7 +275,11 @@ fn inspect(path: &Path) -> LinkInput {
     let kind = File::open(path)
         .ok()
         .and_then(|file| inspect_file(&ReadCache::new(file), path, &mut census));
-    counted(path, kind.unwrap_or(InputKind::Other), census)
+    let is_shim = census.watched + census.unwatched == 0 && path.as_os_str().as_bytes().ends_with(b".rcgu.o");
+    LinkInput {
+        contents: is_shim.then(|| std::fs::read(path).ok()).flatten().unwrap_or_default(),
+        ..counted(path, kind.unwrap_or(InputKind::Other), census)
+    }
 }
 
 fn inspect_file(data: &ReadCache<File>, path: &Path, census: &mut Census) -> Option<InputKind> {

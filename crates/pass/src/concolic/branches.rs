@@ -3,10 +3,12 @@
 //! A row of `dh_branches` is [`ROW`] bytes: `site u64, file ptr, function ptr, line u32, column u32, hits [u8; 2]`
 //! (not taken, taken), padded. The section is writable: a branch counts its side, up to 255.
 
-use super::Concolic;
+use super::origin::{self, Origin};
+use super::{Concolic, slots};
 use crate::debug_location;
 use crate::ir::{self, Ir, Value, c_string, llvm};
 use crate::shim;
+use deadheat_wire::flow::is_dependency;
 use llvm_sys::core::*;
 use llvm_sys::{LLVMIntPredicate, LLVMLinkage};
 use std::collections::HashMap;
@@ -44,7 +46,8 @@ impl Branches {
         (hash ^ u64::from(n)).wrapping_mul(0x100_0000_01b3)
     }
 
-    fn text(&mut self, ir: &Ir, text: &str) -> Value {
+    /// A constant C string.
+    pub fn text(&mut self, ir: &Ir, text: &str) -> Value {
         if let Some(known) = self.texts.get(text) {
             return *known;
         }
@@ -65,6 +68,9 @@ impl Branches {
         let location = debug_location::read(debug_location::node(branch));
         let (file, line, column) = location.map_or(("", 0, 0), |l| (l.file, l.line, l.column));
         let place = location.map_or(function.to_owned(), |l| l.function.to_owned());
+        // rustc names the files of every crate from that crate's own directory.
+        let whole = location.map(|l| std::path::Path::new(l.directory).join(l.file).display().to_string());
+        let file = whole.as_deref().filter(|path| is_dependency(path)).unwrap_or(file);
         let (file, place) = (self.text(ir, file), self.text(ir, &place));
         llvm!({
             let hits = LLVMArrayType2(ir.i8, 8);
@@ -90,13 +96,15 @@ impl Branches {
 }
 
 impl Concolic<'_> {
-    /// Instruments a conditional branch.
-    pub fn branch(&self, branches: &mut Branches, i: Value, function: &str, site: u64, covers: bool) {
+    /// Instruments a conditional branch. Returns the address of its hits, unless it is a library's.
+    pub fn branch(&self, branches: &mut Branches, i: Value, function: &str, site: u64) -> Option<Value> {
         let condition = llvm!(LLVMGetCondition(i));
-        if covers {
-            let row = branches.row(self.ir, i, function, site);
+        let covers = origin::of_instruction(i, self.origin) != Origin::Library;
+        let row = covers.then(|| branches.row(self.ir, i, function, site));
+        let hits = row.map(|row| self.ir.offset(row, self.ir.int(HITS)));
+        if let Some(hits) = hits {
             let wide = llvm!(LLVMBuildZExt(self.ir.builder, condition, self.ir.i64, c"".as_ptr()));
-            let at = self.ir.offset(row, self.ir.add(wide, self.ir.int(HITS)));
+            let at = self.ir.offset(hits, wide);
             let (zero, one) = llvm!((LLVMConstNull(self.ir.i8), LLVMConstInt(self.ir.i8, 1, 0)));
             let before = self.ir.load(self.ir.i8, at, 1);
             let more = self.ir.add(before, one);
@@ -108,8 +116,29 @@ impl Concolic<'_> {
             self.guarded(some, i, || {
                 self.stands();
                 let taken = llvm!(LLVMBuildZExt(self.ir.builder, condition, self.ir.i32, c"".as_ptr()));
-                self.call("dh_sym_branch", self.ir.void, &[id, taken, self.ir.int(site)]);
+                let mut site = self.ir.int(site);
+                if self.origin == Origin::Library && !covers {
+                    let context = self.ir.load(self.ir.i64, self.slots.at(self.ir, slots::CONTEXT), 8);
+                    site = self.ir.add(site, context);
+                }
+                self.call("dh_sym_branch", self.ir.void, &[id, taken, site]);
             });
+        }
+        hits
+    }
+
+    /// Before a call that may lead from the program into a library: the library's branches get sites of their own for it.
+    pub fn enter_library(&self, call: Value, site: u64) {
+        let callee = llvm!(LLVMGetCalledValue(call));
+        let is_function = !llvm!(LLVMIsAFunction(callee)).is_null();
+        let stays = is_function
+            && match llvm!(LLVMIsDeclaration(callee)) {
+                0 => origin::of_function(callee) != Origin::Library,
+                _ => llvm!(LLVMGetIntrinsicID(callee)) != 0,
+            };
+        if self.origin != Origin::Library && !stays {
+            let context = self.ir.int(site.rotate_left(29));
+            self.ir.store(context, self.slots.at(self.ir, slots::CONTEXT));
         }
     }
 }

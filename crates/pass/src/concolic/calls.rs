@@ -3,12 +3,12 @@
 //! A call of a library function that has a model calls the model instead: `dh_model_NAME`, written as plain
 //! C and instrumented like the program, so that loops over strings leave their constraints
 //! (`crates/runtime/models`). What has none gets concrete arguments and gives a concrete result; memory that it
-//! writes is noticed by the values of the expressions there. Such a call is counted if it got input and its result is used:
-//! instrumented code takes its name out of the slots, so a name that is still there afterwards is that of other code.
+//! writes is noticed by the values of the expressions there. Such a call is counted if it got input (`foreign`).
 
 use super::Concolic;
+use super::branches::Branches;
 use super::slots::{self, ARGUMENTS};
-use crate::ir::{self, Value, c_string, llvm};
+use crate::ir::{self, Ir, Value, c_string, llvm};
 use crate::shim;
 use deadheat_wire::trace::op;
 use llvm_sys::LLVMIntPredicate;
@@ -30,6 +30,24 @@ pub fn is_model(name: &str) -> bool {
     name.starts_with(PREFIX)
 }
 
+/// Replaces each external function that has a model by the model, also where its address is taken (`std::stoi` does that).
+pub fn redirect_to_models(ir: &Ir) {
+    for function in ir::functions(ir.module) {
+        let name = ir::name(function);
+        if is_external(function) && has_model(&name) {
+            let model = c_string(&format!("{PREFIX}{name}"));
+            llvm!({
+                let model = LLVMAddFunction(ir.module, model.as_ptr(), LLVMGlobalGetValueType(function));
+                LLVMReplaceAllUsesWith(function, model);
+            });
+        }
+    }
+}
+
+fn is_external(function: Value) -> bool {
+    llvm!(LLVMIsDeclaration(function) != 0 || LLVMGetLinkage(function) == LLVMLinkage::LLVMAvailableExternallyLinkage)
+}
+
 /// Whether this is a call after which nothing may stand but its function's return.
 pub fn is_must_tail(i: Value) -> bool {
     llvm!(
@@ -41,8 +59,8 @@ pub fn is_must_tail(i: Value) -> bool {
 
 impl Concolic<'_> {
     /// Instruments a call or invoke.
-    pub fn call_site(&mut self, i: Value, function: &str) {
-        let mut callee = llvm!(LLVMGetCalledValue(i));
+    pub fn call_site(&mut self, i: Value, function: &str, branches: &mut Branches) {
+        let callee = llvm!(LLVMGetCalledValue(i));
         let arguments: Vec<Value> = (0..ir::argument_count(i)).map(|n| ir::operand(i, n)).collect();
         if !llvm!(LLVMIsAInlineAsm(callee)).is_null() {
             arguments.iter().for_each(|a| self.lost(*a, i));
@@ -57,20 +75,12 @@ impl Concolic<'_> {
         if name.starts_with("dh_sym_") && name != "dh_sym_assume" {
             return;
         }
-        let outside = known
-            && llvm!(
-                LLVMIsDeclaration(callee) != 0 || LLVMGetLinkage(callee) == LLVMLinkage::LLVMAvailableExternallyLinkage
-            );
-        let is_modelled = outside && !is_model(function) && has_model(&name);
-        if is_modelled {
-            callee = self.redirect(i, callee, &name);
-        }
         llvm!(shim::dh_let_call_use_memory(i));
         if let ("longjmp" | "_longjmp" | "siglongjmp" | "__longjmp_chk", [_, value]) = (name.as_str(), &arguments[..]) {
             self.lost(*value, i);
         }
         let is_used = !llvm!(LLVMGetFirstUse(i)).is_null();
-        let may_be_foreign = (outside || !known) && is_used && !is_modelled && !is_model(function);
+        let may_be_foreign = (!known || is_external(callee)) && self.may_lose_input(function, &name);
         if !known {
             self.pin(callee, i);
         }
@@ -78,7 +88,7 @@ impl Concolic<'_> {
             // The copy lies where only the code generator knows: what was symbolic in it becomes concrete.
             self.call("dh_sym_lost", self.ir.void, &[]);
         }
-        let given = self.given(&arguments, may_be_foreign);
+        let given = self.given(i, &arguments, may_be_foreign);
         if let Some(given) = given {
             self.pass_arguments(i, callee, &arguments, given);
         }
@@ -93,48 +103,18 @@ impl Concolic<'_> {
         }
         self.take_result(i, callee);
         if let Some(given) = given.filter(|_| may_be_foreign) {
-            self.count_foreign(i, callee, given);
+            self.count_foreign(i, callee, branches.text(self.ir, &name), given);
         }
     }
 
     /// Whether an argument has an expression, or, if asked, the byte that it points to; none if that cannot be.
-    fn given(&self, arguments: &[Value], pointed_to: bool) -> Option<Value> {
+    fn given(&self, i: Value, arguments: &[Value], pointed_to: bool) -> Option<Value> {
         let arguments = || arguments.iter().copied().take(ARGUMENTS as usize);
         let ids: Vec<Value> = arguments().filter_map(|a| self.id(a)).collect();
-        let is_variable = |a: &Value| llvm!(LLVMIsAConstantPointerNull(*a).is_null() && LLVMIsAFunction(*a).is_null());
-        let pointers = arguments().filter(|a| pointed_to && ir::is_plain_pointer(*a) && is_variable(a));
-        let tags = pointers.map(|pointer| self.tagged(pointer, 1));
+        let pointers = (0..arguments().count() as u32).filter(|_| pointed_to);
+        let tags = pointers.filter_map(|n| self.points_to_input(i, n));
         let all = tags.chain((!ids.is_empty()).then(|| self.any(&ids)));
         all.reduce(|a, b| self.ir.or(a, b))
-    }
-
-    /// After a call that was `given` input.
-    fn count_foreign(&self, i: Value, callee: Value, given: Value) {
-        let point = llvm!(shim::dh_result_point(i));
-        if point.is_null() {
-            return;
-        }
-        self.position(point);
-        self.guarded(given, point, || {
-            let slot = self.slots.at(self.ir, slots::CALLEE);
-            self.call("dh_sym_called", self.ir.void, &[slot, callee]);
-        });
-    }
-
-    /// Makes the call one of the model.
-    fn redirect(&self, i: Value, callee: Value, name: &str) -> Value {
-        let model = c_string(&format!("{PREFIX}{name}"));
-        llvm!({
-            let ty = LLVMGlobalGetValueType(callee);
-            let known = LLVMGetNamedFunction(self.ir.module, model.as_ptr());
-            let function = if known.is_null() {
-                LLVMAddFunction(self.ir.module, model.as_ptr(), ty)
-            } else {
-                known
-            };
-            LLVMSetOperand(i, LLVMGetNumOperands(i) as u32 - 1, function);
-            function
-        })
     }
 
     fn pass_arguments(&self, i: Value, callee: Value, arguments: &[Value], given: Value) {
@@ -279,6 +259,8 @@ impl Concolic<'_> {
             "stackrestore",
             "invariant",
             "threadlocal",
+            "is.constant",
+            "objectsize",
         ]
         .iter()
         .any(|ignored| base.starts_with(ignored))

@@ -52,7 +52,9 @@ impl Flow {
             }
             let end = llvm!(LLVMGetBasicBlockTerminator(*block));
             let next = |n| nodes[&llvm!(LLVMGetSuccessor(end, n))];
-            if is_conditional(end) {
+            if super::plain_loops::is_choice(end) {
+                self.edge(here, next(1), 0);
+            } else if is_conditional(end) {
                 self.branches.insert(end, (here, [next(1), next(0)]));
             } else if ir::opcode(end) == LLVMRet {
                 self.edge(here, entry.part(RETURNS), RETURN);
@@ -69,6 +71,9 @@ impl Flow {
             LLVMCall | LLVMInvoke => {
                 let callee = llvm!(LLVMGetCalledValue(instruction));
                 if is_function(callee) {
+                    if starts_thread(&ir::name(callee)) {
+                        self.edge(does, Node::THREAD, 0);
+                    }
                     self.edge(Node::function(&ir::name(callee)).part(RETURNS), block, 0);
                 } else {
                     self.edge(does, of_type(llvm!(LLVMGetCalledFunctionType(instruction))), INDIRECT);
@@ -106,6 +111,11 @@ impl Flow {
         let bytes: Vec<u8> = self.edges.into_iter().flat_map(Edge::encode).collect();
         append_unloaded(ir.module, SECTION, &bytes);
     }
+}
+
+fn starts_thread(name: &str) -> bool {
+    let ends = ["pthread_create", "thrd_create"];
+    ends.iter().any(|end| name.ends_with(end)) || name.contains("6thread15_M_start_thread")
 }
 
 fn is_function(value: Value) -> bool {

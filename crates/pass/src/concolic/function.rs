@@ -4,8 +4,9 @@ use super::Concolic;
 use super::branches::{self, Branches};
 use super::calls::is_must_tail;
 use super::flow::Flow;
+use super::origin::{self, Origin};
 use super::slots::{self, ARGUMENTS, Slots};
-use super::touches;
+use super::{bit_operations, hashes, plain_loops, touches};
 use crate::ir::{self, Ir, Value, llvm};
 use crate::shim;
 use llvm_sys::LLVMIntPredicate;
@@ -20,7 +21,15 @@ pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, flow: &mut Fl
     if is_naked(function) {
         return;
     }
-    let order = reverse_postorder(function);
+    let (origin, touches) = (origin::of_function(function), touches::wanted());
+    hashes::make_collide(ir, function);
+    bit_operations::expand(ir, function);
+    llvm!(shim::dh_split_invoke_edges(function));
+    if origin != Origin::Library && !touches {
+        llvm!(shim::dh_copy_plain_loops(function));
+    }
+    let mut order = reverse_postorder(function);
+    order.retain(|block| !plain_loops::is_copy(*block));
     let instructions: Vec<Value> = order.iter().flat_map(|block| ir::instructions(*block)).collect();
     let Some(first) = order.first().and_then(|entry| {
         ir::instructions(*entry)
@@ -38,8 +47,8 @@ pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, flow: &mut Fl
         at: first,
         site: ir.int(0),
         stack: None,
+        origin,
     };
-    let touches = touches::wanted();
     if touches {
         work.take_calls(function, first);
     }
@@ -49,7 +58,7 @@ pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, flow: &mut Fl
     } else {
         work.parameters(function, first);
     }
-    let covers = !name.starts_with("dh_model_");
+    let (mut copied, mut entries) = (HashMap::new(), 0);
     let mut phis = Vec::new();
     let (mut decisions, mut calls) = (0, 0);
     for i in instructions {
@@ -59,14 +68,24 @@ pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, flow: &mut Fl
         work.site = ir.int(site);
         match ir::opcode(i) {
             LLVMPHI => {
-                if work.width_of(i) > 0 {
+                let mut new_phi = |field| {
                     let phi = llvm!(LLVMBuildPhi(ir.builder, ir.i32, c"".as_ptr()));
-                    work.ids.insert(i, phi);
-                    phis.push((i, phi));
+                    phis.push((i, field, phi));
+                    phi
+                };
+                if work.width_of(i) > 0 {
+                    work.ids.insert(i, new_phi(None));
+                } else if let Some(widths) = work.flat_fields(ir::type_of(i)) {
+                    let ids = widths.iter().enumerate().map(|(n, w)| (*w > 0).then(|| new_phi(Some(n))));
+                    work.fields.insert(i, ids.collect());
                 }
             }
+            LLVMCall if work.guard_copy(i) => {}
+            LLVMBr if plain_loops::is_choice(i) => {}
             LLVMCall | LLVMInvoke | LLVMCallBr => {
-                work.call_site(i, &name);
+                entries += 1;
+                work.enter_library(i, branches.site(&name, !entries));
+                work.call_site(i, &name, branches);
                 if touches && is_must_tail(i) {
                     work.position(i);
                     work.call("dh_sym_opaque", ir.void, &[]);
@@ -81,7 +100,8 @@ pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, flow: &mut Fl
             LLVMRet => work.returns(i, function),
             LLVMBr if branches::is_conditional(i) => {
                 flow.branch(i, site);
-                work.branch(branches, i, &name, site, covers);
+                let hits = work.branch(branches, i, &name, site);
+                copied.extend(plain_loops::number(i).zip(hits));
                 decisions += 1;
             }
             LLVMIndirectBr => work.pin(ir::operand(i, 0), i),
@@ -102,9 +122,15 @@ pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, flow: &mut Fl
             }
         }
     }
-    for (i, phi) in phis {
+    plain_loops::add_counts(ir, function, &copied);
+    for (i, field, phi) in phis {
         for n in 0..llvm!(LLVMCountIncoming(i)) {
-            let mut id = work.id_or_zero(llvm!(LLVMGetIncomingValue(i, n)));
+            let value = llvm!(LLVMGetIncomingValue(i, n));
+            let id = match field {
+                None => work.id(value),
+                Some(field) => work.fields.get(&value).and_then(|ids| *ids.get(field)?),
+            };
+            let mut id = id.unwrap_or_else(|| work.c32(0));
             let mut block = llvm!(LLVMGetIncomingBlock(i, n));
             llvm!(LLVMAddIncoming(phi, &mut id, &mut block, 1));
         }

@@ -26,14 +26,19 @@ impl Concolic<'_> {
         true
     }
 
-    /// Whether a tag of these bytes is set, as one bit.
-    pub fn tagged(&self, pointer: Value, size: u64) -> Value {
+    /// The tags of these bytes, as one integer. The lowest bit of a tag says that the byte has an expression.
+    pub fn tags(&self, pointer: Value, size: u64) -> Value {
         let address = self.ir.and(self.ir.address(pointer), self.ir.int(MASK));
         let at = self.ir.pointer(self.ir.or(address, self.ir.int(BASE)), 0);
         let ty = llvm!(LLVMIntTypeInContext(self.ir.context, size as u32 * 8));
-        let tags = self.ir.load(ty, at, 1);
-        self.ir
-            .compare(LLVMIntPredicate::LLVMIntNE, tags, llvm!(LLVMConstInt(ty, 0, 0)))
+        self.ir.load(ty, at, 1)
+    }
+
+    /// Whether a tag of these bytes is set, as one bit.
+    fn tagged(&self, pointer: Value, size: u64) -> Value {
+        let tags = self.tags(pointer, size);
+        let zero = llvm!(LLVMConstNull(ir::type_of(tags)));
+        self.ir.compare(LLVMIntPredicate::LLVMIntNE, tags, zero)
     }
 
     fn load(&mut self, i: Value) {
@@ -41,8 +46,8 @@ impl Concolic<'_> {
         let width = self.width_of(i);
         let size = self.ir.store_size(ir::type_of(i));
         let address = self.id(pointer);
-        if width == 0 || !matches!(size, 1 | 2 | 4 | 8) || width != 1 && !width.is_multiple_of(8) {
-            self.pin(pointer, i);
+        if width == 0 || width != 1 && !width.is_multiple_of(8) {
+            self.pin_access(pointer, size, false, i);
             return;
         }
         if !ir::is_plain_pointer(pointer) {
@@ -62,19 +67,25 @@ impl Concolic<'_> {
                     self.call("dh_sym_load_at", self.ir.i32, &[pointer, bits, address, self.site])
                 })
             }
-            None => self.guarded_id(some, i, || self.call("dh_sym_load", self.ir.i32, &[pointer, bits])),
+            None => self.guarded_id(some, i, || self.call("dh_sym_load", self.ir.i32, &[pointer, bits, self.site])),
         };
         self.ids.insert(i, made);
     }
 
     fn store(&mut self, i: Value) {
         let (value, pointer) = (ir::operand(i, 0), ir::operand(i, 1));
-        self.pin(pointer, i);
+        let size = self.ir.store_size(ir::type_of(value));
+        self.pin_access(pointer, size, true, i);
         if !ir::is_plain_pointer(pointer) {
             return;
         }
-        let size = self.ir.store_size(ir::type_of(value));
-        if !matches!(size, 1 | 2 | 4 | 8) {
+        // Optimised code copies structures as vectors and wide integers.
+        let is_loaded = !llvm!(LLVMIsALoadInst(value)).is_null() && ir::is_plain_pointer(ir::operand(value, 0));
+        if size > 8 && is_loaded {
+            self.call("dh_sym_copy", self.ir.void, &[pointer, ir::operand(value, 0), self.ir.int(size)]);
+            return;
+        }
+        if !(1..=8).contains(&size) {
             self.call("dh_sym_clear", self.ir.void, &[pointer, self.ir.int(size)]);
             return;
         }
@@ -89,7 +100,7 @@ impl Concolic<'_> {
             let bits = self.c32(if width > 0 { width } else { size as u32 * 8 });
             let wide = if width > 0 { self.wide(value) } else { self.ir.int(0) };
             let id = id.unwrap_or_else(|| self.c32(0));
-            self.call("dh_sym_store", self.ir.void, &[pointer, bits, id, wide]);
+            self.call("dh_sym_store", self.ir.void, &[pointer, bits, id, wide, self.site]);
         });
     }
 

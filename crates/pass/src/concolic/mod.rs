@@ -21,11 +21,16 @@
 //! Sites of branches are numbered by module, function and order on the front end's bitcode.
 
 mod arithmetic;
+mod bit_operations;
 mod branches;
 mod calls;
 mod flow;
+mod foreign;
 mod function;
+mod hashes;
 mod memory;
+mod origin;
+mod plain_loops;
 mod slots;
 mod touches;
 mod words;
@@ -45,16 +50,23 @@ use std::collections::HashMap;
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn dh_concolic(module: LLVMModuleRef) {
     llvm!(shim::dh_allow_optimisation(module));
+    let ir = Ir::new(module);
+    let is_models = ir::functions(module)
+        .into_iter()
+        .any(|f| calls::is_model(&ir::name(f)) && llvm!(LLVMIsDeclaration(f)) == 0);
+    if !is_models {
+        words::list(&ir);
+        calls::redirect_to_models(&ir);
+    }
     if touches::wanted() {
         touches::prepare(module);
     } else {
         run_passes(module, c"function(sroa,early-cse,lower-switch)");
     }
-    let ir = Ir::new(module);
-    words::list(&ir);
     let functions: Vec<Value> = ir::functions(module)
         .into_iter()
         .filter(|f| llvm!(LLVMIsDeclaration(*f)) == 0 && !is_model_of_available_body(*f))
+        .filter(|f| !origin::prints_backtraces(*f))
         .collect();
     for function in &functions {
         // A definition that only shows the optimiser an inline function of a library becomes this module's own.
@@ -69,6 +81,8 @@ pub unsafe extern "C" fn dh_concolic(module: LLVMModuleRef) {
         function::instrument(&ir, &slots, &mut branches, &mut flow, function);
     }
     flow.write(&ir);
+    // Reports come from the program itself, and debug information is much of the time that compiling takes.
+    llvm!(llvm_sys::debuginfo::LLVMStripModuleDebugInfo(module));
     run_passes(module, c"function(sccp,adce,simplifycfg)");
 }
 
@@ -103,6 +117,8 @@ pub struct Concolic<'a> {
     pub site: Value,
     /// The hash of the calls that led to the function, if accesses are told.
     pub stack: Option<Value>,
+    /// Whose function it is.
+    pub origin: origin::Origin,
 }
 
 impl Concolic<'_> {
@@ -213,6 +229,16 @@ impl Concolic<'_> {
                 let wide = self.wide(value);
                 let width = self.c32(self.width_of(value));
                 self.call("dh_sym_pin", self.ir.void, &[id, wide, width, self.site]);
+            });
+        }
+    }
+
+    /// The address of an access is fixed to its value here.
+    pub fn pin_access(&self, pointer: Value, size: u64, writes: bool, before: Value) {
+        if let Some(id) = self.id(pointer) {
+            self.guarded(self.any(&[id]), before, || {
+                let words = [id, self.wide(pointer), self.ir.int(size), self.c32(writes.into()), self.site];
+                self.call("dh_sym_pin_access", self.ir.void, &words);
             });
         }
     }

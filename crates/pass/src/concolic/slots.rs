@@ -9,6 +9,7 @@
 //! | 88 | numbers of the first [`ARGUMENTS`] integer arguments in order, of calls with variable arguments |
 //! | 152 | a hash of the calls that lead to the callee, where paths are to be pruned |
 //! | 160 | the target of a call that may go anywhere, until instrumented code takes it |
+//! | 168 | the site of the program's last call that may lead into a library |
 //!
 //! The block is defined by the runtime.
 
@@ -19,7 +20,7 @@ use llvm_sys::core::*;
 /// Arguments that carry expressions.
 pub const ARGUMENTS: u32 = 16;
 /// Bytes of the block.
-pub const SIZE: u64 = 168;
+pub const SIZE: u64 = 176;
 
 /// Offset of the callee.
 pub const CALLEE: u64 = 0;
@@ -35,6 +36,9 @@ pub const VARIABLE: u64 = 88;
 pub const CALLS: u64 = 152;
 /// Offset of the target.
 pub const TARGET: u64 = 160;
+
+/// Offset of the calling context of library code.
+pub const CONTEXT: u64 = 168;
 
 /// The block.
 pub struct Slots(Value);

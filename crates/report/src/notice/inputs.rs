@@ -88,6 +88,9 @@ pub enum InputsNotice {
     },
     /// The exploration lost precision or coverage this many times.
     Lost(Loss, u64),
+    /// Functions without bitcode got input: their symbols and numbers of calls, the most frequent first. Calls through pointers
+    /// have an empty symbol.
+    Blocked(Vec<(String, u64)>),
     /// An earlier exploration was continued.
     Resumed {
         /// Its inputs.
@@ -266,6 +269,20 @@ impl fmt::Display for InputsNotice {
             }
             Self::Lost(loss, times) if self.is_counter() => write!(f, "{}{times} {}", super::COUNTER, loss.after_count()),
             Self::Lost(loss, times) => write!(f, "{times} {}", loss.after_count()),
+            Self::Blocked(functions) => {
+                f.write_str("input went to code without bitcode, so the solver cannot see what is decided there")?;
+                for (n, (symbol, calls)) in functions.iter().take(super::MAX_NAMES).enumerate() {
+                    let name = match symbol.as_str() {
+                        "" => "through a function pointer".into(),
+                        symbol => crate::symbol::demangle(symbol),
+                    };
+                    write!(f, "{} {name} ({})", if n == 0 { ":" } else { "," }, count(*calls, "call"))?;
+                }
+                match functions.len().saturating_sub(super::MAX_NAMES) {
+                    0 => Ok(()),
+                    more => write!(f, " and {more} more"),
+                }
+            }
             Self::Resumed { inputs, rerun } => write!(
                 f,
                 "continued an earlier exploration of {inputs} inputs, {rerun} of which had to run again first (--anew \

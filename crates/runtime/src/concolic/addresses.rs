@@ -73,7 +73,9 @@ pub unsafe fn load_at(address: u64, width: u32, number: u32, site: u64) -> u32 {
     let number = valid(number, address, 64);
     if number != 0 {
         // SAFETY: as the caller promises.
-        if let Some(made) = unsafe { table(address, width, number) } {
+        let made = unsafe { table(address, width, number) };
+        super::sharing::accessed(site, (number, address), width.div_ceil(8).into(), false, made.is_some());
+        if let Some(made) = made {
             nodes::count(trace::TABLES_AT);
             return made;
         }

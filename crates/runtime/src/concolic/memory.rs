@@ -6,6 +6,7 @@
 
 use super::nodes::{self, constant, extract, mask, node, valid};
 use crate::base::sys::sys;
+use core::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use deadheat_wire::trace::{self, op};
 
 const SPAN: u64 = 1 << 43;
@@ -13,6 +14,14 @@ const SPAN: u64 = 1 << 43;
 const TAGS: u64 = 0x1800_0000_0000;
 /// Start of the numbers.
 const IDS: u64 = 0x2000_0000_0000;
+
+/// Bits of a tag: the byte has an expression; accesses to the byte are noted (`sharing`).
+const SYMBOLIC: u8 = 1;
+const WATCHED: u8 = 2;
+
+/// Not 0 once any tag was set. Until then, loops run without instrumentation.
+#[unsafe(export_name = "dh_sym_tagged")]
+static TAGGED: AtomicU32 = AtomicU32::new(0);
 
 /// Reserves the shadow; whether that worked.
 pub fn map() -> bool {
@@ -41,17 +50,37 @@ fn id(address: u64) -> *mut u32 {
 /// Whether any of these bytes has a tag.
 pub fn any(address: u64, len: u64) -> bool {
     // SAFETY: the shadow covers every address.
-    unsafe { core::slice::from_raw_parts(tag(address), len as usize) }
-        .iter()
-        .any(|t| *t != 0)
+    let tags = unsafe { core::slice::from_raw_parts(tag(address), len as usize) };
+    let has_any = |some: &[u8]| some.iter().fold(0, |all, tag| all | tag) & SYMBOLIC != 0;
+    TAGGED.load(Relaxed) != 0 && tags.chunks(256).any(has_any)
+}
+
+/// Makes instrumented code call the runtime for each access to these bytes.
+pub fn watch(address: u64, len: u64) {
+    TAGGED.store(1, Relaxed);
+    // SAFETY: the shadow covers every address.
+    (0..len).for_each(|n| unsafe { *tag(address.wrapping_add(n)) |= WATCHED });
+}
+
+/// Ends that.
+pub fn unwatch(address: u64, len: u64) {
+    // SAFETY: the shadow covers every address.
+    (0..len).for_each(|n| unsafe { *tag(address + n) &= !WATCHED });
+}
+
+/// Whether a byte is watched.
+pub fn is_watched(address: u64) -> bool {
+    // SAFETY: the shadow covers every address.
+    unsafe { *tag(address) & WATCHED != 0 }
 }
 
 /// Gives one byte an expression (0: none).
 pub fn set(address: u64, number: u32) {
     // SAFETY: the shadow covers every address.
     unsafe {
-        *tag(address) = u8::from(number != 0);
+        *tag(address) = *tag(address) & WATCHED | u8::from(number != 0);
         if number != 0 {
+            TAGGED.store(1, Relaxed);
             *id(address) = number;
         }
     }
@@ -64,12 +93,12 @@ pub fn set(address: u64, number: u32) {
 unsafe fn get(address: u64) -> u32 {
     // SAFETY: the shadow covers every address; the byte is readable.
     unsafe {
-        if *tag(address) == 0 {
+        if *tag(address) & SYMBOLIC == 0 {
             return 0;
         }
         let number = valid(*id(address), (*(address as *const u8)).into(), 8);
         if number == 0 {
-            *tag(address) = 0;
+            *tag(address) &= !SYMBOLIC;
         }
         number
     }
@@ -81,7 +110,7 @@ pub fn numbers(granule: u64, values: u64) -> [u32; 8] {
     // SAFETY: the shadow covers every address, and the tags of a granule lie side by side.
     let tags = unsafe { (tag(granule) as *const u64).read() }.to_le_bytes();
     for (n, (number, value)) in numbers.iter_mut().zip(values.to_le_bytes()).enumerate() {
-        if tags[n] != 0 {
+        if tags[n] & SYMBOLIC != 0 {
             // SAFETY: the shadow covers every address.
             let known = unsafe { *id(granule + n as u64) };
             let expression = node(known);
@@ -97,7 +126,8 @@ pub fn numbers(granule: u64, values: u64) -> [u32; 8] {
 pub fn clear(address: u64, len: u64) {
     if any(address, len) {
         // SAFETY: the shadow covers every address.
-        unsafe { core::ptr::write_bytes(tag(address), 0, len as usize) };
+        let tags = unsafe { core::slice::from_raw_parts_mut(tag(address), len as usize) };
+        tags.iter_mut().for_each(|tag| *tag &= !SYMBOLIC);
     }
 }
 

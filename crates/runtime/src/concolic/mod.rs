@@ -8,6 +8,8 @@
 //! - [`sources`]: which bytes are input;
 //! - [`files`]: which files are;
 //! - [`connections`]: what a client sends;
+//! - [`libraries`]: hash tables, and calls of code without bitcode;
+//! - [`sharing`]: which branches and addresses a run has once there is a second thread;
 //! - [`touches`]: what a run accesses between two constraints, where paths are to be pruned.
 //!
 //! Every expression knows its value in this run, and is dropped when the machine has another where it is
@@ -17,9 +19,11 @@
 mod addresses;
 pub mod connections;
 pub mod files;
+mod libraries;
 mod memory;
 mod nodes;
 mod operations;
+pub mod sharing;
 pub mod sources;
 mod touches;
 

@@ -66,6 +66,7 @@ pub fn start(symbolic: &Symbolic) -> Result<(), &'static str> {
         return Ok(());
     }
     t.file = at;
+    super::sharing::start();
     write_word(trace::NODE_COUNT_AT, 1);
     Ok(())
 }
@@ -116,23 +117,48 @@ pub fn once(at: usize, value: u32) {
     }
 }
 
-/// Appends to the names.
-pub fn name(source: u32, name: &[u8]) {
+/// Appends to the names. Returns where `source` was written, which is not aligned.
+pub fn name(source: u32, name: &[u8]) -> Option<*mut u32> {
     if !on() {
-        return;
+        return None;
     }
     // SAFETY: the header and the names' part of the mapped file; the room is checked.
     unsafe {
         let used = *word(trace::NAME_BYTES_AT) as usize;
         if used + 8 + name.len() > trace::NAME_ROOM {
-            return;
+            return None;
         }
         let to = TRACE.get().file.add(trace::NAMES_AT + used);
         core::ptr::copy_nonoverlapping(source.to_le_bytes().as_ptr(), to, 4);
         core::ptr::copy_nonoverlapping((name.len() as u32).to_le_bytes().as_ptr(), to.add(4), 4);
         core::ptr::copy_nonoverlapping(name.as_ptr(), to.add(8), name.len());
         *word(trace::NAME_BYTES_AT) = (used + 8 + name.len()) as u32;
+        Some(to.cast())
     }
+}
+
+/// Bytes of a row of branches, and the offset of its hits: two of the present, then two that were set aside.
+const ROW: usize = 40;
+const HITS: usize = 32;
+
+/// Sets the hits so far aside, so that later ones can be told from them.
+///
+/// # Safety
+/// `rows..end` are the rows.
+pub unsafe fn set_hits_aside(rows: usize, end: usize) {
+    for row in (rows..end).step_by(ROW) {
+        // SAFETY: within the row.
+        let hits = unsafe { &mut *((row + HITS) as *mut [u16; 2]) };
+        if hits[0] != 0 {
+            *hits = [0, hits[0]];
+        }
+    }
+}
+
+/// The number of the running thread.
+pub fn thread() -> u16 {
+    // SAFETY: the thread's record is ours or null.
+    unsafe { crate::sched::tls::thread().as_ref() }.map_or(0, |t| t.id.0 as u16)
 }
 
 /// Writes the hits of the program's branches.
@@ -140,8 +166,8 @@ pub fn name(source: u32, name: &[u8]) {
 /// # Safety
 /// `rows..end` are the rows.
 pub unsafe fn hits(rows: *const u8, end: *const u8) {
-    const ROW: usize = 40;
-    const HITS: usize = 32;
+    const MAX_CONCURRENT: usize = 2048;
+    let mut concurrent = alloc::vec::Vec::new();
     let file = TRACE.get().hits;
     if file.is_null() {
         return;
@@ -151,7 +177,15 @@ pub unsafe fn hits(rows: *const u8, end: *const u8) {
         let count = (end.offset_from(rows) as usize / ROW).min(trace::HIT_ROOM / 2);
         let to = file.add(trace::HITS_AT);
         for n in 0..count {
-            core::ptr::copy_nonoverlapping(rows.add(n * ROW + HITS), to.add(2 * n), 2);
+            let [no, yes, earlier_no, earlier_yes] = rows.add(n * ROW + HITS).cast::<[u8; 4]>().read();
+            let all = [no.saturating_add(earlier_no), yes.saturating_add(earlier_yes)];
+            to.add(2 * n).cast::<[u8; 2]>().write(all);
+            if (no == 0) != (yes == 0) && super::sharing::has_threads() && concurrent.len() < 4 * MAX_CONCURRENT {
+                concurrent.extend((n as u32).to_le_bytes());
+            }
+        }
+        if !concurrent.is_empty() {
+            name(trace::source::number(trace::note::CONCURRENT, 0), &concurrent);
         }
         (file.add(trace::HIT_BYTES_AT) as *mut u32).write(2 * count as u32);
     }
@@ -279,8 +313,7 @@ pub fn constrain(site: u64, id: u32, taken: bool, kind: u8) {
     if kind == constraint::LENGTH {
         touches::input_went(site, taken);
     }
-    // SAFETY: the thread's record is ours or null.
-    let thread = unsafe { crate::sched::tls::thread().as_ref() }.map_or(0, |t| t.id.0 as u16);
+    let thread = thread();
     // SAFETY: below the bound, within the mapped file.
     unsafe {
         let rows = t.file.add(trace::CONSTRAINTS_AT) as *mut Constraint;

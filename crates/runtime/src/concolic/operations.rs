@@ -1,7 +1,7 @@
 //! What instrumented code calls: one function an operation. Numbers and machine values in, a number out.
 
 use super::addresses::{load_at, pin};
-use super::memory;
+use super::{memory, sharing};
 use super::nodes::{apply, constant, constrain, extract, mask, node, on, or_constant, signed, valid};
 use deadheat_wire::trace::{constraint, op};
 
@@ -182,13 +182,19 @@ extern "C" fn dh_sym_unary(head: u32, a: u32, x: u64) -> u32 {
     }
 }
 
-/// Whether an operation overflows. Products of more than 32 bits are concrete.
+/// Whether an operation overflows. Most products of more than 32 bits are concrete.
 #[unsafe(no_mangle)]
 extern "C" fn dh_sym_overflow(head: u32, a: u32, x: u64, b: u32, y: u64) -> u32 {
     let (sign, code, width) = (head >> 16 != 0, (head >> 8) as u8, head & 255);
     let (x, y) = (mask(x, width), mask(y, width));
     if code == op::MUL {
         if width > 32 {
+            // An unsigned product with a constant, as in parsing a number, overflows above a bound.
+            let by_constant = [((a, x), (b, y)), ((b, y), (a, x))].into_iter().find(|(_, (n, _))| *n == 0);
+            if let (false, Some((factor, (_, constant)))) = (sign, by_constant) {
+                let bound = mask(u64::MAX, width) / constant.max(1);
+                return binary(op::UGT, width, factor, (0, bound), 0);
+            }
             memory::lost();
             return 0;
         }
@@ -235,10 +241,11 @@ extern "C" fn dh_sym_overflow(head: u32, a: u32, x: u64, b: u32, y: u64) -> u32 
 }
 
 #[unsafe(no_mangle)]
-unsafe extern "C" fn dh_sym_load(address: u64, width: u32) -> u32 {
+unsafe extern "C" fn dh_sym_load(address: u64, width: u32, site: u64) -> u32 {
     if !on() {
         return 0;
     }
+    sharing::accessed_tagged(site, address, width, false);
     // SAFETY: the program is about to read the bytes.
     unsafe { memory::load(address, width) }
 }
@@ -247,7 +254,7 @@ unsafe extern "C" fn dh_sym_load(address: u64, width: u32) -> u32 {
 unsafe extern "C" fn dh_sym_load_at(address: u64, width: u32, number: u32, site: u64) -> u32 {
     if number == 0 {
         // SAFETY: as there.
-        return unsafe { dh_sym_load(address, width) };
+        return unsafe { dh_sym_load(address, width, site) };
     }
     // A null or wild pointer faults where the program reads, not here.
     if !on() || !super::sources::readable(address, u64::from(width.div_ceil(8))) {
@@ -259,8 +266,9 @@ unsafe extern "C" fn dh_sym_load_at(address: u64, width: u32, number: u32, site:
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn dh_sym_store(address: u64, width: u32, number: u32, value: u64) {
+extern "C" fn dh_sym_store(address: u64, width: u32, number: u32, value: u64, site: u64) {
     if on() {
+        sharing::accessed_tagged(site, address, width, true);
         memory::store(address, width, number, value);
     }
 }
@@ -358,16 +366,17 @@ extern "C" fn dh_sym_pin(id: u32, value: u64, width: u32, site: u64) {
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn dh_sym_lost() {
-    memory::lost();
+extern "C" fn dh_sym_pin_access(id: u32, address: u64, size: u64, writes: u32, site: u64) {
+    let id = valid(id, address, 64);
+    if id != 0 {
+        sharing::accessed(site, (id, address), size, writes != 0, false);
+        pin(id, address, 64, site);
+    }
 }
 
-/// After a call that got input: the callee has no instrumentation if the thread's slot still names it.
 #[unsafe(no_mangle)]
-extern "C" fn dh_sym_called(slot: &mut usize, callee: usize) {
-    if core::mem::take(slot) == callee {
-        super::nodes::count(deadheat_wire::trace::FOREIGN_AT);
-    }
+extern "C" fn dh_sym_lost() {
+    memory::lost();
 }
 
 /// After `va_start`: the arguments in the list's areas get the numbers that the caller gave.

@@ -14,8 +14,17 @@ use alloc::vec::Vec;
 use deadheat_wire::trace::{constraint, op, source};
 use libc::{c_char, c_int};
 
-/// Variables that the tool itself sets or that name places of the machine.
-const NOT_INPUT: [&[u8]; 5] = [b"TMPDIR", b"HOME", b"PATH", b"PWD", b"LD_LIBRARY_PATH"];
+/// Variables that the tool itself sets, that name places of the machine, or that configure Rust's runtime.
+const NOT_INPUT: [&[u8]; 8] = [
+    b"TMPDIR",
+    b"HOME",
+    b"PATH",
+    b"PWD",
+    b"LD_LIBRARY_PATH",
+    b"RUST_BACKTRACE",
+    b"RUST_LIB_BACKTRACE",
+    b"RUST_MIN_STACK",
+];
 
 struct Sources {
     /// How far each source was used.
@@ -39,6 +48,13 @@ pub fn finish() {
         // SAFETY: the rows that the program's own start code named.
         unsafe { nodes::hits(from as *const u8, to as *const u8) };
     }
+}
+
+/// See [`nodes::set_hits_aside`].
+pub(super) fn set_hits_aside() {
+    let (from, to) = SOURCES.get().rows;
+    // SAFETY: the rows that the program's own start code named.
+    unsafe { nodes::set_hits_aside(from, to) };
 }
 
 /// What the plan says of a symbolic run.

@@ -200,6 +200,7 @@ pub unsafe fn create(
     argument: *mut c_void,
 ) -> c_int {
     crate::hooks::start_up::before_thread(t);
+    crate::concolic::sharing::thread_starts();
     point(Operation::Create);
     switching::go_home(t);
     crate::detect::functions::creates();

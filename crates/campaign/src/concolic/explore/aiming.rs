@@ -37,9 +37,17 @@ struct Line {
 }
 
 /// The sides of a program, in the order of a run's hits.
-fn sides(coverage: &Coverage) -> impl Iterator<Item = (Side, Node)> {
+pub(super) fn sides(coverage: &Coverage) -> impl Iterator<Item = (Side, Node)> {
     let both = |site| [false, true].map(|taken| (Side { site, taken }, Node::side(site, taken)));
     coverage.branches.iter().flat_map(move |branch| both(branch.site))
+}
+
+/// The control-flow graph that a symbolic build holds.
+pub(super) fn flow_of(flavour: &Path) -> Flow {
+    let bytes = std::fs::read(flavour).unwrap_or_default();
+    let elf = object::File::parse(&*bytes).ok();
+    let section = elf.as_ref().and_then(|elf| elf.section_by_name(SECTION)?.data().ok());
+    Flow::new(Edge::all(section.unwrap_or_default()))
 }
 
 impl Aims {
@@ -50,10 +58,7 @@ impl Aims {
         if races.peek().is_none() {
             return Aims::default();
         }
-        let bytes = std::fs::read(flavour).unwrap_or_default();
-        let elf = object::File::parse(&*bytes).ok();
-        let section = elf.as_ref().and_then(|elf| elf.section_by_name(SECTION)?.data().ok());
-        let flow = Flow::new(Edge::all(section.unwrap_or_default()));
+        let flow = flow_of(flavour);
         let places: HashMap<Node, usize> = sides(coverage).map(|(_, node)| node).zip(0..).collect();
         let with_lines = |warning: Finding| {
             let lines = [0, 1].map(|n| {
@@ -154,6 +159,6 @@ impl Explorer<'_> {
         }
         let distances = self.aims.flow.distances(self.aims.goals(), u32::MAX);
         let near = sides(&self.coverage).filter_map(|(side, node)| Some((side, *distances.get(&node)?)));
-        self.search.aim(near);
+        self.search.aim(near, u32::MAX);
     }
 }

@@ -138,6 +138,7 @@ impl Source for Explorer<'_> {
         let missed = (self.queue.dropped + self.undetected.len() + unexamined) as u32 + self.failures as u32;
         let remaining = [
             (flips > 0).then_some(Remaining::UnexploredBranches { count: flips }),
+            (self.search.tally.losses.foreign > 0).then_some(Remaining::InputLost),
             (missed > 0).then_some(Remaining::InputsNotHunted { count: missed }),
         ];
         Ok(Summary {

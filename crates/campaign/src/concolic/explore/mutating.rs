@@ -8,16 +8,12 @@
 //! timed, so an exploration comes to the same whatever else the machine does.
 
 use super::running::{Runner, side_by_side};
+use super::texts::Text;
 use super::{Explorer, Order};
 use deadheat_confirm::{BadEnd, End, Outcome, Program, RunError};
 use deadheat_explore::{Corpus, Mutator, Path as RunPath};
 use deadheat_schedule::Rng;
-use deadheat_wire::trace::{Trace, source};
-use object::{Object, ObjectSection};
-use std::collections::BTreeSet;
-use std::ffi::OsStr;
-use std::os::unix::ffi::OsStrExt;
-use std::path::Path;
+use deadheat_wire::trace::Trace;
 use std::time::Duration;
 
 /// Inputs of the solver before the first round.
@@ -36,8 +32,6 @@ const DOUBLED: u32 = 4;
 const LONG: u64 = 8;
 /// A run may take this long.
 const LIMIT: Duration = Duration::from_secs(1);
-/// Words of the program.
-const MOST_WORDS: usize = 4_000;
 /// Bad ends that are told apart.
 const MOST_ENDS: usize = 64;
 
@@ -69,14 +63,6 @@ struct Entry {
     texts: Vec<Text>,
 }
 
-/// What of an input is changed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Text {
-    Stdin,
-    /// A file, by its name.
-    File(Vec<u8>),
-}
-
 /// The run of an input.
 struct Ran {
     hits: Vec<u8>,
@@ -84,9 +70,9 @@ struct Ran {
 }
 
 impl Mutating {
-    pub(super) fn new(flavour: &Path, seed: u64) -> Mutating {
+    pub(super) fn new(words: Vec<Vec<u8>>, seed: u64) -> Mutating {
         Mutating {
-            mutator: Mutator { words: words(flavour) },
+            mutator: Mutator { words },
             random: Rng::new(seed),
             corpus: Corpus::default(),
             words: 0,
@@ -101,7 +87,8 @@ impl Mutating {
 
     /// An input was traced.
     pub(super) fn traced(&mut self, program: &Program, path: &RunPath, hits: &[u8]) {
-        self.see(program, &texts(path), hits);
+        let streams: Vec<Text> = Text::all(path).into_iter().filter(Text::is_stream).collect();
+        self.see(program, &streams, hits);
     }
 
     /// An input of the solver took a new side.
@@ -128,15 +115,15 @@ impl Mutating {
             && let Some(entry) = self.corpus.pick(self.random.bits())
         {
             let text = &entry.texts[self.random.below(entry.texts.len() as u64) as usize];
-            let bytes = contents(&entry.program, text);
+            let bytes = text.contents(&entry.program);
             let doubled = DOUBLED << u32::from(self.random.chance(1, LONG));
-            let longest = bytes.len().max(contents(given, text).len() + (room << doubled));
+            let longest = bytes.len().max(text.contents(given).len() + (room << doubled));
             for _ in 0..OF_ONE {
                 let other = self.corpus.any(self.random.bits());
-                let other = other.map_or(Vec::new(), |other| contents(&other.program, text));
+                let other = other.map_or(Vec::new(), |other| text.contents(&other.program));
                 let mut random = || self.random.bits();
                 let changed = self.mutator.mutate(&bytes, &other, longest, &mut random);
-                made.push((replaced(&entry.program, text, changed), entry.texts.clone()));
+                made.push((text.replaced(&entry.program, changed), entry.texts.clone()));
             }
         }
         made
@@ -148,10 +135,10 @@ impl Mutating {
             return Vec::new();
         };
         let text = &first.texts[0];
-        let bytes = contents(&first.program, text);
+        let bytes = text.contents(&first.program);
         let changed = (self.words..self.words + OF_ONE).map_while(|n| self.mutator.with_word(&bytes, n));
         let made: Vec<_> = changed
-            .map(|bytes| (replaced(&first.program, text, bytes), first.texts.clone()))
+            .map(|bytes| (text.replaced(&first.program, bytes), first.texts.clone()))
             .collect();
         self.words += made.len();
         made
@@ -272,52 +259,4 @@ impl Runner<'_> {
             end: is_bad.then(|| BadEnd::of(&run)),
         }))
     }
-}
-
-/// What of an input its run has read.
-fn texts(path: &RunPath) -> Vec<Text> {
-    let kind = |number: u32| source::split(number).0;
-    let reads_stdin = |number: u32| matches!(kind(number), source::STDIN | source::STDIN_LENGTH);
-    let stdin = path.values.keys().any(|symbol| reads_stdin(symbol.source));
-    let files = path.names.iter().filter(|(number, _)| kind(**number) == source::FILE);
-    let files = files.map(|(_, name)| Text::File(name.clone()));
-    stdin.then_some(Text::Stdin).into_iter().chain(files).collect()
-}
-
-fn contents(program: &Program, text: &Text) -> Vec<u8> {
-    match text {
-        Text::Stdin => program.stdin.clone(),
-        Text::File(name) => match program.chosen.files.iter().find(|(known, _)| known == name) {
-            Some((_, bytes)) => bytes.clone(),
-            None => std::fs::read(program.directory.join(OsStr::from_bytes(name))).unwrap_or_default(),
-        },
-    }
-}
-
-fn replaced(program: &Program, text: &Text, bytes: Vec<u8>) -> Program {
-    let mut program = program.clone();
-    match text {
-        Text::Stdin => program.stdin = bytes,
-        Text::File(name) => {
-            let files = &mut program.chosen.files;
-            match files.iter_mut().find(|(known, _)| known == name) {
-                Some(known) => known.1 = bytes,
-                None => files.push((name.clone(), bytes)),
-            }
-            files.sort();
-        }
-    }
-    program
-}
-
-/// The program's words, as its symbolic flavour lists them (`pass`, `concolic/words.rs`).
-fn words(flavour: &Path) -> Vec<Vec<u8>> {
-    let bytes = std::fs::read(flavour).unwrap_or_default();
-    let Ok(elf) = object::File::parse(&*bytes) else {
-        return Vec::new();
-    };
-    let section = elf.section_by_name("dh_words");
-    let data = section.and_then(|section| section.data().ok()).unwrap_or_default();
-    let words: BTreeSet<&[u8]> = data.split(|byte| *byte == 0).filter(|word| !word.is_empty()).collect();
-    words.into_iter().take(MOST_WORDS).map(<[u8]>::to_vec).collect()
 }

@@ -9,7 +9,7 @@ use super::{Exploration, Explored, Explorer, SUSPECTED_HANG};
 use crate::findings::describe::Names;
 use crate::options::Options;
 use crate::predict::phase_one::PhaseOne;
-use crate::program::explored_input::changed;
+use crate::program::explored_input::{changed, complete_connections};
 use crate::program::known_code;
 use crate::program::site_index::SiteIndex;
 use deadheat_confirm::candidate::Rules;
@@ -18,7 +18,8 @@ use deadheat_confirm::{BadEnd, End, Isolation, Outcome, Program, Run, RunError, 
 use deadheat_explore::{Next, Path, Prune};
 use deadheat_report::notice::InputsNotice;
 use deadheat_wire::plan::{Mode, Plan, Policy, Symbolic};
-use deadheat_wire::trace::Trace;
+use deadheat_wire::trace::{Trace, note, source};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -28,6 +29,9 @@ const BATCH: u64 = 4;
 /// So often the exploration is kept while it goes on.
 const KEPT_EVERY: Duration = Duration::from_secs(20);
 
+/// Further inputs that are hunted for a candidate which was only seen ordered, if they cover new branch edges.
+const MAX_RETRIES: u32 = 2;
+
 /// The trace of a run; none if the run was cut since no further one is wanted.
 pub(super) type Traced = Result<Option<TracedRun>, RunError>;
 
@@ -36,6 +40,8 @@ pub(super) struct TracedRun {
     pub bytes: Vec<u8>,
     /// Whether it had one thread and ended with a status: then detection has nothing to look at.
     is_sequential: bool,
+    /// Whether it ended with status 0.
+    pub succeeded: bool,
 }
 
 /// What runs need, without what they are taken into.
@@ -50,6 +56,7 @@ pub(super) struct Runner<'a> {
     most_arguments: u32,
     files: &'a InputFiles,
     sites: &'a Arc<SiteIndex>,
+    windows: &'a BTreeSet<Vec<u8>>,
 }
 
 impl Runner<'_> {
@@ -67,6 +74,7 @@ impl Runner<'_> {
             let is_alone = run.records.ended.as_ref().is_some_and(|e| e.threads == 1 && !e.others);
             TracedRun {
                 is_sequential: is_alone && matches!(Outcome::of(&run), Outcome::Exit(_)),
+                succeeded: matches!(Outcome::of(&run), Outcome::Exit(0)),
                 bytes: run.trace.unwrap_or_default(),
             }
         }))
@@ -80,7 +88,10 @@ impl Runner<'_> {
         hits_alone: bool,
         limit: Option<Duration>,
     ) -> Result<Option<Run>, RunError> {
+        let windows = self.windows.iter().flatten().map(|byte| Some(*byte)).collect();
+        let windows = (!self.windows.is_empty()).then_some((source::number(note::WINDOW, 0), windows));
         let plan = Plan {
+            values: program.chosen.values.iter().cloned().chain(windows).collect(),
             symbolic: Some(Symbolic {
                 trace: String::new(),
                 room: self.room,
@@ -133,6 +144,7 @@ impl Explorer<'_> {
             most_arguments: self.most_arguments,
             files: &self.files,
             sites: &self.sites,
+            windows: &self.steering.windows,
         }
     }
 
@@ -141,6 +153,8 @@ impl Explorer<'_> {
         let (programs, made_for) = self.batch();
         let left = !programs.is_empty();
         self.run_all(programs, made_for);
+        let left = self.lengthen_numbers() || left;
+        let left = self.edit(left) || left;
         let found = self.mutate(given, left);
         match self.let_grow(left) {
             Ok(grown) if left || grown || found => {}
@@ -157,7 +171,7 @@ impl Explorer<'_> {
             self.search.tally.paths,
             self.search.sides(),
             self.search.waiting(),
-            self.suspected.len(),
+            self.suspected.iter().filter(|name| !name.contains('/')).count(),
         );
         self.progress.phase(&text, self.runs);
         if self.saved.elapsed() > KEPT_EVERY {
@@ -253,22 +267,32 @@ impl Explorer<'_> {
     /// and it had threads.
     pub(super) fn add(
         &mut self,
-        program: Program,
+        mut program: Program,
         traced: Traced,
         made_for: Option<Next>,
     ) -> Result<Option<usize>, RunError> {
-        let Some(TracedRun { bytes, is_sequential }) = traced? else {
+        let Some(mut run) = traced? else {
             self.given_up.extend(made_for);
             return Ok(None);
         };
-        let path = self.import(&bytes)?;
-        let hits = Trace::new(&bytes).map_or(&[][..], |trace| trace.hits());
+        if Trace::new(&run.bytes).is_some_and(|trace| self.steering.watch(&trace)) {
+            self.runs += 1;
+            run = self.runner().trace(&program)?.unwrap_or(run);
+        }
+        let (path, is_sequential) = (self.import(&run.bytes)?, run.is_sequential);
+        let trace = Trace::new(&run.bytes);
+        let hits = trace.map_or(&[][..], |trace| trace.hits());
+        complete_connections(&mut program, &path);
+        self.queue_edits(&program, &path, &run, made_for.is_some());
         let covers = self.coverage.see(hits);
         self.mutating.traced(&program, &path, hits);
         let number = self.inputs.len();
         self.take(program, &path);
         let new = self.search.add(number as u32, path, made_for.as_ref());
         self.aim(number, hits, !is_sequential);
+        if let Some(trace) = &trace {
+            self.steer(trace, !is_sequential);
+        }
         self.stale = if covers { 0 } else { self.stale + 1 };
         if covers {
             self.search.discovered();
@@ -300,12 +324,13 @@ impl Explorer<'_> {
                 continue;
             }
             self.runs += 1;
-            let TracedRun { bytes, .. } = traced?.ok_or_else(|| {
+            let run = traced?.ok_or_else(|| {
                 let told = "it was stopped before all earlier inputs were traced again; the stored exploration is unchanged";
                 RunError::Refused(told.into())
             })?;
-            let path = self.import(&bytes)?;
-            let hits = Trace::new(&bytes).map_or(&[][..], |trace| trace.hits());
+            let path = self.import(&run.bytes)?;
+            let hits = Trace::new(&run.bytes).map_or(&[][..], |trace| trace.hits());
+            self.queue_edits(&program, &path, &run, true);
             self.mutating.traced(&program, &path, hits);
             self.take(program, &path);
             self.search.again(number, path);
@@ -314,6 +339,9 @@ impl Explorer<'_> {
     }
 
     pub(super) fn import(&mut self, bytes: &[u8]) -> Result<Path, RunError> {
+        for (calls, name) in Trace::new(bytes).iter().flat_map(|trace| trace.notes(note::FOREIGN)) {
+            *self.foreign.entry(String::from_utf8_lossy(name).into()).or_default() += u64::from(calls);
+        }
         Path::import(&mut self.search.store, bytes).map_err(|e| RunError::Refused(e.to_string()))
     }
 
@@ -344,7 +372,15 @@ impl Explorer<'_> {
         }
         for candidate in std::mem::take(&mut phase.candidates).in_order() {
             any = true;
-            new |= self.suspected.insert(candidate.fingerprint());
+            // What orders a candidate under one input may be missing under another, so a known one can be new again.
+            let name = candidate.fingerprint();
+            let is_first = self.suspected.insert(name.clone());
+            new |= is_first;
+            if candidate.precise && !candidate.is_ordered {
+                new |= self.suspected.insert(format!("{name}/unordered"));
+            } else if !is_first && self.kept.contains(&number) && !self.suspected.contains(&format!("{name}/unordered")) {
+                new |= (0..MAX_RETRIES).any(|n| self.suspected.insert(format!("{name}/{n}")));
+            }
         }
         let (cycles, _) = std::mem::take(&mut phase.cycles).in_order(&mut Names::new(&phase.sites));
         for cycle in cycles {

@@ -49,12 +49,17 @@ impl Explorer<'_> {
             });
         }
         told.extend(self.pruning_told());
+        let mut foreign: Vec<(String, u64)> = self.foreign.iter().map(|(name, calls)| (name.clone(), *calls)).collect();
+        foreign.sort_by_key(|(_, calls)| std::cmp::Reverse(*calls));
+        // An exploration that was continued may know only their number.
+        let unnamed = if foreign.is_empty() { losses.foreign } else { 0 };
+        told.extend((!foreign.is_empty()).then_some(InputsNotice::Blocked(foreign)));
         let lost = [
             (Loss::Diverged, diverged),
             (Loss::FlipLimit, cut),
             (Loss::Pinned, losses.pinned),
             (Loss::Concretised, losses.concretised),
-            (Loss::ForeignCall, losses.foreign),
+            (Loss::ForeignCall, unnamed),
             (Loss::Stale, losses.stale),
             (Loss::TraceFull, losses.cut_nodes + losses.cut_constraints),
             (Loss::FixedFile, losses.files),

@@ -1,0 +1,81 @@
+//! Steers the search toward races when no static warnings do.
+//!
+//! The goals are the uncovered edges of branches that have run while there was a second thread: behind them lies code, and so
+//! pairs of functions, that no input has run concurrently. Until some input starts a thread, the goal is the start of one.
+
+use super::Explorer;
+use super::aiming::{flow_of, sides};
+use deadheat_explore::Flow;
+use deadheat_wire::flow::Node;
+use deadheat_wire::trace::{Trace, note};
+use std::collections::BTreeSet;
+
+/// Distances are compared by their logarithms, so that flips which were tried less often still get their turn. A branch in a
+/// library is not in the graph, and counts as this far away.
+const LIBRARY_DISTANCE: u32 = 5;
+/// Windows of watched memory (`runtime`, `concolic/sharing.rs`).
+const MAX_WINDOWS: usize = 8;
+
+/// What runs with threads have shown.
+#[derive(Default)]
+pub(super) struct Steering {
+    flow: Option<Flow>,
+    /// Rows of the branches that have run concurrently.
+    concurrent: BTreeSet<usize>,
+    has_threads: bool,
+    goals: Vec<Node>,
+    /// Inputs after which distances may be computed again. That takes long in a large program, so the intervals grow.
+    due: usize,
+    /// The windows in which further runs note accesses at concrete addresses.
+    pub windows: BTreeSet<Vec<u8>>,
+}
+
+impl Steering {
+    /// Takes in the windows around a run's symbolic addresses; whether one is new.
+    pub(super) fn watch(&mut self, trace: &Trace) -> bool {
+        let before = self.windows.len();
+        for (_, window) in trace.notes(note::WINDOW) {
+            if self.windows.len() < MAX_WINDOWS {
+                self.windows.insert(window.to_vec());
+            }
+        }
+        self.windows.len() > before
+    }
+}
+
+impl Explorer<'_> {
+    /// Takes in a run whose coverage was counted, and aims the search anew if the goals have changed.
+    pub(super) fn steer(&mut self, trace: &Trace, has_threads: bool) {
+        let steering = &mut self.steering;
+        let rows = trace.notes(note::CONCURRENT).flat_map(|(_, rows)| rows.as_chunks().0);
+        steering
+            .concurrent
+            .extend(rows.map(|row| u32::from_le_bytes(*row) as usize));
+        steering.has_threads |= has_threads;
+        if !self.options.warnings.is_empty() || self.inputs.len() < steering.due {
+            return;
+        }
+        let branches = steering
+            .concurrent
+            .iter()
+            .filter_map(|row| self.coverage.branches.get(*row));
+        let open = branches.filter(|branch| branch.seen.contains(&false));
+        let mut goals: Vec<Node> = open.map(|branch| Node::side(branch.site, branch.seen[0])).collect();
+        goals.extend((!steering.has_threads).then_some(Node::THREAD));
+        if goals == steering.goals {
+            return;
+        }
+        steering.due = self.inputs.len() * 3 / 2 + 4;
+        let flow = steering.flow.get_or_insert_with(|| flow_of(&self.how.flavour));
+        let distances = flow.distances(goals.iter().copied(), u32::MAX);
+        steering.goals = goals;
+        let rounded = |node| distances.get(&node).map_or(u32::MAX, |steps| (steps + 1).ilog2());
+        let near: Vec<_> = sides(&self.coverage)
+            .map(|(side, node)| (side, rounded(node)))
+            .collect();
+        match near.iter().any(|(_, distance)| *distance != u32::MAX) {
+            true => self.search.aim(near, LIBRARY_DISTANCE),
+            false => self.search.aim([], u32::MAX),
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! Compiles the modules of a symbolic build.
+//!
+//! Large modules are cached by their contents, in the user's cache. So Rust's standard library, the C++ library, dependencies and
+//! files that were not edited are compiled once for all programs and versions of a program.
+
+use super::cxx_library::{self, CxxLibrary};
+use super::{FlavourError, run};
+use crate::driver::cache;
+use deadheat_campaign::hash::Fnv;
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::{Duration, SystemTime};
+
+/// Bytes of compressed bitcode from which on a module is cached.
+const MIN_CACHED: usize = 24 << 10;
+/// Bytes of the cache beyond which the least recently used objects are removed, unless they are more recent than this.
+const MAX_CACHE: u64 = 1 << 30;
+const RECENT: Duration = Duration::from_secs(24 * 3600);
+
+const FLAGS: [&str; 13] = [
+    "-mllvm",
+    "-deadheat-symbolic",
+    "-mllvm",
+    "-enable-shrink-wrap=false",
+    "-O1",
+    "-fvectorize",
+    "-fPIC",
+    "-fno-omit-frame-pointer",
+    "-mno-omit-leaf-frame-pointer",
+    "-ffunction-sections",
+    "-fdata-sections",
+    "-Wno-everything",
+    "-c",
+];
+
+/// How compiling goes on.
+#[derive(Clone, Debug)]
+pub enum Building {
+    /// This many modules are about to be compiled, of which some will be cached.
+    Begins {
+        /// All that are not in the cache.
+        modules: usize,
+        /// Those that will be.
+        cached: usize,
+    },
+    /// A module is done.
+    Compiled {
+        /// Modules so far.
+        done: usize,
+        /// All that were not in the cache.
+        modules: usize,
+    },
+    /// The C++ library's templates did not compile, so its precompiled code is used.
+    NoCxxLibrary(String),
+}
+
+/// What an object is made of.
+pub(super) enum Module<'a> {
+    /// A zstd frame.
+    Bitcode(&'a [u8]),
+    CxxLibrary(CxxLibrary),
+}
+
+pub(super) struct Compiler<'a> {
+    clang: &'a Path,
+    pass: &'a Path,
+    touches: bool,
+    /// Whether to skip optimisation, which is most of the time. An object serves either way, so the cache ignores this.
+    pub is_quick: bool,
+    work: &'a Path,
+    /// The cache's directory, and the hash of what all objects depend on. None if there is no usable cache.
+    cache: Option<(PathBuf, u64)>,
+}
+
+fn failed(path: &Path) -> impl FnOnce(std::io::Error) -> FlavourError {
+    move |error| FlavourError::File(path.to_owned(), error)
+}
+
+impl<'a> Compiler<'a> {
+    pub(super) fn new(clang: &'a Path, pass: &'a Path, touches: bool, work: &'a Path) -> Compiler<'a> {
+        let usable = || {
+            let directory = cache::directory()?.join("symbolic");
+            fs::create_dir_all(&directory)?;
+            tempfile::tempfile_in(&directory)?;
+            let mut hash = Fnv::default();
+            hash.bytes(&[touches.into()]).text(&FLAGS.concat());
+            super::stamp(clang, &mut hash)?;
+            super::stamp(pass, &mut hash)?;
+            std::io::Result::Ok((directory, hash.number()))
+        };
+        Compiler {
+            clang,
+            pass,
+            touches,
+            is_quick: false,
+            work,
+            cache: usable().ok(),
+        }
+    }
+
+    /// The objects of the modules, in their order. `jobs` compilers run at a time.
+    pub(super) fn compile_all(
+        &self,
+        modules: &[Module],
+        jobs: usize,
+        report: impl Fn(Building) + Sync,
+    ) -> Result<Vec<PathBuf>, FlavourError> {
+        let place = |(n, module)| self.cached(module).unwrap_or_else(|| self.work.join(format!("{n}.o")));
+        let mut objects: Vec<PathBuf> = modules.iter().enumerate().map(place).collect();
+        let is_there = |object: &Path| File::open(object).inspect(|file| drop(file.set_modified(SystemTime::now())));
+        let missing: Vec<usize> = (0..modules.len()).filter(|n| is_there(&objects[*n]).is_err()).collect();
+        let cached = missing.iter().filter(|n| !objects[**n].starts_with(self.work)).count();
+        let count = missing.len();
+        report(Building::Begins { modules: count, cached });
+        let (next, done) = (AtomicUsize::new(0), AtomicUsize::new(0));
+        let work = || {
+            while let Some(&n) = missing.get(next.fetch_add(1, Relaxed)) {
+                match (self.compile(&modules[n], &objects[n], n), &modules[n]) {
+                    (Ok(()), _) => {}
+                    (Err(error), Module::CxxLibrary(_)) => report(Building::NoCxxLibrary(error.to_string())),
+                    (Err(error), Module::Bitcode(_)) => {
+                        next.store(count, Relaxed);
+                        return Err(error);
+                    }
+                }
+                let done = done.fetch_add(1, Relaxed) + 1;
+                report(Building::Compiled { done, modules: count });
+            }
+            Ok(())
+        };
+        std::thread::scope(|scope| {
+            let threads: Vec<_> = (0..jobs.max(1).min(count)).map(|_| scope.spawn(work)).collect();
+            let mut results = threads.into_iter().map(|thread| thread.join());
+            results.try_for_each(|result| result.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        })?;
+        if let Some((directory, _)) = self.cache.as_ref().filter(|_| cached > 0) {
+            prune(directory, MAX_CACHE, SystemTime::now());
+        }
+        objects.retain(|object| object.exists());
+        Ok(objects)
+    }
+
+    /// Where the cache has a module's object, if it is one to be cached.
+    fn cached(&self, module: &Module) -> Option<PathBuf> {
+        let (directory, common) = self.cache.as_ref()?;
+        let mut hash = Fnv::default();
+        hash.bytes(&common.to_le_bytes());
+        match module {
+            Module::Bitcode(frame) if frame.len() < MIN_CACHED => return None,
+            Module::Bitcode(frame) => hash.bytes(frame),
+            Module::CxxLibrary(library) => hash.text(cxx_library::SOURCE).text(&library.version(self.clang)),
+        };
+        Some(directory.join(format!("{}.o", hash.hex())))
+    }
+
+    /// Makes the n-th object in one step, unless another process makes it meanwhile.
+    fn compile(&self, module: &Module, object: &Path, n: usize) -> Result<(), FlavourError> {
+        let lock = object.with_extension("lock");
+        let held = File::create(&lock).map_err(failed(&lock))?;
+        held.lock().map_err(failed(&lock))?;
+        if object.exists() {
+            return Ok(());
+        }
+        let mut command = Command::new(self.clang);
+        let mut plugin = OsString::from("-fpass-plugin=");
+        plugin.push(self.pass);
+        command
+            .arg(plugin)
+            .args(["-Xclang", "-load", "-Xclang"])
+            .arg(self.pass)
+            .args(FLAGS);
+        if self.touches {
+            command.args(["-mllvm", "-deadheat-touches"]);
+        }
+        let source = self.work.join(format!("{n}.source"));
+        let written = match module {
+            Module::Bitcode(frame) => {
+                command.args(["-x", "ir"]).args(self.is_quick.then_some("-O0"));
+                let decoder = ruzstd::decoding::StreamingDecoder::new(*frame).map_err(std::io::Error::other);
+                decoder.and_then(|mut bitcode| std::io::copy(&mut bitcode, &mut File::create(&source)?).map(drop))
+            }
+            Module::CxxLibrary(library) => {
+                command.args(library.flags());
+                fs::write(&source, cxx_library::SOURCE)
+            }
+        };
+        written.map_err(failed(&source))?;
+        let near = object.with_extension("part");
+        run(command.arg(&source).arg("-o").arg(&near))?;
+        fs::rename(&near, object).map_err(failed(object))
+    }
+}
+
+/// Removes the least recently used files beyond `limit` bytes. Failure leaves them there.
+fn prune(directory: &Path, limit: u64, now: SystemTime) {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let described = |entry: fs::DirEntry| {
+        let about = entry.metadata().ok()?;
+        let age = now.duration_since(about.modified().ok()?).unwrap_or_default();
+        Some((age, about.len(), entry.path()))
+    };
+    let mut files: Vec<_> = entries.filter_map(described).collect();
+    files.sort();
+    let mut total = 0;
+    for (age, size, path) in files {
+        total += size;
+        if total > limit && age > RECENT {
+            let _ = fs::remove_file(path);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn old_objects_beyond_the_limit_are_removed() {
+        let (place, now) = (tempfile::tempdir().unwrap(), SystemTime::now());
+        let ages = [0, 1, 48, 72];
+        for hours in ages {
+            let file = File::create(place.path().join(hours.to_string())).unwrap();
+            file.set_len(10).unwrap();
+            file.set_modified(now - Duration::from_secs(hours * 3600)).unwrap();
+        }
+        let left = || ages.map(|hours| place.path().join(hours.to_string()).exists());
+        prune(place.path(), 30, now);
+        assert_eq!(left(), [true, true, true, false]);
+        prune(place.path(), 0, now);
+        assert_eq!(left(), [true, true, false, false]);
+    }
+}

@@ -1,0 +1,101 @@
+//! Programs that read their input through libraries, and the symbolic build.
+
+use super::json;
+use crate::programs::{Place, dist, text};
+use std::os::unix::fs::PermissionsExt;
+use std::time::Duration;
+
+fn hunt(place: &Place, program: &str, more: &[&str]) -> (i32, serde_json::Value) {
+    let start = ["hunt", "--explore", "-q", "--budget", "10m", "--format", "json"];
+    let (status, report) = place.run(&[&start, more, &["--", program, "0"]].concat());
+    (status, json(&report))
+}
+
+#[test]
+fn a_long_option_and_a_constant_index_are_found() {
+    let place = Place::new("long-option");
+    let source = "#include <getopt.h>\n#include <pthread.h>\n#include <stdlib.h>\n\
+        int slots[1000], which; static void *work(void *p) { slots[which] = 1; return p; }\n\
+        int main(int argc, char **argv) { static struct option all[] = {{\"slot\", 1, 0, 9}, {0}}; pthread_t t;\n\
+        if (getopt_long(argc, argv, \"\", all, 0) == 9) which = strtoul(optarg, 0, 10) % 1000;\n\
+        pthread_create(&t, 0, work, 0); slots[77] = 2; return pthread_join(t, 0); }\n";
+    place.build("slots", source);
+    let (status, report) = hunt(&place, "./slots", &["--fail-fast"]);
+    assert_eq!(
+        (status, &report["findings"][0]["kind"]),
+        (1, &"data-race".into()),
+        "{report}"
+    );
+}
+
+#[test]
+fn functions_without_bitcode_are_named_and_make_the_hunt_incomplete() {
+    let place = Place::new("blocked");
+    let source = "#include <fnmatch.h>\n#include <stdio.h>\n#include <stdlib.h>\n\
+        int main(int argc, char **argv) { if (argc != 2) return 0; printf(\"%s\", argv[1]);\n\
+        return (atof(argv[1]) > 9) + !fnmatch(\"a*\", argv[1], 0) + !fnmatch(\"b*\", argv[1], 0); }\n";
+    place.build_with("cc", "blocked.c", source, &["-O0"]);
+    let (status, report) = hunt(&place, "./blocked", &["--no-mutation", "--require-complete"]);
+    let notices = report["notices"].to_string();
+    let places = ["fnmatch (", "atof ("].map(|name| notices.find(name));
+    assert!(
+        places[0].is_some() && places[0] < places[1] && !notices.contains("printf"),
+        "{notices}"
+    );
+    assert!(status == 3 && report.to_string().contains("input-lost"), "{report}");
+    let (status, report) = hunt(&place, "./blocked", &["--fixed", "arguments", "--require-complete"]);
+    assert_eq!(status, 0, "{report}");
+}
+
+#[test]
+fn uninstrumented_copies_of_loops_count_their_edges_and_leave_input_alone() {
+    let place = Place::new("plain-loops");
+    let source = "#include <stdlib.h>\n#include <unistd.h>\nunsigned char bytes[9];\n\
+        static int sum(int n) { int all = 0; for (int i = 0; i < n; i++) all += bytes[i]; return all; }\n\
+        int main(void) { for (int i = 0; i < 9; i++) if (i % 3) bytes[i] = 1;\n\
+        int before = sum(9); read(0, bytes, 2); if (sum(2) + before == 400) abort(); }\n";
+    place.build("loops", source);
+    let (_, first) = place.run(&["explore", "--most-inputs", "1", "--", "./loops"]);
+    assert!(first.contains("7 of 8 branch edges"), "{first}");
+    let (_, report) = place.run(&["explore", "-q", "--no-mutation", "--format", "json", "--", "./loops"]);
+    assert_eq!(json(&report)["findings"][0]["kind"], "crash", "{report}");
+}
+
+#[test]
+fn the_compiler_ends_with_a_killed_exploration() {
+    let place = Place::new("killed");
+    place.build("empty", "int main(void) { return 0; }\n");
+    let script = "#!/bin/sh\necho $$ > pid.new && mv pid.new pid && exec sleep 600\n";
+    let compiler = place.write("clang-22", script);
+    std::fs::set_permissions(&compiler, std::fs::Permissions::from_mode(0o755)).unwrap();
+    let mut tool = place.tool(&["explore", "--", "./empty"]);
+    let mut tool = tool.env("DEADHEAT_CLANG", &compiler).spawn().unwrap();
+    let eventually = |holds: &dyn Fn() -> bool| {
+        let mut tries = (0..6_000).inspect(|_| std::thread::sleep(Duration::from_millis(10)));
+        tries.any(|_| holds())
+    };
+    let has_started = eventually(&|| place.join("pid").exists());
+    tool.kill().unwrap();
+    tool.wait().unwrap();
+    assert!(has_started);
+    let pid = std::fs::read_to_string(place.join("pid")).unwrap();
+    let state = || std::fs::read_to_string(format!("/proc/{}/stat", pid.trim()));
+    assert!(eventually(&|| state().map_or(true, |state| state.contains(") Z "))));
+}
+
+#[test]
+#[ignore = "makes a symbolic build of clap and of Rust's standard library"]
+fn a_cargo_project_with_clap_is_explored() {
+    let place = Place::new("clap");
+    let manifest = "[package]\nname = \"store\"\nedition = \"2021\"\n[dependencies]\nclap = \"4\"\n\
+        [[bin]]\nname = \"store\"\npath = \"main.rs\"\n[workspace]\n";
+    place.write("Cargo.toml", manifest);
+    place.write("main.rs", include_str!("clap_program.rs"));
+    let mut cargo = std::process::Command::new(dist().join("bin/cargo-deadheat"));
+    cargo.args(["deadheat", "build"]).env_remove("CARGO_TARGET_DIR");
+    let built = cargo.current_dir(place.join("")).output().unwrap();
+    assert!(built.status.success(), "{}", text(&built));
+    let program = "target/deadheat/x86_64-unknown-linux-gnu/debug/store";
+    let (_, report) = hunt(&place, program, &["--fail-fast"]);
+    assert_eq!(report["findings"][0]["kind"], "data-race", "{report}");
+}

@@ -1,0 +1,240 @@
+//! Systematic edits of a command line or a short text, with the program's words.
+//!
+//! C++ and Rust programs compare the lengths of two strings before their bytes, and lengths are concrete. The solver therefore
+//! never sees a comparison with a word of another length. Putting each word in each place makes those comparisons happen, and
+//! the solver goes on from there. Each sequence of edits is lazy, and has the likeliest first.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::rc::Rc;
+
+/// A word, an argument or a text.
+pub type Bytes = Vec<u8>;
+
+/// The value that options get. The solver makes the right number of it.
+const NUMBER: &[u8] = b"1";
+/// Tokens of a text or an argument, from its end, that are replaced.
+const MAX_TOKENS: usize = 4;
+/// Arguments, from the last, whose tokens are replaced.
+const MAX_EDITED: usize = 3;
+/// A program with more words than this probably has short options that are characters, not strings.
+const MANY_WORDS: usize = 64;
+
+/// The words of a program, in groups that are tried one after the other.
+#[derive(Clone, Debug, Default)]
+pub struct Dictionary(Vec<Rc<[Bytes]>>);
+
+impl Dictionary {
+    /// From the strings of the program's own code, and those of its dependencies.
+    pub fn new(own: &[Bytes], dependencies: &[Bytes]) -> Dictionary {
+        let mut seen = BTreeSet::new();
+        let mut group = |strings: &[Bytes]| -> Rc<[Bytes]> {
+            let parts = strings.iter().flat_map(|string| string.split(|b| b",|".contains(b)));
+            let mut words: Vec<&[u8]> = parts.filter(|word| is_name(word)).collect();
+            words.sort_by_key(|word| (word[0] != b'-', word.iter().any(u8::is_ascii_uppercase)));
+            words
+                .into_iter()
+                .map(<[u8]>::to_vec)
+                .filter(|w| seen.insert(w.clone()))
+                .collect()
+        };
+        let many = own.len() + dependencies.len() > MANY_WORDS;
+        let letters = (b'a'..=b'z').chain(b'A'..=b'Z').filter(|_| many);
+        let letters: Vec<Bytes> = letters.map(|letter| vec![b'-', letter]).collect();
+        Dictionary(vec![group(own), group(&letters), group(dependencies)])
+    }
+
+    /// The results of `edit` for each word and each of two passes, group by group.
+    fn each<T, F>(&self, edit: F) -> impl Iterator<Item = T> + use<T, F>
+    where
+        F: Fn(&[u8], Pass) -> Vec<T>,
+    {
+        let passes = |group: Rc<[Bytes]>| [(group.clone(), Pass::Usual), (group, Pass::Rare)];
+        let groups = self.0.clone().into_iter().flat_map(passes);
+        let words = groups.flat_map(|(group, pass)| (0..group.len()).map(move |n| (group[n].clone(), pass)));
+        words.flat_map(move |(word, pass)| edit(&word, pass))
+    }
+}
+
+/// All words are tried in the usual forms before any is tried in the rare ones.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    Usual,
+    Rare,
+}
+
+/// Whether a string may be an option, a key or a keyword, unlike a path or a format.
+fn is_name(word: &[u8]) -> bool {
+    let name = word.strip_suffix(b"=").or(word.strip_suffix(b":")).unwrap_or(word);
+    let is_plain = |b: &u8| b.is_ascii_alphanumeric() || b"-_.+".contains(b);
+    let is_source_file = [&b".rs"[..], b".c", b".cc", b".cpp", b".h"]
+        .iter()
+        .any(|end| name.ends_with(end));
+    name.iter().all(is_plain) && name.iter().any(u8::is_ascii_alphabetic) && !is_source_file
+}
+
+/// The last tokens of a text: what lies between separators, empty or not. The dashes of an option are no part of its token.
+fn tokens(text: &[u8]) -> Vec<Range<usize>> {
+    let separates = |b: &u8| b.is_ascii_whitespace() || b.is_ascii_punctuation() && !b"-_".contains(b);
+    let mut start = 0;
+    let mut all = Vec::new();
+    for token in text.split(separates) {
+        let dashes = token.iter().take(2).take_while(|b| **b == b'-').count();
+        all.push(start + dashes..start + token.len());
+        start += token.len() + 1;
+    }
+    all.split_off(all.len().saturating_sub(MAX_TOKENS))
+}
+
+/// The text with `word` in the place of each of its last tokens.
+fn replaced(text: &[u8], word: &[u8]) -> Vec<Bytes> {
+    let with = |token: Range<usize>| [&text[..token.start], word, &text[token.end..]].concat();
+    tokens(text).into_iter().rev().map(with).collect()
+}
+
+/// `word=1`, or `word1` if the word brings its separator.
+fn assigned(word: &[u8]) -> Bytes {
+    let separator: &[u8] = if word.ends_with(b"=") || word.ends_with(b":") {
+        b""
+    } else {
+        b"="
+    };
+    [word, separator, NUMBER].concat()
+}
+
+/// The arguments that a word may stand for.
+fn forms(word: &[u8], pass: Pass) -> Vec<Vec<Bytes>> {
+    let dashed = |dashes: &[u8]| [dashes, word].concat();
+    let alone = |word: Bytes| vec![word];
+    let valued = |word: Bytes| vec![word, NUMBER.to_vec()];
+    let option = match word {
+        [b'-', ..] => dashed(b""),
+        [_] => dashed(b"-"),
+        _ => dashed(b"--"),
+    };
+    match (pass, word[0]) {
+        (Pass::Usual, b'-') => vec![alone(assigned(&option)), alone(option.clone()), valued(option)],
+        (Pass::Usual, _) => [assigned(&option), option, assigned(word), dashed(b"")]
+            .map(alone)
+            .into(),
+        (Pass::Rare, b'-') => vec![alone([word, NUMBER].concat())],
+        (Pass::Rare, _) => vec![valued(option), valued(dashed(b"")), valued(dashed(b"-"))],
+    }
+}
+
+/// The command line with each of the last arguments changed in each of the ways that `change` gives.
+fn each_changed(arguments: &[Bytes], change: impl Fn(&[u8]) -> Vec<Bytes>) -> Vec<Vec<Bytes>> {
+    let mut made = Vec::new();
+    for n in (0..arguments.len()).rev().take(MAX_EDITED) {
+        let with = |changed| [&arguments[..n], &[changed], &arguments[n + 1..]].concat();
+        made.extend(change(&arguments[n]).into_iter().map(with));
+    }
+    made
+}
+
+/// Edits of a command line. `others` are arguments that did something in other inputs, and are combined with these.
+pub fn of_arguments(
+    arguments: Vec<Bytes>,
+    others: &[Vec<Bytes>],
+    dictionary: &Dictionary,
+) -> impl Iterator<Item = Vec<Bytes>> + use<> {
+    let mut first = vec![[&arguments[..], &[NUMBER.to_vec()]].concat()];
+    first.extend(each_changed(&arguments, |own| {
+        vec![[own, NUMBER].concat(), assigned(own)]
+    }));
+    first.extend(each_changed(&arguments, |own| replaced(own, NUMBER)));
+    first.extend((0..arguments.len()).map(|n| [&arguments[..n], &arguments[n + 1..]].concat()));
+    for other in others {
+        // Both may begin with the same subcommand.
+        let shared = other.iter().take_while(|word| arguments.contains(word)).count();
+        let other = &other[shared..];
+        first.extend([[&arguments[..], other].concat(), [other, &arguments[..]].concat()]);
+    }
+    let with_word = move |word: &[u8], pass| {
+        let mut made = match pass {
+            Pass::Usual if word[0] == b'-' => Vec::new(),
+            Pass::Usual => each_changed(&arguments, |own| replaced(own, word)),
+            Pass::Rare => each_changed(&arguments, |own| {
+                let joined = [(b"=", word), (b",", word), (b",", &assigned(word))];
+                joined.map(|(between, last)| [own, between, last].concat()).into()
+            }),
+        };
+        let without_last = &arguments[..arguments.len().saturating_sub(1)];
+        for form in forms(word, pass) {
+            let form = &form[..];
+            made.extend([[without_last, form], [&arguments, form], [form, &arguments]].map(|both| both.concat()));
+        }
+        made
+    };
+    first.into_iter().chain(dictionary.each(with_word))
+}
+
+/// Edits of a short text: a variable, standard input or a file. The line ends at its end stay there, as one.
+pub fn of_text(text: &[u8], dictionary: &Dictionary) -> impl Iterator<Item = Bytes> + use<> {
+    let length = text.iter().rposition(|b| *b != b'\n').map_or(0, |last| last + 1);
+    let (body, end) = (text[..length].to_vec(), text[length..].first().copied());
+    let appended = |body: &[u8], between: &[&[u8]], last: &[u8]| -> Vec<Bytes> {
+        between.iter().map(|between| [body, between, last].concat()).collect()
+    };
+    let mut first = appended(&body, &[b"", b" ", b"=", b"\n", b":", b","], NUMBER);
+    first.extend(replaced(&body, NUMBER));
+    let with_word = move |word: &[u8], pass| {
+        let valued = [word, b" ", NUMBER].concat();
+        match pass {
+            Pass::Usual => [
+                replaced(&body, word),
+                vec![assigned(word), valued],
+                appended(&body, &[b" ", b"\n"], word),
+            ]
+            .concat(),
+            Pass::Rare => [
+                appended(&body, &[b"=", b",", b":"], word),
+                appended(&body, &[b"\n", b" ", b","], &assigned(word)),
+                appended(&body, &[b"\n", b" "], &valued),
+            ]
+            .concat(),
+        }
+    };
+    let all = first.into_iter().chain(dictionary.each(with_word));
+    all.map(move |body| body.into_iter().chain(end).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn words(text: &str) -> Vec<Bytes> {
+        text.split(' ').map(|word| word.as_bytes().to_vec()).collect()
+    }
+
+    #[test]
+    fn options_keys_and_values_are_tried_with_own_words_first() {
+        let dictionary = Dictionary::new(&words("-l,--level fast src/main.rs %d"), &words("help"));
+        let edits: Vec<_> = of_arguments(words("--mode=x"), &[words("-v")], &dictionary).collect();
+        let place = |wanted: &str| edits.iter().position(|edit| *edit == words(wanted));
+        for wanted in [
+            "--mode=x -v",
+            "--level=1",
+            "--mode=x -l 1",
+            "--mode=fast",
+            "--fast=x",
+            "fast=1",
+        ] {
+            assert!(place(wanted).is_some() && place(wanted) < place("--help"), "{wanted}");
+        }
+        assert!(
+            edits
+                .iter()
+                .flatten()
+                .all(|word| !word.contains(&b'%') && !word.contains(&b'/'))
+        );
+    }
+
+    #[test]
+    fn a_text_keeps_its_line_end() {
+        let edits: Vec<_> = of_text(b"set x\n\n", &Dictionary::new(&words("level"), &[])).collect();
+        for wanted in ["set level\n", "set x 1\n", "set x\nlevel=1\n"] {
+            assert!(edits.contains(&wanted.as_bytes().to_vec()), "{wanted}");
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Numbers that have too few digits for a branch edge.
+//!
+//! The length of a text is often decided long before its number is parsed, by `strlen` or by the search for a separator. No
+//! flip near the comparison then makes the number longer. So if an uncovered edge is infeasible and depends on digits, the
+//! caller is asked for the same input with one more digit, on whose path the edge is tried again.
+
+use super::{Order, Search};
+use crate::expression::Symbol;
+use crate::novelty::Side;
+use crate::path::Path;
+
+/// Inputs that are asked for, for one edge and one number of digits.
+const MAX_ATTEMPTS: u8 = 3;
+/// Digits up to which a number grows: for an edge of the program, and for one in a library.
+const MAX_DIGITS: [u32; 2] = [19, 6];
+/// Numbers of one condition that grow.
+const MAX_NUMBERS: usize = 2;
+
+/// A number in the input of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ShortNumber {
+    /// The run.
+    pub parent: u32,
+    /// The first digit.
+    pub start: Symbol,
+}
+
+impl Search {
+    /// The numbers that should get another digit, each once.
+    pub fn take_short_numbers(&mut self) -> Vec<ShortNumber> {
+        std::mem::take(&mut self.short_numbers)
+    }
+
+    /// The other edge of the constraint at `position` is infeasible on this path.
+    pub(super) fn lengthen_numbers(&mut self, parent: u32, path: &Path, position: usize) {
+        let constraint = &path.constraints[position];
+        let side = Side::of(constraint).other();
+        if self.order != Order::Generational || self.sides.contains(&side) {
+            return;
+        }
+        let in_library = !self.own.has(constraint) && !constraint.kind.is_about_addresses();
+        for span in self.store.symbols(constraint.about).iter().rev().take(MAX_NUMBERS) {
+            let symbol = |offset| Symbol {
+                source: span.source,
+                offset,
+            };
+            let is_digit = |offset: &u32| path.values.get(&symbol(*offset)).is_some_and(u8::is_ascii_digit);
+            let digits = (0..=span.last).rev().take_while(is_digit).count() as u32;
+            if !(1..MAX_DIGITS[usize::from(in_library)]).contains(&digits) {
+                continue;
+            }
+            let attempts = self.lengthened.entry((side, digits)).or_default();
+            let start = symbol(span.last + 1 - digits);
+            if *attempts < MAX_ATTEMPTS {
+                *attempts += 1;
+                if !self.short_numbers.contains(&ShortNumber { parent, start }) {
+                    self.short_numbers.push(ShortNumber { parent, start });
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Whose code a function or a branch is: the program's, a dependency's, or a standard library's.
+//!
+//! Branches of standard libraries are treated like those of the models. They do not count as coverage, and their sites
+//! include the call by which the program entered the library.
+
+use crate::debug_location;
+use crate::ir::{self, Value, llvm};
+use llvm_sys::core::*;
+
+/// Where code comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Origin {
+    /// The standard library of C++ or Rust, or a model.
+    Library,
+    /// A system header or a crate that cargo downloaded.
+    Dependency,
+    /// Everything else.
+    Program,
+}
+
+const LIBRARY_PATHS: [&str; 4] = ["/include/c++/", "/rustc/", "/rust/deps/", "/rustlib/src/rust/"];
+const LIBRARY_PREFIXES: [&str; 10] = [
+    "_ZNSt",
+    "_ZNKSt",
+    "_ZSt",
+    "_ZNSi",
+    "_ZNSd",
+    "_ZN9__gnu_cxx",
+    "_ZNK9__gnu_cxx",
+    "_ZN4core",
+    "_ZN5alloc",
+    "_ZN3std",
+];
+/// Crates that Rust's standard library uses to print a backtrace. They are half of its code and never see input.
+const BACKTRACE: [&str; 5] = [
+    "5gimli",
+    "9addr2line",
+    "12backtrace_rs",
+    "6object4read",
+    "11miniz_oxide",
+];
+
+fn of_file(directory: &str, file: &str) -> Origin {
+    let path = match file.starts_with('/') {
+        true => file.to_owned(),
+        false => format!("{directory}/{file}"),
+    };
+    if LIBRARY_PATHS.iter().any(|part| path.contains(part)) {
+        Origin::Library
+    } else if deadheat_wire::flow::is_dependency(&path) {
+        Origin::Dependency
+    } else {
+        Origin::Program
+    }
+}
+
+/// The origin of a function that the module defines.
+pub fn of_function(function: Value) -> Origin {
+    let name = ir::name(function);
+    if name.contains("dh_model_") || LIBRARY_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
+        return Origin::Library;
+    }
+    let text = |get: unsafe extern "C" fn(Value, *mut u32) -> *const std::ffi::c_char| {
+        let mut length = 0;
+        let start = llvm!(get(function, &mut length));
+        match length {
+            0 => "".into(),
+            _ => String::from_utf8_lossy(llvm!(std::slice::from_raw_parts(start.cast(), length as usize))),
+        }
+    };
+    of_file(&text(LLVMGetDebugLocDirectory), &text(LLVMGetDebugLocFilename))
+}
+
+/// The origin of an instruction in a function of this origin. They differ where rustc has inlined a function.
+pub fn of_instruction(instruction: Value, function: Origin) -> Origin {
+    match debug_location::read(debug_location::node(instruction)) {
+        Some(at) if !at.inlined_at.is_null() => of_file(at.directory, at.file),
+        _ => function,
+    }
+}
+
+/// Whether this is a symbol of Rust code.
+pub fn is_rust(name: &str) -> bool {
+    let hash = name.len().checked_sub(20).and_then(|at| name.get(at..));
+    name.starts_with("_R") || name.starts_with("_ZN") && hash.is_some_and(|h| h.starts_with("17h") && h.ends_with('E'))
+}
+
+/// Whether a function is only there for Rust's backtraces.
+pub fn prints_backtraces(function: Value) -> bool {
+    let name = ir::name(function);
+    name.starts_with("_R")
+        && BACKTRACE.iter().any(|part| name.contains(part))
+        && of_function(function) == Origin::Library
+}

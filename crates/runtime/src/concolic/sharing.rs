@@ -1,0 +1,120 @@
+//! What a traced run does once it has a second thread: the accesses that another input may bring together, and the
+//! branches that lead to code which has not run concurrently yet.
+//!
+//! Instrumented code calls the runtime only for tagged bytes, so an access at a concrete address is normally not seen. A run
+//! therefore names a *window* around each symbolic address. If the plan of a later run names that window too, its bytes are
+//! tagged as watched. A window is relative to the nearest of a few anchors, so that it holds under address randomisation.
+
+use super::memory;
+use super::nodes::{self, on};
+use crate::base::held::Held;
+use crate::base::sys::sys;
+use alloc::vec::Vec;
+use deadheat_wire::trace::{Access, note, source};
+
+/// A window reaches this far to both sides of its centre, which is a multiple of [`STEP`] away from its anchor.
+const REACH: u64 = 72 << 10;
+const STEP: u64 = 16 << 10;
+/// Accesses of one run that are noted: at symbolic addresses, and at concrete ones.
+const MAX_NOTED: [usize; 2] = [64, 512];
+/// Accesses to watched bytes after which each further one ends the watch on its bytes.
+const MAX_SEEN: u32 = 20_000;
+/// Bits of a window's name that hold the distance from its anchor.
+const DISTANCE_BITS: u32 = 56;
+
+struct Sharing {
+    /// An address in the executable, the heap, the main stack and the area of mappings.
+    anchors: [u64; 4],
+    has_threads: bool,
+    /// Statements and threads, in the order of [`MAX_NOTED`].
+    noted: [Vec<(u64, u16)>; 2],
+    windows: Vec<u64>,
+    seen: u32,
+}
+
+static SHARING: Held<Sharing> = Held::new(Sharing {
+    anchors: [0; 4],
+    has_threads: false,
+    noted: [Vec::new(), Vec::new()],
+    windows: Vec::new(),
+    seen: 0,
+});
+
+/// At start, in the main thread.
+pub(super) fn start() {
+    let local = 0u8;
+    // SAFETY: asks for the end of the heap.
+    let heap = unsafe { sys!(libc::SYS_brk, 0usize) } as u64;
+    let mappings = crate::sched::tls::symbolic_slots() as u64;
+    SHARING.get().anchors = [&raw const SHARING as u64, heap, &raw const local as u64, mappings];
+}
+
+/// Before a thread is created.
+pub fn thread_starts() {
+    let sharing = SHARING.get();
+    if !on() || core::mem::replace(&mut sharing.has_threads, true) {
+        return;
+    }
+    super::sources::set_hits_aside();
+    let values = crate::base::settings::plan().map_or(&[][..], |plan| &plan.values);
+    let named = values
+        .iter()
+        .filter(|(number, _)| source::split(*number).0 == note::WINDOW);
+    for bytes in named.flat_map(|(_, bytes)| bytes.chunks_exact(8)) {
+        let window = bytes
+            .iter()
+            .rev()
+            .fold(0, |all, byte| all << 8 | u64::from(byte.unwrap_or(0)));
+        let anchor = sharing.anchors[(window >> DISTANCE_BITS) as usize % sharing.anchors.len()];
+        let centre = anchor.wrapping_add_signed(nodes::signed(window, DISTANCE_BITS));
+        memory::watch(centre.wrapping_sub(REACH), 2 * REACH);
+    }
+}
+
+/// Whether a second thread was started.
+pub(super) fn has_threads() -> bool {
+    SHARING.get().has_threads
+}
+
+/// Notes a thread's first access by a statement. `node` is the expression of the address, or 0.
+pub(super) fn accessed(site: u64, (node, address): (u32, u64), size: u64, writes: bool, is_look_up: bool) {
+    let sharing = SHARING.get();
+    let (class, thread) = (usize::from(node == 0), nodes::thread());
+    let noted = &mut sharing.noted[class];
+    if !sharing.has_threads || noted.len() >= MAX_NOTED[class] || noted.contains(&(site, thread)) {
+        return;
+    }
+    noted.push((site, thread));
+    let access = Access {
+        site,
+        address,
+        node,
+        thread,
+        size: size.clamp(1, u8::MAX.into()) as u8,
+        writes,
+        is_look_up,
+    };
+    nodes::name(source::number(note::ACCESS, 0), &access.encode());
+    let nearest = (0..).zip(sharing.anchors).min_by_key(|(_, at)| at.abs_diff(address));
+    if let Some((n, anchor)) = nearest.filter(|_| node != 0) {
+        let distance = address.wrapping_sub(anchor).wrapping_add(STEP / 2) & !(STEP - 1);
+        let window: u64 = n << DISTANCE_BITS | nodes::mask(distance, DISTANCE_BITS);
+        if !sharing.windows.contains(&window) {
+            sharing.windows.push(window);
+            nodes::name(source::number(note::WINDOW, 0), &window.to_le_bytes());
+        }
+    }
+}
+
+/// An access at a concrete address, to bytes that have tags.
+pub(super) fn accessed_tagged(site: u64, address: u64, width: u32, writes: bool) {
+    if !memory::is_watched(address) {
+        return;
+    }
+    let (sharing, size) = (SHARING.get(), width.div_ceil(8).into());
+    accessed(site, (0, address), size, writes, false);
+    sharing.seen = sharing.seen.saturating_add(1);
+    if sharing.seen > MAX_SEEN {
+        memory::unwatch(address, size);
+    }
+}
