@@ -48,8 +48,8 @@ test-full: all
 	$(XTASK) deps --tests
 	$(XTASK) lint
 	$(CARGO) test --workspace
-	$(XTASK) deps --browser
-	$(CARGO) test --workspace --test suites --test html -- --ignored
+	$(XTASK) deps --full
+	$(CARGO) test --workspace --test suites --test html --test exploring -- --ignored
 	$(XTASK) cases --full
 
 install: all

@@ -88,11 +88,23 @@ const LINT_PACKAGES: &[Package] = &[
 ];
 
 /// What only `make test-full` needs.
-const BROWSER_PACKAGES: &[Package] = &[Package {
-    name: "chromium",
-    shows: "/usr/bin/chromium",
-    purpose: "the browser test of the HTML report",
-}];
+const FULL_PACKAGES: &[Package] = &[
+    Package {
+        name: "chromium",
+        shows: "/usr/bin/chromium",
+        purpose: "the browser test of the HTML report",
+    },
+    Package {
+        name: "libc++-22-dev",
+        shows: "/usr/lib/llvm-22/lib/libc++.so",
+        purpose: "explored cases with libc++",
+    },
+    Package {
+        name: "libcli11-dev",
+        shows: "/usr/include/CLI/CLI.hpp",
+        purpose: "an explored case with CLI11",
+    },
+];
 
 /// What only `make test` needs.
 const TEST_PACKAGES: &[Package] = &[
@@ -183,8 +195,8 @@ pub fn run(arguments: &[String]) -> Outcome {
         [] => provide(&[PACKAGES], false),
         [option] if option == "--check" => provide(&[PACKAGES], true),
         [option] if option == "--tests" => provide(&[PACKAGES, LINT_PACKAGES, TEST_PACKAGES], false),
-        [option] if option == "--browser" => provide(&[BROWSER_PACKAGES], false),
-        _ => Err("usage: cargo xtask deps [--check|--tests|--browser]".into()),
+        [option] if option == "--full" => provide(&[FULL_PACKAGES], false),
+        _ => Err("usage: cargo xtask deps [--check|--tests|--full]".into()),
     }
 }
 

@@ -33,7 +33,7 @@ type Command = (&'static str, &'static str, fn(&[String]) -> Outcome);
 const COMMANDS: &[Command] = &[
     (
         "deps",
-        "[--check|--tests|--browser]: says what this machine lacks and, as root on Debian, installs it",
+        "[--check|--tests|--full]: says what this machine lacks and, as root on Debian, installs it",
         dependencies::run,
     ),
     (

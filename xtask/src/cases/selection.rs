@@ -53,6 +53,9 @@ const SLOW: [&str; 6] = [
     "rust/reuse/ticket.rs",
 ];
 
+/// Folders that the cross-section leaves out, since their cases need a symbolic build of a standard library.
+const SLOW_FOLDERS: [&str; 2] = ["cpp/inputs/", "rust/inputs/"];
+
 /// A case at a level, with a front end.
 #[derive(Clone, Debug)]
 pub struct Job<'a> {
@@ -172,7 +175,8 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
         }
         // CI has no time for the hunted cases outside the sample.
         let is_spare = case.stages.contains(&Stage::Hunt) && !sampled && !case.name.contains("/environments/");
-        let is_left_to_full = options.cross_section && (is_spare || SLOW.contains(&case.name.as_str()));
+        let is_slow = SLOW.contains(&case.name.as_str()) || SLOW_FOLDERS.iter().any(|f| case.name.starts_with(f));
+        let is_left_to_full = options.cross_section && (is_spare || is_slow);
         if is_left_to_full || options.sample && !sampled || options.skip.as_ref().is_some_and(|text| case.name.contains(text)) {
             continue;
         }
