@@ -138,7 +138,9 @@ fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         _ if has(Remaining::FailFast) => "hunt without --fail-fast",
         Remaining::MissingShards { .. } => "run the missing shards and merge again",
         Remaining::StoppedRuns { .. } => "raise --timeout and --budget",
-        Remaining::InputLost => "build the code that the notes name with deadheat, or keep its input as it is (--fixed)",
+        Remaining::InputLost => {
+            "build the code that the notes name with deadheat, or keep its input as it is (--fixed)"
+        }
         Remaining::UnexploredBranches { .. } => "run the command again, which continues the exploration",
         _ if stats.stopped == Some(Stop::Tries) => "raise --runs, or use --budget instead",
         _ => "hunt again with a larger --budget",
