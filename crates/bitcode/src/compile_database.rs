@@ -5,6 +5,7 @@
 
 use crate::ReadError;
 use crate::cache::{Cache, Key};
+use crate::compile_flags::{drop_refused, expand_response_files, without_launchers};
 use deadheat_ir::Module;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
@@ -73,13 +74,14 @@ pub fn parse(path: &Path) -> Result<Vec<CompileCommand>, ReadError> {
                 )));
             }
         };
-        let Some((compiler, arguments)) = words.split_first() else {
+        if words.is_empty() {
             continue;
-        };
+        }
+        let (compiler, arguments) = without_launchers(&words);
         commands.push(CompileCommand {
+            arguments: front_end(&expand_response_files(arguments, &entry.directory)),
             directory: entry.directory,
             file: entry.file,
-            arguments: front_end(arguments),
             cxx: compiler.ends_with("++") || compiler.contains("++-"),
         });
     }
@@ -105,7 +107,7 @@ fn front_end(arguments: &[String]) -> Vec<String> {
 }
 
 /// A command's words, as a shell takes them apart.
-fn words(command: &str) -> Vec<String> {
+pub(crate) fn words(command: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
     let mut quote = None;
@@ -165,16 +167,18 @@ pub fn unchanged(command: &CompileCommand, cache: &Cache) -> Option<(Key, Module
 pub fn compile(command: &CompileCommand, clang: &Path, cache: &Cache) -> Result<Vec<u8>, String> {
     let scratch = tempfile::tempdir().map_err(|error| error.to_string())?;
     let (output, dependencies) = (scratch.path().join("module.bc"), scratch.path().join("module.d"));
-    let mut compiler = Command::new(clang);
-    compiler.current_dir(&command.directory).stdin(Stdio::null());
-    if command.cxx {
-        compiler.arg("--driver-mode=g++");
-    }
-    compiler
-        .args(["-w", "-Wno-unknown-warning-option", "-Qunused-arguments"])
-        .args(&command.arguments);
-    compiler
-        .args([
+    let run = |arguments: &[String]| {
+        let mut compiler = Command::new(clang);
+        compiler.current_dir(&command.directory).stdin(Stdio::null());
+        if command.cxx {
+            compiler.arg("--driver-mode=g++");
+        }
+        let (options, files) = arguments.split_at(arguments.iter().position(|a| a == "--").unwrap_or(arguments.len()));
+        // `-w` alone leaves the warnings that clang makes errors and gcc does not, such as implicit declarations.
+        compiler
+            .args(options)
+            .args(["-w", "-Wno-everything", "-Qunused-arguments", "-fno-color-diagnostics"]);
+        compiler.args([
             "-g",
             "-c",
             "-emit-llvm",
@@ -182,13 +186,17 @@ pub fn compile(command: &CompileCommand, clang: &Path, cache: &Cache) -> Result<
             "-disable-llvm-passes",
             "-MD",
             "-MF",
-        ])
-        .arg(&dependencies);
-    let result = compiler
-        .arg("-o")
-        .arg(&output)
-        .output()
-        .map_err(|error| format!("{}: {error}", clang.display()))?;
+        ]);
+        compiler.arg(&dependencies).arg("-o").arg(&output).args(files);
+        compiler
+            .output()
+            .map_err(|error| format!("{}: {error}", clang.display()))
+    };
+    let mut arguments = command.arguments.clone();
+    let mut result = run(&arguments)?;
+    while !result.status.success() && drop_refused(&mut arguments, &String::from_utf8_lossy(&result.stderr)) {
+        result = run(&arguments)?;
+    }
     if !result.status.success() {
         let said = String::from_utf8_lossy(&result.stderr);
         let line = said

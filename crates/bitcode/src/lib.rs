@@ -12,6 +12,7 @@
 
 pub mod cache;
 pub mod compile_database;
+mod compile_flags;
 pub mod pieces;
 pub mod split;
 pub mod workers;

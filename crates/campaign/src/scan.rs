@@ -3,7 +3,10 @@
 //! Executables named together are separate programs: each is joined with whatever else is named that is no
 //! executable (shared objects, archives, objects). Where no executable is named, all is one program.
 
+mod assessment;
 pub mod baseline;
+pub mod guarded_by;
+pub mod hunted;
 pub mod scan_memory;
 pub mod static_findings;
 

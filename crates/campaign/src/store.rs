@@ -441,6 +441,13 @@ impl Store {
         Ok(body.and_then(|b| serde_json::from_str(&b).ok()))
     }
 
+    /// The findings of all programs and inputs.
+    pub fn all_findings(&self) -> Result<Vec<Finding>, StoreError> {
+        let mut statement = self.connection.prepare("SELECT body FROM findings ORDER BY body")?;
+        let rows = statement.query_map([], |r| r.get::<_, String>(0))?;
+        Ok(rows.flatten().filter_map(|b| serde_json::from_str(&b).ok()).collect())
+    }
+
     /// All findings of a program with an input.
     pub fn findings(&self, program: u64, input: u64) -> Result<Vec<Finding>, StoreError> {
         let mut statement = self

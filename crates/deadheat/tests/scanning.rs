@@ -1,5 +1,7 @@
 //! `deadheat scan`: what it reads, what it makes of it, what it does with what it cannot read.
 
+#[path = "scanning/default_list.rs"]
+mod default_list;
 mod programs;
 
 use programs::Place;
@@ -370,7 +372,7 @@ fn a_hunt_tries_what_the_scan_warns_of_beyond_what_runs_predict() {
     // No schedule of phase 1 gets both threads past the test.
     let both = "real  read-write at booking.c:6:7, read-write at booking.c:6:7";
     assert!(told.contains(both), "{told}");
-    let unreached = "suspected  data race on global `refunds`: write at booking.c:8:8 in book, write at booking.c:8:8";
+    let unreached = "suspected  data race on global `refunds`: read at booking.c:8:8 in book, write at booking.c:8:8";
     assert!(
         told.contains(unreached) && told.contains("none of its statements was executed"),
         "{told}"
@@ -415,7 +417,7 @@ fn where_one_side_clears_a_struct_the_other_names_the_field() {
         static void *clear(void *arg) { return memset(&counts, 0, sizeof counts); }\n\
         int main(void) { pthread_t t; pthread_create(&t, 0, clear, 0); return counts.last; }\n";
     place.build_with("cc", "cleared.c", source, &["-O1", "-g"]);
-    let (_, told) = place.run(&["scan", "--no-cache", "cleared"]);
+    let (_, told) = place.run(&["scan", "--all", "--no-cache", "cleared"]);
     assert!(told.contains("global `counts.last`"), "{told}");
 }
 
@@ -429,10 +431,10 @@ fn any_two_functions_that_may_race_are_named() {
         "value = 1;\n".repeat(8)
     );
     place.build_with("cc", "many.c", &source, &["-O1"]);
-    let (_, told) = place.run(&["scan", "--no-cache", "many"]);
+    let (_, told) = place.run(&["scan", "--all", "--no-cache", "many"]);
     assert!(told.contains("in look") && told.contains("19 more warnings"), "{told}");
-    let (_, told) = place.run(&["scan", "--no-cache", "--per-object", "24", "many"]);
-    assert!(!told.contains("in look"), "{told}");
+    let (_, told) = place.run(&["scan", "--all", "--no-cache", "--per-object", "24", "many"]);
+    assert!(told.contains("24 candidates") && told.contains("20 more warnings"), "{told}");
 }
 
 #[test]

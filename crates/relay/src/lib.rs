@@ -3,7 +3,8 @@
 //!
 //! The layers, top to bottom. A layer imports only those below it; a test in `xtask` reads this list.
 //!
-//! - [`scan`]: the whole analysis, which runs `bottom_up`, `contexts` and `warnings` in that order;
+//! - [`scan`]: the whole analysis, which runs `bottom_up`, `contexts`, `warnings` and `confidence` in that order;
+//! - [`confidence`]: the few warnings that have evidence for them;
 //! - [`warnings`]: pairs of accesses that no lock and no order keeps apart, their rank, and lock cycles;
 //! - [`options`]: the options of a scan;
 //! - [`contexts`]: from each thread root down, the contexts of each function and the accesses made in them;
@@ -24,6 +25,7 @@
 
 pub mod bottom_up;
 pub mod cache;
+pub mod confidence;
 pub mod contexts;
 pub mod domain;
 pub mod exec;

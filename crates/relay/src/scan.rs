@@ -7,6 +7,7 @@ mod top_down_tests;
 
 use crate::bottom_up::BottomUp;
 use crate::cache::memo::Memo;
+use crate::confidence;
 use crate::contexts::top_down::{self, TopDown};
 use crate::domain::state::Threads;
 use crate::exec::execution::Summaries;
@@ -174,10 +175,14 @@ pub fn scan_again(
         drop(summaries);
         memo.and_then(Memo::kept)
     };
-    let warn = || warning::warnings(&subject, &found, &parallelism, options);
+    let (mut cycles, cycles_cut) = lock_order::cycles(&found, &parallelism);
+    let warn = || {
+        warning::warnings(&subject, &found, &parallelism, options, |compared, warnings| {
+            confidence::assess(compared, options, warnings, &mut cycles);
+        })
+    };
     let (warnings, kept) = rayon::join(warn, remember);
     remembered.kept = kept;
-    let (cycles, cycles_cut) = lock_order::cycles(&found, &parallelism);
     figures.cycles_cut = cycles_cut;
     let left = lock_order::left(&found);
     Ok(Scan {

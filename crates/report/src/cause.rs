@@ -51,10 +51,12 @@ pub fn grouped<'a>(entries: impl IntoIterator<Item = &'a Finding>) -> Vec<Group<
     grouped_by(entries, |entry| entry.cause_or_id().into())
 }
 
-/// The groups that a person reads. The warnings of a scan, which each have their own cause, are folded if they are similar.
+/// The groups that a person reads. Warnings in a scan's report of the first release have no cause, and are folded if they
+/// are similar.
 pub(crate) fn for_reading<'a>(entries: &[&'a Finding]) -> Vec<Group<'a>> {
     grouped_by(entries.iter().copied(), |entry| {
-        let similar = entry.origin.is_none().then(|| similarity(entry));
+        let has_own_cause = entry.cause.is_empty() || entry.cause == entry.fingerprint;
+        let similar = (entry.origin.is_none() && has_own_cause).then(|| similarity(entry));
         similar.flatten().unwrap_or_else(|| entry.cause_or_id().into())
     })
 }

@@ -36,20 +36,31 @@ pub fn with_code(status: u8, found: u8) -> u8 {
     if status == FOUND { found } else { status }
 }
 
-/// The verdict from which on a finding counts, by name.
+/// The verdict from which on a finding counts, by name, and whether the confident warnings of a scan count too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Threshold(pub Verdict);
+pub struct Threshold(pub Verdict, pub bool);
+
+impl Threshold {
+    /// The [`status`] of a report under this threshold.
+    pub fn status(self, report: &Report, interrupted: bool) -> u8 {
+        match self.1 && report.findings.iter().any(|finding| finding.confident) {
+            true => FOUND,
+            false => status(report, self.0, interrupted),
+        }
+    }
+}
 
 impl std::str::FromStr for Threshold {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Threshold, String> {
         match name {
-            "suspected" => Ok(Threshold(Verdict::Suspected)),
-            "real" => Ok(Threshold(Verdict::Real)),
-            "harmful" => Ok(Threshold(Verdict::Harmful)),
+            "suspected" => Ok(Threshold(Verdict::Suspected, false)),
+            "confident" => Ok(Threshold(Verdict::Real, true)),
+            "real" => Ok(Threshold(Verdict::Real, false)),
+            "harmful" => Ok(Threshold(Verdict::Harmful, false)),
             other => Err(format!(
-                "unknown verdict `{other}`; verdicts are suspected, real, harmful"
+                "unknown verdict `{other}`; verdicts are suspected, confident, real, harmful"
             )),
         }
     }

@@ -133,6 +133,12 @@ pub struct Finding {
     /// What speaks for a suspicion of the static stage, and against it.
     #[serde(default)]
     pub reasons: Vec<String>,
+    /// It is in the default list of a scan, where it stands for all entries with its `cause`.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub confident: bool,
+    /// A scan lists this pair only as the best one on its variable or field. Baselines of the first release cannot have it.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub supplementary: bool,
     /// The unlock and the lock that ordered the accesses of a suspected pair.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hand_off: Option<HandOff>,

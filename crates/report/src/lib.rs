@@ -24,6 +24,7 @@ pub mod baseline;
 pub mod call;
 pub mod cause;
 pub mod completeness;
+pub mod confidence;
 pub mod coverage;
 pub mod debugger;
 mod evidence;

@@ -160,6 +160,8 @@ pub fn object(object: &Object) -> String {
         ("descriptor", Some(_)) => format!("descriptor {}", object.name.as_deref().unwrap_or_default()),
         ("stack", Some(name)) => format!("local variable {name}"),
         ("thread-local", Some(name)) => format!("thread-local {name}"),
+        ("field", Some(name)) => format!("field {name}"),
+        ("heap", _) if object.size == 0 => format!("{freed}heap block{}", at(object)),
         ("heap", _) => format!("{freed}heap block of {} bytes{}", object.size, at(object)),
         ("mapping", Some(_)) => {
             let path = object.name.as_deref().unwrap_or_default();

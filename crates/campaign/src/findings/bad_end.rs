@@ -272,6 +272,8 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         replay: None,
         varies: false,
         reasons: Vec::from_iter(bad.shown.plan.extension.reuses_blocks.then(|| NEEDS_REUSE.into())),
+        confident: false,
+        supplementary: false,
         hand_off: None,
         cause: String::new(),
         origin: None,

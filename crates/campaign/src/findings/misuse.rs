@@ -66,6 +66,8 @@ impl Names<'_> {
                 true => Vec::new(),
                 false => vec!["it was seen in a run whose schedule did not repeat".into()],
             },
+            confident: false,
+            supplementary: false,
             hand_off: None,
             cause: String::new(),
             origin: None,

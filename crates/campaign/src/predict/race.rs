@@ -45,6 +45,8 @@ impl Names<'_> {
             replay: None,
             varies: case.shown.as_ref().is_some_and(|s| s.varies),
             reasons: Vec::new(),
+            confident: false,
+            supplementary: false,
             hand_off: None,
             tests: Vec::new(),
             cause: String::new(),

@@ -218,6 +218,8 @@ impl WaitingCycle {
             replay: None,
             varies: false,
             reasons: vec![],
+            confident: false,
+            supplementary: false,
             hand_off: None,
             cause: String::new(),
             origin: None,

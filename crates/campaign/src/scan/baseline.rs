@@ -11,6 +11,8 @@ use std::collections::{HashMap, HashSet};
 #[derive(Clone, Debug, Default)]
 pub struct Baseline {
     known: HashSet<String>,
+    /// It has races, and was written before they were grouped by variable. So it cannot have supplementary pairs.
+    is_ungrouped: bool,
 }
 
 /// Why a file is no baseline.
@@ -24,11 +26,15 @@ impl Baseline {
     /// # Errors
     /// If the text is anything else.
     pub fn read(text: &str) -> Result<Baseline, NoReport> {
-        let mut known = HashSet::new();
+        let mut baseline = Baseline::default();
         for report in serde_json::Deserializer::from_str(text).into_iter::<Report>() {
-            known.extend(report?.findings.into_iter().map(|f| f.fingerprint));
+            for finding in report?.findings {
+                let has_own_cause = finding.cause.is_empty() || finding.cause == finding.fingerprint;
+                baseline.is_ungrouped |= has_own_cause && !finding.accesses.is_empty();
+                baseline.known.insert(finding.fingerprint);
+            }
         }
-        Ok(Baseline { known })
+        Ok(baseline)
     }
 
     /// Leaves what is known out of a report, and says how much that was, and how much of what was known is gone.
@@ -36,7 +42,9 @@ impl Baseline {
         let met: HashSet<&String> = report.findings.iter().map(|f| &f.fingerprint).collect();
         let gone = self.known.iter().filter(|known| !met.contains(known)).count();
         let before = report.findings.len();
-        report.findings.retain(|f| !self.known.contains(&f.fingerprint));
+        report
+            .findings
+            .retain(|f| !(self.known.contains(&f.fingerprint) || f.supplementary && self.is_ungrouped));
         let left_out = before - report.findings.len();
         report.notices.push(deadheat_report::Notice::Text(format!(
             "against the baseline: {} new, {left_out} known and not listed, {gone} gone",

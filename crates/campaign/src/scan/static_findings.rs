@@ -5,16 +5,20 @@
 
 use crate::program::hash::Fnv;
 use crate::scan::ScannedProgram;
-use crate::scan::baseline;
-use deadheat_ir::{LocationId, Module};
+use crate::scan::{assessment, baseline};
+use deadheat_ir::{FunctionId, LocationId, Module};
 use deadheat_model::{AccessKind, FindingKind, Verdict};
 use deadheat_points_to::{Limits, PointsTo};
 use deadheat_relay::contexts::guarded_access::Occurrence;
+use deadheat_relay::domain::access_path::{Root, Site};
 use deadheat_relay::domain::relative_lockset::Mode;
 use deadheat_relay::exec::execution::AccessKind as Accessed;
 use deadheat_relay::program::subject::Subject;
+use deadheat_relay::warnings::evidence::Confidence;
+use deadheat_relay::warnings::lock_names;
 use deadheat_relay::warnings::lock_order::{LeftLock, LockCycle};
-use deadheat_relay::warnings::warning::{Side, Warning};
+use deadheat_relay::warnings::place::Place;
+use deadheat_relay::warnings::warning::{Listing, ObjectKey, Side, Warning};
 use deadheat_relay::{Models, Options, Remembered, Scan, ScanError, program::points_to::Pointers, warnings::naming};
 use deadheat_report::finding::{
     Access, Finding, Frame, Lock, Object, Program, Report, Stats, Thread, VERSION, Waiting,
@@ -65,9 +69,12 @@ pub(crate) fn analyse_with(
     findings.extend(scan.cycles.iter().map(|cycle| words.cycle(cycle)));
     findings.extend(scan.left.iter().map(|left| words.left(left)));
     baseline::tell_alike_apart(&mut findings);
+    findings.sort_by_key(|finding| !finding.confident);
     for (number, finding) in (1..).zip(&mut findings) {
         finding.id = format!("F{number}");
-        finding.cause.clone_from(&finding.fingerprint);
+        if finding.cause.is_empty() {
+            finding.cause.clone_from(&finding.fingerprint);
+        }
     }
     let candidates = u32::try_from(findings.len()).unwrap_or(u32::MAX);
     let notices = notices(&scan, points_to);
@@ -156,54 +163,133 @@ struct Words<'a> {
 impl Words<'_> {
     fn race(&self, warning: &Warning) -> Finding {
         let [first, second] = &warning.sides;
+        let (object, accesses) = (
+            self.object(warning),
+            vec![self.access("first", first), self.access("second", second)],
+        );
+        let cause = self.cause(warning);
+        let fingerprint = match &warning.listed_as {
+            Some(listing) => self.fingerprint(warning, listing, &accesses),
+            None => Fnv::default().text("static supplement").text(&cause).hex(),
+        };
+        let mut reasons: Vec<String> = warning.rank.reasons.iter().map(|r| (*r).to_owned()).collect();
+        match &warning.confidence {
+            Confidence::Confident(evidence) => reasons = vec![assessment::support(self.subject, evidence).text()],
+            Confidence::Doubted(doubt) => reasons.push(assessment::objection(*doubt).text()),
+            Confidence::Unassessed => {}
+        }
+        Finding {
+            accesses,
+            object: Some(object),
+            reasons,
+            cause,
+            confident: matches!(warning.confidence, Confidence::Confident(_)),
+            supplementary: warning.listed_as.is_none(),
+            ..blank(FindingKind::DataRace, fingerprint)
+        }
+    }
+
+    fn object(&self, warning: &Warning) -> Object {
+        let [first, second] = &warning.sides;
         // Where one side clears or copies a whole struct, the other says which field they meet in.
         let narrower = std::cmp::min_by_key(&first.class, &second.class, |class| class.size);
         let path = narrower.path.as_deref();
-        let (kind, name) = naming::object(self.subject, warning.object, path);
-        let object = Object {
+        let (kind, name) = match (naming::object(self.subject, warning.object, path), warning.place) {
+            (("global", name), Some(Place::Variable(..)) | None) => ("global", name),
+            (_, Some(place @ Place::Variable(..))) => ("global", Some(naming::place(self.subject, place))),
+            (_, Some(place)) => ("field", Some(naming::place(self.subject, place))),
+            (named, None) => named,
+        };
+        let allocation = match warning.object {
+            ObjectKey::Object(Root::Fresh(site)) => self.location(site),
+            _ => None,
+        };
+        Object {
             source: None,
             kind: kind.into(),
             name: name.as_deref().map(readable),
             size: 0,
             offset: path.and_then(|p| u64::try_from(p.last().offset).ok()).unwrap_or(0),
             thread: None,
-            allocated: vec![],
+            allocated: self.frames(allocation),
             freed: false,
-        };
-        let accesses = vec![self.access("first", first), self.access("second", second)];
-        let mut hash = Fnv::default();
-        hash.text("static data-race");
-        for access in &accesses {
-            // Not the line: what is known is known when code above it has grown.
-            hash.text(&access.file)
-                .text(&access.function)
-                .text(&format!("{:?}", access.kind));
-        }
-        hash.text(object.name.as_deref().unwrap_or_default());
-        Finding {
-            accesses,
-            object: Some(object),
-            reasons: warning.rank.reasons.iter().map(|r| (*r).to_owned()).collect(),
-            ..blank(FindingKind::DataRace, hash.hex())
         }
     }
 
+    /// The same for all pairs on one variable or field. Pairs on memory without a name are grouped by their functions.
+    fn cause(&self, warning: &Warning) -> String {
+        let mut hash = Fnv::default();
+        hash.text("static place");
+        match warning.place {
+            Some(place) => {
+                hash.text(&naming::place(self.subject, place));
+            }
+            None => {
+                let function = |side: &Side| FunctionId::new(side.occurrence.site.function);
+                for side in &warning.sides {
+                    hash.text(self.module.function_name(function(side)));
+                }
+            }
+        }
+        // Static variables of different files may have one name.
+        if let Some(Place::Variable(symbol, _)) = warning.place {
+            hash.text(
+                self.module[symbol]
+                    .location
+                    .map_or("", |at| &self.module[self.module[at].file]),
+            );
+        }
+        hash.hex()
+    }
+
+    /// What baselines know a pair by. It must stay what the first release wrote, however the warning is presented.
+    fn fingerprint(&self, warning: &Warning, listing: &Listing, accesses: &[Access]) -> String {
+        let mut hash = Fnv::default();
+        hash.text("static data-race");
+        for ((location, kind), access) in listing.statements.iter().zip(accesses) {
+            // Not the line: what is known is known when code above it has grown.
+            match location.map(|at| &self.module[at]) {
+                Some(at) => hash
+                    .text(&self.module[at.file])
+                    .text(&demangle(&self.module[at.function])),
+                None => hash.text(&access.file).text(&access.function),
+            };
+            hash.text(&format!("{:?}", access_kind(*kind)));
+        }
+        let (_, name) = naming::object(self.subject, warning.object, listing.path.as_deref());
+        hash.text(&name.as_deref().map(readable).unwrap_or_default()).hex()
+    }
+
+    fn location(&self, site: Site) -> Option<LocationId> {
+        let body = self.module.functions.get(site.function as usize)?;
+        body.instructions.get(site.instruction as usize)?.location
+    }
+
     fn access(&self, role: &str, side: &Side) -> Access {
-        let stack = self.stack(&side.occurrence);
+        let (stack, start) = match &side.route {
+            Some(route) => {
+                let calls = route.calls.iter().map(|call| self.location(*call));
+                let locations = std::iter::once(side.occurrence.location).chain(calls);
+                (
+                    locations.flat_map(|location| self.frames(location)).collect(),
+                    route.start,
+                )
+            }
+            None => (
+                self.stack(&side.occurrence),
+                self.scan.found.start(side.occurrence.context),
+            ),
+        };
         let (file, line, column, function) = stack.first().map_or_else(Default::default, |f| {
             (f.file.clone(), f.line, f.column, f.function.clone())
         });
-        let mut locks: Vec<Lock> = side
-            .class
-            .guards
-            .iter()
-            .map(|g| Lock {
-                kind: "lock".into(),
-                name: readable(&naming::guard(self.subject, g)),
-                shared: g.mode == Mode::Shared,
-            })
-            .collect();
-        locks.dedup();
+        let lock = |(name, mode): (String, Mode)| Lock {
+            kind: "lock".into(),
+            name: readable(&name),
+            shared: mode == Mode::Shared,
+        };
+        let locks = lock_names::held(self.subject, &side.class, side.occurrence.site);
+        let locks = locks.into_iter().map(lock).collect();
         Access {
             role: role.into(),
             file,
@@ -211,26 +297,21 @@ impl Words<'_> {
             line,
             column,
             function,
-            kind: match side.class.kind {
-                Accessed::Read => AccessKind::Read,
-                Accessed::Write => AccessKind::Write,
-                Accessed::Free => AccessKind::Free,
-            },
+            kind: access_kind(side.class.kind),
             atomic: side.class.atomic,
             size: if side.class.kind == Accessed::Free {
                 0
             } else {
                 side.class.size
             },
-            thread: self.thread(side.class.root, &side.occurrence),
+            thread: self.thread(side.class.root, start),
             stack,
             locks,
         }
     }
 
-    fn thread(&self, root: usize, occurrence: &Occurrence) -> Thread {
+    fn thread(&self, root: usize, start: FunctionId) -> Thread {
         let started = &self.scan.found.roots[root];
-        let start = self.scan.found.start(occurrence.context);
         let created = self.scan.found.created.get(&(root, start));
         Thread {
             name: None,
@@ -274,7 +355,7 @@ impl Words<'_> {
         let waiting = cycle.edges.iter().enumerate().map(|(n, edge)| {
             hash.text(&naming::path(self.subject, &edge.held));
             Waiting {
-                thread: self.thread(edge.root, &edge.at),
+                thread: self.thread(edge.root, self.scan.found.start(edge.at.context)),
                 wants: readable(&naming::path(self.subject, &edge.taken)),
                 holder: Some(cycle.edges[(n + 1) % count].root as u32),
                 locks: edge.all.iter().map(lock).collect(),
@@ -284,6 +365,7 @@ impl Words<'_> {
         let threads = waiting.collect();
         Finding {
             threads,
+            confident: cycle.is_confident,
             reasons: vec!["each of the threads can hold the lock that the one before it waits for".into()],
             ..blank(FindingKind::Deadlock, hash.hex())
         }
@@ -305,8 +387,16 @@ impl Words<'_> {
     }
 }
 
+fn access_kind(kind: Accessed) -> AccessKind {
+    match kind {
+        Accessed::Read => AccessKind::Read,
+        Accessed::Write => AccessKind::Write,
+        Accessed::Free => AccessKind::Free,
+    }
+}
+
 /// A place's name with its symbol as the source has it: `_ZL5queue->+8` is `queue->+8`.
-fn readable(name: &str) -> String {
+pub(super) fn readable(name: &str) -> String {
     let end = name
         .find(|c: char| !c.is_ascii_alphanumeric() && c != '_')
         .unwrap_or(name.len());
@@ -345,6 +435,8 @@ fn blank(kind: FindingKind, fingerprint: String) -> Finding {
         replay: None,
         varies: false,
         reasons: vec![],
+        confident: false,
+        supplementary: false,
         hand_off: None,
         cause: String::new(),
         origin: None,
@@ -361,6 +453,6 @@ mod tests {
         assert_eq!(readable("_ZL5queue->+8"), "queue->+8");
         assert_eq!(readable("_ZN1a1bE[…].lock"), "a::b[…].lock");
         assert_eq!(readable("table.lock"), "table.lock");
-        assert_eq!(readable("the lock beside it, +8"), "the lock beside it, +8");
+        assert_eq!(readable("conn->lock"), "conn->lock");
     }
 }

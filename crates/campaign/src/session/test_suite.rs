@@ -47,6 +47,8 @@ pub struct Settings {
     pub suppressions: Arc<Suppressions>,
     /// A baseline that applies to this test, besides that of the session.
     pub baseline: Option<Arc<Baseline>>,
+    /// The static warnings about its executable, which its hunt tries to prove.
+    pub warnings: Arc<[finding::Finding]>,
     /// It is reported as skipped.
     pub skip: bool,
 }
@@ -399,6 +401,7 @@ impl Runner<'_> {
             },
             budget: Some(share.map_or(settings.budget, |share| share.min(settings.budget))),
             limit: settings.limit,
+            warnings: settings.warnings.clone(),
             suppressions: settings.suppressions.clone(),
             baseline: settings.baseline.clone().or(self.session.options.baseline.clone()),
             // The last tests use the cores that the others have left.

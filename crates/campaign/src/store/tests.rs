@@ -50,6 +50,8 @@ fn finding(fingerprint: &str, verdict: Verdict) -> Finding {
         replay: None,
         varies: false,
         reasons: vec![],
+        confident: false,
+        supplementary: false,
         hand_off: None,
         cause: String::new(),
         origin: None,

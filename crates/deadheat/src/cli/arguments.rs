@@ -336,6 +336,12 @@ pub struct Scan {
     /// Programs, shared objects, archives, object and bitcode files, directories of these
     #[arg(value_name = "FILE")]
     pub inputs: Vec<PathBuf>,
+    /// List all warnings, not only the confident ones
+    #[arg(long)]
+    pub all: bool,
+    /// Use the findings of earlier hunts in this store to decide which warnings are confident
+    #[arg(long, value_name = "STORE")]
+    pub with_hunts: Option<PathBuf>,
     /// Compile the files of this compilation database to bitcode, and analyse them
     #[arg(long, value_name = "FILE")]
     pub compile_commands: Vec<PathBuf>,

@@ -80,7 +80,7 @@ fn conclude(hunt: &Hunt, output: &Output, completeness: Completeness, options: &
     if written.is_err() || hunt.trouble.is_some() && !is_partial {
         return failed(written);
     }
-    let status = exit::status(&hunt.report, output.fail_on.0, hunt.interrupted || is_partial);
+    let status = output.fail_on.status(&hunt.report, hunt.interrupted || is_partial);
     let status = exit::if_complete(status, hunt.report.stats.complete, completeness.require_complete);
     ExitCode::from(exit::with_code(status, output.exit_code))
 }
@@ -117,7 +117,7 @@ pub fn several(reports: &[(String, Report)], output: &Output, store: &Path) -> E
 
 /// The exit status, with the user's own for what was found.
 fn status(report: &Report, output: &Output) -> u8 {
-    exit::with_code(exit::status(report, output.fail_on.0, false), output.exit_code)
+    exit::with_code(output.fail_on.status(report, false), output.exit_code)
 }
 
 fn failed(written: Result<(), String>) -> ExitCode {
@@ -130,7 +130,7 @@ fn failed(written: Result<(), String>) -> ExitCode {
 fn options(output: &Output, store: Option<&Path>) -> format::Options {
     format::Options {
         // Whatever decides the exit status is listed.
-        suspected: output.suspected || output.fail_on.0 == Verdict::Suspected,
+        suspected: output.suspected || output.fail_on.0 == Verdict::Suspected || output.fail_on.1,
         verbose: output.verbose,
         store: store.map(hint).unwrap_or_default(),
         unstored: store.is_none(),

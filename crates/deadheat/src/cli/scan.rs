@@ -2,14 +2,17 @@
 
 use super::arguments::Scan;
 use super::failed;
+use super::hunting::{Refusal, before_budget};
 use crate::driver::{installation, llvm_parts};
 use deadheat_campaign::baseline::Baseline;
 use deadheat_campaign::report::Notice;
 use deadheat_campaign::report::text_file;
-use deadheat_campaign::report::{Finding, exit};
-use deadheat_campaign::scan::{self, Linked, Models, ReadOptions, Size};
+use deadheat_campaign::report::{Finding, Format, Verdict, exit};
+use deadheat_campaign::scan::{self, Linked, Models, ReadOptions, ScannedProgram, Size, guarded_by, hunted};
 use deadheat_campaign::scan_memory::ScanMemory;
+use deadheat_campaign::session::test_suite::TestSuite;
 use deadheat_campaign::static_findings;
+use std::collections::HashMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -40,6 +43,10 @@ pub fn scan(mut scan: Scan) -> ExitCode {
         Some(Ok(known)) => Some(known),
         None => None,
     };
+    let hunts = match scan.with_hunts.as_deref().map(hunted::findings).transpose() {
+        Ok(findings) => findings.unwrap_or_default(),
+        Err(error) => return super::misused(&error),
+    };
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let options = ReadOptions {
         worker: llvm_parts::worker(&scan.inputs),
@@ -56,12 +63,21 @@ pub fn scan(mut scan: Scan) -> ExitCode {
         clang,
         largest: LARGEST,
     };
+    // Whatever decides the exit status is listed.
+    scan.all |= scan.output.suspected || scan.output.fail_on.0 == Verdict::Suspected;
     // All that this stage finds is a suspicion.
     scan.output.suspected = true;
     match scan::read(&scan.inputs, &scan.compile_commands, &options) {
         Ok(linked) if scan.print_ir => print(&linked),
         Ok(linked) if scan.sizes => tell(&linked),
-        Ok(linked) => analyse(&linked, &models, &scan, &memory(&scan, &options), baseline.as_ref()),
+        Ok(linked) => analyse(
+            &linked,
+            &models,
+            &scan,
+            &memory(&scan, &options),
+            baseline.as_ref(),
+            &hunts,
+        ),
         Err(error) => failed(&error),
     }
 }
@@ -93,10 +109,42 @@ pub fn warnings(program: &Path, store: &Path, hunt: &deadheat_campaign::Options)
             program.display()
         ));
     };
-    let options = scan::Options::default();
+    let options = scan::Options {
+        declared_locks: guarded_by::declared_locks(&scanned.program.module, &source_directories(scanned, &[])),
+        ..scan::Options::default()
+    };
     let report = static_findings::analyse(scanned, &models, &options, &mut scan::Remembered::default())
         .map_err(|error| error.to_string())?;
     Ok(report.findings.into())
+}
+
+/// Scans the executable of each selected test once. One that cannot be scanned is hunted without warnings.
+pub fn add_warnings(suite: &mut TestSuite, hunt: &deadheat_campaign::Options) -> Result<(), Refusal> {
+    let mut scanned: HashMap<PathBuf, Arc<[Finding]>> = HashMap::new();
+    for (test, settings) in suite.tests.iter().zip(&mut suite.settings) {
+        let Some(settings) = settings.as_mut().filter(|s| !s.skip && test.obstacle.is_none()) else {
+            continue;
+        };
+        let file = &test.program.file;
+        if !scanned.contains_key(file) {
+            let (program, store, hunt) = (file.clone(), suite.store.clone(), hunt.clone());
+            let found = before_budget(move || Ok(warnings(&program, &store, &hunt)))?.unwrap_or_else(|why| {
+                suite
+                    .notices
+                    .push(Notice::Text(format!("not scanned: {}: {why}", file.display())));
+                Arc::default()
+            });
+            scanned.insert(file.clone(), found);
+        }
+        settings.warnings = scanned[file].clone();
+    }
+    Ok(())
+}
+
+/// Where relative source paths may start: here, beside the program, or beside a compile database.
+fn source_directories(program: &ScannedProgram, databases: &[PathBuf]) -> Vec<PathBuf> {
+    let beside = program.path.iter().chain(databases).filter_map(|file| file.parent());
+    [Path::new(".")].into_iter().chain(beside).map(Path::to_owned).collect()
 }
 
 /// The models that come with the tool, and the user's.
@@ -132,6 +180,7 @@ fn analyse(
     scan: &Scan,
     memory: &ScanMemory,
     baseline: Option<&Baseline>,
+    hunts: &[Finding],
 ) -> ExitCode {
     for skipped in &linked.skipped {
         anstream::eprintln!("deadheat: skipped {}: {}", skipped.origin, skipped.reason);
@@ -147,6 +196,16 @@ fn analyse(
     let mut reports = Vec::new();
     for program in &linked.programs {
         let name = program.path.as_deref().map_or("objects".into(), Path::to_string_lossy);
+        let module = &program.program.module;
+        let options = scan::Options {
+            declared_locks: guarded_by::declared_locks(module, &source_directories(program, &scan.compile_commands)),
+            observed: hunted::observed(module, hunts),
+            ..options.clone()
+        };
+        let used = scan
+            .with_hunts
+            .is_some()
+            .then(|| hunted::notice(hunts, &options.observed));
         match memory.analyse(program, models, &options) {
             Ok((mut report, notes)) => {
                 notes.iter().for_each(|note| anstream::eprintln!("deadheat: {note}"));
@@ -161,8 +220,12 @@ fn analyse(
                         .map(|s| format!("not scanned: {}: {}", s.origin, s.reason))
                         .map(Notice::Text),
                 );
+                report.notices.extend(used);
                 if let Some(known) = baseline {
                     known.leave_out(&mut report);
+                }
+                if !scan.all && output.format != Format::Json {
+                    report = report.default_list();
                 }
                 reports.push((name.into_owned(), report));
             }

@@ -81,6 +81,9 @@ pub struct TestOptions {
     /// The configuration of a multi-configuration CMake build, as for ctest -C
     #[arg(long, value_name = "NAME")]
     build_config: Option<String>,
+    /// Analyse the bitcode of each test executable first, outside the budget, and try to prove those warnings too
+    #[arg(long)]
+    scan: bool,
     #[command(flatten)]
     configured: Configured,
     #[command(flatten)]
@@ -271,6 +274,9 @@ impl TestOptions {
             }
             (suite.store, suite.is_part) = (share.store.clone(), true);
         }
+        if self.scan {
+            super::scan::add_warnings(&mut suite, &options)?;
+        }
         let on_stdout = self.output.format == Format::Human && self.output.output.is_none();
         let print = |test: &TestResult| {
             // A closed pipe must not end the suite.
@@ -322,6 +328,7 @@ fn settings(test: &test_case::Test, config: &Config, command_line: &Scope, optio
             .or(config.defaults.budget)
             .unwrap_or(DEFAULT_BUDGET),
         limit: own.timeout.or(options.limit),
+        warnings: options.warnings.clone(),
         suppressions: own.suppressions.unwrap_or_else(|| options.suppressions.clone()),
         baseline: own.baseline,
         skip: own.skip,

@@ -34,6 +34,8 @@ pub(crate) struct Seen {
     pub(crate) classes: Vec<(ClassKey, Occurrence)>,
     /// Functions called, those that are entered alike once.
     pub(crate) calls: Vec<Called>,
+    /// Each call with its callee, and whether nothing else can be called there.
+    pub(crate) sites: Vec<(Site, FunctionId, bool)>,
     pub(crate) creations: Vec<Created>,
     pub(crate) orders: Vec<LockOrder>,
     pub(crate) exits: Vec<RelativeLockset>,
@@ -284,6 +286,10 @@ impl Observer for Watch<'_> {
             return;
         }
         use crate::exec::execution::Summaries;
+        let site = (event.site, event.callee, event.certain);
+        if self.seen.sites.last() != Some(&site) {
+            self.seen.sites.push(site);
+        }
         let threads = self.summaries.outline(event.callee).is_none_or(|s| s.threads_matter);
         let (entry, unsaid) = callee_entry(self.subject, &event, self.creator_for(&event), threads);
         self.seen.unsaid += unsaid;

@@ -120,6 +120,10 @@ pub struct TopDown {
     pub contexts: Vec<Context>,
     /// Where roots' functions are handed over to be started, by root and function.
     pub created: FxHashMap<(usize, FunctionId), Option<LocationId>>,
+    /// The calls of each root, and whether the callee was the only target in some context.
+    pub calls: FxHashMap<(usize, Site, FunctionId), bool>,
+    /// By function: it is executed once at most.
+    pub single: Vec<bool>,
     /// The accesses, in order.
     pub classes: Vec<(ClassKey, Occurrences)>,
     /// Locks taken while others were held.
@@ -465,6 +469,9 @@ impl Work<'_> {
 
     fn take(&mut self, number: u32, seen: Seen) {
         let root = self.found.contexts[number as usize].root;
+        for (site, callee, certain) in seen.sites {
+            *self.found.calls.entry((root, site, callee)).or_default() |= certain;
+        }
         for called in seen.calls {
             let certain = called.certain && self.found.contexts[number as usize].certain;
             let caller = Some((number, called.location));
@@ -528,6 +535,7 @@ impl Work<'_> {
         for root in &mut self.found.roots {
             root.own.retain(|object| !root.shared.contains(object));
         }
+        self.found.single = std::mem::take(&mut self.single);
         self.lent.settle(&mut self.found.roots);
         self.found.classes = std::mem::take(&mut self.classes).in_order();
         self.found

@@ -84,6 +84,8 @@ pub struct Model {
     pub copies: Option<(u16, u16)>,
     /// It does not return.
     pub no_return: bool,
+    /// It begins (true) or ends (false) code whose races are intended.
+    pub intended_race: Option<bool>,
 }
 
 impl Model {

@@ -229,7 +229,7 @@ fn kinds<'a>(moments: &[Moment<'a>], parallelism: &Parallelism<'_>) -> (Vec<u32>
 }
 
 /// The line of a statement.
-fn line(module: &Module, occurrence: Occurrence) -> Line {
+pub(crate) fn line(module: &Module, occurrence: Occurrence) -> Line {
     match occurrence.location {
         Some(location) => (Some(module[location].file), module[location].line, None),
         None => (

@@ -23,6 +23,8 @@ const ALIKE: usize = 16;
 pub struct LockCycle {
     /// The edges, from the smallest lock on.
     pub edges: Vec<LockOrder>,
+    /// Whether it can probably close.
+    pub is_confident: bool,
 }
 
 /// Cycles, and how many searches were cut short.
@@ -81,7 +83,10 @@ impl<'a> Search<'a, '_> {
                 if *to == self.start {
                     let locks: Vec<Path> = path.iter().map(|o| o.held.clone()).collect();
                     let edges = path.iter().map(|o| (*o).clone()).collect();
-                    self.cycles.entry(locks).or_insert(LockCycle { edges });
+                    self.cycles.entry(locks).or_insert(LockCycle {
+                        edges,
+                        is_confident: false,
+                    });
                 } else if path.len() < LENGTH {
                     self.extend(path, to);
                 }

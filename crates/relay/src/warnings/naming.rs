@@ -1,8 +1,8 @@
 //! Names for people: of locks, objects and places, in the source's words as far as the program tells them.
 
 use crate::domain::access_path::{Path, Root, Step};
-use crate::domain::guard::{Guard, GuardName};
 use crate::program::subject::Subject;
+use crate::warnings::place::Place;
 use crate::warnings::warning::ObjectKey;
 use deadheat_ir::{LocationId, Module, StructId, SymbolKind};
 use std::fmt::Write;
@@ -65,18 +65,11 @@ fn field(module: &Module, structure: StructId, offset: i64) -> Option<String> {
     Some(name)
 }
 
-/// The lock that guards an access.
-pub fn guard(subject: &Subject<'_>, guard: &Guard) -> String {
-    match &guard.name {
-        GuardName::Absolute(lock) | GuardName::SomeOf(lock) => path(subject, lock),
-        GuardName::Relative(steps) => {
-            let mut name = String::from("the lock beside it, ");
-            for each in steps {
-                let _ = write!(name, "{:+}", each.offset);
-            }
-            name
-        }
-        GuardName::Element(lock, _) => path(subject, lock),
+/// The name of a variable or field: `stats.hits`, `conn.state`, `*log.pages`.
+pub fn place(subject: &Subject<'_>, place: Place) -> String {
+    match place {
+        Place::Variable(symbol, offset) => path(subject, &Path::of(Root::Global(symbol.number())).plus(offset as i64)),
+        Place::Field(route) => "*".repeat(route.loads.into()) + &subject.module.describe_tag(route.field),
     }
 }
 

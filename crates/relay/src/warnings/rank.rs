@@ -153,6 +153,22 @@ pub fn doubt(found: &TopDown, sizes: &Sizes<'_>, sides: [(&ClassKey, Occurrence)
     unshared.then_some((-25, "one side has taken the object out of a shared structure"))
 }
 
+/// Whether `x` holds a lock at which the threads of `y` stop.
+fn stops(found: &TopDown, x: &ClassKey, y: &ClassKey) -> bool {
+    let gate = |name: &GuardName| match name {
+        GuardName::Absolute(lock) => found.gates.get(lock).is_some_and(|roots| roots.contains(&y.root)),
+        _ => false,
+    };
+    x.root != y.root && x.waited[0] != Waited::No && x.guards.iter().any(|g| gate(&g.name))
+}
+
+/// Whether one of the patterns that lower the rank suggests an order of the two statements.
+pub(crate) fn suggests_order(found: &TopDown, sizes: &Sizes<'_>, sides: [(&ClassKey, Occurrence); 2]) -> bool {
+    let [(a, _), (b, _)] = sides;
+    let is_unshared = sides.iter().any(|(_, at)| sizes.unshared.contains(&at.site));
+    is_unshared || stops(found, a, b) || stops(found, b, a) || order(found, sizes, sides).is_some()
+}
+
 /// What a class promises in pairs of which the other side is not known.
 pub fn promise(found: &TopDown, class: &ClassKey) -> i32 {
     let root = &found.roots[class.root];
@@ -227,15 +243,8 @@ pub fn rank(found: &TopDown, sizes: &Sizes<'_>, a: &ClassKey, b: &ClassKey) -> R
         -30,
         "one side is the program's start, the other is in a thread that waits first",
     );
-    let stops = |x: &ClassKey, y: &ClassKey| {
-        let gate = |name: &GuardName| match name {
-            GuardName::Absolute(lock) => found.gates.get(lock).is_some_and(|roots| roots.contains(&y.root)),
-            _ => false,
-        };
-        x.root != y.root && x.waited[0] != Waited::No && x.guards.iter().any(|g| gate(&g.name))
-    };
     weigh(
-        stops(a, b) || stops(b, a),
+        stops(found, a, b) || stops(found, b, a),
         -40,
         "one side holds a lock at which the other's threads stop, with nothing else to guard",
     );

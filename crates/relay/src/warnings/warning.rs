@@ -16,14 +16,17 @@ use crate::options::Options;
 use crate::program::subject::Subject;
 use crate::threads::parallelism::Parallelism;
 use crate::warnings::bucket::{self, Bucket};
+use crate::warnings::evidence::{Confidence, Route};
 use crate::warnings::likeness::{Decided, Groups};
 use crate::warnings::own_frame::{Frames, keeps_apart};
+use crate::warnings::place::Place;
 use crate::warnings::rank::{self, Rank, Sizes};
-use deadheat_ir::{Module, StringId, TagId};
+use deadheat_ir::{LocationId, Module, StringId, TagId};
 use rayon::prelude::*;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Warnings about one object that are listed unless more are asked for; the rest is counted.
@@ -58,6 +61,8 @@ pub struct Side {
     pub class: ClassKey,
     /// The statement.
     pub occurrence: Occurrence,
+    /// The calls that make a confident warning plausible; none: those of the statement's context.
+    pub route: Option<Route>,
 }
 
 /// A suspected race.
@@ -69,6 +74,21 @@ pub struct Warning {
     pub sides: [Side; 2],
     /// How likely it is one, and why.
     pub rank: Rank,
+    /// The variable or field, if the accesses name one.
+    pub place: Option<Place>,
+    /// Whether it is probably real.
+    pub confidence: Confidence,
+    /// What names it in baselines; none if only the search by place found it.
+    pub listed_as: Option<Listing>,
+}
+
+/// The pair that the comparison of buckets chose for two lines.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listing {
+    /// The path of the side that accesses fewer bytes.
+    pub path: Option<Arc<Path>>,
+    /// Where the two statements stand, and what they do.
+    pub statements: [(Option<LocationId>, AccessKind); 2],
 }
 
 /// All warnings, best first, and what was left out.
@@ -100,11 +120,11 @@ struct Best {
 type OnLines = ([u32; 2], Best);
 
 /// Classes to be compared.
-struct Compared<'a> {
-    subject: &'a Subject<'a>,
-    found: &'a TopDown,
-    groups: Groups<'a>,
-    sizes: Sizes<'a>,
+pub(crate) struct Compared<'a> {
+    pub(crate) subject: &'a Subject<'a>,
+    pub(crate) found: &'a TopDown,
+    pub(crate) groups: Groups<'a>,
+    pub(crate) sizes: Sizes<'a>,
     frames: Frames,
     keys: Vec<ObjectKey>,
     filter: bool,
@@ -120,8 +140,14 @@ struct Comparison<'a, 'b> {
     filtered: usize,
 }
 
-/// Compares the classes.
-pub fn warnings(subject: &Subject<'_>, found: &TopDown, parallelism: &Parallelism<'_>, options: &Options) -> Warnings {
+/// Compares the classes, and lets `assess` revise the list.
+pub(crate) fn warnings(
+    subject: &Subject<'_>,
+    found: &TopDown,
+    parallelism: &Parallelism<'_>,
+    options: &Options,
+    assess: impl FnOnce(&Compared<'_>, &mut Vec<Warning>),
+) -> Warnings {
     let classes: Vec<(&ClassKey, &Occurrences)> = found.classes.iter().map(|(c, o)| (c, o)).collect();
     let (sizes, groups) = rayon::join(
         || Sizes::of(subject, &classes),
@@ -166,11 +192,13 @@ pub fn warnings(subject: &Subject<'_>, found: &TopDown, parallelism: &Parallelis
         all.extend(more);
         all
     });
-    Warnings {
+    let mut warnings = Warnings {
         cut,
         filtered: filtered.iter().sum(),
         ..Comparison::new(&compared).finish(all.unwrap_or_default(), options.per_object)
-    }
+    };
+    assess(&compared, &mut warnings.warnings);
+    warnings
 }
 
 impl<'a, 'b> Comparison<'a, 'b> {
@@ -334,9 +362,18 @@ impl<'a, 'b> Comparison<'a, 'b> {
         Warning {
             object: self.of.keys[best.bucket as usize],
             rank,
+            place: Place::of_pair(self.of.subject.module, sides.map(|(class, _)| class)),
+            confidence: Confidence::Unassessed,
+            listed_as: Some(Listing {
+                path: std::cmp::min_by_key(sides[0].0, sides[1].0, |class| class.size)
+                    .path
+                    .clone(),
+                statements: sides.map(|(class, occurrence)| (occurrence.location, class.kind)),
+            }),
             sides: sides.map(|(class, occurrence)| Side {
                 class: class.clone(),
                 occurrence,
+                route: None,
             }),
         }
     }
@@ -377,16 +414,19 @@ fn spread(module: &Module, warnings: &mut [Warning]) {
 impl Compared<'_> {
     /// Whether the accesses of two groups are a race, as far as can be told.
     fn conflict(&self, decided: &mut Decided, key: ObjectKey, a: usize, b: usize) -> bool {
-        let (subject, found, frames, groups) = (self.subject, self.found, &self.frames, &self.groups);
-        let (x, y) = (groups.class(a), groups.class(b));
-        if x.of_lock != y.of_lock {
-            return false;
-        }
+        let (x, y) = (self.groups.class(a), self.groups.class(b));
         // What goes from one object was compared there; two objects are two.
         let root = |c: &ClassKey| c.path.as_ref().map(|p| p.root).filter(|r| r.is_object());
         let same = root(x).is_some() && root(x) == root(y);
         let two = object_of(x).is_some() && object_of(y).is_some();
-        if !matches!(key, ObjectKey::Object(_)) && (same || two) {
+        (matches!(key, ObjectKey::Object(_)) || !(same || two)) && self.may_race(decided, a, b)
+    }
+
+    /// The same, whichever bucket they are in.
+    pub(crate) fn may_race(&self, decided: &mut Decided, a: usize, b: usize) -> bool {
+        let (subject, found, frames, groups) = (self.subject, self.found, &self.frames, &self.groups);
+        let (x, y) = (groups.class(a), groups.class(b));
+        if x.of_lock != y.of_lock {
             return false;
         }
         let object = object_of(x).filter(|o| object_of(y) == Some(*o));

@@ -78,6 +78,8 @@ fn finding(id: &str, kind: FindingKind, verdict: Verdict) -> Finding {
         replay: None,
         varies: false,
         reasons: vec![],
+        confident: false,
+        supplementary: false,
         hand_off: None,
         cause: String::new(),
         origin: None,

@@ -240,7 +240,8 @@ impl Work<'_> {
             let kept = self.store.together(|| self.save_shown(found));
             unsaved = kept.err().map(Trouble::of);
         };
-        let order = order(suspects.cases.len(), self.options.runs.is_some());
+        let confident = suspects.findings.iter().take_while(|warning| warning.confident).count();
+        let order = order(suspects.cases.len(), confident, self.options.runs.is_some());
         let result = confirmation::settle(
             judge,
             &mut suspects.cases,
@@ -264,9 +265,9 @@ impl Work<'_> {
     }
 }
 
-/// The best warnings first; each alone if they are few or each has its own tries. What meets together is tried alone.
-fn order(count: usize, exact: bool) -> Order {
-    let alone = if exact || count <= ALONE { count } else { 0 };
+/// The confident warnings first, each alone; the others alone if they are few or each has its own tries. What meets together is tried alone.
+fn order(count: usize, confident: usize, exact: bool) -> Order {
+    let alone = if exact || count <= ALONE { count } else { confident };
     let size = count.div_ceil(ALONE).clamp(1, MOST_TOGETHER);
     let rest: Vec<usize> = (alone..count).collect();
     Order {

@@ -167,13 +167,15 @@ Examples:
   deadheat scan --compile-commands build/compile_commands.json
   deadheat scan module.bc                         bitcode of clang 22 or rustc
   deadheat scan --format json -o known.json ./server
-  deadheat scan --baseline known.json --fail-on suspected ./server      only new warnings
+  deadheat scan --baseline known.json --fail-on confident ./server      only new warnings
+  deadheat scan --with-hunts .deadheat ./server   use what hunts have seen
 
-A scan proves nothing, so all its findings are suspected. `deadheat hunt --scan` tries to
-prove them.
+A scan lists one warning for each variable or field, and only those with evidence for them;
+--all lists the rest. It proves nothing, so all its findings are suspected. `deadheat hunt
+--scan` tries to prove them.
 
-Exit status: 0 done, 1 something was found (with --fail-on suspected), 2 wrong usage,
-3 no bitcode could be read.";
+Exit status: 0 done, 1 something was found (with --fail-on confident or suspected),
+2 wrong usage, 3 no bitcode could be read.";
 
 pub const COMPLETIONS: &str = "\
 Examples:

@@ -1,0 +1,187 @@
+//! The scan's default list: which warnings are confident, how they are shown, and what hunts add.
+
+use super::programs::Place;
+use super::{BOOKING, clang};
+use deadheat_campaign::report::{Finding, Report};
+use std::collections::BTreeSet;
+
+/// Compiles `NAME.c` to `NAME.bc`.
+fn compile(place: &Place, name: &str, source: &str) {
+    let file = format!("{name}.c");
+    place.write(&file, source);
+    let arguments = [
+        "-w",
+        "-g",
+        "-emit-llvm",
+        "-c",
+        "-O1",
+        "-Xclang",
+        "-disable-llvm-passes",
+        &file,
+    ];
+    assert!(
+        clang()
+            .current_dir(place.join("."))
+            .args(arguments)
+            .status()
+            .unwrap()
+            .success()
+    );
+}
+
+fn scan(place: &Place, arguments: &[&str]) -> Vec<Finding> {
+    let (status, output) = place.run(&[&["scan", "--format", "json", "-o", "report.json"], arguments].concat());
+    assert_eq!(status, 0, "{output}");
+    let report: Report = serde_json::from_slice(&std::fs::read(place.join("report.json")).unwrap()).unwrap();
+    report.findings
+}
+
+/// The variables and fields of findings, without their structs and indices.
+fn names<'a>(findings: impl IntoIterator<Item = &'a Finding>) -> BTreeSet<&'a str> {
+    let names = findings.into_iter().filter_map(|f| f.object.as_ref()?.name.as_deref());
+    names
+        .filter_map(|name| name.rsplit('.').next()?.split('[').next())
+        .collect()
+}
+
+fn confident(findings: &[Finding]) -> Vec<&str> {
+    names(findings.iter().filter(|f| f.confident)).into_iter().collect()
+}
+
+#[test]
+fn only_warnings_with_evidence_are_listed() {
+    let place = Place::new("scan-patterns");
+    compile(&place, "patterns", include_str!("patterns.c"));
+    let findings = scan(&place, &["patterns.bc"]);
+    let (expected, others): (Vec<&str>, Vec<&str>) = names(&findings).into_iter().partition(|n| n.starts_with("yes_"));
+    assert_eq!(confident(&findings), expected);
+    assert_eq!((expected.len(), others.len()), (7, 7), "{expected:?} {others:?}");
+    assert!(findings[..7].iter().all(|f| f.confident) && !findings[7..].iter().any(|f| f.confident));
+
+    let (status, text) = place.run(&["scan", "patterns.bc"]);
+    assert_eq!(status, 0, "{text}");
+    for line in [
+        "3 of 4 accesses hold `lock`",
+        "3 of 4 accesses hold `conn->lock`",
+        "holding lock conn->lock",
+        "on field `conn.yes_bytes`",
+        "declared as guarded by `lock`",
+        "7 more warnings with less evidence (--all lists them)",
+    ] {
+        assert!(text.contains(line), "no {line} in\n{text}");
+    }
+    assert_eq!(text.matches("  why: ").count(), 7, "{text}");
+    for format in ["human", "html", "sarif", "junit"] {
+        let (_, short) = place.run(&["scan", "--format", format, "patterns.bc"]);
+        let (_, all) = place.run(&["scan", "--all", "--format", format, "patterns.bc"]);
+        let about_guessed = |text: &str| text.contains("global `no_guessed`") || text.contains("<code>no_guessed");
+        assert!(
+            short.contains("yes_stop") && !about_guessed(&short) && about_guessed(&all),
+            "{format}"
+        );
+    }
+    assert_eq!(place.run(&["scan", "--fail-on", "confident", "patterns.bc"]).0, 1);
+    let known = [
+        "scan",
+        "--fail-on",
+        "confident",
+        "--baseline",
+        "report.json",
+        "patterns.bc",
+    ];
+    assert_eq!(place.run(&known).0, 0);
+}
+
+const HOOKS: &str = "#include <pthread.h>\n\
+    volatile int calls, unused;\n\
+    __attribute__((noinline)) static void count(void) { calls++; }\n\
+    __attribute__((noinline)) static void other(void) { unused++; }\n\
+    void (*hooks[2])(void) = { count, other };\n\
+    int chosen;\n\
+    static void *work(void *arg) { hooks[chosen](); return arg; }\n\
+    int main(void) {\n\
+      pthread_t t[2];\n\
+      for (int i = 0; i < 2; i++) pthread_create(&t[i], 0, work, 0);\n\
+      for (int i = 0; i < 2; i++) pthread_join(t[i], 0);\n\
+    }\n";
+
+#[test]
+fn hunts_raise_what_they_have_seen() {
+    let place = Place::new("scan-with-hunts");
+    place.build_with("cc", "hooks.c", HOOKS, &["-O1"]);
+    assert!(confident(&scan(&place, &["hooks"])).is_empty());
+    assert_eq!(place.run(&["scan", "--fail-on", "confident", "hooks"]).0, 0);
+    let (status, text) = place.run(&["scan", "--fail-on", "suspected", "hooks"]);
+    assert!(
+        status == 1 && text.contains("`calls`") && text.contains("not confident: "),
+        "{text}"
+    );
+    assert_eq!(place.run(&["scan", "--with-hunts", "store", "hooks"]).0, 2);
+
+    let (status, text) = place.run(&["hunt", "--runs", "4", "--store", "store", "--", "./hooks"]);
+    assert_eq!(status, 1, "{text}");
+    let findings = scan(&place, &["--with-hunts", "store", "hooks"]);
+    assert_eq!(confident(&findings), ["calls"]);
+    assert!(
+        findings[0].reasons[0].contains("a hunt proved"),
+        "{:?}",
+        findings[0].reasons
+    );
+}
+
+#[test]
+fn a_suite_tries_the_warnings_of_its_executables() {
+    let place = Place::new("scan-and-test");
+    place.build_with("cc", "booking.c", BOOKING, &["-O1"]);
+    let (status, text) = place.run(&["test", "--scan", "--suspected", "--runs", "8", "booking"]);
+    assert!(status == 1 && text.contains("global `refunds`"), "{text}");
+}
+
+#[test]
+fn a_race_that_the_kernel_marks_is_not_confident() {
+    let place = Place::new("scan-data-race");
+    let source = "static inline void __kcsan_disable_current(void) {}\n\
+        static inline void __kcsan_enable_current(void) {}\n\
+        #define data_race(e) ({ __kcsan_disable_current(); int v = (e); __kcsan_enable_current(); v; })\n\
+        void mutex_lock(void *), mutex_unlock(void *);\n\
+        int lock, marked, plain;\n\
+        void api_add(void) { mutex_lock(&lock); marked++; plain++; mutex_unlock(&lock); }\n\
+        int api_get(void) { return data_race(marked) + plain; }\n";
+    compile(&place, "kernel", source);
+    let findings = scan(&place, &["--entry", "api_*", "kernel.bc"]);
+    assert_eq!(confident(&findings), ["plain"]);
+    assert!(names(&findings).contains("marked"));
+}
+
+#[test]
+fn compile_databases_written_for_gcc_lose_no_file() {
+    let place = Place::new("scan-gcc-database");
+    let commands = [
+        ("launcher", "/usr/bin/ccache gcc -c launcher.c"),
+        (
+            "flags",
+            "gcc -fconserve-stack -mindirect-branch=thunk -fno-var-tracking-assignments -c flags.c",
+        ),
+        ("implicit", "gcc -std=gnu11 -c implicit.c"),
+        ("dashes", "gcc -c -o dashes.o -- dashes.c"),
+        ("response", "gcc @options -c response.c"),
+    ];
+    let entries = commands.map(|(name, command)| {
+        let call = if name == "implicit" { "undeclared();" } else { "" };
+        let (file, variable) = (format!("{name}.c"), if name == "response" { "NAME" } else { name });
+        place.write(
+            &file,
+            &format!("int {variable};\nvoid api_{name}(void) {{ {call} {variable}++; }}\n"),
+        );
+        serde_json::json!({ "directory": place.join("."), "file": file, "command": command })
+    });
+    place.write("commands.json", &serde_json::to_string(&entries).unwrap());
+    for name in ["before", "after"] {
+        place.write("options", &format!("-DNAME={name} -o response.o\n"));
+        let findings = scan(&place, &["--entry", "api_*", "--compile-commands", "commands.json"]);
+        assert_eq!(
+            names(&findings),
+            BTreeSet::from(["launcher", "flags", "implicit", "dashes", name])
+        );
+    }
+}

@@ -1,0 +1,77 @@
+//! Infers the lock of a place from the accesses that hold it.
+
+use super::Access;
+use crate::contexts::top_down::TopDown;
+use crate::domain::guard::{Guard, GuardName};
+use crate::domain::relative_lockset::Mode;
+use crate::warnings::evidence::LockingRule;
+use rustc_hash::FxHashSet;
+use std::collections::BTreeMap;
+
+#[derive(Default)]
+struct Holders<'a> {
+    lines: FxHashSet<u32>,
+    writing: FxHashSet<u32>,
+    roots: FxHashSet<usize>,
+    /// A write that holds the lock exclusively.
+    write: Option<Access<'a>>,
+}
+
+/// A locking rule, and the lines that follow it in some context.
+pub(super) struct Inferred {
+    pub rule: LockingRule,
+    pub lines: FxHashSet<u32>,
+    /// The lines that write under the lock, and all that write.
+    pub writes: [usize; 2],
+}
+
+/// The lock that is held on the most source lines. A lock that one thread holds for a long time covers many accesses by
+/// accident. So more than one thread must hold it, and some write must hold it in a critical section.
+pub(super) fn infer(
+    found: &TopDown,
+    accesses: &[Access<'_>],
+    is_in_section: &dyn Fn(&Access<'_>) -> bool,
+) -> Option<Inferred> {
+    let mut locks: BTreeMap<&GuardName, Holders<'_>> = BTreeMap::new();
+    for access in accesses {
+        for Guard { name, mode } in access.class.guards.iter() {
+            let holders = locks.entry(name).or_default();
+            holders.lines.insert(access.line);
+            holders.roots.insert(access.class.root);
+            if access.writes() && *mode == Mode::Exclusive {
+                holders.writing.insert(access.line);
+                holders.write = holders.write.or_else(|| is_in_section(access).then_some(*access));
+            }
+        }
+    }
+    let is_shared = |roots: &FxHashSet<usize>| roots.len() > 1 || roots.iter().any(|root| found.roots[*root].many);
+    let rules = locks
+        .into_iter()
+        .filter(|(_, holders)| holders.write.is_some() && is_shared(&holders.roots));
+    let (lock, holders) = rules.max_by_key(|(lock, holders)| (holders.lines.len(), is_in_object(lock)))?;
+    let write = holders.write?;
+    let count = |counts: fn(&&Access<'_>) -> bool| {
+        let lines = accesses.iter().filter(counts).map(|access| access.line);
+        lines.collect::<FxHashSet<_>>().len()
+    };
+    Some(Inferred {
+        rule: LockingRule {
+            lock: lock.clone(),
+            example: (write.class.clone(), write.site()),
+            holding: holders.lines.len(),
+            total: count(|_| true),
+            counts_writes: false,
+        },
+        writes: [holders.writing.len(), count(|access| access.writes())],
+        lines: holders.lines,
+    })
+}
+
+/// Whether the lock is part of the accessed object, or hangs on it.
+pub(super) fn is_in_object(lock: &GuardName) -> bool {
+    matches!(lock, GuardName::Relative(_))
+}
+
+pub(super) fn holds(access: &Access<'_>, lock: &GuardName) -> bool {
+    access.class.guards.iter().any(|guard| guard.name == *lock)
+}

@@ -1,0 +1,133 @@
+//! Where a thread that the current one creates is surely running.
+//!
+//! The main analysis knows where a thread *may* run. It keeps a thread alive if it cannot match the join, and from the
+//! second iteration of a loop on. Here any join ends the thread, and back edges are ignored. So set-up code, lazy
+//! initialisation and code after a join never count as running beside it.
+
+use super::calls::{Calls, site};
+use super::routes::Edges;
+use crate::domain::access_path::Site;
+use deadheat_ir::{FunctionId, Terminator};
+use rustc_hash::FxHashMap;
+use std::collections::BTreeSet;
+
+/// How often the callers of creations and joins are gone through.
+const ROUNDS: usize = 12;
+
+/// What has happened to the thread since the function was entered. Merging paths takes the maximum.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    #[default]
+    Unchanged,
+    Started,
+    Joined,
+}
+
+impl Phase {
+    /// Whether the thread runs, given whether it did at the function's entry.
+    pub fn runs(self, at_entry: bool) -> bool {
+        self == Phase::Started || self == Phase::Unchanged && at_entry
+    }
+
+    fn then(self, next: Phase) -> Phase {
+        if next == Phase::Unchanged { self } else { next }
+    }
+}
+
+/// The phases in the functions that create the thread or join any, by instruction, and last at the return.
+pub(super) struct Phases(FxHashMap<FunctionId, Vec<Phase>>);
+
+impl Phases {
+    /// `edges` are the calls of the creating thread.
+    pub fn of(calls: &Calls<'_>, edges: &Edges, creation: Site) -> Phases {
+        let mut phases = Phases(FxHashMap::default());
+        let joins = |function: &FunctionId| {
+            let mut sites = (0..calls.subject.module[*function].instructions.len()).map(|at| site(*function, at));
+            sites.any(|site| calls.model(site).is_some_and(|model| model.joins.is_some()))
+        };
+        let mut due: BTreeSet<FunctionId> = edges.functions().filter(joins).collect();
+        due.insert(FunctionId::new(creation.function));
+        for _ in 0..ROUNDS {
+            for function in std::mem::take(&mut due) {
+                let (before, all) = (
+                    phases.at_return(function),
+                    phases.within(calls, edges, creation, function),
+                );
+                phases.0.insert(function, all);
+                if phases.at_return(function) != before {
+                    due.extend(edges.callers(function));
+                }
+            }
+        }
+        phases
+    }
+
+    pub fn at(&self, site: Site) -> Phase {
+        let phases = self.0.get(&FunctionId::new(site.function));
+        phases.map_or(Phase::Unchanged, |phases| phases[site.instruction as usize])
+    }
+
+    fn at_return(&self, function: FunctionId) -> Phase {
+        self.0
+            .get(&function)
+            .and_then(|all| all.last().copied())
+            .unwrap_or_default()
+    }
+
+    fn within(&self, calls: &Calls<'_>, edges: &Edges, creation: Site, function: FunctionId) -> Vec<Phase> {
+        let (body, shape) = (&calls.subject.module[function], &calls.subject.shapes[function.index()]);
+        let count = body.instructions.len();
+        let mut events = vec![Phase::Unchanged; count];
+        for edge in edges.from(function) {
+            let event = &mut events[edge.site.instruction as usize];
+            *event = self.at_return(edge.callee).max(*event);
+        }
+        for (at, event) in events.iter_mut().enumerate() {
+            if site(function, at) == creation {
+                *event = Phase::Started;
+            } else if calls
+                .model(site(function, at))
+                .is_some_and(|model| model.joins.is_some())
+            {
+                *event = Phase::Joined;
+            }
+        }
+        // A loop that both joins and creates replaces finished threads, while the others run on.
+        let innermost = |at: usize| shape.innermost[calls.block(site(function, at))];
+        let creating: Vec<usize> = (0..count)
+            .filter(|at| events[*at] == Phase::Started)
+            .filter_map(innermost)
+            .collect();
+        for (at, event) in events.iter_mut().enumerate() {
+            if *event == Phase::Joined && innermost(at).is_some_and(|own| creating.contains(&own)) {
+                *event = Phase::Unchanged;
+            }
+        }
+        let of_loop = |blocks: &[usize]| {
+            let instructions = blocks.iter().flat_map(|block| body.blocks[*block].range());
+            instructions.map(|at| events[at]).max().unwrap_or_default()
+        };
+        let loops: Vec<Phase> = shape.loops.iter().map(|each| of_loop(&each.blocks)).collect();
+        let (mut entries, mut phases) = (
+            vec![Phase::Unchanged; body.blocks.len()],
+            vec![Phase::Unchanged; count + 1],
+        );
+        for number in &shape.order {
+            let (block, mut phase) = (&body.blocks[*number], entries[*number]);
+            for at in block.range() {
+                phases[at] = phase;
+                phase = phase.then(events[at]);
+            }
+            if matches!(block.terminator, Terminator::Return(_)) {
+                phases[count] = phase.max(phases[count]);
+            }
+            for next in block.terminator.successors().map(|next| next.index()) {
+                let after = shape
+                    .left(*number, next)
+                    .fold(phase, |phase, left| phase.then(loops[left]));
+                entries[next] = after.max(entries[next]);
+            }
+        }
+        phases
+    }
+}

@@ -1,0 +1,375 @@
+//! What the code around an instruction says about it. All of this is read from one function, on demand.
+
+use super::calls::{Calls, site};
+use super::{critical_sections, failure_paths};
+use crate::domain::access_path::Site;
+use crate::program::models::Returned;
+use crate::warnings::naming;
+use deadheat_ir::{BinaryOperator, Function, FunctionId, Operation, StringId, Terminator, Value};
+use rustc_hash::FxHashMap;
+use std::cell::{OnceCell, RefCell};
+
+/// How many instructions a value is followed back through.
+const MAX_STEPS: usize = 8;
+/// Words in the names of functions that set up or tear down an object, which no other thread uses at that time.
+const LIFECYCLE_WORDS: [&str; 29] = [
+    "alloc",
+    "allocate",
+    "cleanup",
+    "clone",
+    "copy",
+    "create",
+    "ctor",
+    "dealloc",
+    "deinit",
+    "delete",
+    "destroy",
+    "destruct",
+    "dtor",
+    "dup",
+    "evict",
+    "exit",
+    "fini",
+    "fork",
+    "free",
+    "init",
+    "initialise",
+    "initialize",
+    "kill",
+    "new",
+    "prepare",
+    "reinit",
+    "release",
+    "setup",
+    "teardown",
+];
+
+struct Facts {
+    /// By instruction.
+    locks: Vec<u8>,
+    is_marked: Vec<bool>,
+    /// By block.
+    is_failing: Vec<bool>,
+    is_in_service_loop: Vec<bool>,
+    is_after_wait: Vec<bool>,
+}
+
+/// Where the pointer of an access comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// This parameter of the function.
+    Parameter(usize),
+    /// An allocation, the stack or a per-thread register: the object is the thread's own.
+    Own,
+    /// A critical section, or a call that has one: the thread may have taken the object out of a queue or pool.
+    Taken,
+    /// Memory that was read without a lock, or something unknown.
+    Other,
+}
+
+pub(super) struct Usage<'a> {
+    pub calls: Calls<'a>,
+    facts: Vec<OnceCell<Facts>>,
+    lifecycle_names: RefCell<FxHashMap<StringId, bool>>,
+}
+
+impl<'a> Usage<'a> {
+    pub fn new(calls: Calls<'a>) -> Usage<'a> {
+        Usage {
+            facts: calls.subject.module.functions.iter().map(|_| OnceCell::new()).collect(),
+            calls,
+            lifecycle_names: RefCell::default(),
+        }
+    }
+
+    fn facts(&self, site: Site) -> &Facts {
+        self.facts[site.function as usize].get_or_init(|| Facts::of(&self.calls, FunctionId::new(site.function)))
+    }
+
+    /// The number of locks that the function may hold here.
+    pub fn locks(&self, site: Site) -> u8 {
+        self.facts(site).locks[site.instruction as usize]
+    }
+
+    /// Whether the source marks the access as an intended race, as Linux's `data_race()` does.
+    pub fn is_marked(&self, site: Site) -> bool {
+        self.facts(site).is_marked[site.instruction as usize]
+    }
+
+    /// Whether the process fails after this on every path. In a thread's start function, `serve(); exit(1);` is no failure
+    /// path.
+    pub fn is_failing(&self, site: Site, is_start: bool) -> bool {
+        self.facts(site).is_failing[self.calls.block(site)] && !(is_start && self.calls.effects(site).blocks)
+    }
+
+    /// Whether it is in a loop that waits for work, input or time.
+    pub fn is_in_service_loop(&self, site: Site) -> bool {
+        self.facts(site).is_in_service_loop[self.calls.block(site)]
+    }
+
+    /// Whether the function may have waited for another thread before.
+    pub fn is_after_wait(&self, at: Site) -> bool {
+        let (function, block) = (FunctionId::new(at.function), self.calls.block(at));
+        let mut before = self.calls.body(at).blocks[block].start as usize..at.instruction as usize;
+        self.facts(at).is_after_wait[block] || before.any(|n| self.calls.effects(site(function, n)).waits)
+    }
+
+    /// Whether the instruction is in a function, inlined or not, whose name says that it sets up or tears down an object.
+    pub fn is_lifecycle(&self, site: Site) -> bool {
+        let (module, body) = (self.calls.subject.module, self.calls.body(site));
+        let inlined = naming::chain(module, body.instructions[site.instruction as usize].location);
+        let mut names = inlined.map(|at| module[at].function).chain([module[body.symbol].name]);
+        let mut known = self.lifecycle_names.borrow_mut();
+        names.any(|name| *known.entry(name).or_insert_with(|| is_lifecycle_name(&module[name])))
+    }
+
+    /// Whether the instruction is the store of `x += n`, `x |= n` or the like.
+    pub fn is_update(&self, site: Site) -> bool {
+        let body = self.calls.body(site);
+        let Operation::Store { address, value, .. } = *self.calls.operation(site) else {
+            return false;
+        };
+        let is_old = |at: usize| matches!(body.instructions[at].operation, Operation::Load { address: from, .. } if same_address(body, from, address));
+        sources(body, value, true).into_iter().any(is_old)
+    }
+
+    /// Whether the instruction loads a flag that decides whether its loop goes on.
+    pub fn is_polling(&self, load: Site) -> bool {
+        let (body, shape) = (
+            self.calls.body(load),
+            &self.calls.subject.shapes[load.function as usize],
+        );
+        let Some(own) = shape.innermost[self.calls.block(load)] else {
+            return false;
+        };
+        let blocks = &shape.loops[own].blocks;
+        blocks.iter().any(|block| {
+            let terminator = &body.blocks[*block].terminator;
+            let leaves = terminator
+                .successors()
+                .any(|next| blocks.binary_search(&next.index()).is_err());
+            leaves && tested(body, terminator).contains(&(load.instruction as usize))
+        })
+    }
+
+    /// Whether the instruction stores a constant.
+    pub fn stores_constant(&self, site: Site) -> bool {
+        matches!(
+            self.calls.operation(site),
+            Operation::Store {
+                value: Value::Constant(_),
+                ..
+            }
+        )
+    }
+
+    /// Whether a store comes only after a test of the same variable, as in `if (!table) table = make();`.
+    pub fn is_lazy_initialisation(&self, store: Site) -> bool {
+        let (body, shape) = (
+            self.calls.body(store),
+            &self.calls.subject.shapes[store.function as usize],
+        );
+        let Operation::Store { address, .. } = *self.calls.operation(store) else {
+            return false;
+        };
+        let is_old = |at: usize| matches!(body.instructions[at].operation, Operation::Load { address: from, .. } if same_address(body, from, address));
+        let dominators = std::iter::successors(shape.dominators[self.calls.block(store)], |b| shape.dominators[*b]);
+        let mut tests = dominators.flat_map(|block| tested(body, &body.blocks[block].terminator));
+        !self.is_update(store) && tests.any(is_old)
+    }
+
+    /// Where the object of a load or store comes from, through the calls that lead to it.
+    pub fn origin(&self, access: Site, calls: &[Site]) -> Origin {
+        let (Operation::Load { address, .. } | Operation::Store { address, .. }) = *self.calls.operation(access) else {
+            return Origin::Other;
+        };
+        let mut origin = self.origin_of(FunctionId::new(access.function), address, MAX_STEPS);
+        for call in calls {
+            let (Origin::Parameter(number), Operation::Call { arguments, .. }) = (origin, self.calls.operation(*call))
+            else {
+                break;
+            };
+            let Some(argument) = arguments.get(number) else { break };
+            origin = self.origin_of(FunctionId::new(call.function), *argument, MAX_STEPS);
+        }
+        origin
+    }
+
+    fn origin_of(&self, function: FunctionId, value: Value, steps: usize) -> Origin {
+        let body = &self.calls.subject.module[function];
+        let Some(local) = value.local().filter(|_| steps > 0) else {
+            return Origin::Other;
+        };
+        let Some(at) = body.instruction_of(local) else {
+            return Origin::Parameter(local.index());
+        };
+        let (at, operation) = (site(function, at), &body.instructions[at].operation);
+        let of_any = |values: &mut dyn Iterator<Item = Value>| {
+            let origins = values.map(|value| self.origin_of(function, value, steps / 2));
+            origins.min_by_key(|origin| match origin {
+                Origin::Own => 0,
+                Origin::Taken => 1,
+                Origin::Parameter(_) => 2,
+                Origin::Other => 3,
+            })
+        };
+        match operation {
+            Operation::Offset { base: from, .. } | Operation::Cast { value: from, .. } => {
+                self.origin_of(function, *from, steps - 1)
+            }
+            Operation::Phi { incoming } => {
+                of_any(&mut incoming.iter().map(|(_, value)| *value)).unwrap_or(Origin::Other)
+            }
+            Operation::Select { yes, no, .. } => of_any(&mut [*yes, *no].into_iter()).unwrap_or(Origin::Other),
+            Operation::Alloca { .. } | Operation::Assembly { .. } => Origin::Own,
+            Operation::Load { .. } if self.locks(at) > 0 => Origin::Taken,
+            Operation::Call { callee, .. } => {
+                let symbol = self.calls.subject.callee(*callee);
+                let makes = symbol.is_some_and(|symbol| is_lifecycle_name(self.calls.subject.module.name(symbol)));
+                match self.calls.model(at).map(|model| model.returns) {
+                    Some(Returned::Fresh | Returned::Kept(_)) => Origin::Own,
+                    _ if makes => Origin::Own,
+                    _ if self.calls.effects(at).synchronises => Origin::Taken,
+                    _ => Origin::Other,
+                }
+            }
+            _ => Origin::Other,
+        }
+    }
+}
+
+impl Facts {
+    fn of(calls: &Calls<'_>, function: FunctionId) -> Facts {
+        let (body, shape) = (&calls.subject.module[function], &calls.subject.shapes[function.index()]);
+        let any = |block: usize, has: fn(super::calls::Effects) -> bool| {
+            body.blocks[block]
+                .range()
+                .any(|at| has(calls.effects(site(function, at))))
+        };
+        let blocks: Vec<bool> = (0..body.blocks.len()).map(|block| any(block, |e| e.blocks)).collect();
+        let is_service: Vec<bool> = shape
+            .loops
+            .iter()
+            .map(|l| l.blocks.iter().any(|b| blocks[*b]))
+            .collect();
+        let mut is_in_service_loop = vec![false; body.blocks.len()];
+        for (each, _) in shape
+            .loops
+            .iter()
+            .zip(&is_service)
+            .filter(|(_, is_service)| **is_service)
+        {
+            each.blocks.iter().for_each(|block| is_in_service_loop[*block] = true);
+        }
+        let mut is_after_wait = vec![false; body.blocks.len()];
+        for block in &shape.order {
+            let has_waited = is_after_wait[*block] || blocks[*block] && any(*block, |e| e.waits);
+            for next in body.blocks[*block].terminator.successors().map(|next| next.index()) {
+                let has_polled = shape.left(*block, next).any(|left| is_service[left]);
+                is_after_wait[next] |= !shape.is_back_edge(*block, next) && (has_waited || has_polled);
+            }
+        }
+        let mut is_marked = false;
+        let mark = |at: usize| {
+            is_marked = calls
+                .model(site(function, at))
+                .and_then(|model| model.intended_race)
+                .unwrap_or(is_marked);
+            is_marked
+        };
+        Facts {
+            locks: critical_sections::depths(calls, function),
+            is_marked: (0..body.instructions.len()).map(mark).collect(),
+            is_failing: failure_paths::failing_blocks(calls, function),
+            is_in_service_loop,
+            is_after_wait,
+        }
+    }
+}
+
+/// The instructions whose results a branch compares with constants.
+fn tested(body: &Function, terminator: &Terminator) -> Vec<usize> {
+    match terminator {
+        Terminator::Branch { condition, .. } => sources(body, *condition, false),
+        _ => Vec::new(),
+    }
+}
+
+/// The instructions that a value is computed from. Without `arithmetic`, only through tests against constants.
+fn sources(body: &Function, value: Value, arithmetic: bool) -> Vec<usize> {
+    let (mut found, mut due) = (Vec::new(), vec![value]);
+    for _ in 0..2 * MAX_STEPS {
+        let Some(value) = due.pop() else { break };
+        let Some(at) = value.local().and_then(|local| body.instruction_of(local)) else {
+            continue;
+        };
+        match &body.instructions[at].operation {
+            Operation::Cast { value, .. } => due.push(*value),
+            Operation::Compare {
+                left,
+                right: Value::Constant(_),
+                ..
+            } => due.push(*left),
+            Operation::Binary { operator, left, right }
+                if arithmetic || matches!(operator, BinaryOperator::And | BinaryOperator::Or | BinaryOperator::Xor) =>
+            {
+                due.extend([*left, *right]);
+            }
+            Operation::Select { condition, yes, no } if !arithmetic => due.extend([*condition, *yes, *no]),
+            Operation::Phi { incoming } if !arithmetic => due.extend(incoming.iter().map(|(_, value)| *value)),
+            Operation::Mix { operands } if arithmetic => due.extend(operands),
+            Operation::Offset { base, .. } if arithmetic => due.push(*base),
+            _ => found.push(at),
+        }
+    }
+    found
+}
+
+/// Whether two addresses are equal, or the same field of one pointer.
+fn same_address(body: &Function, a: Value, b: Value) -> bool {
+    let operation = |value: Value| Some(&body.definition(value.local()?)?.operation);
+    a == b || matches!((operation(a), operation(b)), (Some(x @ Operation::Offset { .. }), Some(y)) if x == y)
+}
+
+/// Whether one of the words of a name, in snake case or camel case, is a lifecycle word. C++ constructors and destructors
+/// count too.
+fn is_lifecycle_name(name: &str) -> bool {
+    let is_mangled = name.starts_with("_Z");
+    if is_mangled
+        && ["C1E", "C2E", "D0Ev", "D1Ev", "D2Ev"]
+            .iter()
+            .any(|code| name.contains(code))
+    {
+        return true;
+    }
+    let (mut words, mut previous) = (String::new(), ' ');
+    for letter in name.chars() {
+        if letter.is_ascii_uppercase() && previous.is_ascii_lowercase() || !letter.is_ascii_alphabetic() {
+            words.push(' ');
+        }
+        words.extend(letter.is_ascii_alphabetic().then(|| letter.to_ascii_lowercase()));
+        previous = letter;
+    }
+    words.split(' ').any(|word| LIFECYCLE_WORDS.contains(&word))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_lifecycle_name;
+
+    #[test]
+    fn lifecycle_words_are_whole_words() {
+        for name in [
+            "conn_new",
+            "ZSTD_freeCCtx",
+            "__init_rwsem",
+            "_ZN4PoolC2Ev",
+            "_ZN4Pool7DestroyEv",
+        ] {
+            assert!(is_lifecycle_name(name), "{name}");
+        }
+        for name in ["renew_lease", "freeze", "finish", "_ZN4Pool4pushEi"] {
+            assert!(!is_lifecycle_name(name), "{name}");
+        }
+    }
+}

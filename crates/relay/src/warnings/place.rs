@@ -1,0 +1,54 @@
+//! The variable or field that an access goes to. All pairs on one place are one warning to a user.
+
+use crate::contexts::field_route::FieldRoute;
+use crate::contexts::guarded_access::ClassKey;
+use crate::domain::access_path::Root;
+use crate::warnings::warning::object_of;
+use deadheat_ir::{Module, StructId, SymbolId, SymbolKind};
+
+/// A variable or field. The elements of an array are one place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Place {
+    /// A global variable, and the offset of the member if it is a struct.
+    Variable(SymbolId, u64),
+    /// A field of any object of its struct, or the memory behind that field.
+    Field(FieldRoute),
+}
+
+impl Place {
+    /// The place of a class of accesses, if it has one.
+    pub fn of(module: &Module, class: &ClassKey) -> Option<Place> {
+        let Some(Root::Global(number)) = object_of(class) else {
+            return class.route.map(Place::Field);
+        };
+        let SymbolKind::Variable { structure, .. } = module.symbols.get(number as usize)?.kind else {
+            return None;
+        };
+        let offset = class.path.as_ref()?.last().offset;
+        let member = structure.map_or(0, |structure| member_start(module, structure, offset));
+        Some(Place::Variable(SymbolId::new(number), member))
+    }
+
+    /// The place of a pair. If one side covers a whole struct, the other side names the member.
+    pub fn of_pair(module: &Module, mut sides: [&ClassKey; 2]) -> Option<Place> {
+        sides.sort_by_key(|class| class.size);
+        let places = sides.map(|class| Place::of(module, class));
+        let variable = places
+            .iter()
+            .flatten()
+            .find(|place| matches!(place, Place::Variable(..)));
+        let same_size = sides[0].size == sides[1].size;
+        variable.copied().filter(|_| same_size).or(places[0]).or(places[1])
+    }
+}
+
+/// The offset of the innermost member that contains a byte of a struct, or of an array of structs.
+fn member_start(module: &Module, structure: StructId, offset: i64) -> u64 {
+    let layout = &module[structure];
+    let inside = offset.rem_euclid(layout.size.max(1) as i64) as u64;
+    let Some(field) = layout.fields.iter().rfind(|field| field.offset <= inside) else {
+        return 0;
+    };
+    let nested = |nested| member_start(module, nested, (inside - field.offset) as i64);
+    field.offset + field.nested.map_or(0, nested)
+}
