@@ -116,6 +116,19 @@ pub enum ReadError {
 /// # Errors
 /// Only if the worker cannot be started at all, or a compile database is none.
 pub fn read(inputs: &[PathBuf], databases: &[PathBuf], options: &Options) -> Result<Reading, ReadError> {
+    read_part(inputs, databases, &|_| true, options)
+}
+
+/// The same, with only those entries of the databases whose source file is wanted.
+///
+/// # Errors
+/// As for [`read`].
+pub fn read_part(
+    inputs: &[PathBuf],
+    databases: &[PathBuf],
+    is_wanted: &dyn Fn(&std::path::Path) -> bool,
+    options: &Options,
+) -> Result<Reading, ReadError> {
     let cache = Cache::open(options.cache.as_deref(), &options.settings);
     let mut reading = Reading::default();
     let mut pieces: Vec<(usize, Piece)> = Vec::new();
@@ -145,7 +158,8 @@ pub fn read(inputs: &[PathBuf], databases: &[PathBuf], options: &Options) -> Res
         }
     }
     for path in databases {
-        let commands = compile_database::parse(path)?;
+        let mut commands = compile_database::parse(path)?;
+        commands.retain(|command| is_wanted(&command.directory.join(&command.file)));
         let number = reading.inputs.len();
         pieces.extend(commands.into_iter().map(|command| (number, Piece::of_command(command))));
         reading.inputs.push(Input {

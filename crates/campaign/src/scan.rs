@@ -8,6 +8,7 @@ pub mod baseline;
 pub mod guarded_by;
 pub mod hunted;
 pub mod scan_memory;
+pub mod slices;
 pub mod static_findings;
 
 use deadheat_bitcode::{Counts, InputKind, ReadError, Reading, Skipped};

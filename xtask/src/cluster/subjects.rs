@@ -57,7 +57,7 @@ pub fn suite(directory: &Path) -> Result<Vec<String>, Box<dyn Error>> {
         }
     }
     tests.sort();
-    Ok([vec!["test".into(), "--runs=5".into()], tests].concat())
+    Ok([vec!["test".into(), "--runs=20".into()], tests].concat())
 }
 
 /// Builds the objects of a program with a core and drivers, and returns the arguments that scan them.

@@ -95,9 +95,10 @@ pub fn stored_scan(store: &Path) -> Result<Option<Report>, MergeError> {
     Ok(Some(total.finish().0.hunt.report))
 }
 
-/// Marks a report of a store as incomplete if the store has only some shards of a job.
+/// Marks a report of a store's hunts as incomplete if the store has only some shards of a job.
 pub fn note_missing_shards(store: &Path, report: &mut Report) {
-    let shards: Vec<_> = record::headers(store).map(|header| header.shard).collect();
+    let of_hunts = record::headers(store).filter(|header| header.job.work != Work::Files);
+    let shards: Vec<_> = of_hunts.map(|header| header.shard).collect();
     let present = shards.iter().map(|shard| shard.index).collect();
     note_missing(shards.first().map_or(0, |shard| shard.count), &present, report);
 }

@@ -9,6 +9,7 @@ use super::times::Times;
 use crate::options::Hunt;
 use crate::program::hash::Fnv;
 use crate::store::{Store, StoreError, StoredTest};
+use deadheat_report::notice::ShardNotice;
 use deadheat_report::{Notice, Report, Trouble, Verdict};
 use flate2::Compression;
 use flate2::read::GzDecoder;
@@ -146,8 +147,12 @@ pub fn save(directory: &Path, part: &Part, hunt: &Hunt) -> Result<(), StoreError
         verdict: report.findings.iter().map(|finding| finding.verdict).max(),
         times: Times(times.collect()),
     };
-    let is_conditional =
-        |notice: &&Notice| matches!(notice, Notice::UnusedSuppression(_) | Notice::MoreUnusedSuppressions(_));
+    let is_conditional = |notice: &&Notice| {
+        matches!(
+            notice,
+            Notice::UnusedSuppression(_) | Notice::MoreUnusedSuppressions(_) | Notice::Shard(ShardNotice::NoEntry(_))
+        )
+    };
     let accepted = report.stats.baseline.iter().flatten();
     let body = Body {
         report: Cow::Borrowed(report),

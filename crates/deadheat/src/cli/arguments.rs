@@ -380,4 +380,12 @@ pub struct Scan {
     pub baseline: Option<PathBuf>,
     #[command(flatten)]
     pub output: Output,
+    #[command(flatten)]
+    pub sharding: super::sharding::Sharding,
+    /// A file or directory that every shard scans together with its slice; may be repeated
+    #[arg(long, value_name = "PATH", help_heading = super::sharding::HEADING)]
+    pub core: Vec<PathBuf>,
+    /// With --shard or --engine slurm: the directory that keeps the warnings for a merge
+    #[arg(long, value_name = "DIR", help_heading = super::sharding::HEADING)]
+    pub store: Option<PathBuf>,
 }

@@ -3,7 +3,7 @@
 use super::arguments::{Completeness, Output};
 use super::{failed, misused, output};
 use clap::Args;
-use deadheat_campaign::report::Report;
+use deadheat_campaign::report::{Format, Report, Verdict};
 use deadheat_campaign::shard::job::Work;
 use deadheat_campaign::shard::merge::{self, Merged};
 use std::path::PathBuf;
@@ -60,11 +60,22 @@ pub fn print(merged: Merged, output: &Output, completeness: Completeness) -> Exi
     match merged.work {
         Work::Tests => output::tested(&merged.hunt, output, completeness, false),
         Work::Inputs | Work::Seeds => output::hunted(&merged.hunt, output, completeness, None),
-        Work::Files => print_scan(merged.hunt.report, output, false),
+        Work::Files => {
+            let status = print_scan(merged.hunt.report, output, output.suspected);
+            match merged.hunt.trouble {
+                Some(trouble) if status == ExitCode::SUCCESS => failed(&trouble),
+                _ => status,
+            }
+        }
     }
 }
 
-/// Writes the merged report of a scan.
-pub fn print_scan(report: Report, output: &Output, _all: bool) -> ExitCode {
-    output::scanned(&report, output)
+/// Writes the report of a scan's shards. Without `all`, a list for people has only the confident warnings.
+pub fn print_scan(report: Report, output: &Output, all: bool) -> ExitCode {
+    let lists_all = all || output.format == Format::Json || output.fail_on.0 == Verdict::Suspected;
+    let output = Output {
+        suspected: true,
+        ..output.clone()
+    };
+    output::scanned(&if lists_all { report } else { report.default_list() }, &output)
 }

@@ -20,11 +20,6 @@ use std::process::ExitCode;
 
 /// `deadheat report`.
 pub fn report(arguments: Arguments) -> ExitCode {
-    match shards::stored_scan(&arguments.store) {
-        Ok(Some(report)) => return super::merge::print_scan(report, &arguments.output, arguments.all),
-        Ok(None) => {}
-        Err(error) => return failed(&error),
-    }
     let all = || {
         let report = stored::report(&Store::read(&arguments.store)?, &arguments.store)?;
         Ok(vec![(report.program.file.clone(), report)])
@@ -41,7 +36,14 @@ pub fn report(arguments: Arguments) -> ExitCode {
             }
             output::several(&reports, &arguments.output, &arguments.store)
         }
-        Err(error) => failed(&error),
+        // The shards of a scan leave neither hunts nor tests.
+        Err(error) => match shards::stored_scan(&arguments.store) {
+            Ok(Some(report)) => {
+                super::merge::print_scan(report, &arguments.output, arguments.all || arguments.output.suspected)
+            }
+            Ok(None) => failed(&error),
+            Err(error) => failed(&error),
+        },
     }
 }
 

@@ -1,27 +1,39 @@
 //! `deadheat scan`.
 
+mod slices;
+
 use super::arguments::Scan;
 use super::failed;
 use super::hunting::{Refusal, before_budget};
 use crate::driver::{installation, llvm_parts};
 use deadheat_campaign::baseline::Baseline;
 use deadheat_campaign::report::Notice;
+use deadheat_campaign::report::notice::ShardNotice;
 use deadheat_campaign::report::text_file;
-use deadheat_campaign::report::{Finding, Format, Verdict, exit};
+use deadheat_campaign::report::{Finding, Format, Report, Verdict, exit};
 use deadheat_campaign::scan::{self, Linked, Models, ReadOptions, ScannedProgram, Size, guarded_by, hunted};
 use deadheat_campaign::scan_memory::ScanMemory;
 use deadheat_campaign::session::test_suite::TestSuite;
 use deadheat_campaign::static_findings;
 use std::collections::HashMap;
 use std::io::Write;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
 /// Reads, joins, analyses; says what there is.
 pub fn scan(mut scan: Scan) -> ExitCode {
-    if scan.inputs.is_empty() && scan.compile_commands.is_empty() {
+    if scan.inputs.is_empty() && scan.compile_commands.is_empty() && scan.core.is_empty() {
         return super::misused(&"name programs, objects, archives or bitcode files, or --compile-commands FILE");
+    }
+    if let Err(refusal) = scan.sharding.prepare(&mut scan.output) {
+        return refusal.exit();
+    }
+    match scan.sharding.is_used() {
+        true if scan.print_ir || scan.sizes => return super::misused(&"--print-ir and --sizes cannot be used with shards"),
+        false if scan.store.is_some() => return super::misused(&"--store needs --shard or --engine slurm"),
+        _ => {}
     }
     let clang = match installation::clang() {
         Ok(clang) => clang,
@@ -49,7 +61,7 @@ pub fn scan(mut scan: Scan) -> ExitCode {
     };
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let options = ReadOptions {
-        worker: llvm_parts::worker(&scan.inputs),
+        worker: llvm_parts::worker(&[&scan.inputs[..], &scan.core].concat()),
         jobs: scan.jobs.map_or(cores, |jobs| jobs as usize),
         settings: scan::ReadSettings {
             keep: models.names(),
@@ -67,18 +79,27 @@ pub fn scan(mut scan: Scan) -> ExitCode {
     scan.all |= scan.output.suspected || scan.output.fail_on.0 == Verdict::Suspected;
     // All that this stage finds is a suspicion.
     scan.output.suspected = true;
-    match scan::read(&scan.inputs, &scan.compile_commands, &options) {
-        Ok(linked) if scan.print_ir => print(&linked),
-        Ok(linked) if scan.sizes => tell(&linked),
-        Ok(linked) => analyse(
-            &linked,
-            &models,
-            &scan,
-            &memory(&scan, &options),
-            baseline.as_ref(),
-            &hunts,
-        ),
-        Err(error) => failed(&error),
+    let read = match scan.sharding.is_used() || !scan.core.is_empty() {
+        true => slices::read(&scan, &options),
+        false => scan::read(&scan.inputs, &scan.compile_commands, &options)
+            .map(|linked| ControlFlow::Continue((linked, None)))
+            .map_err(|error| Refusal::Failed(error.to_string())),
+    };
+    let (linked, slice) = match read {
+        Ok(ControlFlow::Continue((linked, _))) if scan.print_ir => return print(&linked),
+        Ok(ControlFlow::Continue((linked, _))) if scan.sizes => return tell(&linked),
+        Ok(ControlFlow::Continue(read)) => read,
+        Ok(ControlFlow::Break(status)) => return status,
+        Err(refusal) => return refusal.exit(),
+    };
+    let memory = memory(&scan, &options);
+    match (analyse(&linked, &models, &scan, &memory, baseline.as_ref(), &hunts), slice) {
+        (reports, Some(slice)) => slice.finish(reports, &scan),
+        (Ok(reports), None) => match &reports[..] {
+            [(_, report)] => super::output::scanned(report, &scan.output),
+            several => super::output::several(several, &scan.output, Path::new(".deadheat")),
+        },
+        (Err(error), None) => failed(&error),
     }
 }
 
@@ -181,25 +202,28 @@ fn analyse(
     memory: &ScanMemory,
     baseline: Option<&Baseline>,
     hunts: &[Finding],
-) -> ExitCode {
+) -> Result<Vec<(String, Report)>, String> {
     for skipped in &linked.skipped {
         anstream::eprintln!("deadheat: skipped {}: {}", skipped.origin, skipped.reason);
     }
     let options = scan::Options {
-        entries: scan.entry.clone(),
         always_parallel: scan.always_parallel,
         relay_filters: scan.relay_filters,
         per_object: scan.per_object,
         ..scan::Options::default()
     };
-    let output = &scan.output;
+    let (output, is_slice) = (&scan.output, scan.sharding.is_used());
     let mut reports = Vec::new();
     for program in &linked.programs {
         let name = program.path.as_deref().map_or("objects".into(), Path::to_string_lossy);
         let module = &program.program.module;
+        // The function may be in another slice.
+        let is_wanted = |entry: &String| !is_slice || scan::slices::has_entry(module, entry);
+        let (entries, absent): (Vec<String>, Vec<String>) = scan.entry.iter().cloned().partition(is_wanted);
         let options = scan::Options {
             declared_locks: guarded_by::declared_locks(module, &source_directories(program, &scan.compile_commands)),
             observed: hunted::observed(module, hunts),
+            entries,
             ..options.clone()
         };
         let used = scan
@@ -221,21 +245,25 @@ fn analyse(
                         .map(Notice::Text),
                 );
                 report.notices.extend(used);
+                report.notices.extend(absent.into_iter().map(|entry| ShardNotice::NoEntry(entry).into()));
                 if let Some(known) = baseline {
                     known.leave_out(&mut report);
+                    if is_slice {
+                        // It counts the warnings of all other slices as gone.
+                        report.notices.pop();
+                    }
                 }
-                if !scan.all && output.format != Format::Json {
+                if !scan.all && output.format != Format::Json && !is_slice {
                     report = report.default_list();
                 }
                 reports.push((name.into_owned(), report));
             }
-            Err(error) => return failed(&format!("{name}: {error}")),
+            Err(error) => return Err(format!("{name}: {error}")),
         }
     }
-    match &reports[..] {
-        [] => failed(&"no module could be read"),
-        [(_, report)] => super::output::scanned(report, output),
-        several => super::output::several(several, output, Path::new(".deadheat")),
+    match reports.is_empty() {
+        true => Err("no module could be read".into()),
+        false => Ok(reports),
     }
 }
 

@@ -16,7 +16,8 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-const HEADING: &str = "Several machines";
+/// The heading of the options in help texts.
+pub const HEADING: &str = "Several machines";
 
 /// How a job is split among machines.
 #[derive(Clone, Debug, Default, Args)]

@@ -220,3 +220,70 @@ fn shards_of_inputs_find_what_the_list_does_and_shards_of_a_hunt_have_their_own_
     assert_eq!(merged.causes().len(), 1);
     assert!(seeds.iter().all(|shard| findings(shard).is_subset(&findings(&merged))));
 }
+
+#[test]
+fn slices_of_a_scan_have_its_warnings_except_those_between_two_slices() {
+    let project = Project(Place::new("suites-shards-scan"));
+    project.must("mkdir", &["core", "drivers"]);
+    let sources = [
+        ("core/base", "int base, both; void entry_base(void) { base++; }"),
+        (
+            "drivers/a",
+            "extern int both; int a; void entry_a(void) { a++; } void write_both(void) { both = 1; }",
+        ),
+        (
+            "drivers/b",
+            "extern int both; int b; void entry_b(void) { b++; } int read_both(void) { return both; }",
+        ),
+    ];
+    let entry = |(name, text)| {
+        let file = project.0.write(&format!("{name}.c"), text);
+        serde_json::json!({"directory": project.0.join(""), "file": file, "arguments": ["cc", "-c", file]})
+    };
+    project
+        .0
+        .write("commands.json", &Value::from(sources.map(entry).to_vec()).to_string());
+    let scan = |options: &[&str]| {
+        let entries = ["--entry=entry_*", "--entry=write_both", "--entry=read_both"];
+        project.json(
+            "scan",
+            &[
+                &["--compile-commands=commands.json", "--core=core"],
+                &entries[..],
+                options,
+            ]
+            .concat(),
+        )
+    };
+    let pairs = |report: &Report| -> Vec<String> {
+        let functions = |finding: &Value| [0, 1].map(|n| finding["accesses"][n]["function"].to_string()).join(" ");
+        let mut pairs: Vec<String> = report.json["findings"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(functions)
+            .collect();
+        pairs.sort();
+        pairs
+    };
+    let (between, within): (Vec<_>, Vec<_>) = pairs(&scan(&[]))
+        .into_iter()
+        .partition(|pair| pair.contains("read_both"));
+    assert!(!between.is_empty() && within.len() >= 4, "{within:?}");
+    for shard in ["--shard=1/2", "--shard=2/2"] {
+        assert!(!pairs(&scan(&[shard, "--entry=misspelt"])).is_empty());
+    }
+    let merged = merge(&project, "out", &[".deadheat"]);
+    assert_eq!((merged.status, pairs(&merged)), (0, within));
+    let notices = merged.json["notices"].to_string();
+    assert!(
+        notices.contains("in 2 slices") && notices.contains("misspelt") && !notices.contains("_both"),
+        "{notices}"
+    );
+    assert_eq!(project.json("report", &["--store=out"]).json, merged.json);
+    assert_eq!(merge(&project, "out", &[".deadheat/shard-1-of-2"]).status, 3);
+    project.edit("core/base.c", |text| text.replace("++", "--"));
+    scan(&["--shard=2/2", "--store=changed"]);
+    let (_, text) = project.0.run(&["merge", "--store=out", "out", "changed"]);
+    assert!(text.contains("different builds of core/base.c"), "{text}");
+}

@@ -73,6 +73,8 @@ pub enum ShardNotice {
     },
     /// A program was scanned in this many slices.
     Sliced(u32),
+    /// No function matches this name of `--entry`.
+    NoEntry(String),
 }
 
 /// How the jobs of two stores differ.
@@ -148,6 +150,7 @@ impl fmt::Display for ShardNotice {
             ),
             ShardNotice::Damaged { path, why } => write!(f, "{path} is damaged ({why})"),
             ShardNotice::Failed { index, error } => write!(f, "shard {index} failed: {error}"),
+            ShardNotice::NoEntry(entry) => write!(f, "--entry {entry} matches no function that was scanned"),
             ShardNotice::Sliced(slices) => write!(
                 f,
                 "the program was scanned in {slices} slices, so races between two slices and calls from one slice into \

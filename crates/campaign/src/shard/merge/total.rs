@@ -26,8 +26,8 @@ pub(super) struct Total {
     interrupted: bool,
     /// By fingerprint.
     findings: BTreeMap<String, Finding>,
-    /// The best position that each warning of a scan has in a shard's report.
-    ranks: HashMap<String, usize>,
+    /// For each warning of a scan, whether no shard is confident of it, and its best position in a shard's report.
+    ranks: HashMap<String, (bool, usize)>,
     tests: BTreeMap<usize, TestResult>,
     stored_tests: Vec<StoredTest>,
     stats: Stats,
@@ -74,7 +74,11 @@ impl Total {
         let findings = std::mem::take(&mut body.report.to_mut().findings);
         for (rank, mut finding) in findings.into_iter().enumerate() {
             if self.job.work == Work::Files {
-                let best = self.ranks.entry(finding.fingerprint.clone()).or_insert(usize::MAX);
+                let rank = (!finding.confident, rank);
+                let best = self
+                    .ranks
+                    .entry(finding.fingerprint.clone())
+                    .or_insert((true, usize::MAX));
                 if rank < *best {
                     *best = rank;
                     self.findings.insert(finding.fingerprint.clone(), finding);

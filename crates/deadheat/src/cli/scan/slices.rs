@@ -1,0 +1,94 @@
+//! A scan with `--core`, `--shard` or `--engine slurm`.
+
+use super::Scan;
+use crate::cli::arguments::Completeness;
+use crate::cli::hunting::Refusal;
+use crate::cli::sharding::{Request, Share};
+use deadheat_campaign::report::finding::{self, Stats};
+use deadheat_campaign::report::{Report, Trouble};
+use deadheat_campaign::scan::slices::Files;
+use deadheat_campaign::scan::{Linked, ReadOptions};
+use deadheat_campaign::shard::job::{Whole, Work};
+use deadheat_campaign::{Hunt, store};
+use std::ops::ControlFlow;
+use std::process::ExitCode;
+use std::time::Instant;
+
+/// The slice that this process scans.
+pub(super) struct Slice {
+    share: Share,
+    begun: Instant,
+    /// There are more shards than files, and no core.
+    is_empty: bool,
+}
+
+/// Reads the core, and this process's slice or else all files. Breaks with the exit status if Slurm has done the scan.
+pub(super) fn read(
+    scan: &Scan,
+    options: &ReadOptions,
+) -> Result<ControlFlow<ExitCode, (Linked, Option<Slice>)>, Refusal> {
+    let failed = |error: &dyn std::fmt::Display| Refusal::Failed(error.to_string());
+    if let Some(missing) = scan.core.iter().find(|path| !path.exists()) {
+        return Err(Refusal::Usage(format!(
+            "--core {}: it does not exist",
+            missing.display()
+        )));
+    }
+    let begun = Instant::now();
+    let mut files = Files::list(&scan.inputs, &scan.compile_commands, &scan.core).map_err(|error| failed(&error))?;
+    if files.core.is_empty() && files.others.is_empty() {
+        return Err(failed(&"there is no object or bitcode file in what was named"));
+    }
+    let mut output = scan.output.clone();
+    output.suspected = scan.all;
+    let request = Request {
+        store: scan.store.clone().unwrap_or(store::DIRECTORY.into()),
+        is_default_store: scan.store.is_none(),
+        stdin: &[],
+        enough: None,
+        output: &output,
+        completeness: Completeness::default(),
+    };
+    let whole = || Whole::of_files(&files.core, &files.others);
+    let share = match scan.sharding.begin(Work::Files, whole, &request)? {
+        ControlFlow::Continue(share) => share,
+        ControlFlow::Break(status) => return Ok(ControlFlow::Break(status)),
+    };
+    let slice = share.map(|share| {
+        files.others = share.part.select(std::mem::take(&mut files.others));
+        let is_empty = files.core.is_empty() && files.others.is_empty();
+        Slice { share, begun, is_empty }
+    });
+    let linked = files.read(&scan.compile_commands, options);
+    Ok(ControlFlow::Continue((linked.map_err(|error| failed(&error))?, slice)))
+}
+
+impl Slice {
+    /// Stores the reports of the slice's programs as one, or the error that the scan has ended with, and writes the report.
+    pub fn finish(self, reports: Result<Vec<(String, Report)>, String>, scan: &Scan) -> ExitCode {
+        let mut hunt = Hunt::of(Report {
+            version: finding::VERSION,
+            program: finding::Program::default(),
+            findings: Vec::new(),
+            stats: Stats::default(),
+            notices: Vec::new(),
+            tests: Vec::new(),
+        });
+        let error = reports.as_ref().err().filter(|_| !self.is_empty).cloned();
+        hunt.trouble = error.clone().map(Trouble::Error);
+        for (_, report) in reports.unwrap_or_default() {
+            hunt.report.findings.extend(report.findings);
+            hunt.report.notices.extend(report.notices);
+            hunt.report.stats.take_in(report.stats);
+        }
+        for (number, finding) in (1..).zip(&mut hunt.report.findings) {
+            finding.id = format!("F{number}");
+        }
+        hunt.report.stats.seconds = self.begun.elapsed().as_secs_f64();
+        match (self.share.finish(&mut hunt), error) {
+            (Err(refusal), _) => refusal.exit(),
+            (_, Some(error)) => Refusal::Failed(error).exit(),
+            _ => crate::cli::merge::print_scan(hunt.report, &scan.output, scan.all),
+        }
+    }
+}
