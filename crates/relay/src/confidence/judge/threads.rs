@@ -1,0 +1,120 @@
+//! What the rules need to know of threads and objects: which threads run together, and which objects exist once.
+
+use super::{Judge, policy};
+use crate::contexts::guarded_access::ClassKey;
+use crate::domain::access_path::{Root, Site};
+use crate::domain::state::Status;
+use crate::program::models::RootKind;
+use crate::threads::thread_root::Start;
+use crate::warnings::lock_order::LockCycle;
+use deadheat_ir::FunctionId;
+
+impl Judge<'_> {
+    /// Whether a path names the same memory in every thread that uses it.
+    pub(super) fn is_one_object(&self, class: &ClassKey) -> bool {
+        let Some(path) = class.path.as_deref().filter(|path| !path.is_indexed()) else {
+            return false;
+        };
+        match path.root {
+            Root::Global(number) => {
+                path.steps.len() <= 2
+                    && !self.compared.subject.is_thread_local(number)
+                    && (!path.loads() || self.compared.subject.has_start)
+            }
+            Root::Local(site) | Root::Fresh(site) => {
+                !path.loads() && self.found.single.get(site.function as usize) == Some(&true) && !self.is_in_loop(site)
+            }
+            _ => false,
+        }
+    }
+
+    pub(super) fn is_in_loop(&self, site: Site) -> bool {
+        let innermost = &self.compared.subject.shapes[site.function as usize].innermost;
+        innermost
+            .get(self.usage().calls.block(site))
+            .is_none_or(Option::is_some)
+    }
+
+    /// The kind of a root. A function that a run has started a thread with is a thread.
+    pub(super) fn kind(&self, root: usize) -> RootKind {
+        let root = &self.found.roots[root];
+        match self.options.observed.threads.contains_key(&root.key.function) {
+            true if root.kind == RootKind::Handed => RootKind::Thread,
+            _ => root.kind,
+        }
+    }
+
+    /// Whether several threads of a root run at once: a loop creates them, or a run has shown two.
+    pub(super) fn is_pool(&self, number: usize) -> bool {
+        let root = &self.found.roots[number];
+        let is_observed = self
+            .options
+            .observed
+            .threads
+            .get(&root.key.function)
+            .is_some_and(|count| *count > 1);
+        let Start::Creation(creation) = root.key.start else {
+            return root.many;
+        };
+        let is_in_loop = |creator: &usize| {
+            let mut callers = self.routes.edges[*creator]
+                .callers(FunctionId::new(creation.function))
+                .peekable();
+            let edges = callers
+                .by_ref()
+                .flat_map(|caller| self.routes.edges[*creator].from(caller));
+            let sites: Vec<Site> = edges
+                .filter(|edge| edge.callee.number() == creation.function)
+                .map(|edge| edge.site)
+                .collect();
+            self.is_in_loop(creation)
+                || sites
+                    .iter()
+                    .any(|site| self.is_in_loop(*site) && !self.usage().is_in_service_loop(*site))
+        };
+        is_observed || root.many && root.kind == RootKind::Thread && root.creators.iter().any(is_in_loop)
+    }
+
+    /// Whether the threads of two accesses exist at the same time in some run, and are not alternatives.
+    pub(super) fn run_together(&self, a: &ClassKey, b: &ClassKey) -> bool {
+        if a.root == b.root {
+            return self.is_parallel[a.root];
+        }
+        let knows = |a: &ClassKey, b: &ClassKey| match self.found.roots[b.root].key.start {
+            Start::Creation(site) => matches!(a.threads.get(&site), Some(Status::Live | Status::Many)),
+            Start::Program | Start::AnyTime => true,
+        };
+        let is_nested = |root: usize| self.found.roots[root].creators.iter().any(|creator| *creator > 0);
+        self.options.always_parallel || knows(a, b) || knows(b, a) || is_nested(a.root) || is_nested(b.root)
+    }
+
+    /// The creation in `ancestor`'s thread from which `root`'s threads descend.
+    pub(super) fn creation_towards(&self, ancestor: usize, mut root: usize) -> Option<Site> {
+        let roots = &self.found.roots;
+        if self.options.always_parallel || ancestor == root || !self.compared.subject.has_start {
+            return None;
+        }
+        for _ in 0..roots.len() {
+            let Start::Creation(site) = roots[root].key.start else {
+                break;
+            };
+            if roots[root].creators.contains(&ancestor) {
+                return Some(site);
+            }
+            root = *roots[root].creators.first()?;
+        }
+        None
+    }
+
+    /// Whether a cycle is between two locks, on resolved calls, with no lock unaccounted for that could keep it from closing.
+    pub(in crate::confidence) fn cycle(&self, cycle: &LockCycle) -> bool {
+        let [a, b] = &cycle.edges[..] else { return false };
+        let is_clear = [(a, b), (b, a)].into_iter().all(|(edge, other)| {
+            let beside = self.creation_towards(edge.root, other.root);
+            let chain = self.routes.to(edge.at.site, policy(edge.root, beside, false, true));
+            self.kind(edge.root) == RootKind::Thread
+                && chain.is_some_and(|chain| usize::from(chain.locks) <= edge.all.len())
+        });
+        is_clear && (a.root != b.root || self.is_parallel[a.root])
+    }
+}
