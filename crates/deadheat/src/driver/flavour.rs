@@ -25,6 +25,7 @@ use super::clang::Clang;
 use super::command_line::{Argument, CommandLine, Content};
 use super::installation::{self, Parts};
 use super::link_record::{self, InputKind, LinkInput, LinkRecord};
+use super::rust::standard_library::Library;
 use super::{DriverError, Language};
 
 /// Name of the section with bitcode, and what each piece begins with (`deadheat_wire::object`).
@@ -114,10 +115,15 @@ pub fn symbolic(
     fs::create_dir_all(&directory).map_err(file(&directory))?;
     let work = tempfile::tempdir_in(&directory).map_err(file(&directory))?;
     let mut modules: Vec<Module> = pieces.into_iter().map(Module::Bitcode).collect();
+    // A debug build of Rust is many times the code of a release build, for which rustc has the linker optimise too.
+    let is_debug_rust = is_rust && !record.arguments.iter().any(|word| word == "-Wl,-O1");
+    if is_debug_rust {
+        let libraries = record.inputs.iter().filter_map(|input| Library::at(Path::new(&input.path)));
+        modules.extend(libraries.flat_map(|library| library.shared_generics()).map(Module::Shipped));
+    }
     modules.extend(cxx_library::used_by(&elf).map(Module::CxxLibrary));
     let mut compiler = Compiler::new(&clang.path, &parts.pass, touches, work.path());
-    // A debug build of Rust is many times the code of a release build, for which rustc has the linker optimise too.
-    compiler.is_quick = is_rust && !record.arguments.iter().any(|word| word == "-Wl,-O1");
+    compiler.is_quick = is_debug_rust;
     let mut objects = compiler.compile_all(&modules, jobs, report)?;
     for (n, shim) in record.inputs.iter().filter(|i| !i.contents.is_empty()).enumerate() {
         let object = work.path().join(format!("shim{n}.o"));

@@ -16,13 +16,15 @@ const SINKS: &str = "printf vprintf fprintf vfprintf dprintf __printf_chk __fpri
     write writev pwrite* send* read readv pread* recv* __read_chk getrandom accept* poll ppoll select epoll_* pipe* \
     malloc calloc free aligned_alloc posix_memalign mmap* munmap mprotect madvise exit _exit _Exit abort \
     open* fopen* fdopen freopen* close* fclose access stat* lstat* fstat* unlink mkdir fseek* setvbuf getcwd readlink \
+    chmod chown utime* rename remove rmdir \
     pthread_* sem_* mtx_* cnd_* thrd_* tss_* sched_* sig* syscall sleep usleep nanosleep clock_* time gettimeofday \
     srand srandom rand_r getrlimit* getrusage *setjmp *longjmp __longjmp_chk deadheat_* dh_* __cxa_* _Unwind_* \
     _Zn* _Zd* _ZNSo*";
 /// The same of the C++ libraries, by parts of their symbols.
 const CXX_SINKS: &str = "_Rb_tree _List_node _Prime_rehash __next_prime _Hash_bytes __hash_memory 6locale 8ios_base 9use_facet \
     9has_facet __throw_ _error 9exception invalid_argument out_of_range 6thread __thread_struct condition_variable 5mutex \
-    future __assoc_sub_state 6chrono 13basic_ostream __basic_file _M_widen_init __shared_weak_count 9to_string __atomic_";
+    future __assoc_sub_state 6chrono 13basic_ostream __basic_file _M_widen_init __shared_weak_count 9to_string __atomic_ \
+    9basic_iosI 14basic_ifstreamI 14basic_ofstreamI 13basic_fstreamI";
 
 fn is_sink(name: &str) -> bool {
     let matches = |known: &str| match (known.strip_suffix('*'), known.strip_prefix('*')) {

@@ -39,6 +39,8 @@ const BACKTRACE: [&str; 5] = [
     "6object4read",
     "11miniz_oxide",
 ];
+/// Further crates of the toolchain. Like those, they are shipped without debug information.
+const HELPERS: [&str; 4] = ["6adler2", "6memchr", "6object", "14rustc_demangle"];
 
 fn of_file(directory: &str, file: &str) -> Origin {
     let path = match file.starts_with('/') {
@@ -68,7 +70,11 @@ pub fn of_function(function: Value) -> Origin {
             _ => String::from_utf8_lossy(llvm!(std::slice::from_raw_parts(start.cast(), length as usize))),
         }
     };
-    of_file(&text(LLVMGetDebugLocDirectory), &text(LLVMGetDebugLocFilename))
+    let file = text(LLVMGetDebugLocFilename);
+    if file.is_empty() && name.starts_with("_R") && BACKTRACE.iter().chain(&HELPERS).any(|part| name.contains(part)) {
+        return Origin::Library;
+    }
+    of_file(&text(LLVMGetDebugLocDirectory), &file)
 }
 
 /// The origin of an instruction in a function of this origin. They differ where rustc has inlined a function.
@@ -85,10 +91,10 @@ pub fn is_rust(name: &str) -> bool {
     name.starts_with("_R") || name.starts_with("_ZN") && hash.is_some_and(|h| h.starts_with("17h") && h.ends_with('E'))
 }
 
-/// Whether a function is only there for Rust's backtraces.
+/// Whether a function is only there for Rust's backtraces. A symbol that only ends in such a crate is a generic function that the
+/// crate has instantiated, and which debug builds reuse.
 pub fn prints_backtraces(function: Value) -> bool {
     let name = ir::name(function);
-    name.starts_with("_R")
-        && BACKTRACE.iter().any(|part| name.contains(part))
-        && of_function(function) == Origin::Library
+    let names = |part: &&str| name.find(part).is_some_and(|at| at + part.len() < name.len());
+    name.starts_with("_R") && BACKTRACE.iter().any(names) && of_function(function) == Origin::Library
 }

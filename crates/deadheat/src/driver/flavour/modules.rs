@@ -61,6 +61,8 @@ pub enum Building {
 pub(super) enum Module<'a> {
     /// A zstd frame.
     Bitcode(&'a [u8]),
+    /// Bitcode that a Rust toolchain ships.
+    Shipped(Vec<u8>),
     CxxLibrary(CxxLibrary),
 }
 
@@ -121,7 +123,7 @@ impl<'a> Compiler<'a> {
                 match (self.compile(&modules[n], &objects[n], n), &modules[n]) {
                     (Ok(()), _) => {}
                     (Err(error), Module::CxxLibrary(_)) => report(Building::NoCxxLibrary(error.to_string())),
-                    (Err(error), Module::Bitcode(_)) => {
+                    (Err(error), _) => {
                         next.store(count, Relaxed);
                         return Err(error);
                     }
@@ -151,6 +153,7 @@ impl<'a> Compiler<'a> {
         match module {
             Module::Bitcode(frame) if frame.len() < MIN_CACHED => return None,
             Module::Bitcode(frame) => hash.bytes(frame),
+            Module::Shipped(bitcode) => hash.bytes(bitcode),
             Module::CxxLibrary(library) => hash.text(cxx_library::SOURCE).text(&library.version(self.clang)),
         };
         Some(directory.join(format!("{}.o", hash.hex())))
@@ -181,6 +184,10 @@ impl<'a> Compiler<'a> {
                 command.args(["-x", "ir"]).args(self.is_quick.then_some("-O0"));
                 let decoder = ruzstd::decoding::StreamingDecoder::new(*frame).map_err(std::io::Error::other);
                 decoder.and_then(|mut bitcode| std::io::copy(&mut bitcode, &mut File::create(&source)?).map(drop))
+            }
+            Module::Shipped(bitcode) => {
+                command.args(["-x", "ir", "-O0"]);
+                fs::write(&source, bitcode)
             }
             Module::CxxLibrary(library) => {
                 command.args(library.flags());

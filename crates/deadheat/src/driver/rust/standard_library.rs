@@ -90,6 +90,18 @@ impl Library {
         !UNSHARED.contains(&self.name().as_str())
     }
 
+    /// Its bitcode, if it has no sites but may hold generic functions of `core` that a debug build calls instead of making its
+    /// own: `starts_with` of byte slices comes from `addr2line`. The symbolic build must instrument those.
+    pub fn shared_generics(&self) -> Vec<Vec<u8>> {
+        let has_any = !self.is_watched() && !self.name().ends_with("_builtins");
+        let data = has_any.then(|| fs::read(&self.path).ok()).flatten().unwrap_or_default();
+        let bitcode = |member| match member {
+            Member::Bitcode(bitcode) => Some(bitcode.to_vec()),
+            Member::Object(_) => None,
+        };
+        members(&data).into_iter().flatten().filter_map(bitcode).collect()
+    }
+
     /// Directory of its objects in the cache.
     fn place(&self) -> Result<PathBuf, DriverError> {
         Ok(cache()?.join(format!("{}-{}", self.stem(), self.size)))
