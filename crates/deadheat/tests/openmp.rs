@@ -31,6 +31,27 @@ fn what_regions_order_is_not_suspected() {
     assert!(!told.contains("by delaying threads"), "the library's own locks: {told}");
 }
 
+/// Each variable races only if the work goes to more than one thread.
+const SHARED_WORK: &str = "int dynamic, guided, singles, reduced, own[50];\n\
+    int main(void) {\n\
+    #pragma omp parallel\n {\n\
+    #pragma omp for schedule(dynamic)\n for (int i = 0; i < 50; i++) dynamic = i;\n\
+    #pragma omp for schedule(guided)\n for (int i = 0; i < 50; i++) guided = i;\n\
+    #pragma omp for schedule(dynamic) reduction(+ : reduced)\n for (int i = 0; i < 50; i++) reduced += own[i] = i;\n\
+    #pragma omp single nowait\n singles = 1;\n\
+    #pragma omp single nowait\n singles = 2;\n }\n}\n";
+
+#[test]
+fn work_that_the_first_thread_could_take_alone_is_spread() {
+    let place = Place::new("openmp-shared-work");
+    place.build_with("cc", "shared.c", SHARED_WORK, &["-O1", "-fopenmp"]);
+    let (status, text) = place.run(&["hunt", "--", "./shared"]);
+    for variable in ["dynamic", "guided", "singles"] {
+        assert!(text.contains(&format!("real data race on global `{variable}`")), "{text}");
+    }
+    assert!(status == 1 && text.contains("\n3 real"), "{text}");
+}
+
 /// Crashes if `libomp`'s registration file of this process exists, which a run that is stopped would leave behind.
 const REGISTERED: &str = "#include <stdio.h>\n#include <unistd.h>\n\
     int main(void) {\n\

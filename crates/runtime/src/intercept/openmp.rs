@@ -4,6 +4,7 @@
 //! Tools of the user's own come first in any run.
 
 mod regions;
+mod work_sharing;
 
 use crate::base::held::Held;
 use crate::base::real::real;
@@ -60,6 +61,9 @@ extern "C" fn attach(look_up: *const c_void, _: c_int, _: *mut c_void) -> c_int 
         if let (Some(set), Some(memory)) = (set, core::mem::transmute::<*const c_void, Option<regions::TaskMemory>>(memory)) {
             let mut callbacks = regions::callbacks(memory).into_iter();
             *ATTACHED.get() = callbacks.all(|(event, callback)| set(event, callback) >= SOMETIMES);
+            for (event, callback) in work_sharing::callbacks() {
+                set(event, callback);
+            }
         }
     }
     1

@@ -313,7 +313,16 @@ pub fn yield_spin(addr: Option<u64>) {
     }
 }
 
-fn yield_as(t: &mut Thread, cause: Cause) {
+/// Lets the other threads run although `t` has work to do, so it does not count as idle.
+pub fn pass_turn(t: &mut Thread) {
+    end_turn(t, Cause::Yield);
+    t.next = Operation::Yield;
+    pick::hand_over(t, Cause::Yield);
+    signals::deliver(t);
+}
+
+#[inline]
+fn end_turn(t: &mut Thread, cause: Cause) {
     let s = scheduler();
     s.alone = false;
     s.step += 1;
@@ -323,6 +332,11 @@ fn yield_as(t: &mut Thread, cause: Cause) {
     }
     clock::tick();
     t.stamp = next_stamp();
+}
+
+fn yield_as(t: &mut Thread, cause: Cause) {
+    end_turn(t, cause);
+    let s = scheduler();
     if t.locks.back().is_some_and(|lock| waits_for(lock.0, lock.1).is_some()) {
         t.kept_waiting = t.kept_waiting.saturating_add(1);
     }

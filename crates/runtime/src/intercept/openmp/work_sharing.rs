@@ -1,0 +1,63 @@
+//! Spreads work that goes to whichever thread asks first: chunks of dynamic and guided loops, and `single` blocks.
+//!
+//! The library hands it out without a scheduling point, so one thread would take all of it and nothing would race. A thread
+//! that has taken a piece therefore lets the others run.
+
+use crate::base::held::Held;
+use crate::sched::token;
+use alloc::vec::Vec;
+use core::ffi::{c_int, c_void};
+
+const BEGIN: c_int = 1;
+/// Of `ompt_work_t`.
+const SINGLE_EXECUTOR: c_int = 3;
+const STATIC_LOOP: c_int = 10;
+/// Of `ompt_dispatch_t`.
+const LOOP_CHUNK: c_int = 3;
+/// A thread passes its turn at this many chunks of a run. After that, only at chunks 1, 2, 4, 8 and so on of each loop.
+const EVERY_CHUNK: u64 = 1024;
+
+#[derive(Clone, Copy, Default)]
+struct Taken {
+    is_static: bool,
+    in_loop: u64,
+    in_run: u64,
+}
+
+/// The chunks of each thread, by its number.
+static TAKEN: Held<Vec<Taken>> = Held::new(Vec::new());
+
+/// Each callback, by its number in `ompt_callbacks_t`.
+pub fn callbacks() -> [(c_int, *const c_void); 2] {
+    [(20, work as _), (32, dispatch as _)]
+}
+
+fn taken(thread: u32) -> &'static mut Taken {
+    let (all, index) = (TAKEN.get(), thread as usize);
+    if all.len() <= index {
+        all.resize(index + 1, Taken::default());
+    }
+    &mut all[index]
+}
+
+extern "C" fn work(kind: c_int, endpoint: c_int) {
+    match (token::me(), kind, endpoint) {
+        (Some(t), SINGLE_EXECUTOR, BEGIN) => token::pass_turn(t),
+        (Some(t), _, BEGIN) => {
+            let taken = taken(t.id.0);
+            (taken.is_static, taken.in_loop) = (kind == STATIC_LOOP, 0);
+        }
+        _ => {}
+    }
+}
+
+extern "C" fn dispatch(_: *const c_void, _: *const c_void, kind: c_int) {
+    let Some(t) = token::me().filter(|t| kind == LOOP_CHUNK && !taken(t.id.0).is_static) else {
+        return;
+    };
+    let taken = taken(t.id.0);
+    (taken.in_loop, taken.in_run) = (taken.in_loop + 1, taken.in_run + 1);
+    if taken.in_run <= EVERY_CHUNK || taken.in_loop.is_power_of_two() {
+        token::pass_turn(t);
+    }
+}
