@@ -9,11 +9,11 @@ mod total;
 use super::job::Work;
 use super::record;
 use crate::options::Hunt;
-use crate::store::{Store, StoreError};
+use crate::store::{Store, StoreError, StoredTest};
 use attempts::Attempt;
 use deadheat_report::notice::{Mismatch, ShardNotice};
 use deadheat_report::{Remaining, Report};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use total::Total;
 
@@ -54,21 +54,43 @@ pub fn merge(out: &Path, stores: &[PathBuf]) -> Result<Merged, MergeError> {
     let mut read: Vec<&Attempt> = Vec::new();
     merged.together(|| {
         let mut imported = BTreeSet::from([own.clone()]);
-        for attempt in &attempts {
-            if attempt.is_sound && imported.insert(attempt.store.canonicalize().unwrap_or_default()) {
+        for attempt in attempts.iter().filter(|attempt| attempt.is_sound) {
+            if imported.insert(attempt.store.canonicalize().unwrap_or_default()) {
                 merged.import(&Store::read(&attempt.store)?)?;
             }
+        }
+        for attempt in &attempts {
             read.extend(total.add(attempt, Some(&merged))?.then_some(attempt));
         }
         Ok(())
     })?;
     let (mut result, tests) = total.finish();
     if result.work == Work::Tests {
-        merged.save_tests(&tests)?;
+        merged.save_tests(&with_earlier(merged.tests()?, tests))?;
     }
     keep_records(&own, &read).map_err(StoreError::Shard)?;
     result.hunt.store = Some(out.into());
     Ok(result)
+}
+
+/// The merged results, after the earlier ones of other tests. Without its result, a stored hunt would count as incomplete.
+fn with_earlier(mut earlier: Vec<StoredTest>, merged: Vec<StoredTest>) -> Vec<StoredTest> {
+    let names: HashSet<_> = merged
+        .iter()
+        .map(|test| (&test.result.group, &test.result.name))
+        .collect();
+    let builds: HashMap<_, _> = merged
+        .iter()
+        .map(|test| (test.result.command.first(), test.program))
+        .collect();
+    earlier.retain(|old| {
+        let is_current = builds
+            .get(&old.result.command.first())
+            .is_none_or(|build| *build == old.program);
+        is_current && !names.contains(&(&old.result.group, &old.result.name))
+    });
+    earlier.extend(merged);
+    earlier
 }
 
 /// Makes the records of these attempts the only ones of a store.
@@ -82,9 +104,14 @@ fn keep_records(store: &Path, attempts: &[&Attempt]) -> std::io::Result<()> {
     others.try_for_each(std::fs::remove_file)
 }
 
+/// Whether a store has shards of a scan.
+pub fn has_scan(store: &Path) -> bool {
+    record::headers(store).any(|header| header.job.work == Work::Files)
+}
+
 /// The report of the scan whose shards a store has, if it has any.
 pub fn stored_scan(store: &Path) -> Result<Option<Report>, MergeError> {
-    if !record::headers(store).any(|header| header.job.work == Work::Files) {
+    if !has_scan(store) {
         return Ok(None);
     }
     let (job, attempts, notices) = attempts::find(&[store.into()])?;

@@ -80,7 +80,12 @@ fn conclude(hunt: &Hunt, output: &Output, completeness: Completeness, options: &
     if written.is_err() || hunt.trouble.is_some() && !is_partial {
         return failed(written);
     }
-    let status = output.fail_on.status(&hunt.report, hunt.interrupted || is_partial);
+    let status = match output.fail_on.status(&hunt.report, hunt.interrupted || is_partial) {
+        // Findings that are not to fail the job must not hide that part of it is missing.
+        exit::FOUND if output.exit_code == exit::NOTHING && is_partial => exit::FAILED,
+        exit::FOUND if output.exit_code == exit::NOTHING => exit::NOTHING,
+        status => status,
+    };
     let status = exit::if_complete(status, hunt.report.stats.complete, completeness.require_complete);
     ExitCode::from(exit::with_code(status, output.exit_code))
 }

@@ -11,6 +11,7 @@ use deadheat_campaign::input::{Input, hash_file};
 use deadheat_campaign::replay::{self, ReplayError};
 use deadheat_campaign::report::reading::printable;
 use deadheat_campaign::report::{Finding, HarmKind, exit, words};
+use deadheat_campaign::shard::merge::has_scan;
 use deadheat_campaign::store::{Execution, StoreError, debugging::Debugging};
 use deadheat_campaign::token::{Token, TokenError};
 use std::ffi::OsStr;
@@ -35,6 +36,8 @@ pub enum Error {
     Unknown(String, String),
     #[error("{0} was not shown yet, so there is no execution to repeat; `deadheat confirm {0} -- PROGRAM` tries it")]
     Suspected(String),
+    #[error("the warnings of a scan have no run to repeat; `deadheat hunt --scan -- PROGRAM` tries to prove them")]
+    OfScan,
     #[error("the input of {0} is not in the store")]
     NoInput(String),
     #[error("{0}")]
@@ -79,6 +82,7 @@ pub fn store_directory(given: Option<&Path>, program: Option<&Program>) -> PathB
 pub fn not_recorded(store: &Store, id: &str) -> Error {
     let directory = store.directory().unwrap_or(Path::new("")).display();
     match store.owners(id) {
+        Ok(owners) if owners.is_empty() && store.directory().is_some_and(has_scan) => Error::OfScan,
         Ok(owners) if owners.is_empty() => Error::Unknown(id.into(), directory.to_string()),
         Ok(_) => Error::Suspected(id.into()),
         Err(error) => error.into(),

@@ -46,7 +46,11 @@ pub fn findings(report: &Report) -> BTreeSet<String> {
     let all = report.json["findings"].as_array().unwrap().iter();
     let proven = all.filter(|finding| finding["verdict"] != "suspected");
     proven
-        .map(|finding| format!("{} {} {}", finding["cause"], finding["verdict"], finding["tests"]))
+        .map(|finding| {
+            let tests = finding["tests"].as_array().into_iter().flatten();
+            let tests: BTreeSet<String> = tests.map(Value::to_string).collect();
+            format!("{} {} {tests:?}", finding["cause"], finding["verdict"])
+        })
         .collect()
 }
 
@@ -137,6 +141,16 @@ fn lost_shards_are_named(project: &Project) {
     assert_lacks_the_third(&["cut"], "is damaged");
     project.must("sh", &["-c", "cp -r shards/3 junk && echo junk > junk/store.sqlite"]);
     assert_lacks_the_third(&["junk"], "junk is damaged");
+    let status = |options: &[&str]| merge(project, "used", &[&["--exit-code=0"], options].concat()).status;
+    assert_eq!([status(&["shards"]), status(&["shards/1"])], [0, 3]);
+    let stored = project.json("report", &["--all", "--store=used"]);
+    assert!(
+        stored
+            .tests()
+            .all(|test| TESTS.iter().any(|name| name.ends_with(test["name"].as_str().unwrap())))
+    );
+    let notices = merge(project, "lost", &["junk"]).json["notices"].to_string();
+    assert!(notices.contains("the run of F1 was in a damaged store"), "{notices}");
     let (_, junit) = project
         .0
         .run(&["merge", "--store=partial", "shards/1", "--format=junit"]);
@@ -207,6 +221,23 @@ fn shards_of_inputs_find_what_the_list_does_and_shards_of_a_hunt_have_their_own_
     );
     assert_every_finding_replays(&project, &merged, ".deadheat");
 
+    // Two inputs show one bug: the report names the one that is replayed.
+    project.0.write("twice", "a1\na2\n");
+    for shard in ["1", "2"] {
+        hunt(
+            &[
+                "--inputs=twice",
+                &format!("--shard={shard}/2"),
+                &format!("--store=same/{shard}"),
+            ],
+            &[],
+        );
+    }
+    let input = merge(&project, "both", &["same"]).json["findings"][0]["input"].to_string();
+    let (_, replayed) = project.0.run(&["replay", "--store=both", "F1"]);
+    assert_eq!(input.contains("a1"), replayed.contains("a1"), "{input} {replayed}");
+    assert_eq!(input.contains("a2"), replayed.contains("a2"), "{input} {replayed}");
+
     let seeds = [1, 2].map(|index| {
         let (shard, store) = (format!("--shard={index}/2"), format!("--store=seeds/{index}"));
         project.json(
@@ -218,6 +249,7 @@ fn shards_of_inputs_find_what_the_list_does_and_shards_of_a_hunt_have_their_own_
     assert!(first.is_string() && second.is_string() && first != second);
     let merged = merge(&project, "out", &["seeds"]);
     assert_eq!(merged.causes().len(), 1);
+    assert_eq!(merged.json["stats"]["candidates"], seeds[0].json["stats"]["candidates"]);
     assert!(seeds.iter().all(|shard| findings(shard).is_subset(&findings(&merged))));
 }
 
@@ -281,6 +313,13 @@ fn slices_of_a_scan_have_its_warnings_except_those_between_two_slices() {
         "{notices}"
     );
     assert_eq!(project.json("report", &["--store=out"]).json, merged.json);
+    assert!(
+        project
+            .0
+            .run(&["replay", "--store=out", "F1"])
+            .1
+            .contains("hunt --scan")
+    );
     assert_eq!(merge(&project, "out", &[".deadheat/shard-1-of-2"]).status, 3);
     project.edit("core/base.c", |text| text.replace("++", "--"));
     scan(&["--shard=2/2", "--store=changed"]);

@@ -64,6 +64,8 @@ pub enum ShardNotice {
         /// The error.
         why: String,
     },
+    /// The run of the finding with this id was in a damaged store.
+    NoRun(String),
     /// A shard ended with an error.
     Failed {
         /// Its number.
@@ -149,6 +151,10 @@ impl fmt::Display for ShardNotice {
                 "{store} has no finished shard: its command failed, was killed, or ran without --shard"
             ),
             ShardNotice::Damaged { path, why } => write!(f, "{path} is damaged ({why})"),
+            ShardNotice::NoRun(id) => write!(
+                f,
+                "the run of {id} was in a damaged store; replay it by its token, which --format json has"
+            ),
             ShardNotice::Failed { index, error } => write!(f, "shard {index} failed: {error}"),
             ShardNotice::NoEntry(entry) => write!(f, "--entry {entry} matches no function that was scanned"),
             ShardNotice::Sliced(slices) => write!(

@@ -28,6 +28,8 @@ pub(super) struct Total {
     findings: BTreeMap<String, Finding>,
     /// For each warning of a scan, whether no shard is confident of it, and its best position in a shard's report.
     ranks: HashMap<String, (bool, usize)>,
+    /// The ids of proven findings whose runs were lost with a damaged store.
+    without_run: Vec<String>,
     tests: BTreeMap<usize, TestResult>,
     stored_tests: Vec<StoredTest>,
     stats: Stats,
@@ -49,6 +51,7 @@ impl Total {
             interrupted: false,
             findings: BTreeMap::new(),
             ranks: HashMap::new(),
+            without_run: Vec::new(),
             tests: BTreeMap::new(),
             stored_tests: Vec::new(),
             stats: Stats {
@@ -85,9 +88,22 @@ impl Total {
                 }
                 continue;
             }
-            store.map_or(Ok(()), |store| store.identify(&mut finding))?;
             tests_as_inputs(&mut finding);
-            merge::add(&mut self.findings, finding);
+            let mut displaced = None;
+            if let Some(store) = store {
+                store.identify(&mut finding)?;
+                match store.shown(&finding.id, None)? {
+                    // Of equal findings the first stays, and it should be the one that `replay` repeats.
+                    Some(shown) if shown.replay == finding.replay => {
+                        displaced = self.findings.remove(&finding.fingerprint);
+                    }
+                    None if finding.replay.is_some() => self.without_run.push(finding.id.clone()),
+                    _ => {}
+                }
+            }
+            for finding in [finding].into_iter().chain(displaced) {
+                merge::add(&mut self.findings, finding);
+            }
         }
         if self.counted.insert(attempt.header.shard.index) {
             self.count(attempt, body);
@@ -116,6 +132,9 @@ impl Total {
         }
         if let (Some(sum), Some(inputs)) = (&mut self.stats.inputs, stats.inputs) {
             (sum.known, sum.hunted) = (sum.known + inputs.known, sum.hunted + inputs.hunted);
+        }
+        if self.job.work == Work::Seeds {
+            keep_largest_prediction(&mut self.stats, &mut stats);
         }
         self.stats.take_in(stats);
         self.conditional.extend(body.conditional.iter().map(Notice::to_string));
@@ -176,6 +195,8 @@ impl Total {
     fn all_notices(&mut self) -> Vec<Notice> {
         let mut notices = std::mem::take(&mut self.own_notices);
         let (work, count) = (self.job.work, self.job.count);
+        let without_run: BTreeSet<String> = self.without_run.drain(..).collect();
+        notices.extend(without_run.into_iter().map(|id| ShardNotice::NoRun(id).into()));
         notices.extend((work == Work::Files && count > 1).then_some(ShardNotice::Sliced(count).into()));
         let mut of_shards: Vec<_> = self.notices.drain().collect();
         of_shards.sort_by_key(|(_, (position, ..))| *position);
@@ -189,4 +210,10 @@ impl Total {
         }
         notices
     }
+}
+
+/// Shards of one hunt predict mostly the same candidates, so only those of the shard with the most are counted.
+fn keep_largest_prediction(sum: &mut Stats, shard: &mut Stats) {
+    let smaller = if sum.candidates < shard.candidates { sum } else { shard };
+    (smaller.candidates, smaller.causes, smaller.settled) = (0, 0, 0);
 }
