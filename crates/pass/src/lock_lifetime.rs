@@ -8,6 +8,7 @@
 use crate::ir::{self, Value, is_plain_pointer, llvm, operand};
 use crate::watched_statements::{Extent, Statement};
 use deadheat_model::SiteKind;
+use deadheat_wire::object::FLAG_SYNC_OBJECT;
 use llvm_sys::core::{LLVMGetTailCallKind, LLVMSetTailCallKind};
 use llvm_sys::{LLVMOpcode, LLVMTailCallKind};
 
@@ -29,9 +30,7 @@ pub fn of_call(call: Value, name: &str, found: &mut Vec<Statement>) {
     let Some(operation) = of_posix.or_else(|| crate::cxx_locks::operation(name)) else {
         return;
     };
-    if matches!(operation, "destroy" | "unlock") {
-        keep_caller(call);
-    }
+    keep_caller(call);
     let plain = ["try", "timed", "clock"]
         .iter()
         .find_map(|how| operation.strip_prefix(how));
@@ -41,7 +40,10 @@ pub fn of_call(call: Value, name: &str, found: &mut Vec<Statement>) {
         _ => return,
     };
     if ir::argument_count(call) > 0 && is_plain_pointer(operand(call, 0)) {
-        found.push(Statement::access(call, kind, operand(call, 0), Extent::Bytes(1)));
+        found.push(Statement {
+            flags: FLAG_SYNC_OBJECT,
+            ..Statement::access(call, kind, operand(call, 0), Extent::Bytes(1))
+        });
     }
 }
 

@@ -194,6 +194,9 @@ pub struct Access {
     pub kind: AccessKind,
     /// Whether it is atomic.
     pub atomic: bool,
+    /// Whether it is a call on a lock or a similar object: a read uses the object, and a write initialises or destroys it.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub sync_object: bool,
     /// Bytes.
     pub size: u64,
     /// Who.

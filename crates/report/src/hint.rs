@@ -51,6 +51,15 @@ fn race(first: &Access, second: &Access, others: &[&Finding]) -> String {
             place(used)
         );
     }
+    if let Some((_, used)) = pairs
+        .iter()
+        .find(|(_, used)| used.sync_object && used.kind == AccessKind::Read)
+    {
+        return format!(
+            "initialise the object before the thread at {} can use it, and destroy it only after that call has returned",
+            place(used)
+        );
+    }
     if let Some(hint) = pairs.iter().find_map(|(locked, other)| locksets(locked, other, others)) {
         return hint;
     }

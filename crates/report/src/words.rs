@@ -21,6 +21,8 @@ pub fn access(kind: AccessKind) -> &'static str {
 /// What a thread does at an access: `reads 4 bytes`.
 pub fn act(access: &Access) -> String {
     let verb = match access.kind {
+        AccessKind::Read if access.sync_object => return "uses the synchronisation object".into(),
+        AccessKind::Write if access.sync_object => return "initialises or destroys the synchronisation object".into(),
         AccessKind::Read => "reads",
         AccessKind::Write => "writes",
         AccessKind::ReadWrite => "reads and writes",
@@ -162,7 +164,7 @@ pub fn object(object: &Object) -> String {
         ("thread-local", Some(name)) => format!("thread-local {name}"),
         ("field", Some(name)) => format!("field {name}"),
         ("heap", _) if object.size == 0 => format!("{freed}heap block{}", at(object)),
-        ("heap", _) => format!("{freed}heap block of {} bytes{}", object.size, at(object)),
+        ("heap", _) => format!("{freed}heap block of {}{}", count(object.size, "byte"), at(object)),
         ("mapping", Some(_)) => {
             let path = object.name.as_deref().unwrap_or_default();
             format!("file mapping of {path}{}", at(object))

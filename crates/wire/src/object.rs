@@ -87,6 +87,8 @@ pub const FLAG_BITFIELD: u8 = 16;
 pub const FLAG_HAS_RESULT: u8 = FLAG_BITFIELD;
 /// Flag of a dynamic write, which is no bit-field: it stands for the allocation of a heap block.
 pub const FLAG_ALLOCATION: u8 = FLAG_BITFIELD;
+/// Flag of a read or write of one byte, which is no bit-field: it stands for a call on a lock or a similar object.
+pub const FLAG_SYNC_OBJECT: u8 = FLAG_BITFIELD;
 /// Flag: the claimed bytes may exceed those really touched (masked vectors, hoisted ranges).
 pub const FLAG_INEXACT: u8 = 32;
 /// Flag: the range is sent to a descriptor, whose number a plain body has in the upper half of the length's register.
@@ -123,6 +125,11 @@ pub struct SiteDesc {
 }
 
 impl SiteDesc {
+    /// Whether it has [`FLAG_SYNC_OBJECT`].
+    pub fn is_on_sync_object(&self) -> bool {
+        matches!(self.kind, SiteKind::Read | SiteKind::Write) && self.size == 1 && self.flags == FLAG_SYNC_OBJECT
+    }
+
     /// Decodes a row; `None` if it is too short or its kind unknown.
     pub fn decode(row: &[u8]) -> Option<SiteDesc> {
         let word = |at: usize| -> Option<[u8; 4]> { row.get(at..at + 4)?.try_into().ok() };

@@ -122,6 +122,7 @@ impl Described<'_> {
             function: function.clone(),
             kind: w.access.access_kind(),
             atomic: w.access.kind.is_atomic(),
+            sync_object: self.sites.is_on_sync_object(w.access.site),
             size: w.access.bytes.len,
             thread: self.standing(w.access.thread, &stack),
             stack,

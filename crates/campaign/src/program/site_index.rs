@@ -226,6 +226,11 @@ impl SiteIndex {
         self.paths.push((module.path.clone(), module.calls));
     }
 
+    /// Whether a site stands for a call on a lock or a similar object.
+    pub fn is_on_sync_object(&self, id: SiteId) -> bool {
+        self.site(id).is_some_and(|site| site.desc.is_on_sync_object())
+    }
+
     fn add_site(&mut self, id: SiteId, site: &Site) {
         match (site.desc.kind, site.desc.flags) {
             (SiteKind::Free, FLAG_DYNAMIC) => self.lifetimes.extend([(id, Lifetime::Ends)]),

@@ -299,6 +299,7 @@ impl Words<'_> {
             function,
             kind: access_kind(side.class.kind),
             atomic: side.class.atomic,
+            sync_object: false,
             size: if side.class.kind == Accessed::Free {
                 0
             } else {

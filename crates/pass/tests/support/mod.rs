@@ -218,7 +218,7 @@ pub fn describe(site: &Site) -> String {
     ];
     for (flag, name) in flags {
         let has_result = flag == FLAG_HAS_RESULT && site.desc.kind.is_atomic();
-        if site.desc.flags & flag != 0 && !has_result {
+        if site.desc.flags & flag != 0 && !has_result && !site.desc.is_on_sync_object() {
             text += &format!(" {name}");
         }
     }

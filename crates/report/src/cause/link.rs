@@ -7,9 +7,9 @@
 
 use super::origin::{Origin, Site, blamed, lock_name, unlocked_and_locked, variable_path};
 use super::same_family;
-use crate::finding::{Access, Finding, Frame};
+use crate::finding::{Access, Finding, Frame, Misuse};
 use crate::location::{is_same_line, is_same_place, user_frame};
-use deadheat_model::{AccessKind, Verdict};
+use deadheat_model::{AccessKind, MisuseKind, Verdict};
 use std::collections::{BTreeSet, HashMap};
 
 /// A function, with the name of its file.
@@ -188,6 +188,16 @@ impl<'a> Race<'a> {
             && !self.has_other_root(other)
     }
 
+    /// Whether the misuse is this race's call on an object, made outside the object's lifetime.
+    fn is_other_order_of(&self, misuse: &Misuse) -> bool {
+        use MisuseKind::{UseAfterReturn, UseDestroyed, UseUninitialised};
+        let mut sides = self.finding.accesses.iter().zip(&self.sides);
+        matches!(misuse.kind, UseAfterReturn | UseDestroyed | UseUninitialised)
+            && user_frame(&misuse.stack).is_some_and(|call| {
+                sides.any(|(access, side)| access.sync_object && is_same_place(&side.frames[0], call))
+            })
+    }
+
     fn explains(&self, failure: &Finding) -> bool {
         let is_racing = |frame: &Frame, same: fn(&Frame, &Frame) -> bool| {
             self.sides.iter().any(|side| same(&side.frames[0], frame))
@@ -200,8 +210,11 @@ impl<'a> Race<'a> {
         {
             return true;
         }
+        if let Some(misuse) = &failure.misuse {
+            return self.is_other_order_of(misuse);
+        }
         // Another schedule decides an atomicity violation, even if its check reads a racy variable.
-        if failure.atomicity_gap().is_some() || failure.misuse.is_some() {
+        if failure.atomicity_gap().is_some() {
             return false;
         }
         let freed = failure

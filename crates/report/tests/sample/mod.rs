@@ -36,6 +36,7 @@ fn access(role: &str, line: u32, kind: AccessKind, number: u32) -> Access {
         function: "deposit".into(),
         kind,
         atomic: false,
+        sync_object: false,
         size: 4,
         thread: thread(number),
         stack: vec![frame("deposit", line), frame("teller", 30)],

@@ -91,7 +91,10 @@ fn of_step(step: &Step, is_wait: bool, described: &mut Described<'_>) -> Sentenc
     let (does, effect) = match (step.access, step.object) {
         (Some(access), _) => {
             let atomically = if access.kind.is_atomic() { "atomically " } else { "" };
+            let is_call = described.sites.is_on_sync_object(access.site);
             let verb = match access.kind {
+                SiteKind::Read if is_call => "uses",
+                SiteKind::Write if is_call => "initialises or destroys",
                 SiteKind::Read | SiteKind::AtomicLoad => "reads",
                 SiteKind::Write | SiteKind::AtomicStore => "writes",
                 SiteKind::Free => "frees",
