@@ -71,7 +71,7 @@ impl Objection {
         let why = match self {
             Objection::NoEvidence => "no locking rule is broken, and the threads may use different objects",
             Objection::Route => {
-                "it needs an unresolved indirect call, a failure path, set-up or teardown code, or is marked as intended"
+                "it needs an unresolved indirect call, a long call chain, a failure path, set-up or teardown code, or is marked as intended"
             }
             Objection::SignalHandler => "one side is a signal handler",
             Objection::Threads => "the two threads may never run at the same time",

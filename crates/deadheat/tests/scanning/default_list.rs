@@ -92,6 +92,64 @@ fn only_warnings_with_evidence_are_listed() {
     assert_eq!(place.run(&known).0, 0);
 }
 
+/// A pool that replaces finished threads, with a start function whose name sounds like initialisation.
+const RECONNECT: &str = "#include <pthread.h>\n#include <stdlib.h>\n#include <unistd.h>\n\
+    struct conn { pthread_mutex_t lock; pthread_t thread; int yes_last; };\n\
+    static void *setup_thread(void *p) {\n\
+      struct conn *c = p; pthread_mutex_lock(&c->lock);\n\
+      c->yes_last = 1;\n sleep(1);\n c->yes_last = 2;\n\
+      pthread_mutex_unlock(&c->lock); return 0; }\n\
+    int main(int n, char **words) {\n\
+      struct conn *all = calloc(n, sizeof *all); int sum = 0;\n\
+      for (int i = 0; i < n; i++) pthread_create(&all[i].thread, 0, setup_thread, all + i);\n\
+      for (;;) {\n\
+        sleep(1);\n\
+        for (int i = 0; i < n; i++) if (rand() & 1) {\n\
+          pthread_join(all[i].thread, 0); pthread_create(&all[i].thread, 0, setup_thread, all + i); }\n\
+        for (int i = 0; i < n; i++) sum += all[i].yes_last;\n\
+        if (sum > 100) return 0; } }\n";
+
+/// Only the main thread calls the timers. Either thread may call the jobs, or be the only one that does.
+const TIMERS: &str = "#include <pthread.h>\n#include <unistd.h>\n\
+    int yes_zone, no_job, other;\n\
+    struct timer { void (*fire)(void); }; struct job { void (*run)(void); };\n\
+    static void tick(void) { yes_zone = getpid(); }\n\
+    static void count(void) { no_job = getpid(); }\n\
+    static void idle(void) { other = 1; }\n\
+    struct timer timers[] = {{tick}, {idle}}; struct job jobs[] = {{count}, {idle}};\n\
+    static void *log_all(void *p) { for (;;) { sleep(yes_zone + no_job); struct job *j = p; j->run(); } }\n\
+    int main(int n, char **words) {\n\
+      pthread_t t; pthread_create(&t, 0, log_all, jobs + n / 2);\n\
+      for (;;) { sleep(1); timers[n & 1].fire(); jobs[n & 1].run(); } }\n";
+
+/// As Linux marks code that runs only at boot.
+const BOOT: &str = "#include <pthread.h>\n\
+    int yes_later, no_boot;\n\
+    __attribute__((section(\".init.text\"), noinline)) static void early(void) { no_boot++; }\n\
+    static void *work(void *p) { if (p) early();\n yes_later++; return p; }\n\
+    int main(int n, char **words) { pthread_t t; for (int i = 0; i < n; i++) pthread_create(&t, 0, work, words[i]); }\n";
+
+#[test]
+fn the_way_to_an_access_decides_whether_it_is_confident() {
+    let place = Place::new("scan-ways");
+    let mut deep = "#include <pthread.h>\nint yes_near, no_far;\nvoid f0(void) { no_far++; }\n".to_owned();
+    deep.extend((0..14).map(|n| format!("__attribute__((noinline)) void f{}(void) {{ f{n}(); }}\n", n + 1)));
+    deep += "static void *work(void *p) { f14();\n yes_near++; return p; }\n\
+        int main(int n, char **words) { pthread_t t; while (n--) pthread_create(&t, 0, work, 0); }\n";
+    let programs = [
+        (RECONNECT, "yes_last"),
+        (TIMERS, "yes_zone"),
+        (BOOT, "yes_later"),
+        (&deep, "yes_near"),
+    ];
+    for (source, expected) in programs {
+        compile(&place, expected, source);
+        let findings = scan(&place, &[&format!("{expected}.bc")]);
+        assert_eq!(confident(&findings), [expected]);
+        assert!(source == RECONNECT || names(&findings).iter().any(|name| name.starts_with("no_")));
+    }
+}
+
 const HOOKS: &str = "#include <pthread.h>\n\
     volatile int calls, unused;\n\
     __attribute__((noinline)) static void count(void) { calls++; }\n\

@@ -22,6 +22,8 @@ use crate::warnings::warning::Compared;
 
 /// The number of calls from which on code counts as deep.
 const SHARED_DEPTH: usize = 3;
+/// The most calls on the way to a confident access. Longer chains usually pass a test that keeps the thread out.
+const MAX_CALLS: u32 = 12;
 
 /// A confident pair.
 pub(super) struct Verdict<'a> {
@@ -201,15 +203,16 @@ impl<'a> Judge<'a> {
         let lifecycle = is_one_object
             || matches!(write.class.path.as_deref(), Some(p) if !p.loads() && matches!(p.root, Root::Global(_)));
         let sides = [(write, other), (other, write)].map(|(access, other)| {
+            let dispatch = evidence.is_some() || !has_handler && self.is_one_threads_code(&access);
             let to = |beside| {
-                self.routes.to(
-                    access.site(),
-                    policy(access.class.root, beside, evidence.is_some(), lifecycle),
-                )
+                self.routes
+                    .to(access.site(), policy(access.class.root, beside, dispatch, lifecycle))
             };
             let beside = self.creation_towards(access.class.root, other.class.root);
             let chain = to(beside).ok_or_else(|| if to(None).is_some() { Doubt::Phase } else { Doubt::Route })?;
-            Ok(Reached { access, chain })
+            (chain.length <= MAX_CALLS)
+                .then_some(Reached { access, chain })
+                .ok_or(Doubt::Route)
         });
         let [write, other] = sides;
         let sides = [write?, other?];

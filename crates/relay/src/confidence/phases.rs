@@ -94,8 +94,13 @@ impl Phases {
         }
         // A loop that both joins and creates replaces finished threads, while the others run on.
         let innermost = |at: usize| shape.innermost[calls.block(site(function, at))];
+        let creates = |at: usize| {
+            calls
+                .model(site(function, at))
+                .is_some_and(|model| model.creates.is_some())
+        };
         let creating: Vec<usize> = (0..count)
-            .filter(|at| events[*at] == Phase::Started)
+            .filter(|at| events[*at] == Phase::Started || creates(*at))
             .filter_map(innermost)
             .collect();
         for (at, event) in events.iter_mut().enumerate() {

@@ -1,7 +1,7 @@
 //! Call chains that a thread can really take, with as few locks as possible.
 //!
-//! The search runs over the calls that the top-down pass has seen, without those through unresolved pointers and those on
-//! failure paths. It is Dijkstra's algorithm, and the cost of a call is the number of locks held around it.
+//! The search runs over the calls that the top-down pass has seen, without those through unresolved pointers, on failure
+//! paths and into boot code. It is Dijkstra's algorithm, and the cost of a call is the number of locks held around it.
 
 use super::calls::Calls;
 use super::phases::Phases;
@@ -9,6 +9,7 @@ use super::usage::Usage;
 use crate::contexts::top_down::TopDown;
 use crate::domain::access_path::Site;
 use crate::options::Observed;
+use crate::program::models::RootKind;
 use crate::threads::thread_root::Start;
 use crate::warnings::evidence::Route;
 use deadheat_ir::FunctionId;
@@ -48,7 +49,9 @@ impl Edges {
     fn of_all(usage: &Usage<'_>, found: &TopDown, observed: &Observed) -> Vec<Edges> {
         let mut all: Vec<Edges> = found.roots.iter().map(|_| Edges::default()).collect();
         for context in found.contexts.iter().filter(|context| context.caller.is_none()) {
-            all[context.root].starts.insert(context.function);
+            if !usage.is_boot_code(context.function) {
+                all[context.root].starts.insert(context.function);
+            }
         }
         for (&(root, site, callee), &is_certain) in &found.calls {
             let caller = FunctionId::new(site.function);
@@ -63,7 +66,7 @@ impl Edges {
             } else {
                 continue;
             };
-            if !usage.is_failing(site, all[root].starts.contains(&caller)) {
+            if !usage.is_failing(site, all[root].starts.contains(&caller)) && !usage.is_boot_code(callee) {
                 let edge = Edge {
                     site,
                     callee,
@@ -143,6 +146,8 @@ pub(super) struct Chain {
     state: State,
     /// The number of locks that may be held at the access.
     pub locks: u8,
+    /// The number of calls.
+    pub length: u32,
     /// The access is made again and again, in a loop that waits for work, input or time.
     pub repeats: bool,
     /// The event loop's callback that the chain goes through.
@@ -187,7 +192,7 @@ impl<'a> Routes<'a> {
     pub fn to(&self, site: Site, policy: Policy) -> Option<Chain> {
         let function = FunctionId::new(site.function);
         let is_start = self.edges[policy.root].starts.contains(&function);
-        if self.usage.is_failing(site, is_start) || !policy.lifecycle && self.usage.is_lifecycle(site) {
+        if self.usage.is_failing(site, is_start) || !policy.lifecycle && self.is_lifecycle(site, policy.root) {
             return None;
         }
         let known = self.searches.borrow().get(&policy).cloned();
@@ -209,9 +214,17 @@ impl<'a> Routes<'a> {
             search,
             state,
             locks: node.locks.saturating_add(self.usage.locks(site)),
+            length: node.length,
             repeats: state.repeats || self.usage.is_in_service_loop(site),
             callback: node.callback,
         })
+    }
+
+    fn is_lifecycle(&self, site: Site, root: usize) -> bool {
+        let root = &self.found.roots[root];
+        let is_thread = root.kind == RootKind::Thread && self.usage.calls.subject.has_start;
+        let is_start = is_thread && root.key.function.number() == site.function;
+        self.usage.is_lifecycle(site, is_start)
     }
 
     fn search(&self, policy: Policy) -> Search {
@@ -252,7 +265,7 @@ impl<'a> Routes<'a> {
             for edge in edges.from(state.function) {
                 let is_event = edge.resolution == Resolution::Event;
                 let is_excluded = edge.resolution == Resolution::Field && !policy.dispatch
-                    || !policy.lifecycle && usage.is_lifecycle(edge.site);
+                    || !policy.lifecycle && self.is_lifecycle(edge.site, policy.root);
                 let next = State {
                     function: edge.callee,
                     is_beside: search.is_beside(edge.site, state),

@@ -102,6 +102,13 @@ impl<'a> Usage<'a> {
         self.facts(site).is_failing[self.calls.block(site)] && !(is_start && self.calls.effects(site).blocks)
     }
 
+    /// Whether a function runs only while Linux boots or a module is loaded or unloaded: `__init` and `__exit`.
+    pub fn is_boot_code(&self, function: FunctionId) -> bool {
+        let module = self.calls.subject.module;
+        let section = module[module[function].symbol].section;
+        section.is_some_and(|section| matches!(&module[section], ".init.text" | ".exit.text"))
+    }
+
     /// Whether it is in a loop that waits for work, input or time.
     pub fn is_in_service_loop(&self, site: Site) -> bool {
         self.facts(site).is_in_service_loop[self.calls.block(site)]
@@ -115,10 +122,13 @@ impl<'a> Usage<'a> {
     }
 
     /// Whether the instruction is in a function, inlined or not, whose name says that it sets up or tears down an object.
-    pub fn is_lifecycle(&self, site: Site) -> bool {
+    /// The name of a thread's start function does not count: what `setup_thread` works on is shared with its creator.
+    pub fn is_lifecycle(&self, site: Site, is_start: bool) -> bool {
         let (module, body) = (self.calls.subject.module, self.calls.body(site));
         let inlined = naming::chain(module, body.instructions[site.instruction as usize].location);
-        let mut names = inlined.map(|at| module[at].function).chain([module[body.symbol].name]);
+        let inlined = inlined.filter(|at| !is_start || module[*at].inlined_at.is_some());
+        let own = (!is_start).then_some(module[body.symbol].name);
+        let mut names = inlined.map(|at| module[at].function).chain(own);
         let mut known = self.lifecycle_names.borrow_mut();
         names.any(|name| *known.entry(name).or_insert_with(|| is_lifecycle_name(&module[name])))
     }

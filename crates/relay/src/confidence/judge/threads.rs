@@ -1,6 +1,6 @@
 //! What the rules need to know of threads and objects: which threads run together, and which objects exist once.
 
-use super::{Judge, policy};
+use super::{Access, Judge, policy};
 use crate::contexts::guarded_access::ClassKey;
 use crate::domain::access_path::{Root, Site};
 use crate::domain::state::Status;
@@ -73,6 +73,19 @@ impl Judge<'_> {
                     .any(|site| self.is_in_loop(*site) && !self.usage().is_in_service_loop(*site))
         };
         is_observed || root.many && root.kind == RootKind::Thread && root.creators.iter().any(is_in_loop)
+    }
+
+    /// Whether only the access's own thread gets to it, and that thread exists once. Then it does not matter which of the
+    /// functions in a field a call goes to: if the access is made at all, this thread makes it.
+    pub(super) fn is_one_threads_code(&self, access: &Access<'_>) -> bool {
+        let own = access.class.root;
+        let is_thread = |root: &usize| self.kind(*root) != RootKind::Handler;
+        let mut others = (0..self.found.roots.len())
+            .filter(|root| *root != own)
+            .filter(is_thread);
+        self.compared.subject.has_start
+            && !self.found.roots[own].many
+            && others.all(|root| self.routes.to(access.site(), policy(root, None, true, true)).is_none())
     }
 
     /// Whether the threads of two accesses exist at the same time in some run, and are not alternatives.
