@@ -102,16 +102,22 @@ fn assigned(word: &[u8]) -> Bytes {
     [word, separator, NUMBER].concat()
 }
 
+/// The word as an option.
+fn option(word: &[u8]) -> Bytes {
+    let dashes: &[u8] = match word {
+        [b'-', ..] => b"",
+        [_] => b"-",
+        _ => b"--",
+    };
+    [dashes, word].concat()
+}
+
 /// The arguments that a word may stand for.
 fn forms(word: &[u8], pass: Pass) -> Vec<Vec<Bytes>> {
     let dashed = |dashes: &[u8]| [dashes, word].concat();
     let alone = |word: Bytes| vec![word];
     let valued = |word: Bytes| vec![word, NUMBER.to_vec()];
-    let option = match word {
-        [b'-', ..] => dashed(b""),
-        [_] => dashed(b"-"),
-        _ => dashed(b"--"),
-    };
+    let option = option(word);
     match (pass, word[0]) {
         (Pass::Usual, b'-') => vec![alone(assigned(&option)), alone(option.clone()), valued(option)],
         (Pass::Usual, _) => [assigned(&option), option, assigned(word), dashed(b"")]
@@ -130,6 +136,16 @@ fn each_changed(arguments: &[Bytes], change: impl Fn(&[u8]) -> Vec<Bytes>) -> Ve
         made.extend(change(&arguments[n]).into_iter().map(with));
     }
     made
+}
+
+/// The command line with each word of the program's own code as one more option, and nothing else changed.
+pub fn with_each_option(arguments: Vec<Bytes>, dictionary: &Dictionary) -> impl Iterator<Item = Vec<Bytes>> + use<> {
+    let own = dictionary.0.first().cloned().unwrap_or_default();
+    (0..own.len()).flat_map(move |n| {
+        let option = option(&own[n]);
+        let (valued, alone) = ([assigned(&option)], [option]);
+        [[&alone[..], &arguments], [&arguments, &alone], [&arguments, &valued]].map(|both| both.concat())
+    })
 }
 
 /// Edits of a command line. `others` are arguments that did something in other inputs, and are combined with these.
@@ -228,6 +244,14 @@ mod tests {
                 .flatten()
                 .all(|word| !word.contains(&b'%') && !word.contains(&b'/'))
         );
+    }
+
+    #[test]
+    fn each_own_word_is_added_as_an_option() {
+        let dictionary = Dictionary::new(&words("fast --keep"), &words("help"));
+        let edits: Vec<_> = with_each_option(words("in"), &dictionary).collect();
+        let wanted = "--keep in,in --keep,in --keep=1,--fast in,in --fast,in --fast=1";
+        assert_eq!(edits, wanted.split(',').map(words).collect::<Vec<_>>());
     }
 
     #[test]

@@ -3,6 +3,9 @@
 //! Each input that showed something new gets a sequence of edits. The next edit comes from the sequence that has given the
 //! fewest, weighted by what its input promises. An edited input is traced, and taken into the search only if it covers a new
 //! branch edge, or input decides an edge for the first time. Edits alternate with the solver by counted work, not by time.
+//!
+//! Every sequence starts at the first word, and a program with many options keeps starting new ones, so none may get far. Every
+//! second edit therefore comes from one *sweep*, which adds each word to the given command line, until that has tried them all.
 
 use super::running::{TracedRun, side_by_side};
 use super::texts::Text;
@@ -55,6 +58,9 @@ pub(super) struct Editing {
     edges: HashSet<(u64, u8)>,
     sequences: Vec<Sequence>,
     queue: BinaryHeap<Reverse<(u64, usize)>>,
+    /// What is left of the sweep, and whether the last edit was its turn.
+    sweep: Option<Box<dyn Iterator<Item = Program>>>,
+    has_swept: bool,
     /// What promising command lines have added to the given one.
     additions: Vec<Vec<Bytes>>,
     /// Hashes of the inputs that were made or traced.
@@ -79,6 +85,13 @@ fn identity(program: &Program) -> u64 {
     hasher.finish()
 }
 
+fn with_arguments(program: &Program, arguments: Vec<Bytes>) -> Program {
+    Program {
+        args: arguments.into_iter().map(OsString::from_vec).collect(),
+        ..program.clone()
+    }
+}
+
 fn edges<'a>(trace: &Trace<'a>) -> impl Iterator<Item = (u64, u8)> + use<'a> {
     let branches = trace.constraints().filter(|c| c.kind == constraint::BRANCH);
     branches.map(|c| (c.site, c.taken))
@@ -93,6 +106,8 @@ impl Editing {
             edges: HashSet::new(),
             sequences: Vec::new(),
             queue: BinaryHeap::new(),
+            sweep: None,
+            has_swept: false,
             additions: Vec::new(),
             known: HashSet::new(),
             lengthened: HashSet::new(),
@@ -112,14 +127,16 @@ impl Editing {
 
     fn edit_arguments(&mut self, given: &Program, program: &Program, weight: u64, is_promising: bool) {
         let bytes = |argument: &OsString| argument.as_bytes().to_vec();
+        if self.sweep.is_none() {
+            let base = given.clone();
+            let sweep = edits::with_each_option(given.args.iter().map(bytes).collect(), &self.dictionary);
+            self.sweep = Some(Box::new(sweep.map(move |all| with_arguments(&base, all))));
+        }
         let others = &self.additions[self.additions.len().saturating_sub(MAX_COMBINED)..];
         let edits = edits::of_arguments(program.args.iter().map(bytes).collect(), others, &self.dictionary);
         let (base, limit) = (program.clone(), given.args.len() + MAX_ADDED);
-        let edited = edits.filter(move |all| all.len() <= limit).map(move |all| Program {
-            args: all.into_iter().map(OsString::from_vec).collect(),
-            ..base.clone()
-        });
-        self.push(edited, weight, false);
+        let edits = edits.filter(move |all| all.len() <= limit);
+        self.push(edits.map(move |all| with_arguments(&base, all)), weight, false);
         let added = program.args.iter().filter(|own| !given.args.contains(own));
         let added: Vec<Bytes> = added.map(bytes).collect();
         if is_promising && !added.is_empty() && !self.additions.contains(&added) {
@@ -134,6 +151,13 @@ impl Editing {
 
     /// The next edit that is a new input, and whether it is one of a stream.
     fn next(&mut self) -> Option<(Program, bool)> {
+        self.has_swept = !self.has_swept;
+        if self.has_swept
+            && let Some(sweep) = &mut self.sweep
+            && let Some(program) = sweep.find(|program| self.known.insert(identity(program)))
+        {
+            return Some((program, false));
+        }
         loop {
             let Reverse((place, number)) = self.queue.pop()?;
             let sequence = &mut self.sequences[number];
