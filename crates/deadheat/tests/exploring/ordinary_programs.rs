@@ -28,6 +28,47 @@ fn a_long_option_and_a_constant_index_are_found() {
     );
 }
 
+/// Without steering, the 200 branches before the threads would take the first 200 inputs.
+#[test]
+fn branches_that_run_concurrently_are_flipped_first() {
+    let place = Place::new("steered");
+    let idle: String = (0..200)
+        .map(|n| format!("if (in[{n}] == 'x') idle[{n}]++;\n"))
+        .collect();
+    let source = format!(
+        "#include <pthread.h>\n#include <unistd.h>\nunsigned char in[203]; int shared, idle[200];\n\
+         static void *work(void *p) {{ if (in[200] == 'a') if (in[201] == 'i') if (in[202] == 'm') shared++; return p; }}\n\
+         int main(void) {{ pthread_t t; if (read(0, in, sizeof in) != sizeof in) return 0;\n{idle}\
+         pthread_create(&t, 0, work, 0); shared++; return pthread_join(t, 0); }}\n"
+    );
+    place.build("steered", &source);
+    place.write("in", &".".repeat(203));
+    let options = ["--fail-fast", "--no-mutation", "--most-inputs", "40", "--stdin", "in"];
+    let (_, report) = hunt(&place, "./steered", &options);
+    assert_eq!(report["findings"][0]["kind"], "data-race", "{report}");
+}
+
+/// The first input has the candidate too, but there a flag under a mutex orders its accesses.
+#[test]
+fn a_known_candidate_is_hunted_again_with_the_input_that_leaves_it_unordered() {
+    let place = Place::new("unordered");
+    let source = "#include <pthread.h>\n#include <stdlib.h>\n\
+        int shared, done, mode; pthread_mutex_t m = PTHREAD_MUTEX_INITIALIZER;\n\
+        static int flag(int add) { pthread_mutex_lock(&m); int is = done += add; pthread_mutex_unlock(&m); return is; }\n\
+        static void *work(void *p) { shared = 1; flag(1); return p; }\n\
+        int main(int argc, char **argv) { pthread_t t; mode = argc > 1 ? atoi(argv[1]) : 0;\n\
+        pthread_create(&t, 0, work, 0); while (mode != 42 && !flag(0)) sched_yield();\n\
+        shared = 2; return pthread_join(t, 0); }\n";
+    place.build("unordered", source);
+    let (status, report) = hunt(&place, "./unordered", &["--fixed", "arguments", "--suspected"]);
+    assert!(
+        status == 0 && report["findings"][0]["verdict"] == "suspected",
+        "{report}"
+    );
+    let (status, report) = hunt(&place, "./unordered", &["--fail-fast"]);
+    assert!(status == 1 && report["findings"][0]["kind"] == "data-race", "{report}");
+}
+
 #[test]
 fn functions_without_bitcode_are_named_and_make_the_hunt_incomplete() {
     let place = Place::new("blocked");
