@@ -31,10 +31,11 @@ pub fn instrument(ir: &Ir, slots: &Slots, branches: &mut Branches, flow: &mut Fl
     let mut order = reverse_postorder(function);
     order.retain(|block| !plain_loops::is_copy(*block));
     let instructions: Vec<Value> = order.iter().flat_map(|block| ir::instructions(*block)).collect();
+    // An alloca of variable size may use a parameter, so it must come after the code that is put before `first`.
     let Some(first) = order.first().and_then(|entry| {
         ir::instructions(*entry)
             .into_iter()
-            .find(|i| ir::opcode(*i) != LLVMAlloca)
+            .find(|i| ir::opcode(*i) != LLVMAlloca || llvm!(LLVMIsConstant(ir::operand(*i, 0))) == 0)
     }) else {
         return;
     };
