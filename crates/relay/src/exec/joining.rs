@@ -1,7 +1,7 @@
 //! Which threads are over after a join: those whose handle it is given, by its value or by the place where it was read.
 //!
 //! A loop that joins is taken to join all threads of a creation, unless its counter shows that it makes fewer rounds than
-//! the loop that created, or a handle was overwritten by another creation's.
+//! the loop that created, or a handle was overwritten by another creation's. Threads that it creates after the join run on.
 
 use crate::domain::access_path::{Path, Root, Site, Symbol, may_overlap};
 use crate::domain::state::{Disjunct, Status};
@@ -82,7 +82,7 @@ impl Execution<'_> {
         for site in sites {
             match (way.threads.get(&site), around) {
                 (Some(status), Some(each)) if one_of_several || *status == Status::Many => {
-                    if self.joins_in_loop.entry(each).or_default().insert(site) {
+                    if !self.is_later_in_loop(site, at, each) && self.joins_in_loop.entry(each).or_default().insert(site) {
                         self.news();
                     }
                 }
@@ -91,6 +91,17 @@ impl Execution<'_> {
                 (None, _) => {}
             }
         }
+    }
+
+    /// Whether a creation is in a loop of this function, and comes after the instruction `at` in each round.
+    fn is_later_in_loop(&self, creation: Site, at: usize, each: usize) -> bool {
+        if creation.function != self.function.number() {
+            return false;
+        }
+        let shape = &self.subject.shapes[self.function.index()];
+        let place = |at: usize| (shape.position[self.block_of(at)], at);
+        let creates = creation.instruction as usize;
+        shape.loops[each].blocks.binary_search(&self.block_of(creates)).is_ok() && place(at) < place(creates)
     }
 
     /// Creations that leave their handles where this join reads one, by points-to: the array of handles is behind a
