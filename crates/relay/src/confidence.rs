@@ -160,9 +160,9 @@ fn accesses<'a>(compared: &Compared<'a>, groups: &[usize]) -> Vec<Access<'a>> {
     groups.iter().flat_map(of_group).collect()
 }
 
-/// Orders accesses so that each line and thread comes once before any comes again, those without locks first.
+/// Orders accesses so that each line and thread comes once before any comes again, those with the fewest locks first.
 fn sample(mut accesses: Vec<Access<'_>>) -> Vec<Access<'_>> {
-    accesses.sort_by_key(|access| (!access.class.guards.is_empty(), object_of(access.class).is_none()));
+    accesses.sort_by_key(|access| (access.class.guards.len(), object_of(access.class).is_none()));
     let mut times: FxHashMap<(u32, usize, bool, bool), u32> = FxHashMap::default();
     let mut numbered = Vec::with_capacity(accesses.len());
     for access in accesses {

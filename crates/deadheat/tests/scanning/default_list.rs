@@ -99,15 +99,16 @@ const RECONNECT: &str = "#include <pthread.h>\n#include <stdlib.h>\n#include <un
       struct conn *c = p; pthread_mutex_lock(&c->lock);\n\
       c->yes_last = 1;\n sleep(1);\n c->yes_last = 2;\n\
       pthread_mutex_unlock(&c->lock); return 0; }\n\
+    struct conn *all;\n\
+    __attribute__((noinline)) int total(int n) { int sum = 0; while (n--) sum += all[n].yes_last; return sum; }\n\
     int main(int n, char **words) {\n\
-      struct conn *all = calloc(n, sizeof *all); int sum = 0;\n\
+      all = calloc(n, sizeof *all);\n\
       for (int i = 0; i < n; i++) pthread_create(&all[i].thread, 0, setup_thread, all + i);\n\
       for (;;) {\n\
         sleep(1);\n\
         for (int i = 0; i < n; i++) if (rand() & 1) {\n\
           pthread_join(all[i].thread, 0); pthread_create(&all[i].thread, 0, setup_thread, all + i); }\n\
-        for (int i = 0; i < n; i++) sum += all[i].yes_last;\n\
-        if (sum > 100) return 0; } }\n";
+        if (total(n) > 100) return 0; } }\n";
 
 /// Only the main thread calls the timers. Either thread may call the jobs, or be the only one that does.
 const TIMERS: &str = "#include <pthread.h>\n#include <unistd.h>\n\
@@ -148,6 +149,24 @@ fn the_way_to_an_access_decides_whether_it_is_confident() {
         assert_eq!(confident(&findings), [expected]);
         assert!(source == RECONNECT || names(&findings).iter().any(|name| name.starts_with("no_")));
     }
+}
+
+/// One target of the hook returns with `big`, which then seems to cover more accesses than `own`.
+const LEAKED_LOCK: &str = "#include <pthread.h>\n\
+    pthread_mutex_t big, own; int count;\n\
+    static void take(void) { pthread_mutex_lock(&big); }\n static void idle(void) {}\n\
+    void (*hooks[])(void) = {idle, take};\n\
+    static void *work(void *p) { hooks[p != 0](); long seen = count;\n\
+      pthread_mutex_lock(&own);\n count++;\n count *= seen;\n pthread_mutex_unlock(&own); return (void *)seen; }\n\
+    int main(int n, char **words) { pthread_t t; while (n--) pthread_create(&t, 0, work, words[n]); }\n";
+
+#[test]
+fn a_lock_that_is_held_only_sometimes_makes_no_rule() {
+    let place = Place::new("scan-leaked-lock");
+    compile(&place, "leaked", LEAKED_LOCK);
+    let findings = scan(&place, &["leaked.bc"]);
+    assert_eq!(confident(&findings), ["count"]);
+    assert_eq!(findings[0].reasons, ["2 of 3 accesses hold `own`"]);
 }
 
 const HOOKS: &str = "#include <pthread.h>\n\

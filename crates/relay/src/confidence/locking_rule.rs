@@ -2,10 +2,11 @@
 
 use super::Access;
 use crate::contexts::top_down::TopDown;
+use crate::domain::access_path::Site;
 use crate::domain::guard::{Guard, GuardName};
 use crate::domain::relative_lockset::Mode;
 use crate::warnings::evidence::LockingRule;
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 
 #[derive(Default)]
@@ -26,12 +27,20 @@ pub(super) struct Inferred {
 }
 
 /// The lock that is held on the most source lines. A lock that one thread holds for a long time covers many accesses by
-/// accident. So more than one thread must hold it, and some write must hold it in a critical section.
+/// accident. So more than one thread must hold it, and some write must hold it in a critical section. That write must hold
+/// it in all contexts: a wrong target of an indirect call may return with a lock, which then seems held in some contexts of
+/// much unrelated code.
 pub(super) fn infer(
     found: &TopDown,
     accesses: &[Access<'_>],
     is_in_section: &dyn Fn(&Access<'_>) -> bool,
 ) -> Option<Inferred> {
+    let mut always: FxHashMap<Site, Vec<&GuardName>> = FxHashMap::default();
+    for access in accesses.iter().filter(|access| access.writes()) {
+        let names = || access.class.guards.iter().map(|guard| &guard.name).collect();
+        let held = always.entry(access.site()).or_insert_with(names);
+        held.retain(|lock| holds(access, lock));
+    }
     let mut locks: BTreeMap<&GuardName, Holders<'_>> = BTreeMap::new();
     for access in accesses {
         for Guard { name, mode } in access.class.guards.iter() {
@@ -40,7 +49,8 @@ pub(super) fn infer(
             holders.roots.insert(access.class.root);
             if access.writes() && *mode == Mode::Exclusive {
                 holders.writing.insert(access.line);
-                holders.write = holders.write.or_else(|| is_in_section(access).then_some(*access));
+                let is_example = || always[&access.site()].contains(&name) && is_in_section(access);
+                holders.write = holders.write.or_else(|| is_example().then_some(*access));
             }
         }
     }
