@@ -1,8 +1,8 @@
 //@ expect: real
 //@ stages: explore
 //@ args: 0
-//@ flags: -stdlib=libc++
-// A command is looked up by its hash, and so is a number.
+//@ flags: -stdlib=libc++ -static-libstdc++
+// A command is looked up by its hash, and so is a number. Debian 12's shared libc++ is older than its headers.
 #include <cstdlib>
 #include <string>
 #include <thread>

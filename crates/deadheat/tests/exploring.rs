@@ -521,7 +521,7 @@ fn what_is_fixed_is_no_input() {
     place.build("crash", CRASH);
     let explore = |fixed| place.run(&["explore", "--fixed", fixed, "--", "./crash", "1"]);
     let (status, told) = explore("time,arguments");
-    assert!(status == 0 && told.contains("explored 1 inputs"), "{told}");
+    assert!(status == 0 && told.contains("explored 1 input "), "{told}");
     assert_eq!(explore("time,environment").0, 1);
     assert_eq!(explore("weather").0, 2);
 }

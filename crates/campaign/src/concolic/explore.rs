@@ -19,6 +19,7 @@ mod input_files;
 mod kept;
 mod mutating;
 mod running;
+mod slow_inputs;
 mod steering;
 mod telling;
 mod texts;
@@ -43,6 +44,7 @@ use editing::Editing;
 use hunting::Queue;
 use input_files::InputFiles;
 use mutating::Mutating;
+use slow_inputs::SlowInputs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -144,6 +146,7 @@ pub struct Explorer<'a> {
     mutating: Mutating,
     editing: Editing,
     steering: Steering,
+    slow: SlowInputs,
     /// Calls that handed input to code without bitcode, by the callee's symbol.
     foreign: BTreeMap<String, u64>,
     /// Inputs since the last one that took a new side.
@@ -219,6 +222,7 @@ pub fn explore<'a>(
         bad: Vec::new(),
         editing: Editing::new(&words, &coverage),
         steering: Steering::default(),
+        slow: SlowInputs::default(),
         foreign: BTreeMap::new(),
         coverage,
         room: how.room,
@@ -249,7 +253,14 @@ pub fn explore<'a>(
         }
     })?;
     match kept {
-        Some(kept) => explorer.resume(kept, &program)?,
+        Some(kept) => {
+            explorer.resume(kept, &program)?;
+            if explorer.may_postpone() && explorer.search.waiting() > 0 {
+                let traced = explorer.runner().trace(&program);
+                explorer.runs += 1;
+                explorer.set_short_limit(&traced);
+            }
+        }
         None => explorer.run_first(program.clone())?,
     }
     // The first run was stopped, so there is not even the given input.

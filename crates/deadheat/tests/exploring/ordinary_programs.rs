@@ -140,3 +140,24 @@ fn a_cargo_project_with_clap_is_explored() {
     let (_, report) = hunt(&place, program, &["--fail-fast"]);
     assert_eq!(report["findings"][0]["kind"], "data-race", "{report}");
 }
+
+/// Each of the 12 slow branches would take the time limit of a minute several times, which is more than the budget.
+#[test]
+fn slow_inputs_wait_for_the_others() {
+    let place = Place::new("slow-inputs");
+    let slow: String = (0..12).map(|n| format!("if (in[{n}] == 'x') spin({n});\n")).collect();
+    let source = format!(
+        "#include <pthread.h>\n#include <unistd.h>\nunsigned char in[15]; int shared; volatile long spun[12];\n\
+         static void spin(int n) {{ for (long i = 0; i < 1L << 50; i++) spun[n] += i; }}\n\
+         static void *work(void *p) {{ shared++; return p; }}\n\
+         int main(void) {{ pthread_t t; if (read(0, in, sizeof in) != sizeof in) return 0;\n{slow}\
+         if (in[12] != 'a' || in[13] != in[12] + 1 || in[14] != in[13] + 1) return 0;\n\
+         pthread_create(&t, 0, work, 0); shared++; return pthread_join(t, 0); }}\n"
+    );
+    place.build("slow", &source);
+    place.write("in", &".".repeat(15));
+    let options = ["--fail-fast", "--no-mutation", "--timeout", "1m", "--stdin", "in"];
+    let (_, report) = hunt(&place, "./slow", &options);
+    assert_eq!(report["findings"][0]["kind"], "data-race", "{report}");
+    assert!(report["notices"].to_string().contains("ran much longer"), "{report}");
+}

@@ -144,6 +144,8 @@ pub enum Loss {
     WrongModel,
     /// A mutated input ran too long.
     SlowMutant,
+    /// An input ran much longer than the given one, and no time was left for it.
+    Postponed,
     /// An input could not be run.
     NotRun,
     /// An input of the earlier exploration had pending flips that were dropped.
@@ -222,9 +224,10 @@ impl fmt::Display for InputsNotice {
                 pending,
                 only_repeats,
             } => {
+                let (inputs, paths) = (crate::words::count(*inputs, "input"), crate::words::count(*paths, "path"));
                 write!(
                     f,
-                    "explored {inputs} inputs on {paths} paths: {taken} of {edges} branch edges taken, {by_input} of them \
+                    "explored {inputs} on {paths}: {taken} of {edges} branch edges taken, {by_input} of them \
                      decided by input; {infeasible} branch flips infeasible, {undecided} undecided, {pending} pending"
                 )?;
                 if *only_repeats {
@@ -340,6 +343,7 @@ impl Loss {
             Loss::WrongExpression => "expressions disagreed with the concrete value",
             Loss::WrongModel => "solutions of the solver did not satisfy their query",
             Loss::SlowMutant => "mutated inputs took too long",
+            Loss::Postponed => "inputs ran much longer than the given one and got no full run",
             Loss::NotRun => "inputs could not be run",
             Loss::NotResumed => "inputs of the earlier exploration had pending branch flips that were dropped",
             Loss::NotRepeated => "failures did not repeat and are not reported",

@@ -273,13 +273,18 @@ impl Explorer<'_> {
         if self.stop() {
             return false;
         }
-        let runner = self.runner();
-        let traces = side_by_side(programs, runner.jobs(), |program| runner.trace(program));
+        let (runner, limit) = (self.runner(), self.slow.limit);
+        let traces = side_by_side(programs, runner.jobs(), |program| runner.trace_within(program, limit));
         let (before, mut new) = (self.inputs.len(), Vec::new());
         for (n, (program, traced)) in programs.iter().zip(traces).enumerate() {
             self.runs += 1;
+            let is_cut = matches!(traced, Ok(Some(TracedRun { timed_out: true, .. })));
             let trace = traced.as_ref().ok().and_then(|run| Trace::new(&run.as_ref()?.bytes));
             if self.stop() || trace.is_some_and(|trace| !is_wanted(self, n, &trace)) {
+                self.mutating.stopped += u64::from(is_cut);
+                continue;
+            }
+            if self.postpone(program, &traced, None) {
                 continue;
             }
             match self.add(program.clone(), traced, None) {
@@ -287,11 +292,7 @@ impl Explorer<'_> {
                 Err(_) => self.failures += 1,
             }
         }
-        let (found, errors) = self.look_at(&new);
-        self.failures += errors.len() as u64;
-        if found {
-            self.search.discovered();
-        }
+        self.detect(&new);
         self.inputs.len() > before
     }
 }

@@ -125,6 +125,7 @@ impl Source for Explorer<'_> {
         for (loss, count) in [
             (Loss::NotRepeated, self.queue.unrepeated),
             (Loss::NotExamined, unexamined as u64),
+            (Loss::Postponed, self.slow.count() as u64),
         ] {
             notices.extend((count > 0).then(|| InputsNotice::Lost(loss, count).into()));
         }
@@ -135,7 +136,8 @@ impl Source for Explorer<'_> {
             self.search.waiting()
         };
         let flips = (pending + self.given_up.len()) as u32;
-        let missed = (self.queue.dropped + self.undetected.len() + unexamined) as u32 + self.failures as u32;
+        let missed = self.queue.dropped + self.undetected.len() + unexamined + self.slow.count();
+        let missed = missed as u32 + self.failures as u32;
         let remaining = [
             (flips > 0).then_some(Remaining::UnexploredBranches { count: flips }),
             (self.search.tally.losses.foreign > 0).then_some(Remaining::InputLost),

@@ -160,10 +160,11 @@ impl Explorer<'_> {
         let Ok(input) = self.options.input(given) else {
             return Ok(false);
         };
-        let Some(search) = self.search.state(&self.given_up) else {
+        let untried: Vec<_> = self.given_up.iter().chain(self.slow.flips()).cloned().collect();
+        let Some(search) = self.search.state(&untried) else {
             return Ok(false);
         };
-        let parents = self.search.parents(&self.given_up);
+        let parents = self.search.parents(&untried);
         let bad = self.bad.iter().map(|(number, ..)| *number);
         let looked_at: Vec<usize> = bad.chain(self.undetected.iter().copied()).collect();
         let mut numbers: Vec<usize> = parents.iter().map(|p| *p as usize).collect();

@@ -216,11 +216,7 @@ impl Explorer<'_> {
             }
         }
         self.mutating.kept += new.len() as u64;
-        let (found, errors) = self.look_at(&new);
-        self.failures += errors.len() as u64;
-        if found {
-            self.search.discovered();
-        }
+        self.detect(&new);
         !new.is_empty()
     }
 

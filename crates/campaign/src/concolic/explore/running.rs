@@ -14,7 +14,7 @@ use crate::program::known_code;
 use crate::program::site_index::SiteIndex;
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::records::Records;
-use deadheat_confirm::{BadEnd, End, Isolation, Outcome, Program, Run, RunError, Stage};
+use deadheat_confirm::{BadEnd, End, Isolation, Outcome, Program, Run, RunError, Stage, StopReason};
 use deadheat_explore::{Next, Path, Prune};
 use deadheat_report::notice::InputsNotice;
 use deadheat_wire::plan::{Mode, Plan, Policy, Symbolic};
@@ -42,6 +42,9 @@ pub(super) struct TracedRun {
     is_sequential: bool,
     /// Whether it ended with status 0.
     pub succeeded: bool,
+    /// Whether it was stopped at its time limit.
+    pub timed_out: bool,
+    pub elapsed: Duration,
 }
 
 /// What runs need, without what they are taken into.
@@ -69,12 +72,19 @@ impl Runner<'_> {
 
     /// Runs the symbolic flavour for its trace.
     pub(super) fn trace(&self, program: &Program) -> Traced {
-        let run = self.flavoured(program, false, None)?;
+        self.trace_within(program, None)
+    }
+
+    /// The same with a shorter time limit.
+    pub(super) fn trace_within(&self, program: &Program, limit: Option<Duration>) -> Traced {
+        let run = self.flavoured(program, false, limit)?;
         Ok(run.map(|run| {
             let is_alone = run.records.ended.as_ref().is_some_and(|e| e.threads == 1 && !e.others);
             TracedRun {
                 is_sequential: is_alone && matches!(Outcome::of(&run), Outcome::Exit(_)),
                 succeeded: matches!(Outcome::of(&run), Outcome::Exit(0)),
+                timed_out: matches!(run.end, End::Stopped(StopReason::TimeLimit)),
+                elapsed: run.elapsed,
                 bytes: run.trace.unwrap_or_default(),
             }
         }))
@@ -157,8 +167,12 @@ impl Explorer<'_> {
         let left = self.edit(left) || left;
         let found = self.mutate(given, left);
         match self.let_grow(left) {
-            Ok(grown) if left || grown || found => {}
-            Ok(_) => return false,
+            Ok(grown) => {
+                let left = left || grown || found;
+                if !self.run_slow_input(left) && !left {
+                    return false;
+                }
+            }
             Err(error) => {
                 self.notices.push(InputsNotice::GrowthFailed(error.to_string()).into());
                 return false;
@@ -214,6 +228,7 @@ impl Explorer<'_> {
     pub(super) fn run_first(&mut self, program: Program) -> Result<(), RunError> {
         let traced = self.runner().trace(&program);
         self.runs += 1;
+        self.set_short_limit(&traced);
         if let Some(number) = self.add(program, traced, None)? {
             let (_, errors) = self.look_at(&[number]);
             return errors.into_iter().next().map_or(Ok(()), Err);
@@ -222,17 +237,25 @@ impl Explorer<'_> {
     }
 
     fn run_all(&mut self, programs: Vec<Program>, made_for: Vec<Next>) {
-        let runner = self.runner();
-        let traces = side_by_side(&programs, runner.jobs(), |program| runner.trace(program));
+        let (runner, limit) = (self.runner(), self.slow.limit);
+        let traces = side_by_side(&programs, runner.jobs(), |program| runner.trace_within(program, limit));
         self.runs += programs.len() as u64;
         let mut new = Vec::new();
         for ((program, made_for), traced) in programs.into_iter().zip(made_for).zip(traces) {
+            if self.postpone(&program, &traced, Some(&made_for)) {
+                continue;
+            }
             match self.add(program, traced, Some(made_for)) {
                 Ok(number) => new.extend(number),
                 Err(_) => self.failures += 1,
             }
         }
-        let (found, errors) = self.look_at(&new);
+        self.detect(&new);
+    }
+
+    /// Runs detection on new inputs, and tells the search if it showed something new.
+    pub(super) fn detect(&mut self, new: &[usize]) {
+        let (found, errors) = self.look_at(new);
         self.failures += errors.len() as u64;
         if found {
             self.search.discovered();

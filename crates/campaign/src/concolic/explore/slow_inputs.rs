@@ -1,0 +1,86 @@
+//! Postpones inputs that run much longer than the given one.
+//!
+//! The solver and the edits soon reach numbers such as a thread count or a number of rounds, and each such input would take
+//! the whole time limit in each of its runs. So a new input first gets a short limit. If it needs more, it waits until nothing
+//! else is left, or until slow inputs are due their share of the time.
+
+use super::running::{Traced, TracedRun};
+use super::{Explorer, Prune};
+use deadheat_confirm::Program;
+use deadheat_explore::Next;
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+/// The short limit is this many times the given input's run, and at least [`MIN_LIMIT`].
+const FACTOR: u32 = 20;
+const MIN_LIMIT: Duration = Duration::from_secs(1);
+/// While other inputs are left, slow ones get at most one part in this many of the time.
+const SHARE: u32 = 4;
+
+#[derive(Default)]
+pub(super) struct SlowInputs {
+    /// The short limit; none if all inputs get the full one.
+    pub limit: Option<Duration>,
+    /// Each input, with the branch flip that it was made for.
+    waiting: VecDeque<(Program, Option<Next>)>,
+    spent: Duration,
+}
+
+impl SlowInputs {
+    pub fn count(&self) -> usize {
+        self.waiting.len()
+    }
+
+    /// The flips that still have to be tried.
+    pub fn flips(&self) -> impl Iterator<Item = &Next> {
+        self.waiting.iter().filter_map(|(_, flip)| flip.as_ref())
+    }
+}
+
+impl Explorer<'_> {
+    /// Whether inputs may be postponed. A search that is bounded by a count must not depend on the clock, and pruning
+    /// needs each path in its turn.
+    pub(super) fn may_postpone(&self) -> bool {
+        self.budget.deadline().is_some() && self.how.inputs.is_none() && self.how.prune == Prune::Off
+    }
+
+    /// Sets the short limit by the run of the given input.
+    pub(super) fn set_short_limit(&mut self, given: &Traced) {
+        let limit = given.iter().flatten().next().map(|run| run.elapsed * FACTOR);
+        let limit = limit.map(|limit| limit.max(MIN_LIMIT));
+        self.slow.limit = limit.filter(|limit| self.may_postpone() && *limit < self.symbolic.limit());
+    }
+
+    /// Postpones an input if the short limit has stopped its run, and returns whether it did.
+    pub(super) fn postpone(&mut self, program: &Program, traced: &Traced, flip: Option<&Next>) -> bool {
+        let is_slow = self.slow.limit.is_some() && matches!(traced, Ok(Some(TracedRun { timed_out: true, .. })));
+        if is_slow {
+            self.slow.waiting.push_back((program.clone(), flip.cloned()));
+        }
+        is_slow
+    }
+
+    /// Runs one postponed input if nothing else is `left` or its time has come, and returns whether it did.
+    pub(super) fn run_slow_input(&mut self, left: bool) -> bool {
+        // One symbolic run and two for detection.
+        let cost = self.symbolic.limit() * 3;
+        if self.stop() || left && (self.slow.spent + cost) * SHARE > self.budget.elapsed() {
+            return false;
+        }
+        let Some((program, flip)) = self.slow.waiting.pop_front() else {
+            return false;
+        };
+        let start = Instant::now();
+        let traced = self.runner().trace(&program);
+        self.runs += 1;
+        if flip.is_none() && matches!(traced, Ok(None)) {
+            self.slow.waiting.push_front((program, None));
+            return false;
+        }
+        let new = self.add(program, traced, flip);
+        self.failures += u64::from(new.is_err());
+        self.detect(&Vec::from_iter(new.ok().flatten()));
+        self.slow.spent += start.elapsed();
+        true
+    }
+}
