@@ -1,12 +1,20 @@
 //@ expect: real
 //@ stages: explore
 //@ args: 0
-//@ flags: -stdlib=libc++ -static-libstdc++
-// A command is looked up by its hash, and so is a number. Debian 12's shared libc++ is older than its headers.
+//@ flags: -stdlib=libc++
+// A command is looked up by its hash, and so is a number.
 #include <cstdlib>
 #include <string>
 #include <thread>
 #include <unordered_map>
+
+#if _LIBCPP_VERSION >= 210000
+// Debian 12's shared libc++ is older than its headers, and lacks this function.
+std::size_t std::__hash_memory(_LIBCPP_NOESCAPE const void *bytes, std::size_t size) noexcept
+{
+    return __murmur2_or_cityhash<size_t>()(bytes, size);
+}
+#endif
 
 int hits;
 static int run(bool together)
