@@ -4,6 +4,10 @@
 //! never sees a comparison with a word of another length. Putting each word in each place makes those comparisons happen, and
 //! the solver goes on from there. Each sequence of edits is lazy, and has the likeliest first.
 
+mod sweep;
+
+pub use sweep::Sweep;
+
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::rc::Rc;
@@ -138,16 +142,6 @@ fn each_changed(arguments: &[Bytes], change: impl Fn(&[u8]) -> Vec<Bytes>) -> Ve
     made
 }
 
-/// The command line with each word of the program's own code as one more option, and nothing else changed.
-pub fn with_each_option(arguments: Vec<Bytes>, dictionary: &Dictionary) -> impl Iterator<Item = Vec<Bytes>> + use<> {
-    let own = dictionary.0.first().cloned().unwrap_or_default();
-    (0..own.len()).flat_map(move |n| {
-        let option = option(&own[n]);
-        let (valued, alone) = ([assigned(&option)], [option]);
-        [[&alone[..], &arguments], [&arguments, &alone], [&arguments, &valued]].map(|both| both.concat())
-    })
-}
-
 /// Edits of a command line. `others` are arguments that did something in other inputs, and are combined with these.
 pub fn of_arguments(
     arguments: Vec<Bytes>,
@@ -244,14 +238,6 @@ mod tests {
                 .flatten()
                 .all(|word| !word.contains(&b'%') && !word.contains(&b'/'))
         );
-    }
-
-    #[test]
-    fn each_own_word_is_added_as_an_option() {
-        let dictionary = Dictionary::new(&words("fast --keep"), &words("help"));
-        let edits: Vec<_> = with_each_option(words("in"), &dictionary).collect();
-        let wanted = "--keep in,in --keep,in --keep=1,--fast in,in --fast,in --fast=1";
-        assert_eq!(edits, wanted.split(',').map(words).collect::<Vec<_>>());
     }
 
     #[test]

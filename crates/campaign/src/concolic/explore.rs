@@ -11,6 +11,7 @@
 
 mod aiming;
 mod bad_ends;
+mod combinations;
 mod editing;
 mod fixed;
 mod growth;

@@ -5,8 +5,9 @@
 //! branch edge, or input decides an edge for the first time. Edits alternate with the solver by counted work, not by time.
 //!
 //! Every sequence starts at the first word, and a program with many options keeps starting new ones, so none may get far. Every
-//! second edit therefore comes from one *sweep*, which adds each word to the given command line, until that has tried them all.
+//! second edit therefore comes from one *sweep*, which adds each word to the given command line, as an option and as a value.
 
+use super::combinations::Combinations;
 use super::running::{TracedRun, side_by_side};
 use super::texts::Text;
 use super::{Explorer, Order};
@@ -58,11 +59,10 @@ pub(super) struct Editing {
     edges: HashSet<(u64, u8)>,
     sequences: Vec<Sequence>,
     queue: BinaryHeap<Reverse<(u64, usize)>>,
-    /// What is left of the sweep, and whether the last edit was its turn.
-    sweep: Option<Box<dyn Iterator<Item = Program>>>,
+    /// The sweep with the input that it adds to, and whether the last edit was its turn.
+    sweep: Option<(edits::Sweep, Program)>,
     has_swept: bool,
-    /// What promising command lines have added to the given one.
-    additions: Vec<Vec<Bytes>>,
+    pub(super) combinations: Combinations,
     /// Hashes of the inputs that were made or traced.
     known: HashSet<u64>,
     /// Hashes of those that were made by lengthening a number, which are taken in even if they show nothing new.
@@ -85,7 +85,11 @@ fn identity(program: &Program) -> u64 {
     hasher.finish()
 }
 
-fn with_arguments(program: &Program, arguments: Vec<Bytes>) -> Program {
+pub(super) fn arguments(program: &Program) -> Vec<Bytes> {
+    program.args.iter().map(|own| own.as_bytes().to_vec()).collect()
+}
+
+pub(super) fn with_arguments(program: &Program, arguments: Vec<Bytes>) -> Program {
     Program {
         args: arguments.into_iter().map(OsString::from_vec).collect(),
         ..program.clone()
@@ -108,7 +112,7 @@ impl Editing {
             queue: BinaryHeap::new(),
             sweep: None,
             has_swept: false,
-            additions: Vec::new(),
+            combinations: Combinations::default(),
             known: HashSet::new(),
             lengthened: HashSet::new(),
             work: 0,
@@ -125,23 +129,15 @@ impl Editing {
         });
     }
 
-    fn edit_arguments(&mut self, given: &Program, program: &Program, weight: u64, is_promising: bool) {
-        let bytes = |argument: &OsString| argument.as_bytes().to_vec();
+    fn edit_arguments(&mut self, given: &Program, program: &Program, weight: u64) {
         if self.sweep.is_none() {
-            let base = given.clone();
-            let sweep = edits::with_each_option(given.args.iter().map(bytes).collect(), &self.dictionary);
-            self.sweep = Some(Box::new(sweep.map(move |all| with_arguments(&base, all))));
+            self.sweep = Some((edits::Sweep::new(arguments(given), &self.dictionary), given.clone()));
         }
-        let others = &self.additions[self.additions.len().saturating_sub(MAX_COMBINED)..];
-        let edits = edits::of_arguments(program.args.iter().map(bytes).collect(), others, &self.dictionary);
+        let others = self.combinations.latest(MAX_COMBINED);
+        let edits = edits::of_arguments(arguments(program), others, &self.dictionary);
         let (base, limit) = (program.clone(), given.args.len() + MAX_ADDED);
         let edits = edits.filter(move |all| all.len() <= limit);
         self.push(edits.map(move |all| with_arguments(&base, all)), weight, false);
-        let added = program.args.iter().filter(|own| !given.args.contains(own));
-        let added: Vec<Bytes> = added.map(bytes).collect();
-        if is_promising && !added.is_empty() && !self.additions.contains(&added) {
-            self.additions.push(added);
-        }
     }
 
     /// Whether another round is due, by the work of the solver, if that has flips left.
@@ -149,12 +145,21 @@ impl Editing {
         !self.queue.is_empty() && solver.map_or(self.fruitless < MAX_FRUITLESS, |work| self.work <= work)
     }
 
+    /// Tells the sweep how a run went.
+    fn observe(&mut self, program: &Program, run: &TracedRun) {
+        if let (Some((sweep, _)), Some(trace)) = (&mut self.sweep, Trace::new(&run.bytes)) {
+            sweep.observe(&arguments(program), run.succeeded, trace.hits());
+        }
+    }
+
     /// The next edit that is a new input, and whether it is one of a stream.
     fn next(&mut self) -> Option<(Program, bool)> {
         self.has_swept = !self.has_swept;
         if self.has_swept
-            && let Some(sweep) = &mut self.sweep
-            && let Some(program) = sweep.find(|program| self.known.insert(identity(program)))
+            && let Some((sweep, given)) = &mut self.sweep
+            && let Some(program) = sweep
+                .map(|all| with_arguments(given, all))
+                .find(|program| self.known.insert(identity(program)))
         {
             return Some((program, false));
         }
@@ -177,6 +182,7 @@ impl Explorer<'_> {
             return;
         };
         editing.known.insert(identity(program));
+        editing.combinations.note_threads(&self.given, program, run);
         let mut new: Vec<u64> = edges(&trace)
             .filter(|e| editing.edges.insert(*e))
             .map(|e| e.0)
@@ -206,7 +212,10 @@ impl Explorer<'_> {
             .any(|s| source::split(s.source).0 == source::ARGUMENT_COUNT);
         let reads_arguments = kinds.contains(&source::ARGUMENT) || kinds.contains(&source::ARGUMENT_COUNT);
         if reads_arguments || has_arguments && path.losses.foreign > 0 {
-            editing.edit_arguments(&self.given, program, weight, is_own && run.succeeded);
+            editing.edit_arguments(&self.given, program, weight);
+            if is_own && run.succeeded {
+                editing.combinations.add(&self.given, program);
+            }
         }
         for text in Text::all(path) {
             let (contents, base, is_stream) = (text.contents(program), program.clone(), text.is_stream());
@@ -269,7 +278,11 @@ impl Explorer<'_> {
     }
 
     /// Traces inputs, and takes in those that `is_wanted` accepts by their place and trace; whether there were any.
-    fn run_edited(&mut self, programs: &[Program], is_wanted: impl Fn(&mut Self, usize, &Trace) -> bool) -> bool {
+    pub(super) fn run_edited(
+        &mut self,
+        programs: &[Program],
+        is_wanted: impl Fn(&mut Self, usize, &Trace) -> bool,
+    ) -> bool {
         if self.stop() {
             return false;
         }
@@ -278,6 +291,9 @@ impl Explorer<'_> {
         let (before, mut new) = (self.inputs.len(), Vec::new());
         for (n, (program, traced)) in programs.iter().zip(traces).enumerate() {
             self.runs += 1;
+            if let Ok(Some(run)) = &traced {
+                self.editing.observe(program, run);
+            }
             let is_cut = matches!(traced, Ok(Some(TracedRun { timed_out: true, .. })));
             let trace = traced.as_ref().ok().and_then(|run| Trace::new(&run.as_ref()?.bytes));
             if self.stop() || trace.is_some_and(|trace| !is_wanted(self, n, &trace)) {

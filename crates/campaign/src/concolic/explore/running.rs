@@ -45,6 +45,7 @@ pub(super) struct TracedRun {
     /// Whether it was stopped at its time limit.
     pub timed_out: bool,
     pub elapsed: Duration,
+    pub threads: u32,
 }
 
 /// What runs need, without what they are taken into.
@@ -85,6 +86,7 @@ impl Runner<'_> {
                 succeeded: matches!(Outcome::of(&run), Outcome::Exit(0)),
                 timed_out: matches!(run.end, End::Stopped(StopReason::TimeLimit)),
                 elapsed: run.elapsed,
+                threads: run.records.ended.as_ref().map_or(0, |ended| ended.threads),
                 bytes: run.trace.unwrap_or_default(),
             }
         }))
@@ -165,6 +167,7 @@ impl Explorer<'_> {
         self.run_all(programs, made_for);
         let left = self.lengthen_numbers() || left;
         let left = self.edit(left) || left;
+        let left = self.run_combinations() || left;
         let found = self.mutate(given, left);
         match self.let_grow(left) {
             Ok(grown) => {

@@ -1,0 +1,133 @@
+//! Tries each word of the program's own code as one more option of a command line, and then as the value of an option.
+//!
+//! An option wants a word as its value if the program refuses it both alone and with a number. Unknown options are refused
+//! too, but they are the majority, and all take nearly the same branches.
+
+use super::{Bytes, Dictionary, NUMBER, assigned, option};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::rc::Rc;
+
+/// The command lines of a sweep. It learns from their runs, so it may have more after it has given `None`.
+pub struct Sweep {
+    given: Vec<Bytes>,
+    words: Rc<[Bytes]>,
+    /// The number of words that were tried as options.
+    swept: usize,
+    due: VecDeque<Vec<Bytes>>,
+    /// Each word as an option with a number.
+    numbered: BTreeSet<Bytes>,
+    /// Options that were refused with a number, without their value, and the numbers of the branch edges of that run.
+    refused: BTreeMap<Bytes, Vec<u32>>,
+    /// Options that need no value, or have had all words.
+    settled: BTreeSet<Bytes>,
+}
+
+impl Sweep {
+    /// A sweep that adds to this command line.
+    pub fn new(given: Vec<Bytes>, dictionary: &Dictionary) -> Sweep {
+        let words = dictionary.0.first().cloned().unwrap_or_default();
+        Sweep {
+            given,
+            numbered: words.iter().map(|word| assigned(&option(word))).collect(),
+            words,
+            swept: 0,
+            due: VecDeque::new(),
+            refused: BTreeMap::new(),
+            settled: BTreeSet::new(),
+        }
+    }
+
+    /// Takes in the run of any command line. `hits` says for each branch edge whether the run took it.
+    pub fn observe(&mut self, arguments: &[Bytes], succeeded: bool, hits: &[u8]) {
+        let Some([added]) = arguments.strip_prefix(&self.given[..]) else {
+            return;
+        };
+        if succeeded {
+            self.settled.insert([added, &b"="[..]].concat());
+        } else if let Some(option) = added.strip_suffix(NUMBER).filter(|_| self.numbered.contains(added)) {
+            let edges = (0..).zip(hits).filter(|(_, hits)| **hits != 0).map(|(edge, _)| edge);
+            self.refused.insert(option.to_vec(), edges.collect());
+        }
+    }
+
+    /// The refused option whose run has the most unusual edges, if those are more than twice the median. An edge is unusual if
+    /// fewer than half of these runs take it.
+    fn wants_word(&self) -> Option<Bytes> {
+        let mut takers: BTreeMap<u32, usize> = BTreeMap::new();
+        for edge in self.refused.values().flatten() {
+            *takers.entry(*edge).or_default() += 1;
+        }
+        let is_unusual = |edge: &&u32| takers[*edge] * 2 < self.refused.len();
+        let options = self.refused.iter();
+        let mut options: Vec<_> = options
+            .map(|(option, edges)| (edges.iter().filter(is_unusual).count(), option))
+            .collect();
+        options.sort();
+        let median = options.get(options.len() / 2)?.0;
+        let open = options
+            .iter()
+            .rfind(|(unusual, option)| *unusual > 2 * median && !self.settled.contains(*option));
+        open.map(|(_, option)| (*option).clone())
+    }
+
+    fn with(&self, last: Bytes) -> Vec<Bytes> {
+        [&self.given[..], &[last]].concat()
+    }
+}
+
+impl Iterator for Sweep {
+    type Item = Vec<Bytes>;
+
+    fn next(&mut self) -> Option<Vec<Bytes>> {
+        if self.due.is_empty() {
+            if let Some(option) = self.words.get(self.swept).map(|word| option(word)) {
+                self.swept += 1;
+                let first = [std::slice::from_ref(&option), &self.given].concat();
+                self.due = [first, self.with(option.clone()), self.with(assigned(&option))].into();
+            } else {
+                let option = self.wants_word()?;
+                let values = self.words.iter().filter(|word| word[0] != b'-');
+                self.due = values.map(|value| self.with([&option[..], value].concat())).collect();
+                self.settled.insert(option);
+            }
+        }
+        self.due.pop_front()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn words(text: &str) -> Vec<Bytes> {
+        text.split(' ').map(|word| word.as_bytes().to_vec()).collect()
+    }
+
+    #[test]
+    fn each_own_word_is_added_as_an_option() {
+        let dictionary = Dictionary::new(&words("fast --keep"), &words("help"));
+        let edits: Vec<_> = Sweep::new(words("in"), &dictionary).collect();
+        let wanted = "--keep in,in --keep,in --keep=1,--fast in,in --fast,in --fast=1";
+        assert_eq!(edits, wanted.split(',').map(words).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn only_an_option_that_wants_a_word_gets_each_word() {
+        let dictionary = Dictionary::new(&words("eager jobs keep lazy mode none zero"), &[]);
+        let mut sweep = Sweep::new(words("in"), &dictionary);
+        let mut made = Vec::new();
+        while let Some(arguments) = sweep.next() {
+            let last = String::from_utf8(arguments[1].clone()).unwrap();
+            let known = ["--jobs", "--keep", "--mode"]
+                .iter()
+                .position(|name| last.starts_with(name));
+            let succeeded = ["--keep", "--jobs=1", "--mode=eager"].contains(&&*last);
+            let mut hits = [0; 4];
+            hits[known.unwrap_or(3)] = 1;
+            sweep.observe(&arguments, succeeded, &hits);
+            made.push(last);
+        }
+        let values = ["eager", "jobs", "keep", "lazy", "mode", "none", "zero"];
+        assert_eq!(made[3 * 7..], values.map(|value| format!("--mode={value}")));
+    }
+}
