@@ -134,7 +134,13 @@ pub fn find(path: &Path) -> Result<Found, String> {
         found.archive(path, &data, &archive);
         return Ok(found);
     }
-    let object = object::File::parse(&data).map_err(|error| format!("neither object, archive nor bitcode: {error}"))?;
+    let hint = match path.extension().and_then(|extension| extension.to_str()) {
+        Some("json") => "; a compile database needs --compile-commands",
+        Some("c" | "cc" | "cpp" | "cxx" | "rs") => "; build it with deadheat first, and scan the result",
+        _ => "",
+    };
+    let object =
+        object::File::parse(&data).map_err(|error| format!("neither object, archive nor bitcode: {error}{hint}"))?;
     let mut found = Found::new(match object.kind() {
         ObjectKind::Executable => InputKind::Executable,
         ObjectKind::Dynamic if is_program(&object) => InputKind::Executable,

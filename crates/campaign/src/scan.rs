@@ -187,6 +187,9 @@ pub fn link_notes(report: &LinkReport, module: &Module) -> Vec<String> {
             report.duplicates.len() - SHOWN
         ));
     }
+    if ["__kmpc_fork_call", "GOMP_parallel"].iter().any(|name| module.find(name).is_some()) {
+        notes.push("the scan does not look into OpenMP regions; deadheat hunt does".into());
+    }
     if report.broken_aliases > 0 {
         notes.push(format!("{} aliases have no target", report.broken_aliases));
     }

@@ -56,6 +56,8 @@ pub struct Options {
     pub trouble: Option<crate::Trouble>,
     /// Each test's line was printed when the test finished, so only those that need attention are repeated.
     pub tests_printed: bool,
+    /// What gives exit status 1. In JUnit, a suspected finding that does is a failure too.
+    pub fail_on: Option<crate::exit::Threshold>,
 }
 
 /// Writes the report in a format. Text has colours as ANSI sequences; strip them where there is no terminal.

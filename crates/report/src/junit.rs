@@ -5,6 +5,7 @@
 
 use crate::cause::Group;
 use crate::completeness::Remaining;
+use crate::exit::Threshold;
 use crate::finding::{Finding, Report};
 use crate::format::Options;
 use crate::source::Sources;
@@ -26,8 +27,10 @@ impl Bug<'_> {
         self.group.main()
     }
 
-    fn is_real(&self) -> bool {
-        self.main().verdict > Verdict::Suspected
+    fn fails(&self, options: &Options) -> bool {
+        let main = self.main();
+        let counts = |Threshold(least, confident)| main.verdict >= least || confident && main.confident;
+        main.verdict > Verdict::Suspected || options.fail_on.is_some_and(counts)
     }
 }
 
@@ -40,7 +43,7 @@ pub fn text(report: &Report, options: &Options) -> String {
     }
     if report.tests.is_empty() {
         let cases = suites.entry(&report.program.file).or_default();
-        cases.extend(bugs.iter().map(of_bug));
+        cases.extend(bugs.iter().map(|bug| of_bug(bug, options)));
         cases.extend(without_findings(report));
     } else if (report.stats.remaining.iter()).any(|left| matches!(left, Remaining::MissingShards { .. })) {
         // Their tests are unknown, so one error stands for all.
@@ -120,9 +123,9 @@ fn of_test(test: &TestResult, bugs: &[Bug<'_>]) -> TestCase {
     case
 }
 
-fn of_bug(bug: &Bug<'_>) -> TestCase {
+fn of_bug(bug: &Bug<'_>, options: &Options) -> TestCase {
     let main = bug.main();
-    let status = if bug.is_real() {
+    let status = if bug.fails(options) {
         failure(&[bug])
     } else {
         skipped(words::summary(main))

@@ -139,6 +139,7 @@ fn options(output: &Output, store: Option<&Path>) -> format::Options {
         verbose: output.verbose,
         store: store.map(hint).unwrap_or_default(),
         unstored: store.is_none(),
+        fail_on: Some(output.fail_on),
         ..format::Options::default()
     }
 }

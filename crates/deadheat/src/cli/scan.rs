@@ -27,6 +27,9 @@ pub fn scan(mut scan: Scan) -> ExitCode {
     if scan.inputs.is_empty() && scan.compile_commands.is_empty() && scan.core.is_empty() {
         return super::misused(&"name programs, objects, archives or bitcode files, or --compile-commands FILE");
     }
+    if let Some(missing) = scan.inputs.iter().chain(&scan.compile_commands).find(|path| !path.exists()) {
+        return failed(&format!("{}: it does not exist", missing.display()));
+    }
     if let Err(refusal) = scan.sharding.prepare(&mut scan.output) {
         return refusal.exit();
     }
@@ -217,6 +220,9 @@ fn analyse(
     for program in &linked.programs {
         let name = program.path.as_deref().map_or("objects".into(), Path::to_string_lossy);
         let module = &program.program.module;
+        if module.units.is_empty() {
+            return Err(format!("{name}: no module could be read"));
+        }
         // The function may be in another slice.
         let is_wanted = |entry: &String| !is_slice || scan::slices::has_entry(module, entry);
         let (entries, absent): (Vec<String>, Vec<String>) = scan.entry.iter().cloned().partition(is_wanted);
@@ -257,6 +263,9 @@ fn analyse(
                     report = report.default_list();
                 }
                 reports.push((name.into_owned(), report));
+            }
+            Err(error) if is_slice && scan.entry.is_empty() && !scan::slices::has_entry(module, "main") => {
+                return Err(format!("{name}: {error}; or give every shard the file with main: --core PATH"));
             }
             Err(error) => return Err(format!("{name}: {error}")),
         }

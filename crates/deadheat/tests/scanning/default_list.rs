@@ -81,6 +81,14 @@ fn only_warnings_with_evidence_are_listed() {
         );
     }
     assert_eq!(place.run(&["scan", "--fail-on", "confident", "patterns.bc"]).0, 1);
+    let junit = |gate| {
+        place
+            .run(&["scan", "--format", "junit", "--fail-on", gate, "patterns.bc"])
+            .1
+    };
+    assert!(junit("confident").contains("failures=\"7\"") && junit("real").contains("failures=\"0\""));
+    let (status, text) = place.run(&["scan", "patterns.bc", "typo.so"]);
+    assert!(status == 3 && text.contains("typo.so: it does not exist"), "{text}");
     let known = [
         "scan",
         "--fail-on",
@@ -123,6 +131,16 @@ const TIMERS: &str = "#include <pthread.h>\n#include <unistd.h>\n\
       pthread_t t; pthread_create(&t, 0, log_all, jobs + n / 2);\n\
       for (;;) { sleep(1); timers[n & 1].fire(); jobs[n & 1].run(); } }\n";
 
+/// The monitor still runs when the workers are joined.
+const SHUTDOWN: &str = "#include <pthread.h>\n#include <unistd.h>\n\
+    int yes_stop; pthread_t workers[4], monitor;\n\
+    static void *work(void *p) { return p; }\n\
+    static void *watch(void *p) { while (!yes_stop) sleep(1); return p; }\n\
+    int main(void) { pthread_create(&monitor, 0, watch, 0);\n\
+      for (int i = 0; i < 4; i++) pthread_create(workers + i, 0, work, 0);\n\
+      for (int i = 0; i < 4; i++) pthread_join(workers[i], 0);\n\
+      yes_stop = 1; return pthread_join(monitor, 0); }\n";
+
 /// As Linux marks code that runs only at boot.
 const BOOT: &str = "#include <pthread.h>\n\
     int yes_later, no_boot;\n\
@@ -140,6 +158,7 @@ fn the_way_to_an_access_decides_whether_it_is_confident() {
     let programs = [
         (RECONNECT, "yes_last"),
         (TIMERS, "yes_zone"),
+        (SHUTDOWN, "yes_stop"),
         (BOOT, "yes_later"),
         (&deep, "yes_near"),
     ];
@@ -147,7 +166,7 @@ fn the_way_to_an_access_decides_whether_it_is_confident() {
         compile(&place, expected, source);
         let findings = scan(&place, &[&format!("{expected}.bc")]);
         assert_eq!(confident(&findings), [expected]);
-        assert!(source == RECONNECT || names(&findings).iter().any(|name| name.starts_with("no_")));
+        assert!(!source.contains(" no_") || names(&findings).iter().any(|name| name.starts_with("no_")));
     }
 }
 

@@ -1,8 +1,8 @@
 //! Where a thread that the current one creates is surely running.
 //!
 //! The main analysis knows where a thread *may* run. It keeps a thread alive if it cannot match the join, and from the
-//! second iteration of a loop on. Here any join ends the thread, and back edges are ignored. So set-up code, lazy
-//! initialisation and code after a join never count as running beside it.
+//! second iteration of a loop on. Here any join that may be of the thread ends it, and back edges are ignored. So set-up code,
+//! lazy initialisation and code after such a join never count as running beside it.
 
 use super::calls::{Calls, site};
 use super::routes::Edges;
@@ -88,6 +88,7 @@ impl Phases {
             } else if calls
                 .model(site(function, at))
                 .is_some_and(|model| model.joins.is_some())
+                && !joins_another(calls, function, at, creation)
             {
                 *event = Phase::Joined;
             }
@@ -135,4 +136,13 @@ impl Phases {
         }
         phases
     }
+}
+
+/// Whether a join reads its handle where only other creations leave theirs.
+fn joins_another(calls: &Calls<'_>, function: FunctionId, at: usize, creation: Site) -> bool {
+    let (read, own) = (
+        calls.subject.handle_read(function, at),
+        calls.subject.handle_place(creation),
+    );
+    read.zip(own).is_some_and(|(read, own)| read != own)
 }
