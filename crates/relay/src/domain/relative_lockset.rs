@@ -107,6 +107,9 @@ impl Change {
     }
 }
 
+/// The most locks of a lockset. In large drivers, recursion and function tables multiply the names of a few locks.
+const MAX_LOCKS: usize = 256;
+
 /// Steps of the longest name by which callers are told of a lock that is given back.
 const TOLD: usize = 2;
 
@@ -234,6 +237,20 @@ impl RelativeLockset {
         let offsets: Vec<i64> = self.changes().filter(distant).map(|(p, _)| p.last().offset).collect();
         offsets.into_iter().for_each(|offset| self.add_distant(offset));
         self.changes.retain(|path, change| !distant(&(path, *change)));
+    }
+
+    /// Bounds the lockset, and returns whether it was too large. Then locks behind pointers no longer count as held, and their
+    /// releases are known by offset only.
+    pub fn bound(&mut self) -> bool {
+        if self.changes.len() <= MAX_LOCKS {
+            return false;
+        }
+        let is_constant = |path: &Path| path.is_constant() && !path.loads();
+        let released = self.changes().filter(|(path, c)| !is_constant(path) && (c.released || c.level < 0));
+        let offsets: Vec<i64> = released.map(|(path, _)| path.last().offset).collect();
+        offsets.into_iter().for_each(|offset| self.add_distant(offset));
+        self.changes.retain(|path, _| is_constant(path));
+        true
     }
 
     /// Takes locks out of L+ whose name leads elsewhere from now on, or that may have been released by another name.

@@ -173,3 +173,18 @@ fn a_lock_given_back_far_away_may_be_any_at_its_offset() {
     balanced.drop_given_back(|_| true);
     assert!(balanced.is_empty());
 }
+
+#[test]
+fn a_bounded_lockset_keeps_global_locks_and_still_releases_the_others() {
+    let (global, field) = (Path::of(Root::Global(1)), |n: i64| Path::of(Root::Formal(0)).plus(8 * n));
+    let mut callee = RelativeLockset::default();
+    callee.apply(&global, Change::acquire(Mode::Exclusive));
+    callee.apply(&field(1), Change::acquire(Mode::Exclusive));
+    assert!(!callee.bound() && callee.len() == 2);
+    (2..400).for_each(|n| callee.apply(&field(n), Change::RELEASE));
+    assert!(callee.bound() && callee.len() == 1);
+    let mut caller = RelativeLockset::default();
+    caller.apply(&field(7), Change::acquire(Mode::Exclusive));
+    caller.update(&callee);
+    assert_eq!(caller.acquired().collect::<Vec<_>>(), [&global]);
+}

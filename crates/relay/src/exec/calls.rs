@@ -479,6 +479,7 @@ impl Execution<'_> {
             false => other(lock).map(Cow::Owned),
         });
         way.locks.update(&locks);
+        let is_cut = way.locks.bound();
         way.locks.summarise();
         if lost > 0 {
             // A lock that the caller cannot name is given back: it may be any that has no lasting name.
@@ -517,7 +518,7 @@ impl Execution<'_> {
         Some(Effect {
             way,
             result,
-            lost: lost > 0,
+            lost: lost > 0 || is_cut,
             joined,
         })
     }

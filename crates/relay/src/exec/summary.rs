@@ -276,6 +276,7 @@ impl Case {
         // What was taken and given back leaves the caller's locks as they are.
         let mut locks = way.locks;
         locks.drop_given_back(|_| true);
+        *unsaid += u32::from(locks.bound());
         locks.summarise();
         let mut published = way.published;
         // Of what the caller cannot get at it does not matter who knows it.
