@@ -222,7 +222,7 @@ fn shards_of_inputs_find_what_the_list_does_and_shards_of_a_hunt_have_their_own_
     assert_every_finding_replays(&project, &merged, ".deadheat");
 
     // Two inputs show one bug: the report names the one that is replayed.
-    project.0.write("twice", "a1\na2\n");
+    project.0.write("twice", "almond\napricot\n");
     for shard in ["1", "2"] {
         hunt(
             &[
@@ -235,8 +235,9 @@ fn shards_of_inputs_find_what_the_list_does_and_shards_of_a_hunt_have_their_own_
     }
     let input = merge(&project, "both", &["same"]).json["findings"][0]["input"].to_string();
     let (_, replayed) = project.0.run(&["replay", "--store=both", "F1"]);
-    assert_eq!(input.contains("a1"), replayed.contains("a1"), "{input} {replayed}");
-    assert_eq!(input.contains("a2"), replayed.contains("a2"), "{input} {replayed}");
+    let named = |text: &str| ["almond", "apricot"].map(|argument| text.contains(argument));
+    assert!(named(&replayed).contains(&true), "{replayed}");
+    assert_eq!(named(&input), named(&replayed), "{input} {replayed}");
 
     let seeds = [1, 2].map(|index| {
         let (shard, store) = (format!("--shard={index}/2"), format!("--store=seeds/{index}"));
