@@ -86,12 +86,25 @@ pub struct Step {
 }
 
 /// A root and the steps from it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Path {
     /// Where it begins.
     pub root: Root,
     /// At least one step; between two of them something is loaded.
     pub steps: SmallVec<[Step; 2]>,
+}
+
+/// Paths are copied all the time, and `SmallVec::clone` grows an empty vector through an iterator.
+impl Clone for Path {
+    #[inline]
+    fn clone(&self) -> Path {
+        let steps = match &self.steps[..] {
+            [only] => SmallVec::from_buf_and_len([only.clone(), Step::at(0)], 1),
+            [first, second] => SmallVec::from_buf([first.clone(), second.clone()]),
+            longer => SmallVec::from_vec(longer.to_vec()),
+        };
+        Path { root: self.root, steps }
+    }
 }
 
 impl Step {
@@ -166,12 +179,16 @@ impl Path {
 
     /// What is stored here (`init`), unless that is too deep to be named.
     pub fn load(&self) -> Option<Path> {
+        self.clone().into_load()
+    }
+
+    /// [`Path::load`] without a copy.
+    pub fn into_load(mut self) -> Option<Path> {
         if self.steps.len() >= DEPTH {
             return None;
         }
-        let mut path = self.clone();
-        path.steps.push(Step::at(0));
-        Some(path)
+        self.steps.push(Step::at(0));
+        Some(self)
     }
 
     /// Whether something is loaded on the way.

@@ -491,7 +491,9 @@ impl Execution<'_> {
             let name = frame.given_back;
             let known = rebound.borrow().get(&(place, name)).cloned();
             known.unwrap_or_else(|| {
-                let both = Rc::new((rebind(path), rebind_value(value)));
+                let to = rebind(path);
+                let value = to.name().map_or(Top, |_| rebind_value(value));
+                let both = Rc::new((to, value));
                 rebound.borrow_mut().insert((place, name), Rc::clone(&both));
                 both
             })

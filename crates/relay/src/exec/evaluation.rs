@@ -7,6 +7,7 @@ use crate::domain::symbolic_value::SymbolicValue::{self, Integer, May, Named, To
 use crate::exec::execution::Execution;
 use crate::program::subject::{self, Subject};
 use deadheat_ir::{BinaryOperator, CastKind, Class, Constant, FunctionId, Operation, Predicate, Value};
+use std::borrow::Cow;
 
 /// Operations that a condition is looked through.
 const NESTED_CONDITIONS: u32 = 8;
@@ -267,8 +268,13 @@ pub fn known(way: &Disjunct, value: &SymbolicValue) -> Fact {
 
 /// What is stored at the one place that the path names, as the function sees it.
 pub fn load(subject: &Subject<'_>, function: FunctionId, way: &Disjunct, location: &Path, size: u64) -> SymbolicValue {
+    load_from(subject, function, way, Cow::Borrowed(location), size)
+}
+
+/// [`load`], which extends an owned path in place.
+fn load_from(subject: &Subject<'_>, function: FunctionId, way: &Disjunct, location: Cow<'_, Path>, size: u64) -> SymbolicValue {
     let own = || subject.start_only.writes(function, location.root) && !location.loads();
-    match way.stored(location, size) {
+    match way.stored(&location, size) {
         // Others may have written since.
         Stored::Value(Integer(_)) if !way.is_private(location.root) && !own() => Top,
         Stored::Value(value) => value,
@@ -282,7 +288,7 @@ pub fn load(subject: &Subject<'_>, function: FunctionId, way: &Disjunct, locatio
                 [] => Top,
                 [one] => one.clone(),
                 _ => May(
-                    location.clone(),
+                    location.into_owned(),
                     handles.iter().flat_map(|v| v.paths().iter().cloned()).collect(),
                 ),
             }
@@ -299,7 +305,7 @@ pub fn load(subject: &Subject<'_>, function: FunctionId, way: &Disjunct, locatio
                 return Top;
             }
             match location.is_definite() {
-                true => location.load().map_or(Top, Named),
+                true => location.into_owned().into_load().map_or(Top, Named),
                 false => Top,
             }
         }
@@ -317,12 +323,18 @@ pub fn follow(
     let mut value = root(path.root);
     for (number, step) in path.steps.iter().enumerate() {
         if number > 0 {
-            value = match value.name() {
-                Some(location) => load(subject, function, way, location, 8),
-                None => return Top,
+            value = match value {
+                Named(location) => load_from(subject, function, way, Cow::Owned(location), 8),
+                value => match value.name() {
+                    Some(location) => load(subject, function, way, location, 8),
+                    None => return Top,
+                },
             };
         }
-        value = take(subject, function, way, value, step, root);
+        match &mut value {
+            Named(path) if step.index.is_none() => path.last_mut().add(step.offset),
+            _ => value = take(subject, function, way, value, step, root),
+        }
     }
     value
 }
