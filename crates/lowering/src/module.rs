@@ -126,7 +126,7 @@ fn lowered(module: LLVMModuleRef, request: &Request, settings: &Settings) -> Mod
     let mut lowering = Lowering {
         module,
         builder: ModuleBuilder::default(),
-        types: Types::new(module),
+        types: Types::new(module, settings),
         symbols: FxHashMap::default(),
         constants: FxHashMap::default(),
         scopes: FxHashMap::default(),

@@ -8,6 +8,7 @@
 //! 4. Locals become registers, small functions are inlined, what nobody calls is dropped. No `instcombine`: it
 //!    rewrites address computations to plain byte offsets, on whose types field tags rest. No `early-cse`: of two reads
 //!    of a variable that others write, both are there to race.
+//! 5. `__builtin_constant_p` is decided, as in the compiled program. Linux's `test_bit` has a plain read behind it.
 
 use crate::llvm::*;
 use crate::{types, unread};
@@ -18,6 +19,8 @@ use llvm_sys::transforms::pass_builder::{LLVMCreatePassBuilderOptions, LLVMDispo
 use std::ffi::CStr;
 
 const PASSES: &CStr =
+    c"function(sroa,instsimplify,simplifycfg),cgscc(inline),function(sroa,instsimplify,lower-constant-intrinsics,simplifycfg),globaldce";
+const FIRST_RELEASE_PASSES: &CStr =
     c"function(sroa,instsimplify,simplifycfg),cgscc(inline),function(sroa,instsimplify,simplifycfg),globaldce";
 
 /// The metadata kind that names an access's field.
@@ -31,13 +34,30 @@ pub fn prepare(module: LLVMModuleRef, settings: &Settings) -> Option<String> {
         let all: Vec<Value> = blocks(function).flat_map(instructions).collect();
         for instruction in all {
             mark_first_field(module, instruction);
-            if !settings.verbatim {
+            if !settings.verbatim && (settings.as_first_release || !drop_unevaluated_read(instruction)) {
                 unread::keep_read(module, instruction);
                 unread::begin_with_some_value(module, instruction);
             }
         }
     }
-    if settings.verbatim { None } else { run(module) }
+    let passes = if settings.as_first_release { FIRST_RELEASE_PASSES } else { PASSES };
+    if settings.verbatim { None } else { run(module, passes) }
+}
+
+/// Lets the passes remove the read of `__builtin_constant_p(*p)`, which the program never makes. Returns whether it is one.
+fn drop_unevaluated_read(instruction: Value) -> bool {
+    if !is(instruction, LLVMIsALoadInst) || is(operand(instruction, 0), LLVMIsAAllocaInst) {
+        return false;
+    }
+    let mut users = unread::users(instruction);
+    let (Some(test), None) = (users.next(), users.next()) else {
+        return false;
+    };
+    let is_test = is(test, LLVMIsAIntrinsicInst) && name(llvm!(LLVMGetCalledValue(test))).starts_with("llvm.is.constant");
+    if is_test {
+        llvm!(LLVMReplaceAllUsesWith(test, LLVMConstNull(LLVMTypeOf(test))));
+    }
+    is_test
 }
 
 /// Names and starts of names.
@@ -130,10 +150,10 @@ pub fn marked_field(module: LLVMModuleRef, instruction: Value) -> Option<String>
     })
 }
 
-fn run(module: LLVMModuleRef) -> Option<String> {
+fn run(module: LLVMModuleRef, passes: &CStr) -> Option<String> {
     llvm!({
         let options = LLVMCreatePassBuilderOptions();
-        let error = LLVMRunPasses(module, PASSES.as_ptr(), std::ptr::null_mut(), options);
+        let error = LLVMRunPasses(module, passes.as_ptr(), std::ptr::null_mut(), options);
         LLVMDisposePassBuilderOptions(options);
         if error.is_null() {
             return None;

@@ -2,15 +2,18 @@
 
 use crate::llvm::*;
 use deadheat_ir::{Class, Field, ModuleBuilder, Signature, SignatureId, StructId, StructType, TagId};
-use llvm_sys::prelude::LLVMModuleRef;
+use deadheat_wire::lowering::Settings;
+use llvm_sys::prelude::{LLVMContextRef, LLVMModuleRef};
 use rustc_hash::FxHashMap;
-use std::ffi::{CStr, c_void};
+use std::ffi::{CStr, CString, c_void};
 
 /// The types of the module that have been met.
 pub struct Types {
     pub layout: LLVMTargetDataRef,
     structs: FxHashMap<Type, Option<StructId>>,
     by_name: FxHashMap<String, StructId>,
+    /// Where structs that were not met yet are looked up by name.
+    context: Option<LLVMContextRef>,
     /// Source names of members: (struct, size in bytes, offset in bytes) to name.
     members: FxHashMap<(String, u64), Vec<(u64, String)>>,
 }
@@ -45,7 +48,7 @@ extern "C" fn member(
 }
 
 impl Types {
-    pub fn new(module: LLVMModuleRef) -> Types {
+    pub fn new(module: LLVMModuleRef, settings: &Settings) -> Types {
         let mut members = FxHashMap::default();
         let to: *mut FxHashMap<(String, u64), Vec<(u64, String)>> = &mut members;
         llvm!(dh_members(module, member, to.cast()));
@@ -53,6 +56,7 @@ impl Types {
             layout: llvm!(LLVMGetModuleDataLayout(module)),
             structs: FxHashMap::default(),
             by_name: FxHashMap::default(),
+            context: (!settings.as_first_release).then(|| llvm!(LLVMGetModuleContext(module))),
             members,
         }
     }
@@ -149,7 +153,11 @@ impl Types {
 
     /// The tag of the first field of the struct that LLVM names so.
     pub fn first_field_tag(&mut self, builder: &mut ModuleBuilder, full: &str) -> Option<TagId> {
-        let structure = *self.by_name.get(full)?;
+        let structure = self.by_name.get(full).copied().or_else(|| {
+            let (context, name) = (self.context?, CString::new(full).ok()?);
+            let ty = llvm!(LLVMGetTypeByName2(context, name.as_ptr()));
+            self.structure(builder, Some(ty).filter(|ty| !ty.is_null())?)
+        })?;
         Some(self.tag(builder, structure, 0))
     }
 

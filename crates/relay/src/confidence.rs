@@ -13,6 +13,7 @@ mod critical_sections;
 mod failure_paths;
 mod function_tables;
 mod judge;
+mod lexical_locks;
 mod locking_rule;
 mod phases;
 mod routes;
@@ -74,15 +75,25 @@ pub(crate) fn assess(
     }
     let mut decided = Decided::default();
     let mut displaced: FxHashSet<usize> = FxHashSet::default();
+    let module = compared.subject.module;
+    let members = module.structs.iter().flat_map(|layout| &layout.fields);
+    let embedded: FxHashSet<_> = members.filter_map(|member| member.nested).collect();
     for (place, groups) in places(compared) {
-        let accesses = accesses(compared, &groups);
+        // Unification may shift an object against itself. But a struct that is part of no other has each field once.
+        let has_one_offset = matches!(place, Place::Field(route) if route.loads == 0 && !embedded.contains(&module[route.field].structure));
+        let mut accesses = accesses(compared, &groups);
+        let locked: Vec<_> = accesses.iter().map(|access| with_own_lock(&judge, access)).collect();
+        for (access, class) in accesses.iter_mut().zip(&locked) {
+            access.class = class.as_ref().unwrap_or(access.class);
+        }
         let mut may_race = |a: &Access<'_>, b: &Access<'_>| {
             let filtered = || {
                 rank::rank(compared.found, &compared.sizes, a.class, b.class)
                     .filters
                     .any()
             };
-            compared.may_race(&mut decided, a.group, b.group) && !(options.relay_filters && filtered())
+            let same_offset = has_one_offset && a.class.tag.is_some() && a.class.tag == b.class.tag;
+            compared.may_race(&mut decided, a.group, b.group, same_offset) && !(options.relay_filters && filtered())
         };
         let listed = listed.get(&place).map_or(&[][..], Vec::as_slice);
         match judge.place(place, &accesses, &mut may_race) {
@@ -126,6 +137,15 @@ pub(crate) fn assess(
     for cycle in cycles {
         cycle.is_confident = judge.cycle(cycle);
     }
+}
+
+/// The class of an access without guards, with the lock that the source takes around it.
+fn with_own_lock(judge: &Judge<'_>, access: &Access<'_>) -> Option<ClassKey> {
+    let site = access.class.guards.is_empty().then(|| access.site())?;
+    Some(ClassKey {
+        guards: vec![lexical_locks::own_lock(judge.usage(), site)?].into(),
+        ..access.class.clone()
+    })
 }
 
 /// The groups of each place that is written, in the order of the places.

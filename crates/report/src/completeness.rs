@@ -104,6 +104,10 @@ pub enum Remaining {
     },
     /// An exploration handed input to functions without bitcode, which the notices name.
     InputLost,
+    /// An exploration was stopped before its edits and mutations of inputs had ended.
+    Mutations,
+    /// Files that a scan could not compile or read. The notices name them.
+    FilesNotScanned,
 }
 
 impl Remaining {

@@ -25,10 +25,11 @@ pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> 
             advice.push(step);
         }
     }
-    // The merge of a scan can be incomplete too.
-    let coverage = match stats.remaining[..] {
-        [Remaining::MissingShards { .. }] if stats.runs == 0 => String::new(),
-        _ => format!(": {}", coverage(stats, verbose)),
+    // A scan and a stored report can be incomplete too, and have no figures of a search.
+    let is_missing = |left: &Remaining| matches!(left, Remaining::MissingShards { .. } | Remaining::FilesNotScanned);
+    let coverage = match stats.schedules == 0 && stats.remaining.iter().all(is_missing) {
+        true => String::new(),
+        false => format!(": {}", coverage(stats, verbose)),
     };
     let (left, advice) = (left(&stats.remaining), advice.join("; "));
     Some(format!("incomplete{coverage}. Left: {left}. To go on: {advice}."))
@@ -112,6 +113,8 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::InputsNotHunted { count: n } => format!("{} not hunted", count(n.into(), "input")),
         Remaining::UnexploredBranches { count: n } => format!("{} not tried", count(n.into(), "branch flip")),
         Remaining::InputLost => "what code without bitcode decides about the input".into(),
+        Remaining::FilesNotScanned => "files that were not scanned".into(),
+        Remaining::Mutations => "further mutations of inputs".into(),
         Remaining::BoundedRuns => "what the program does after its runs were ended".into(),
         Remaining::StaleReads => "runs with stale atomic reads".into(),
         Remaining::DetectionLimit => "what detection dropped at an internal limit".into(),
@@ -130,6 +133,7 @@ fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
     match reason {
         Remaining::DetectionLimit => "use a smaller input (--verbose names the limit)",
         Remaining::BoundedRuns => "give the program arguments with which it ends, or a client (--with)",
+        Remaining::FilesNotScanned => "correct the errors that the notes name",
         Remaining::Error => "correct the error",
         Remaining::FailingTests { .. } => "fix the failing tests, or skip them in deadheat.toml",
         Remaining::UninstrumentedTests { .. } => "build those tests with deadheat, or skip them in deadheat.toml",

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 /// Version of the frames and of the representation in [`Reply::Module`]; part of each cache key. Raise it whenever
 /// what a module is lowered to changes.
-pub const VERSION: u32 = 1;
+pub const VERSION: u32 = 2;
 
 /// How modules are to be lowered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +19,9 @@ pub struct Settings {
     pub keep: Vec<String>,
     /// No inlining and no promotion to registers: each instruction as the front end made it.
     pub verbatim: bool,
+    /// Lower as the first release did, so that a scan lists the pairs that its baselines have. That release left
+    /// `__builtin_constant_p` undecided, and knew no first field of a struct until another field had been used.
+    pub as_first_release: bool,
 }
 
 /// A module to be lowered.

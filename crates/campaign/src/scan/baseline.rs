@@ -11,6 +11,8 @@ use std::collections::{HashMap, HashSet};
 #[derive(Clone, Debug, Default)]
 pub struct Baseline {
     known: HashSet<String>,
+    /// The variables and fields that had a confident warning, by their causes.
+    accepted: HashSet<String>,
     /// It has races, and was written before they were grouped by variable. So it cannot have supplementary pairs.
     is_ungrouped: bool,
 }
@@ -31,10 +33,16 @@ impl Baseline {
             for finding in report?.findings {
                 let has_own_cause = finding.cause.is_empty() || finding.cause == finding.fingerprint;
                 baseline.is_ungrouped |= has_own_cause && !finding.accesses.is_empty();
+                baseline.accepted.extend(finding.confident.then_some(finding.cause));
                 baseline.known.insert(finding.fingerprint);
             }
         }
         Ok(baseline)
+    }
+
+    /// Whether the first release wrote it.
+    pub fn is_of_first_release(&self) -> bool {
+        self.is_ungrouped
     }
 
     /// Leaves what is known out of a report, and says how much that was, and how much of what was known is gone.
@@ -42,9 +50,12 @@ impl Baseline {
         let met: HashSet<&String> = report.findings.iter().map(|f| &f.fingerprint).collect();
         let gone = self.known.iter().filter(|known| !met.contains(known)).count();
         let before = report.findings.len();
-        report
-            .findings
-            .retain(|f| !(self.known.contains(&f.fingerprint) || f.supplementary && self.is_ungrouped));
+        report.findings.retain_mut(|f| {
+            // Another pair may come to stand for an accepted warning. The pair is new then, but the warning is not.
+            let is_accepted = self.accepted.contains(&f.cause);
+            f.confident &= !is_accepted;
+            !(self.known.contains(&f.fingerprint) || f.supplementary && (self.is_ungrouped || is_accepted))
+        });
         let left_out = before - report.findings.len();
         report.notices.push(deadheat_report::Notice::Text(format!(
             "against the baseline: {} new, {left_out} known and not listed, {gone} gone",

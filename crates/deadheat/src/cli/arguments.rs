@@ -342,6 +342,9 @@ pub struct Scan {
     /// Use the findings of earlier hunts in this store to decide which warnings are confident
     #[arg(long, value_name = "STORE")]
     pub with_hunts: Option<PathBuf>,
+    /// Exit with status 3 if nothing was found and some file could not be compiled or read
+    #[arg(long)]
+    pub require_complete: bool,
     /// Compile the files of this compilation database to bitcode, and analyse them
     #[arg(long, value_name = "FILE")]
     pub compile_commands: Vec<PathBuf>,

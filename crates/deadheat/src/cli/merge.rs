@@ -3,7 +3,7 @@
 use super::arguments::{Completeness, Output};
 use super::{failed, misused, output};
 use clap::Args;
-use deadheat_campaign::report::{Format, Report, Verdict};
+use deadheat_campaign::report::{Format, Report, Verdict, exit};
 use deadheat_campaign::shard::job::Work;
 use deadheat_campaign::shard::merge::{self, Merged};
 use std::path::PathBuf;
@@ -61,9 +61,11 @@ pub fn print(merged: Merged, output: &Output, completeness: Completeness) -> Exi
         Work::Tests => output::tested(&merged.hunt, output, completeness, false),
         Work::Inputs | Work::Seeds => output::hunted(&merged.hunt, output, completeness, None),
         Work::Files => {
+            let is_lacking = completeness.require_complete && !merged.hunt.report.stats.remaining.is_empty();
             let status = print_scan(merged.hunt.report, output, output.suspected);
             match merged.hunt.trouble {
                 Some(trouble) if status == ExitCode::SUCCESS => failed(&trouble),
+                None if status == ExitCode::SUCCESS && is_lacking => ExitCode::from(exit::FAILED),
                 _ => status,
             }
         }

@@ -10,7 +10,7 @@ use deadheat_campaign::baseline::Baseline;
 use deadheat_campaign::report::Notice;
 use deadheat_campaign::report::notice::ShardNotice;
 use deadheat_campaign::report::text_file;
-use deadheat_campaign::report::{Finding, Format, Report, Verdict, exit};
+use deadheat_campaign::report::{Finding, Format, Remaining, Report, Verdict, exit};
 use deadheat_campaign::scan::{self, Linked, Models, ReadOptions, ScannedProgram, Size, guarded_by, hunted};
 use deadheat_campaign::scan_memory::ScanMemory;
 use deadheat_campaign::session::test_suite::TestSuite;
@@ -68,6 +68,7 @@ pub fn scan(mut scan: Scan) -> ExitCode {
         jobs: scan.jobs.map_or(cores, |jobs| jobs as usize),
         settings: scan::ReadSettings {
             keep: models.names(),
+            as_first_release: baseline.as_ref().is_some_and(Baseline::is_of_first_release),
             ..Default::default()
         },
         cache: if scan.no_cache {
@@ -96,13 +97,17 @@ pub fn scan(mut scan: Scan) -> ExitCode {
         Err(refusal) => return refusal.exit(),
     };
     let memory = memory(&scan, &options);
-    match (analyse(&linked, &models, &scan, &memory, baseline.as_ref(), &hunts), slice) {
+    let status = match (analyse(&linked, &models, &scan, &memory, baseline.as_ref(), &hunts), slice) {
         (reports, Some(slice)) => slice.finish(reports, &scan),
         (Ok(reports), None) => match &reports[..] {
             [(_, report)] => super::output::scanned(report, &scan.output),
             several => super::output::several(several, &scan.output, Path::new(".deadheat")),
         },
         (Err(error), None) => failed(&error),
+    };
+    match scan.require_complete && status == ExitCode::SUCCESS && !linked.skipped.is_empty() {
+        true => ExitCode::from(exit::FAILED),
+        false => status,
     }
 }
 
@@ -250,6 +255,7 @@ fn analyse(
                         .map(|s| format!("not scanned: {}: {}", s.origin, s.reason))
                         .map(Notice::Text),
                 );
+                report.stats.remaining.extend(linked.skipped.first().map(|_| Remaining::FilesNotScanned));
                 report.notices.extend(used);
                 report.notices.extend(absent.into_iter().map(|entry| ShardNotice::NoEntry(entry).into()));
                 if let Some(known) = baseline {

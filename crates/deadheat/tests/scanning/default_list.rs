@@ -148,6 +148,55 @@ const BOOT: &str = "#include <pthread.h>\n\
     static void *work(void *p) { if (p) early();\n yes_later++; return p; }\n\
     int main(int n, char **words) { pthread_t t; for (int i = 0; i < n; i++) pthread_create(&t, 0, work, words[i]); }\n";
 
+/// The caller chooses the function, and a macro's loops hide that the lock and the field belong to one pool.
+const CHOSEN: &str = "#include <pthread.h>\n#include <stdlib.h>\n#include <unistd.h>\n\
+    #define SYNC(m) for (int i = 0; i ? (pthread_mutex_unlock(&m), 0) : (pthread_mutex_lock(&m), 1); i = 1) \
+      for (int j = 0; !j; j = 1)\n\
+    struct pool { int size; pthread_mutex_t lock; long yes_done; }; struct job { int id; struct pool *pool; };\n\
+    void process(struct job *); struct pool *pools;\n\
+    static void *work(void *p) { struct job *job = p;\n\
+      for (;;) { job->pool = job[job->id].pool; process(job); SYNC(job->pool->lock) { process(job);\n\
+        job->pool->yes_done += 2; } } }\n\
+    static void feed(struct pool *pool) { for (;;) { sleep(1);\n pool->yes_done++; } }\n\
+    static void list(struct pool *pool) { sleep(pool->size); }\n\
+    int main(int n, char **words) { pools = calloc(n, sizeof *pools); pthread_t t;\n\
+      for (int i = 0; i < n; i++) { struct job *job = calloc(1, sizeof *job); job->pool = pools + i / 2;\n\
+        pthread_create(&t, 0, work, job); }\n\
+      void (*run)(struct pool *) = n > 2 ? feed : list; run(pools + n / 4); }\n";
+
+/// A counter that the workers decrease under its lock, and that their creator increases without it.
+const ON_DEMAND: &str = "#include <pthread.h>\n#include <unistd.h>\n\
+    pthread_mutex_t lock; int yes_active;\n\
+    static void *serve(void *p) { pthread_mutex_lock(&lock);\n yes_active--;\n pthread_mutex_unlock(&lock); return p; }\n\
+    int main(void) { for (pthread_t t;;) { sleep(1);\n yes_active++;\n pthread_create(&t, 0, serve, 0); sleep(1); } }\n";
+
+/// A library with a thread for each journal, an assertion, a counter that is shared only at first, and Linux's `test_bit`.
+const LIBRARY: &str = "#include <pthread.h>\n\
+    struct journal { pthread_mutex_t lock; int no_state, no_closed; }; int yes_calls, no_early, ready; long bits;\n\
+    static void *commit(void *p) { struct journal *j = p; while (j->no_state < 9) { pthread_mutex_lock(&j->lock);\n\
+      j->no_state++;\n j->no_state *= 3;\n j->no_state ^= 1;\n j->no_state /= 2;\n\
+      pthread_mutex_unlock(&j->lock); } return p; }\n\
+    void api_open(struct journal **j) { pthread_t t; while (*j) pthread_create(&t, 0, commit, *j++); }\n\
+    void api_close(struct journal **all) { struct journal *j = *all; pthread_mutex_lock(&j->lock);\n\
+      j->no_closed++;\n j->no_closed *= 3;\n j->no_closed ^= 1;\n j->no_closed |= 8;\n pthread_mutex_unlock(&j->lock); }\n\
+    void api_check(struct journal **all) { if (!(*all)->no_closed) __builtin_abort(); }\n\
+    __thread int depth;\n\
+    void api_log(void) { int *count = ready ? &depth : &no_early;\n ++*count;\n yes_calls++; }\n\
+    void api_set(void) { __atomic_fetch_or(&bits, 1, __ATOMIC_RELAXED); }\n\
+    long api_test(void) { return __builtin_constant_p(bits) ? bits : __atomic_load_n(&bits, __ATOMIC_RELAXED); }\n";
+
+#[test]
+fn a_library_needs_evidence_that_two_threads_share_the_object() {
+    let place = Place::new("scan-library");
+    compile(&place, "library", LIBRARY);
+    let findings = scan(&place, &["--entry", "api_*", "library.bc"]);
+    assert_eq!(confident(&findings), ["yes_calls"]);
+    assert_eq!(
+        names(&findings),
+        ["no_closed", "no_early", "no_state", "yes_calls"].into()
+    );
+}
+
 #[test]
 fn the_way_to_an_access_decides_whether_it_is_confident() {
     let place = Place::new("scan-ways");
@@ -160,6 +209,8 @@ fn the_way_to_an_access_decides_whether_it_is_confident() {
         (TIMERS, "yes_zone"),
         (SHUTDOWN, "yes_stop"),
         (BOOT, "yes_later"),
+        (ON_DEMAND, "yes_active"),
+        (CHOSEN, "yes_done"),
         (&deep, "yes_near"),
     ];
     for (source, expected) in programs {
@@ -280,4 +331,38 @@ fn compile_databases_written_for_gcc_lose_no_file() {
             BTreeSet::from(["launcher", "flags", "implicit", "dashes", name])
         );
     }
+}
+
+#[test]
+fn a_baseline_of_the_first_release_gets_the_pairs_of_that_release() {
+    let place = Place::new("scan-old-baseline");
+    compile(&place, "library", LIBRARY);
+    let known = scan(&place, &["--entry=api_log", "library.bc"]);
+    // That release gave each pair a cause of its own.
+    let report = std::fs::read_to_string(place.join("report.json")).unwrap();
+    place.write("old.json", &report.replace(&known[0].cause, &known[0].fingerprint));
+    let findings = scan(&place, &["--entry=api_*", "--baseline=old.json", "library.bc"]);
+    assert!(names(&findings).contains("bits"));
+}
+
+#[test]
+fn the_gate_accepts_a_known_field_in_another_function_and_fails_on_an_unread_file() {
+    let place = Place::new("scan-gate");
+    let source = "#include <pthread.h>\n#include <stdlib.h>\nstruct stats { int first; } *stats;\n\
+        static void *work(void *p) { stats->first++; return p; }\n\
+        int main(int n, char **words) { pthread_t t; stats = calloc(1, 4); while (n--) pthread_create(&t, 0, work, 0); }\n";
+    compile(&place, "gate", source);
+    assert_eq!(confident(&scan(&place, &["gate.bc"])), ["first"]);
+    compile(&place, "gate", &source.replace("work", "serve"));
+    let gate = |more: &[&str]| place.run(&[&["scan", "--baseline=report.json", "gate.bc"], more].concat());
+    assert_eq!(gate(&["--fail-on=confident", "--require-complete"]).0, 0);
+    assert_eq!(gate(&["--fail-on=suspected"]).0, 1);
+    let whole = std::fs::read(place.join("gate.bc")).unwrap();
+    std::fs::write(place.join("cut.bc"), &whole[..whole.len() / 2]).unwrap();
+    let (status, text) = gate(&["cut.bc"]);
+    assert!(
+        status == 0 && text.contains("incomplete. Left: files that were not scanned"),
+        "{text}"
+    );
+    assert_eq!(gate(&["cut.bc", "--require-complete"]).0, 3);
 }

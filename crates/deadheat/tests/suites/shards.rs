@@ -327,3 +327,22 @@ fn slices_of_a_scan_have_its_warnings_except_those_between_two_slices() {
     let (_, text) = project.0.run(&["merge", "--store=out", "out", "changed"]);
     assert!(text.contains("different builds of core/base.c"), "{text}");
 }
+
+#[test]
+fn a_variable_that_two_slices_warn_of_is_one_confident_warning() {
+    let project = Project(Place::new("suites-shards-one-warning"));
+    project.0.write("core.c", "int calls;");
+    for name in ["a", "b"] {
+        let source = format!("extern int calls; void entry_{name}(void) {{ calls++; }}");
+        project.0.write(&format!("{name}.c"), &source);
+    }
+    assert_eq!(project.0.run(&["cc", "-g", "-c", "core.c", "a.c", "b.c"]).0, 0);
+    for shard in ["--shard=1/2", "--shard=2/2"] {
+        let slice = project.json("scan", &["--core=core.o", "--entry=entry_*", shard, "a.o", "b.o"]);
+        assert_eq!(slice.json["findings"][0]["confident"], true);
+    }
+    let merged = merge(&project, "out", &[".deadheat"]).json;
+    let pairs = merged["findings"].as_array().unwrap();
+    let confident = pairs.iter().filter(|pair| pair["confident"] == true);
+    assert!(pairs.len() > 1 && confident.count() == 1, "{merged:#}");
+}

@@ -1,10 +1,10 @@
 //! What each call may do, itself or through its callees: take or release a lock, wait, block.
 
-use super::function_tables::FunctionTables;
+use super::function_tables::{FunctionTables, is_alternative};
 use crate::domain::access_path::Site;
 use crate::program::models::Model;
 use crate::program::subject::Subject;
-use deadheat_ir::{Callee, Function, FunctionId, Operation};
+use deadheat_ir::{Callee, Function, FunctionId, Operation, Value};
 
 /// An indirect call with more targets than this has no effects here.
 const MAX_TARGETS: usize = 4;
@@ -83,12 +83,31 @@ impl<'a> Calls<'a> {
 
     /// The functions that the program stores in the field that an indirect call goes through.
     pub fn in_field(&self, site: Site) -> &[FunctionId] {
+        self.called(site)
+            .map_or(&[], |value| self.tables.targets(self.body(site), value))
+    }
+
+    /// Whether the caller itself chooses this target of an indirect call, as in `run = fast ? quick : slow; run();`.
+    pub fn chooses(&self, site: Site, target: FunctionId) -> bool {
+        self.called(site)
+            .is_some_and(|value| is_alternative(self.subject.module, self.body(site), value, target))
+    }
+
+    /// Whether a target belongs in other fields than the called one. Where the true targets are in code that was not scanned,
+    /// points-to analysis may offer such a function as the only one.
+    pub fn is_misplaced(&self, site: Site, target: FunctionId) -> bool {
+        self.called(site)
+            .is_some_and(|value| self.tables.is_misplaced(self.body(site), value, target))
+    }
+
+    /// The pointer of an indirect call.
+    fn called(&self, site: Site) -> Option<Value> {
         match self.operation(site) {
             Operation::Call {
                 callee: Callee::Indirect(value),
                 ..
-            } => self.tables.targets(self.body(site), *value),
-            _ => &[],
+            } => Some(*value),
+            _ => None,
         }
     }
 

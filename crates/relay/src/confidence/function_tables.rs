@@ -11,7 +11,11 @@ use std::collections::BTreeSet;
 /// The most values that are followed back for one field.
 const MAX_VALUES: usize = 4096;
 
-pub(super) struct FunctionTables(FxHashMap<TagId, Vec<FunctionId>>);
+pub(super) struct FunctionTables {
+    fields: FxHashMap<TagId, Vec<FunctionId>>,
+    /// The functions that are in any field.
+    stored: FxHashSet<FunctionId>,
+}
 
 /// Where values come from.
 #[derive(Default)]
@@ -59,18 +63,28 @@ impl FunctionTables {
                 }
             }
         }
-        FunctionTables(
-            called
-                .into_iter()
-                .map(|tag| (tag, flows.functions(module, tag)))
-                .collect(),
-        )
+        let fields: FxHashMap<_, _> = called
+            .into_iter()
+            .map(|tag| (tag, flows.functions(module, tag)))
+            .collect();
+        let stored = fields
+            .values()
+            .chain(flows.initial.values())
+            .flatten()
+            .copied()
+            .collect();
+        FunctionTables { fields, stored }
+    }
+
+    /// Whether a called value was read from a field, and the program stores this function only in other fields.
+    pub fn is_misplaced(&self, body: &Function, called: Value, target: FunctionId) -> bool {
+        field(body, called).is_some() && self.stored.contains(&target) && !self.targets(body, called).contains(&target)
     }
 
     /// The functions in the field that a called value was read from, in order.
     pub fn targets(&self, body: &Function, called: Value) -> &[FunctionId] {
         field(body, called)
-            .and_then(|tag| self.0.get(&tag))
+            .and_then(|tag| self.fields.get(&tag))
             .map_or(&[], Vec::as_slice)
     }
 }
@@ -103,6 +117,21 @@ impl Flows<'_> {
         }
         found.into_iter().collect()
     }
+}
+
+/// Whether a function is among the constants that a value is selected from.
+pub(super) fn is_alternative(module: &Module, body: &Function, value: Value, target: FunctionId) -> bool {
+    let (mut due, mut seen) = (vec![value], FxHashSet::default());
+    while let Some(value) = due.pop() {
+        let local = value.local().filter(|local| seen.insert(*local));
+        match local.and_then(|local| Some(&body.definition(local)?.operation)) {
+            Some(Operation::Select { yes, no, .. }) => due.extend([*yes, *no]),
+            Some(Operation::Phi { incoming }) => due.extend(incoming.iter().map(|(_, value)| *value)),
+            _ if function(module, value) == Some(target) => return true,
+            _ => {}
+        }
+    }
+    false
 }
 
 fn function(module: &Module, value: Value) -> Option<FunctionId> {

@@ -69,7 +69,7 @@ impl<'a> Judge<'a> {
         judge
     }
 
-    fn usage(&self) -> &Usage<'a> {
+    pub fn usage(&self) -> &Usage<'a> {
         &self.routes.usage
     }
 
@@ -115,7 +115,8 @@ impl<'a> Judge<'a> {
         }
         if let Some(Inferred { rule, lines, .. }) = &discipline.inferred {
             // Where a line holds the lock in some contexts only, the analysis has usually lost it in the others.
-            let is_sure = is_variable && matches!(rule.lock, GuardName::Absolute(_));
+            let is_sure = is_variable
+                && matches!(&rule.lock, GuardName::Absolute(lock) if self.compared.subject.has_start || !lock.loads());
             usable.retain(|access| is_sure || holds(access, &rule.lock) || !lines.contains(&access.line));
         }
         let mut best: Option<Verdict<'b>> = None;
@@ -202,6 +203,7 @@ impl<'a> Judge<'a> {
         }
         let lifecycle = is_one_object
             || matches!(write.class.path.as_deref(), Some(p) if !p.loads() && matches!(p.root, Root::Global(_)));
+        let is_lost_update = evidence.is_some() && pair.iter().all(|access| self.usage().is_update(access.site()));
         let sides = [(write, other), (other, write)].map(|(access, other)| {
             let dispatch = evidence.is_some() || !has_handler && self.is_one_threads_code(&access);
             let to = |beside| {
@@ -209,6 +211,11 @@ impl<'a> Judge<'a> {
                     .to(access.site(), policy(access.class.root, beside, dispatch, lifecycle))
             };
             let beside = self.creation_towards(access.class.root, other.class.root);
+            // An update is no initialisation, so it meets the threads of earlier iterations.
+            let beside = beside.filter(|creation| {
+                let phases = self.routes.phases(access.class.root, *creation);
+                !(is_lost_update && phases.is_in_creating_loop(&self.usage().calls, access.site()))
+            });
             let chain = to(beside).ok_or_else(|| if to(None).is_some() { Doubt::Phase } else { Doubt::Route })?;
             (chain.length <= MAX_CALLS)
                 .then_some(Reached { access, chain })
@@ -246,7 +253,9 @@ impl<'a> Judge<'a> {
         let is_update = |access: &Access<'_>| self.usage().is_update(access.site());
         let is_other_thread = outlier.class.root != follower.class.root;
         let is_clear = if is_one_object {
-            has_share(accesses, 1, 50)
+            // Entry functions run in any order, so one line that happens to be under a caller's lock says too little.
+            let is_meant = self.compared.subject.has_start || self.usage().locks(follower.site()) > 0;
+            has_share(accesses, if is_meant { 1 } else { 2 }, 50)
         } else if is_other_thread && is_in_object(&rule.lock) {
             has_share(accesses, 2, 50) || is_update(outlier) && is_update(follower)
         } else {
@@ -324,7 +333,10 @@ impl<'a> Judge<'a> {
                 Origin::Parameter(_) | Origin::Other => false,
             };
             // A plain store without the lock usually prepares an object that is then handed over.
+            // An assertion says that no other thread can change the field at that point.
             if is_owned
+                || usage.is_asserted(site)
+                || self.serves_one_object(outlier, follower)
                 || outlier.access.writes() && !is_update
                 || usage.origin(follower.access.site(), &[]) == Origin::Own
             {
@@ -340,6 +352,20 @@ impl<'a> Judge<'a> {
         (is_lost_update || !is_handed_over).then_some(()).ok_or(Doubt::HandOff)
     }
 
+    /// Whether both sides access the argument of one start function. A library or kernel starts such a thread for each object.
+    fn serves_one_object(&self, a: &Reached<'_>, b: &Reached<'_>) -> bool {
+        let start = |side: &Reached<'_>| {
+            let route = side.chain.route();
+            let is_created = !self.found.roots[side.access.class.root].creators.is_empty();
+            let is_argument = matches!(
+                self.usage().origin(side.access.site(), &route.calls),
+                Origin::Parameter(_)
+            );
+            (is_created && is_argument).then_some(route.start)
+        };
+        !self.compared.subject.has_start && start(a).is_some_and(|own| Some(own) == start(b))
+    }
+
     /// The evidence for a variable without a locking rule.
     fn usage_evidence(&self, [write, other]: &[Reached<'_>; 2]) -> Result<Evidence, Doubt> {
         let usage = self.usage();
@@ -348,6 +374,9 @@ impl<'a> Judge<'a> {
         // Each callback belongs to one event loop, although the analysis lets every loop run it.
         if write.chain.callback.is_some() && (writer == reader || write.chain.callback == other.chain.callback) {
             return Err(Doubt::Threads);
+        }
+        if !(self.compared.subject.has_start || usage.names_variable(store) && usage.names_variable(access)) {
+            return Err(Doubt::NoEvidence);
         }
         let is_flag = usage.is_polling(access) && usage.stores_constant(store);
         if writer != reader && (is_flag || write.access.occurrence.volatile && other.chain.repeats) {

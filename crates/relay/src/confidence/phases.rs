@@ -34,13 +34,18 @@ impl Phase {
     }
 }
 
-/// The phases in the functions that create the thread or join any, by instruction, and last at the return.
-pub(super) struct Phases(FxHashMap<FunctionId, Vec<Phase>>);
+#[derive(Default)]
+pub(super) struct Phases {
+    /// The phases in the functions that create the thread or join any, by instruction, and last at the return.
+    by_instruction: FxHashMap<FunctionId, Vec<Phase>>,
+    /// The functions and loops whose next iteration may begin after a creation and before any join.
+    creating_loops: BTreeSet<(u32, usize)>,
+}
 
 impl Phases {
     /// `edges` are the calls of the creating thread.
     pub fn of(calls: &Calls<'_>, edges: &Edges, creation: Site) -> Phases {
-        let mut phases = Phases(FxHashMap::default());
+        let mut phases = Phases::default();
         let joins = |function: &FunctionId| {
             let mut sites = (0..calls.subject.module[*function].instructions.len()).map(|at| site(*function, at));
             sites.any(|site| calls.model(site).is_some_and(|model| model.joins.is_some()))
@@ -53,7 +58,7 @@ impl Phases {
                     phases.at_return(function),
                     phases.within(calls, edges, creation, function),
                 );
-                phases.0.insert(function, all);
+                phases.by_instruction.insert(function, all);
                 if phases.at_return(function) != before {
                     due.extend(edges.callers(function));
                 }
@@ -63,18 +68,24 @@ impl Phases {
     }
 
     pub fn at(&self, site: Site) -> Phase {
-        let phases = self.0.get(&FunctionId::new(site.function));
+        let phases = self.by_instruction.get(&FunctionId::new(site.function));
         phases.map_or(Phase::Unchanged, |phases| phases[site.instruction as usize])
     }
 
+    /// Whether an instruction is in a loop that starts the thread and repeats while it runs.
+    pub fn is_in_creating_loop(&self, calls: &Calls<'_>, at: Site) -> bool {
+        let own = calls.subject.shapes[at.function as usize].innermost[calls.block(at)];
+        own.is_some_and(|own| self.creating_loops.contains(&(at.function, own))) && self.at(at) != Phase::Joined
+    }
+
     fn at_return(&self, function: FunctionId) -> Phase {
-        self.0
+        self.by_instruction
             .get(&function)
             .and_then(|all| all.last().copied())
             .unwrap_or_default()
     }
 
-    fn within(&self, calls: &Calls<'_>, edges: &Edges, creation: Site, function: FunctionId) -> Vec<Phase> {
+    fn within(&mut self, calls: &Calls<'_>, edges: &Edges, creation: Site, function: FunctionId) -> Vec<Phase> {
         let (body, shape) = (&calls.subject.module[function], &calls.subject.shapes[function.index()]);
         let count = body.instructions.len();
         let mut events = vec![Phase::Unchanged; count];
@@ -118,6 +129,9 @@ impl Phases {
             vec![Phase::Unchanged; body.blocks.len()],
             vec![Phase::Unchanged; count + 1],
         );
+        // Unlike the phases, this holds if it does on any path.
+        let mut is_unjoined = vec![false; body.blocks.len()];
+        self.creating_loops.retain(|(own, _)| *own != function.number());
         for number in &shape.order {
             let (block, mut phase) = (&body.blocks[*number], entries[*number]);
             for at in block.range() {
@@ -132,6 +146,18 @@ impl Phases {
                     .left(*number, next)
                     .fold(phase, |phase, left| phase.then(loops[left]));
                 entries[next] = after.max(entries[next]);
+                let passed = block
+                    .range()
+                    .map(|at| events[at])
+                    .chain(shape.left(*number, next).map(|left| loops[left]));
+                let runs = passed.fold(is_unjoined[*number], |runs, event| event.runs(runs));
+                is_unjoined[next] |= runs;
+                if runs
+                    && shape.is_back_edge(*number, next)
+                    && let Some(own) = shape.innermost[next]
+                {
+                    self.creating_loops.insert((function.number(), own));
+                }
             }
         }
         phases

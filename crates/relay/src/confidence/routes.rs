@@ -22,7 +22,7 @@ use std::rc::Rc;
 /// How the target of a call is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Resolution {
-    /// It is the only target, or a run has called it there.
+    /// It is the only target, the caller names it, or a run has called it there.
     Exact,
     /// It is one of the functions that the program stores in the field.
     Field,
@@ -59,7 +59,10 @@ impl Edges {
                 Resolution::Exact
             } else if usage.calls.model(site).is_some_and(|model| model.runs_registered) {
                 Resolution::Event
-            } else if is_certain || usage.calls.in_field(site) == [callee] {
+            } else if is_certain && !usage.calls.is_misplaced(site, callee)
+                || usage.calls.in_field(site) == [callee]
+                || usage.calls.chooses(site, callee)
+            {
                 Resolution::Exact
             } else if usage.calls.in_field(site).binary_search(&callee).is_ok() {
                 Resolution::Field
@@ -227,17 +230,15 @@ impl<'a> Routes<'a> {
         self.usage.is_lifecycle(site, is_start)
     }
 
+    /// Where a root's thread runs beside the threads of a creation.
+    pub fn phases(&self, root: usize, creation: Site) -> Rc<Phases> {
+        let compute = || Rc::new(Phases::of(&self.usage.calls, &self.edges[root], creation));
+        Rc::clone(self.phases.borrow_mut().entry((root, creation)).or_insert_with(compute))
+    }
+
     fn search(&self, policy: Policy) -> Search {
         let (usage, edges) = (&self.usage, &self.edges[policy.root]);
-        let phases = policy.beside.map(|creation| {
-            let compute = || Rc::new(Phases::of(&usage.calls, edges, creation));
-            Rc::clone(
-                self.phases
-                    .borrow_mut()
-                    .entry((policy.root, creation))
-                    .or_insert_with(compute),
-            )
-        });
+        let phases = policy.beside.map(|creation| self.phases(policy.root, creation));
         let mut search = Search {
             phases,
             nodes: FxHashMap::default(),

@@ -91,9 +91,10 @@ impl<'a> Usage<'a> {
         self.facts(site).locks[site.instruction as usize]
     }
 
-    /// Whether the source marks the access as an intended race, as Linux's `data_race()` does.
+    /// Whether the source marks the access as an intended race, as Linux's `data_race()` does, or makes it in assembly.
     pub fn is_marked(&self, site: Site) -> bool {
         self.facts(site).is_marked[site.instruction as usize]
+            || matches!(self.calls.operation(site), Operation::Assembly { atomic: false, .. })
     }
 
     /// Whether the process fails after this on every path. In a thread's start function, `serve(); exit(1);` is no failure
@@ -160,6 +161,30 @@ impl<'a> Usage<'a> {
                 .any(|next| blocks.binary_search(&next.index()).is_err());
             leaves && tested(body, terminator).contains(&(load.instruction as usize))
         })
+    }
+
+    /// Whether the instruction loads a value that an assertion tests.
+    pub fn is_asserted(&self, load: Site) -> bool {
+        let body = self.calls.body(load);
+        let terminator = &body.blocks[self.calls.block(load)].terminator;
+        terminator
+            .successors()
+            .any(|next| self.facts(load).is_failing[next.index()])
+            && tested(body, terminator).contains(&(load.instruction as usize))
+    }
+
+    /// Whether a load or store names its variable, and does not reach it through a pointer that may lead elsewhere.
+    pub fn names_variable(&self, site: Site) -> bool {
+        matches!(
+            self.calls.operation(site),
+            Operation::Load {
+                address: Value::Constant(_),
+                ..
+            } | Operation::Store {
+                address: Value::Constant(_),
+                ..
+            }
+        )
     }
 
     /// Whether the instruction stores a constant.

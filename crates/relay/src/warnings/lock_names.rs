@@ -41,7 +41,7 @@ pub fn held(subject: &Subject<'_>, class: &ClassKey, site: Site) -> Vec<(String,
 pub fn name(subject: &Subject<'_>, lock: &GuardName, class: &ClassKey, site: Site) -> String {
     let steps = match lock {
         GuardName::Absolute(lock) | GuardName::SomeOf(lock) | GuardName::Element(lock, _) => {
-            return tidy(naming::path(subject, lock));
+            return tidy(naming::lock(subject, lock));
         }
         GuardName::Relative(steps) => steps,
     };
@@ -54,7 +54,7 @@ pub fn name(subject: &Subject<'_>, lock: &GuardName, class: &ClassKey, site: Sit
         let mut lock = data.clone().plus(distance);
         lock.steps
             .extend(steps[1..].iter().filter(|step| **step != Step::at(0)).cloned());
-        return tidy(naming::path(subject, &lock));
+        return tidy(naming::lock(subject, &lock));
     }
     let member =
         |(structure, position): (StructId, i64)| member(subject.module, structure, position.checked_add(distance)?);

@@ -9,6 +9,16 @@ use std::fmt::Write;
 
 /// `list.lock`, `conns[…]`, `head->+16`.
 pub fn path(subject: &Subject<'_>, path: &Path) -> String {
+    named(subject, path, &[])
+}
+
+/// The same for a lock, without the first member of the lock's own type: `table_mutex`, not `table_mutex.owner`.
+pub fn lock(subject: &Subject<'_>, path: &Path) -> String {
+    named(subject, path, &["mutex", "spinlock", "rwlock", "semaphore"])
+}
+
+/// Structs whose names contain one of `opaque` are not entered at their start.
+fn named(subject: &Subject<'_>, path: &Path, opaque: &[&str]) -> String {
     let (mut name, structure) = match path.root {
         Root::Global(number) => match subject.symbol(number) {
             Some(symbol) => {
@@ -31,16 +41,16 @@ pub fn path(subject: &Subject<'_>, path: &Path) -> String {
             name.push_str("->");
         }
         let structure = structure.filter(|_| number == 0);
-        step(subject.module, &mut name, each, structure, number > 0);
+        step(subject.module, &mut name, each, structure, number > 0, opaque);
     }
     name
 }
 
-fn step(module: &Module, name: &mut String, step: &Step, structure: Option<StructId>, after_load: bool) {
+fn step(module: &Module, name: &mut String, step: &Step, structure: Option<StructId>, after_load: bool, opaque: &[&str]) {
     if step.index.is_some() {
         name.push_str("[…]");
     }
-    match structure.and_then(|s| field(module, s, step.offset)) {
+    match structure.and_then(|s| field(module, s, step.offset, opaque)) {
         Some(field) => name.push_str(&field),
         None if step.offset != 0 || after_load => {
             let _ = write!(name, "{:+}", step.offset);
@@ -50,17 +60,20 @@ fn step(module: &Module, name: &mut String, step: &Step, structure: Option<Struc
 }
 
 /// `.a.b`: the field at an offset of a struct, or of an array of it.
-fn field(module: &Module, structure: StructId, offset: i64) -> Option<String> {
+fn field(module: &Module, structure: StructId, offset: i64, opaque: &[&str]) -> Option<String> {
     let layout = &module[structure];
     let offset = u64::try_from(offset).ok()?;
     let inside = if layout.size > 0 { offset % layout.size } else { offset };
+    if inside == 0 && opaque.iter().any(|word| module[layout.name].contains(word)) {
+        return None;
+    }
     let field = layout
         .fields
         .iter()
         .find(|f| f.offset <= inside && inside < f.offset + f.size.max(1))?;
     let mut name = format!(".{}", &module[field.name?]);
     if let Some(nested) = field.nested {
-        name.push_str(&self::field(module, nested, (inside - field.offset) as i64).unwrap_or_default());
+        name.push_str(&self::field(module, nested, (inside - field.offset) as i64, opaque).unwrap_or_default());
     }
     Some(name)
 }

@@ -419,11 +419,11 @@ impl Compared<'_> {
         let root = |c: &ClassKey| c.path.as_ref().map(|p| p.root).filter(|r| r.is_object());
         let same = root(x).is_some() && root(x) == root(y);
         let two = object_of(x).is_some() && object_of(y).is_some();
-        (matches!(key, ObjectKey::Object(_)) || !(same || two)) && self.may_race(decided, a, b)
+        (matches!(key, ObjectKey::Object(_)) || !(same || two)) && self.may_race(decided, a, b, false)
     }
 
-    /// The same, whichever bucket they are in.
-    pub(crate) fn may_race(&self, decided: &mut Decided, a: usize, b: usize) -> bool {
+    /// The same, whichever bucket they are in. With `same_offset`, their offsets in a points-to class are not compared.
+    pub(crate) fn may_race(&self, decided: &mut Decided, a: usize, b: usize, same_offset: bool) -> bool {
         let (subject, found, frames, groups) = (self.subject, self.found, &self.frames, &self.groups);
         let (x, y) = (groups.class(a), groups.class(b));
         if x.of_lock != y.of_lock {
@@ -441,10 +441,12 @@ impl Compared<'_> {
             return false;
         }
         let outside = |class| subject.aliasing.is_outside(class);
+        let is_shifted = same_offset && x.cell.zip(y.cell).is_some_and(|(x, y)| x.class == y.class && x != y);
+        let aligned = is_shifted.then(|| ClassKey { cell: x.cell, ..y.clone() });
         (writes(x) || writes(y))
             && !(x.atomic && y.atomic)
             && groups.may_meet(decided, a, b)
-            && may_be_equal(x, y, &own, &outside)
+            && may_be_equal(x, aligned.as_ref().unwrap_or(y), &own, &outside)
     }
 }
 

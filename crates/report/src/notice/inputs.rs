@@ -296,6 +296,7 @@ impl fmt::Display for InputsNotice {
             }
             Self::NotStored(error) => write!(f, "the exploration could not be stored: {error}"),
             Self::FindingNotStored(error) => write!(f, "a finding could not be stored: {error}"),
+            Self::Stored(ids) if ids.len() == 1 => write!(f, "1 input that took new branch edges is stored: {}", ids[0]),
             Self::Stored(ids) => write!(
                 f,
                 "{} inputs that took new branch edges are stored: {}",
@@ -305,7 +306,7 @@ impl fmt::Display for InputsNotice {
             Self::TooManyToHunt { inputs, limit } => {
                 write!(
                     f,
-                    "{inputs} inputs had new candidates; at most {limit} of them are used"
+                    "{inputs} inputs had new candidates or ran new code with threads; at most {limit} of them are used"
                 )
             }
             Self::NotProven => f.write_str(

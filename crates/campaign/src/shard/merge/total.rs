@@ -160,6 +160,12 @@ impl Total {
         if work == Work::Files {
             report.findings = self.findings.into_values().collect();
             report.findings.sort_by_cached_key(|f| self.ranks[&f.fingerprint]);
+            // Slices may choose different pairs for one warning of the core.
+            let mut causes = BTreeSet::new();
+            for finding in report.findings.iter_mut().filter(|finding| finding.confident) {
+                finding.confident = causes.insert(finding.cause.clone());
+            }
+            report.findings.sort_by_cached_key(|finding| !finding.confident);
             for (number, finding) in (1..).zip(&mut report.findings) {
                 finding.id = format!("F{number}");
             }

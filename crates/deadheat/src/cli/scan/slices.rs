@@ -47,7 +47,9 @@ pub(super) fn read(
         stdin: &[],
         enough: None,
         output: &output,
-        completeness: Completeness::default(),
+        completeness: Completeness {
+            require_complete: scan.require_complete,
+        },
     };
     let whole = || Whole::of_files(&files.core, &files.others);
     let share = match scan.sharding.begin(Work::Files, whole, &request)? {
