@@ -24,13 +24,14 @@ mod slow_inputs;
 mod steering;
 mod telling;
 mod texts;
+mod threaded_edges;
 
 pub use fixed::Fixed;
 pub use kept::KeptExploration;
 
 use crate::budget::Budget;
 use crate::concolic::coverage::{self, Coverage};
-use crate::options::{Extent, HuntError, Options};
+use crate::options::{HuntError, Options};
 use crate::predict::phase_one::{Ending, PhaseOne};
 use crate::program::site_index::SiteIndex;
 use crate::progress::Progress;
@@ -51,6 +52,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use steering::Steering;
+use threaded_edges::ThreadedEdges;
 
 /// What an exploration may do.
 #[derive(Clone, Debug)]
@@ -95,8 +97,8 @@ impl Exploration {
     }
 }
 
-/// Exploring may take so many of eight parts of a hunt's budget, and of one that looks at suspicions but proves none.
-const SHARE: (u32, u32) = (4, 7);
+/// Exploring ends after this many eighths of the budget.
+const SHARE: u32 = 7;
 /// A run of the flavour may take this long.
 const LIMIT: Duration = Duration::from_secs(10);
 /// The usual bound of a hang is many seconds of looping; so many times less to suspect one.
@@ -118,6 +120,8 @@ pub struct Explorer<'a> {
     how: &'a Exploration,
     /// The exploration's part of the session's budget.
     budget: Budget,
+    /// The first half of the session's budget. After it, inputs are hunted as they appear.
+    first_half: Budget,
     /// When the exploration was last stored.
     saved: Instant,
     symbolic: Stage,
@@ -136,7 +140,7 @@ pub struct Explorer<'a> {
     hunted: Vec<usize>,
     aims: Aims,
     queue: Queue,
-    /// Those of them in whose run no waiting thread was woken.
+    /// Inputs in whose run no waiting thread was woken.
     wakeless: BTreeSet<usize>,
     /// Bad ends, each kind once, with its input.
     bad: Vec<(usize, Ending, PhaseOne)>,
@@ -147,6 +151,7 @@ pub struct Explorer<'a> {
     mutating: Mutating,
     editing: Editing,
     steering: Steering,
+    threaded_edges: ThreadedEdges,
     slow: SlowInputs,
     /// Calls that handed input to code without bitcode, by the callee's symbol.
     foreign: BTreeMap<String, u64>,
@@ -176,11 +181,6 @@ pub fn explore<'a>(
     budget: &Budget,
 ) -> Result<Explorer<'a>, HuntError> {
     program.check()?;
-    let parts = if options.extent == Extent::Hunt {
-        SHARE.0
-    } else {
-        SHARE.1
-    };
     let stage_options = StageOptions {
         isolate: options.isolate,
         setup: options.setup.clone(),
@@ -205,7 +205,8 @@ pub fn explore<'a>(
         options,
         how,
         given: program.clone(),
-        budget: budget.first_part(parts, 8),
+        budget: budget.first_part(SHARE, 8),
+        first_half: budget.first_part(1, 2),
         saved: Instant::now(),
         notices: plain.isolation.limits().into_iter().map(Notice::Text).collect(),
         symbolic,
@@ -223,6 +224,7 @@ pub fn explore<'a>(
         bad: Vec::new(),
         editing: Editing::new(&words, &coverage),
         steering: Steering::default(),
+        threaded_edges: ThreadedEdges::new(&coverage),
         slow: SlowInputs::default(),
         foreign: BTreeMap::new(),
         coverage,
@@ -256,7 +258,7 @@ pub fn explore<'a>(
     match kept {
         Some(kept) => {
             explorer.resume(kept, &program)?;
-            if explorer.may_postpone() && explorer.search.waiting() > 0 {
+            if explorer.may_postpone() && explorer.search.waiting() + explorer.editing.combinations.due.len() > 0 {
                 let traced = explorer.runner().trace(&program);
                 explorer.runs += 1;
                 explorer.set_short_limit(&traced);

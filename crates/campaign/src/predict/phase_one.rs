@@ -23,6 +23,10 @@ const MAX_FAILURES: usize = 32;
 /// Schedules with a double free that are kept.
 const MAX_DOUBLE_FREES: usize = 8;
 
+/// Scheduling points of a short time slice, and a high probability of a thread switch, in 1/1024.
+const SHORT_SLICE: u32 = 2;
+const FREQUENT_SWITCH: u32 = 512;
+
 /// A run of phase 1 that ended in some way, for the judge of bad ends.
 #[derive(Clone, Debug)]
 pub struct Ending {
@@ -103,14 +107,25 @@ impl PhaseOne {
         }
     }
 
-    /// Detects under `fifo` alone.
-    pub fn look(&mut self, stage: &Stage, hang_yields: u64) -> Result<(), RunError> {
+    /// Detects under `fifo`. With a seed, also under two schedules that spread a pool's jobs over its workers.
+    pub fn look(&mut self, stage: &Stage, hang_yields: u64, seed: Option<u64>) -> Result<(), RunError> {
         let bounds = Plan {
             hang_yields,
             ..detection::plan(Policy::Fifo)
         };
-        let detection = Detection::run(stage, self.plan(&bounds), Passes::Hybrid, &Examined::default())?;
-        self.take_in(stage, detection, 0)
+        let plan = self.plan(&bounds);
+        let random = |seed| Policy::Random { seed, switch: FREQUENT_SWITCH };
+        let others = seed.map(|seed| [(Policy::Fifo, SHORT_SLICE), (random(seed), plan.quantum)]);
+        for (policy, quantum) in [(Policy::Fifo, plan.quantum)].into_iter().chain(others.into_iter().flatten()) {
+            let plan = Plan { policy, quantum, ..plan.clone() };
+            let detection = Detection::run(stage, plan, Passes::Hybrid, &Examined::default())?;
+            let has_exited = matches!(Outcome::of(&detection.first), Outcome::Exit(_));
+            self.take_in(stage, detection, 0)?;
+            if !has_exited {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Adds the results of one schedule, which showed `new_edges` edges for the first time.

@@ -161,3 +161,20 @@ fn slow_inputs_wait_for_the_others() {
     assert_eq!(report["findings"][0]["kind"], "data-race", "{report}");
     assert!(report["notices"].to_string().contains("ran much longer"), "{report}");
 }
+
+#[test]
+fn a_race_between_jobs_of_a_pool_is_found_behind_an_option() {
+    let place = Place::new("option-in-pool");
+    place.build("pool", include_str!("../../../../cases/c/inputs/option_in_a_pool.c"));
+    let (status, report) = hunt(&place, "./pool", &["--most-inputs", "1"]);
+    assert!(
+        status == 0 && report["stats"]["remaining"].to_string().contains("mutations"),
+        "{report}"
+    );
+    let (status, report) = hunt(&place, "./pool", &["--fail-fast"]);
+    assert_eq!(
+        (status, &report["findings"][0]["object"]["name"]),
+        (1, &"total".into()),
+        "{report}"
+    );
+}

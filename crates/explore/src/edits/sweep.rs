@@ -11,7 +11,7 @@ use std::rc::Rc;
 pub struct Sweep {
     given: Vec<Bytes>,
     words: Rc<[Bytes]>,
-    /// The number of words that were tried as options.
+    /// The number of command lines that were made of a word as an option. All words get one form before any gets the next.
     swept: usize,
     due: VecDeque<Vec<Bytes>>,
     /// Each word as an option with a number.
@@ -20,6 +20,8 @@ pub struct Sweep {
     refused: BTreeMap<Bytes, Vec<u32>>,
     /// Options that need no value, or have had all words.
     settled: BTreeSet<Bytes>,
+    /// No option wants a word, and none was refused since that was found.
+    is_idle: bool,
 }
 
 impl Sweep {
@@ -34,12 +36,14 @@ impl Sweep {
             due: VecDeque::new(),
             refused: BTreeMap::new(),
             settled: BTreeSet::new(),
+            is_idle: false,
         }
     }
 
     /// Takes in the run of any command line. `hits` says for each branch edge whether the run took it.
     pub fn observe(&mut self, arguments: &[Bytes], succeeded: bool, hits: &[u8]) {
-        let Some([added]) = arguments.strip_prefix(&self.given[..]) else {
+        let given = &self.given[..];
+        let Some([added]) = arguments.strip_prefix(given).or(arguments.strip_suffix(given)) else {
             return;
         };
         if succeeded {
@@ -47,6 +51,7 @@ impl Sweep {
         } else if let Some(option) = added.strip_suffix(NUMBER).filter(|_| self.numbered.contains(added)) {
             let edges = (0..).zip(hits).filter(|(_, hits)| **hits != 0).map(|(edge, _)| edge);
             self.refused.insert(option.to_vec(), edges.collect());
+            self.is_idle = false;
         }
     }
 
@@ -79,17 +84,23 @@ impl Iterator for Sweep {
     type Item = Vec<Bytes>;
 
     fn next(&mut self) -> Option<Vec<Bytes>> {
-        if self.due.is_empty() {
-            if let Some(option) = self.words.get(self.swept).map(|word| option(word)) {
-                self.swept += 1;
-                let first = [std::slice::from_ref(&option), &self.given].concat();
-                self.due = [first, self.with(option.clone()), self.with(assigned(&option))].into();
-            } else {
-                let option = self.wants_word()?;
-                let values = self.words.iter().filter(|word| word[0] != b'-');
-                self.due = values.map(|value| self.with([&option[..], value].concat())).collect();
-                self.settled.insert(option);
-            }
+        if self.swept < 3 * self.words.len() {
+            let (form, word) = (self.swept / self.words.len(), self.swept % self.words.len());
+            let option = option(&self.words[word]);
+            self.swept += 1;
+            return Some(match form {
+                0 => [&[option], &self.given[..]].concat(),
+                1 => self.with(assigned(&option)),
+                _ => self.with(option),
+            });
+        }
+        if self.due.is_empty() && !self.is_idle {
+            let option = self.wants_word();
+            self.is_idle = option.is_none();
+            let option = option?;
+            let values = self.words.iter().filter(|word| word[0] != b'-');
+            self.due = values.map(|value| self.with([&option[..], value].concat())).collect();
+            self.settled.insert(option);
         }
         self.due.pop_front()
     }
@@ -107,7 +118,7 @@ mod tests {
     fn each_own_word_is_added_as_an_option() {
         let dictionary = Dictionary::new(&words("fast --keep"), &words("help"));
         let edits: Vec<_> = Sweep::new(words("in"), &dictionary).collect();
-        let wanted = "--keep in,in --keep,in --keep=1,--fast in,in --fast,in --fast=1";
+        let wanted = "--keep in,--fast in,in --keep=1,in --fast=1,in --keep,in --fast";
         assert_eq!(edits, wanted.split(',').map(words).collect::<Vec<_>>());
     }
 

@@ -3,14 +3,16 @@
 //! The input that first covers an edge may lack the argument that starts a second thread, and the input with both covers
 //! nothing new. So each of these combinations is run and examined, whatever it covers.
 
+use super::Explorer;
 use super::editing::{arguments, with_arguments};
 use super::running::TracedRun;
-use super::{Explorer, Order};
+use super::threaded_edges::ENOUGH_THREADS;
 use deadheat_confirm::Program;
 use deadheat_explore::edits::Bytes;
+use std::collections::VecDeque;
 
-/// The main thread and two that race with each other.
-const ENOUGH_THREADS: u32 = 3;
+/// Combinations that run in one step of the exploration.
+const ROUND: usize = 2;
 
 #[derive(Default)]
 pub(super) struct Combinations {
@@ -19,7 +21,8 @@ pub(super) struct Combinations {
     /// The command lines that were the first to start more threads than the given one.
     threaded: Vec<Vec<Bytes>>,
     most_threads: u32,
-    due: Vec<Program>,
+    /// The inputs that wait for their run.
+    pub due: VecDeque<Program>,
 }
 
 impl Combinations {
@@ -30,7 +33,8 @@ impl Combinations {
 
     /// Takes in an input that has reached new code.
     pub fn add(&mut self, given: &Program, program: &Program) {
-        let (own, mut added) = (arguments(given), arguments(program));
+        let (own, all) = (arguments(given), arguments(program));
+        let mut added = all.clone();
         added.retain(|argument| !own.contains(argument));
         if added.is_empty() || self.additions.contains(&added) {
             return;
@@ -38,8 +42,9 @@ impl Combinations {
         let combined = [&own]
             .into_iter()
             .chain(&self.threaded)
+            .filter(|base| !all.starts_with(base) && !all.ends_with(base))
             .flat_map(|base| both(given, base, &added));
-        self.due.extend(combined.filter(|both| both.args != program.args));
+        self.due.extend(combined);
         self.additions.push(added);
     }
 
@@ -65,14 +70,12 @@ fn both(given: &Program, base: &[Bytes], added: &[Bytes]) -> [Program; 2] {
 }
 
 impl Explorer<'_> {
-    /// Runs the combinations that are due, and returns whether there were any.
+    /// Runs the next combinations, and returns whether there were any.
     pub(super) fn run_combinations(&mut self) -> bool {
-        let programs = std::mem::take(&mut self.editing.combinations.due);
-        if !self.how.mutate || self.how.order != Order::Generational {
-            return false;
-        }
-        for pair in programs.chunks(2) {
-            self.run_edited(pair, |_, _, _| true);
+        let programs: Vec<Program> = self.editing.combinations.due.iter().take(ROUND).cloned().collect();
+        self.run_edited(&programs, |_, _, _| true);
+        if !self.stop() {
+            self.editing.combinations.due.drain(..programs.len());
         }
         !programs.is_empty()
     }

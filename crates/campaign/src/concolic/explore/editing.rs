@@ -7,10 +7,10 @@
 //! Every sequence starts at the first word, and a program with many options keeps starting new ones, so none may get far. Every
 //! second edit therefore comes from one *sweep*, which adds each word to the given command line, as an option and as a value.
 
+use super::Explorer;
 use super::combinations::Combinations;
 use super::running::{TracedRun, side_by_side};
 use super::texts::Text;
-use super::{Explorer, Order};
 use crate::concolic::coverage::Coverage;
 use deadheat_confirm::Program;
 use deadheat_explore::Path;
@@ -176,8 +176,17 @@ impl Editing {
 }
 
 impl Explorer<'_> {
+    /// Whether edits or mutations may still cover a branch edge.
+    pub(super) fn may_mutate(&self) -> bool {
+        let (seen, all) = self.coverage.sides();
+        self.mutates() && seen < all && (!self.editing.queue.is_empty() || self.mutating.has_inputs())
+    }
+
     /// Takes in a traced input before its coverage is counted. If it shows something new, its edits are queued.
     pub(super) fn queue_edits(&mut self, program: &Program, path: &Path, run: &TracedRun, is_solved: bool) {
+        if !self.mutates() {
+            return;
+        }
         let (editing, Some(trace)) = (&mut self.editing, Trace::new(&run.bytes)) else {
             return;
         };
@@ -248,14 +257,16 @@ impl Explorer<'_> {
     }
 
     /// Runs edits while they have worked less than the solver. If it has nothing `left`, they go on until one shows something
-    /// new. Returns whether one did.
+    /// new. Returns whether one did, or they have paused for a hunt.
     pub(super) fn edit(&mut self, left: bool) -> bool {
-        let (seen, all) = self.coverage.sides();
         let is_early = left && self.search.tally.runs < FIRST;
-        if !self.how.mutate || self.how.order != Order::Generational || seen == all || is_early {
+        if is_early || !self.may_mutate() {
             return false;
         }
         while !self.stop() && self.editing.is_due(left.then(|| self.search.work())) {
+            if self.is_hunt_due() {
+                return true;
+            }
             let (programs, is_stream): (Vec<_>, Vec<_>) =
                 std::iter::from_fn(|| self.editing.next()).take(ROUND).unzip();
             let found = self.run_edited(&programs, |explorer, n, trace| {

@@ -1,8 +1,9 @@
 //! The exploration as a source for a session.
 //!
 //! Failures of explored inputs are yielded as findings when they appear. Inputs with new candidates are yielded after the
-//! exploration or, with `--fail-fast`, as they appear. A hunt always gets the given input too, so it finds no less than
-//! a hunt without exploration.
+//! exploration or after half of the budget, and the exploration then gets the time that their hunts leave. With
+//! `--fail-fast` they are yielded as they appear. A hunt always gets the given input too, so it finds no less than a hunt
+//! without exploration.
 
 use super::Explorer;
 use crate::options::{Extent, HuntError};
@@ -13,11 +14,11 @@ use deadheat_report::notice::{InputsNotice, Loss};
 use deadheat_report::{Finding, Remaining, Stop};
 
 /// Maximum inputs with new candidates that one session hunts with.
-const MAX_INPUTS: usize = 64;
+pub(super) const MAX_INPUTS: usize = 64;
 /// Random schedules for an explored input whose run woke no waiting thread. Others get the usual number, because a lost
 /// wakeup may be rare.
 const WALKS: u32 = 40;
-/// A hunt during the exploration gets 1/N of the remaining budget.
+/// A hunt in the first half of the budget gets 1/N of the remaining budget.
 const EARLY_HUNT_DIVISOR: u32 = 8;
 
 /// How far the explorer's lists of inputs and failures have been handed to the session.
@@ -25,6 +26,8 @@ const EARLY_HUNT_DIVISOR: u32 = 8;
 pub(super) struct Queue {
     /// Whether the exploration itself has ended.
     is_explored: bool,
+    /// Whether it has ended because nothing was left.
+    is_exhausted: bool,
     /// Entries of `Explorer::hunted` that were yielded.
     pub yielded: usize,
     /// Inputs with new candidates beyond [`MAX_INPUTS`].
@@ -50,6 +53,9 @@ impl Explorer<'_> {
         self.keep(&store, &given)?;
         self.progress.finish();
         self.notices.extend(self.aims.told());
+        if self.queue.is_exhausted && self.options.extent == Extent::Hunt {
+            self.hunted.extend(self.unhunted());
+        }
         let (inputs, limit) = (self.hunted.len(), MAX_INPUTS);
         if inputs > limit {
             self.notices.push(InputsNotice::TooManyToHunt { inputs, limit }.into());
@@ -64,6 +70,35 @@ impl Explorer<'_> {
             self.hunted.push(0);
         }
         Ok(())
+    }
+
+    /// The inputs that ran new code with threads and gave no new candidate. A few schedules do not show that they have no race.
+    pub(super) fn unhunted(&self) -> Vec<usize> {
+        let chosen = self.threaded_edges.chosen();
+        let has_failed = |number: &usize| self.bad.iter().any(|(failed, ..)| failed == number);
+        chosen
+            .filter(|number| *number > 0 && !self.hunted.contains(number) && !has_failed(number))
+            .collect()
+    }
+
+    /// Whether the exploration should pause for hunts.
+    pub(super) fn is_hunt_due(&self) -> bool {
+        let is_late = self.first_half.is_over();
+        let waiting = self.hunted.len() + usize::from(is_late && !self.hunted.contains(&0));
+        self.options.extent == Extent::Hunt
+            && (is_late || self.options.enough.is_some())
+            && self.queue.yielded < waiting.min(MAX_INPUTS)
+    }
+
+    /// The next hunt during the exploration.
+    fn early_task(&mut self) -> Result<Item, HuntError> {
+        if !self.first_half.is_over() {
+            return self.next_task(EARLY_HUNT_DIVISOR);
+        }
+        if !self.hunted.contains(&0) {
+            self.hunted.insert(self.queue.yielded, 0);
+        }
+        self.next_task(self.left().min(MAX_INPUTS as u32))
     }
 
     fn next_task(&mut self, shares: u32) -> Result<Item, HuntError> {
@@ -93,7 +128,6 @@ impl Explorer<'_> {
 impl Source for Explorer<'_> {
     fn next(&mut self) -> Result<Option<Item>, HuntError> {
         let given = self.given.clone();
-        let hunts_early = self.options.enough.is_some() && self.options.extent == Extent::Hunt;
         while !self.queue.is_explored {
             if self.queue.examined < self.bad.len() && !self.stop() {
                 // If the store cannot be opened now, the end of the exploration tries again and reports the error.
@@ -105,10 +139,11 @@ impl Source for Explorer<'_> {
             if let Some(findings) = self.take_findings() {
                 return Ok(Some(findings));
             }
-            if hunts_early && self.queue.yielded < self.hunted.len().min(MAX_INPUTS) && !self.stop() {
-                return self.next_task(EARLY_HUNT_DIVISOR).map(Some);
+            if self.is_hunt_due() && !self.stop() {
+                return self.early_task().map(Some);
             }
             if self.stop() || !self.step(&given) {
+                self.queue.is_exhausted = !self.stop();
                 self.end_exploration()?;
             }
         }
@@ -135,11 +170,17 @@ impl Source for Explorer<'_> {
         } else {
             self.search.waiting()
         };
-        let flips = (pending + self.given_up.len()) as u32;
-        let missed = self.queue.dropped + self.undetected.len() + unexamined + self.slow.count();
-        let missed = missed as u32 + self.failures as u32;
+        let flips = (pending + self.given_up.len() + self.slow.flips().count()) as u32;
+        let missed = self.queue.dropped + self.undetected.len() + unexamined + self.waiting_inputs().count();
+        let unhunted = if self.queue.is_exhausted {
+            0
+        } else {
+            self.unhunted().len()
+        };
+        let missed = (missed + unhunted) as u32 + self.failures as u32;
         let remaining = [
             (flips > 0).then_some(Remaining::UnexploredBranches { count: flips }),
+            (!self.queue.is_exhausted && self.may_mutate()).then_some(Remaining::Mutations),
             (self.search.tally.losses.foreign > 0).then_some(Remaining::InputLost),
             (missed > 0).then_some(Remaining::InputsNotHunted { count: missed }),
         ];

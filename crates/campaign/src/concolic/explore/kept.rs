@@ -25,13 +25,14 @@ pub struct KeptExploration {
     search: State,
     /// Bytes by which texts and files might grow by then.
     room: u32,
-    /// The given one first.
+    /// The given one first. Those after the last one that the lists below name have not run yet.
     inputs: Vec<Recipe>,
     /// Of these, by place: those whose branches were not all turned, ascending.
     open: Vec<u32>,
     /// Those that brought suspicions.
     hunted: Vec<u32>,
-    /// Those that are to be looked at again: for their bad ends, or since detection did not come to them.
+    /// Those that are to be looked at again: for their bad ends, since detection did not come to them, or since they
+    /// ran new code with threads.
     looked_at: Vec<u32>,
     suspected: Vec<String>,
     /// Files that were input, as they were.
@@ -115,7 +116,11 @@ impl Explorer<'_> {
     }
 
     /// Takes over what an earlier exploration came to.
-    pub(super) fn resume(&mut self, kept: KeptExploration, given: &Program) -> Result<(), RunError> {
+    pub(super) fn resume(&mut self, mut kept: KeptExploration, given: &Program) -> Result<(), RunError> {
+        let named = kept.open.iter().chain(&kept.hunted).chain(&kept.looked_at);
+        let ran = named.max().map_or(1, |last| *last as usize + 1).min(kept.inputs.len());
+        let waiting = kept.inputs.drain(ran..).map(|recipe| recipe.program(given));
+        self.editing.combinations.due.extend(waiting);
         self.before = kept.search.runs();
         self.room = kept.room;
         self.search.resume(kept.search);
@@ -138,6 +143,7 @@ impl Explorer<'_> {
         }
         self.hunted.extend(kept.hunted.iter().map(|n| *n as usize));
         let looked_at: Vec<usize> = kept.looked_at.iter().map(|n| *n as usize).collect();
+        self.threaded_edges.choose(&looked_at);
         let (_, errors) = self.look_at(&looked_at);
         self.failures += errors.len() as u64;
         let rerun = (0..kept.inputs.len().min(MOST + 1)).filter(|n| is_open(*n)).count();
@@ -166,7 +172,9 @@ impl Explorer<'_> {
         };
         let parents = self.search.parents(&untried);
         let bad = self.bad.iter().map(|(number, ..)| *number);
-        let looked_at: Vec<usize> = bad.chain(self.undetected.iter().copied()).collect();
+        // One more than can be hunted keeps the result incomplete.
+        let unhunted = self.unhunted().into_iter().take(super::hunting::MAX_INPUTS + 1);
+        let looked_at: Vec<usize> = bad.chain(self.undetected.iter().copied()).chain(unhunted).collect();
         let mut numbers: Vec<usize> = parents.iter().map(|p| *p as usize).collect();
         numbers.extend(self.hunted.iter().chain(&looked_at));
         numbers.push(0);
@@ -177,11 +185,12 @@ impl Explorer<'_> {
             of.iter().filter_map(place).collect()
         };
         let open: Vec<usize> = parents.iter().map(|p| *p as usize).collect();
+        let ran = numbers.iter().map(|n| &self.inputs[*n].program);
         let kept = KeptExploration {
             terms: Terms::of(self.how, given),
             search,
             room: self.room,
-            inputs: numbers.iter().map(|n| Recipe::of(&self.inputs[*n].program)).collect(),
+            inputs: ran.chain(self.waiting_inputs()).map(Recipe::of).collect(),
             open: places(&open),
             hunted: places(&self.hunted),
             looked_at: places(&looked_at),

@@ -91,6 +91,11 @@ impl Mutating {
         self.see(program, &streams, hits);
     }
 
+    /// Whether some input has a text that can be mutated.
+    pub(super) fn has_inputs(&self) -> bool {
+        !self.corpus.is_empty()
+    }
+
     /// An input of the solver took a new side.
     pub(super) fn solver_found(&mut self) {
         self.barren = [0, self.barren[1] / 2];
@@ -157,10 +162,15 @@ impl Mutating {
 }
 
 impl Explorer<'_> {
+    /// Whether the options allow edits and mutations.
+    pub(super) fn mutates(&self) -> bool {
+        self.how.mutate && self.how.order == Order::Generational
+    }
+
     /// Inputs by chance, if it is their turn, or the search has nothing `left` and sides are open; whether one showed something
     /// new. A search that takes every path is about the solver's alone.
     pub(super) fn mutate(&mut self, given: &Program, left: bool) -> bool {
-        let may = self.how.mutate && self.how.order == Order::Generational;
+        let may = self.mutates();
         self.mutating.barren[0] += self.search.work().saturating_sub(self.mutating.counted);
         self.mutating.counted = self.search.work();
         let due = if left {
@@ -174,7 +184,7 @@ impl Explorer<'_> {
         }
         let most = if left { 1 } else { LAST };
         let (mut any, mut barren) = (false, 0);
-        while !self.stop() && barren < most {
+        while !self.stop() && barren < most && !(any && self.is_hunt_due()) {
             let found = self.round(given);
             barren = if found { 0 } else { barren + 1 };
             any |= found;

@@ -130,15 +130,16 @@ impl Runner<'_> {
         Ok((!matches!(run.end, End::Stopped(_)) || !self.plain.stopped()).then_some(run))
     }
 
-    /// Phase 1 under `fifo` on the program itself; with the number of runs that it took.
-    fn look(&self, program: &Program) -> (u64, Result<PhaseOne, RunError>) {
+    /// Phase 1 under `fifo` on the program itself; with the number of runs that it took. `interleaves` adds other
+    /// schedules.
+    fn look(&self, program: &Program, interleaves: bool) -> (u64, Result<PhaseOne, RunError>) {
         let stage = match self.plain.with(program.clone()) {
             Ok(stage) => stage,
             Err(error) => return (0, Err(RunError::Refused(error.to_string()))),
         };
         let mut phase = PhaseOne::of(self.sites.clone());
         let yields = Rules::new(self.options.seed).plan.hang_yields / SUSPECTED_HANG;
-        let looked = phase.look(&stage, yields);
+        let looked = phase.look(&stage, yields, interleaves.then_some(self.options.seed));
         (stage.runs(), looked.map(|()| phase))
     }
 }
@@ -268,8 +269,9 @@ impl Explorer<'_> {
     /// Detection on these inputs; whether it showed something new, and why it failed on some.
     pub(super) fn look_at(&mut self, numbers: &[usize]) -> (bool, Vec<RunError>) {
         let runner = self.runner();
-        let programs: Vec<&Program> = numbers.iter().map(|n| &self.inputs[*n].program).collect();
-        let looked = side_by_side(&programs, runner.jobs(), |program| runner.look(program));
+        let input = |n: &usize| (&self.inputs[*n].program, self.threaded_edges.is_chosen(*n));
+        let inputs: Vec<(&Program, bool)> = numbers.iter().map(input).collect();
+        let looked = side_by_side(&inputs, runner.jobs(), |(program, interleaves)| runner.look(program, *interleaves));
         let (mut new, mut errors) = (false, Vec::new());
         for (number, (runs, looked)) in numbers.iter().zip(looked) {
             self.runs += runs;
@@ -315,6 +317,7 @@ impl Explorer<'_> {
         let number = self.inputs.len();
         self.take(program, &path);
         let new = self.search.add(number as u32, path, made_for.as_ref());
+        self.threaded_edges.add(number, hits, run.threads);
         self.aim(number, hits, !is_sequential);
         if let Some(trace) = &trace {
             self.steer(trace, !is_sequential);
@@ -329,7 +332,7 @@ impl Explorer<'_> {
                 self.kept.push(number);
             }
         }
-        Ok((new && !is_sequential || covers || number == 0).then_some(number))
+        Ok((new && !is_sequential || covers || number == 0 || self.threaded_edges.is_chosen(number)).then_some(number))
     }
 
     /// An input that was run, with its path.
@@ -413,17 +416,20 @@ impl Explorer<'_> {
             any = true;
             new |= self.suspected.insert(cycle.fingerprint);
         }
+        let usual = phase.ordinary.as_ref().map(|ending| &ending.outcome);
+        for ending in phase.endings.iter().filter(|ending| Some(&ending.outcome) != usual) {
+            any = true;
+            new |= self.suspected.insert(format!("failure/{:?}", ending.outcome));
+        }
         if any {
             self.search.spare(number as u32);
         }
-        if new {
-            if !self.hunted.contains(&number) {
-                self.hunted.push(number);
-            }
-            let ended = phase.ordinary.as_ref().and_then(|o| o.run.records.ended.as_ref());
-            if ended.is_some_and(|ended| ended.wakes == 0) {
-                self.wakeless.insert(number);
-            }
+        if new && !self.hunted.contains(&number) {
+            self.hunted.push(number);
+        }
+        let ended = phase.ordinary.as_ref().and_then(|o| o.run.records.ended.as_ref());
+        if ended.is_some_and(|ended| ended.wakes == 0) {
+            self.wakeless.insert(number);
         }
         if let Some(ending) = phase.ordinary.take()
             && !matches!(ending.outcome, Outcome::Exit(_))

@@ -38,6 +38,12 @@ impl SlowInputs {
 }
 
 impl Explorer<'_> {
+    /// The inputs that wait for their run, other than those of branch flips, which the search can make again.
+    pub(super) fn waiting_inputs(&self) -> impl Iterator<Item = &Program> {
+        let edited = self.slow.waiting.iter().filter(|(_, flip)| flip.is_none());
+        edited.map(|(program, _)| program).chain(&self.editing.combinations.due)
+    }
+
     /// Whether inputs may be postponed. A search that is bounded by a count must not depend on the clock, and pruning
     /// needs each path in its turn.
     pub(super) fn may_postpone(&self) -> bool {
