@@ -177,9 +177,9 @@ const LIBRARY: &str = "#include <pthread.h>\n\
       j->no_state++;\n j->no_state *= 3;\n j->no_state ^= 1;\n j->no_state /= 2;\n\
       pthread_mutex_unlock(&j->lock); } return p; }\n\
     void api_open(struct journal **j) { pthread_t t; while (*j) pthread_create(&t, 0, commit, *j++); }\n\
-    void api_close(struct journal **all) { struct journal *j = *all; pthread_mutex_lock(&j->lock);\n\
+    struct journal *all[8]; void api_close(int n) { struct journal *j = all[n]; pthread_mutex_lock(&j->lock);\n\
       j->no_closed++;\n j->no_closed *= 3;\n j->no_closed ^= 1;\n j->no_closed |= 8;\n pthread_mutex_unlock(&j->lock); }\n\
-    void api_check(struct journal **all) { if (!(*all)->no_closed) __builtin_abort(); }\n\
+    void api_check(int n) { if (!all[n]->no_closed) __builtin_abort(); }\n\
     __thread int depth;\n\
     void api_log(void) { int *count = ready ? &depth : &no_early;\n ++*count;\n yes_calls++; }\n\
     void api_set(void) { __atomic_fetch_or(&bits, 1, __ATOMIC_RELAXED); }\n\
