@@ -41,7 +41,11 @@ pub fn prepare(module: LLVMModuleRef, settings: &Settings) -> Option<String> {
         }
     }
     let passes = if settings.as_first_release { FIRST_RELEASE_PASSES } else { PASSES };
-    if settings.verbatim { None } else { run(module, passes) }
+    if settings.verbatim {
+        return None;
+    }
+    // An LLVM that does not know one of the passes runs none of them.
+    run(module, passes).and_then(|_| run(module, FIRST_RELEASE_PASSES))
 }
 
 /// Lets the passes remove the read of `__builtin_constant_p(*p)`, which the program never makes. Returns whether it is one.
