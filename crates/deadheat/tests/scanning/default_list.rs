@@ -366,3 +366,22 @@ fn the_gate_accepts_a_known_field_in_another_function_and_fails_on_an_unread_fil
     );
     assert_eq!(gate(&["cut.bc", "--require-complete"]).0, 3);
 }
+
+/// The recursion gives one join thousands of names.
+#[test]
+fn joins_in_a_recursion_are_bounded_and_counted() {
+    let place = Place::new("scan-recursive-join");
+    let calls: String = (0..12).map(|n| format!("stop(node->children[{n}]);")).collect();
+    let source = format!(
+        "#include <pthread.h>\nstruct node {{ pthread_t thread; struct node *children[12]; }} root; int count;\n\
+         static void *work(void *p) {{ count++; return p; }}\n\
+         void stop(struct node *node) {{ if (!node) return; pthread_join(node->thread, 0); {calls} }}\n\
+         int main(void) {{ pthread_create(&root.thread, 0, work, 0); count++; stop(&root); }}\n"
+    );
+    compile(&place, "tree", &source);
+    let (_, text) = place.run(&["scan", "--all", "--verbose", "tree.bc"]);
+    assert!(
+        text.contains("`count`") && text.contains("dropped from function summaries"),
+        "{text}"
+    );
+}

@@ -194,6 +194,10 @@ impl Summary {
                 cases = vec![joined];
             }
         }
+        // Recursion multiplies the names of a handle. A join that callers do not see only leaves its thread running.
+        let mut joined = Vec::from_iter(execution.joined);
+        joined.sort_by_key(|join| join.handle.steps.len());
+        unsaid += joined.len().saturating_sub(LOCATIONS) as u32;
         let started: BTreeSet<Site> = cases.iter().flat_map(|c| c.threads.keys().copied()).collect();
         let is_over = |site: &Site| {
             let over = |c: &Case| c.threads.get(site).is_none_or(|s| *s == Status::Joined);
@@ -207,7 +211,7 @@ impl Summary {
             by_place: !execution.places.is_empty(),
             creations: execution.creations,
             decided_by_caller: execution.decided_by_caller,
-            joined: execution.joined,
+            joined: joined.into_iter().take(LOCATIONS).collect(),
             threads_matter: execution.threads_matter,
             widened,
             unsaid,
