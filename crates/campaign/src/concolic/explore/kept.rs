@@ -31,8 +31,7 @@ pub struct KeptExploration {
     open: Vec<u32>,
     /// Those that brought suspicions.
     hunted: Vec<u32>,
-    /// Those that are to be looked at again: for their bad ends, since detection did not come to them, or since they
-    /// ran new code with threads.
+    /// Those that get detection again: they failed, had no detection yet, or ran new code with threads.
     looked_at: Vec<u32>,
     suspected: Vec<String>,
     /// Files that were input, as they were.
