@@ -162,3 +162,17 @@ fn runs_of_processes_that_are_made_at_a_time_repeat() {
         assert_eq!(hunt(), first);
     }
 }
+
+#[test]
+fn a_child_has_ended_only_when_all_its_threads_have() {
+    let place = Place::new("child-threads");
+    for (name, source) in [
+        ("exits", include_str!("../../../cases/c/process/child_exits_with_threads.c")),
+        ("outlives", include_str!("../../../cases/c/process/child_outlives_main_thread.c")),
+    ] {
+        place.build(name, source);
+        let (status, output) = place.run(&["hunt", "--", &format!("./{name}")]);
+        assert_eq!(status, 0, "{output}");
+        assert!(!output.contains("baseline run"), "{output}");
+    }
+}

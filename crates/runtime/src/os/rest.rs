@@ -19,8 +19,15 @@ pub enum Rest {
 }
 
 /// The process is gone, or only its parent has not asked yet how it ended.
+///
+/// The kernel shows the state of the main thread, which is a zombie as soon as that thread has exited. The parent can
+/// wait for the process only when the other threads have been released too.
 pub fn is_gone(pid: u32) -> bool {
-    matches!(state(&format!("/proc/{pid}")), None | Some(b'Z' | b'X'))
+    /// The fields of `stat` between the state and the number of threads.
+    const BEFORE_THREAD_COUNT: usize = 16;
+    let stat = text(&format!("/proc/{pid}/stat\0"));
+    let mut fields = stat.rsplit_once(") ").map_or("", |(_, rest)| rest).split(' ');
+    matches!(fields.next(), Some("" | "Z" | "X")) && matches!(fields.nth(BEFORE_THREAD_COUNT), None | Some("0" | "1"))
 }
 
 /// Tasks of a process, ascending; none if it is gone.
@@ -64,8 +71,8 @@ fn state(place: &str) -> Option<u8> {
 fn rests(place: &str, limits: bool) -> Rest {
     match state(place) {
         Some(b'S') => {}
-        // Dead, or stopped by a signal.
-        Some(b'Z' | b'X' | b'T') => return Rest::Waits,
+        // A zombie, or stopped by a signal. A thread in state X is still being released.
+        Some(b'Z' | b'T') => return Rest::Waits,
         _ => return Rest::Runs,
     }
     // The number of the system call and its arguments, or a word if it has just woken. Not every user may read it.

@@ -83,16 +83,19 @@ fn all(waiting: &Waiting, runs: &mut Vec<(u32, u64)>) -> Rest {
 
 /// How a process under control rests.
 fn of_known(waiting: &Waiting, number: usize, id: u32, process: &entries::Process, runs: &mut Vec<(u32, u64)>) -> Rest {
+    let does = process.does.load(Acquire);
     if let Some(rest) = by_its_word(waiting, number, process) {
         return rest;
     }
-    let does = process.does.load(Acquire);
     let (looks, does) = (does & LOOKS_AROUND != 0, does & !LOOKS_AROUND);
+    // If the entry changes while its tasks are read, a sleeping task may only be waiting for this process.
+    let changed = || process.does.load(Acquire) & !LOOKS_AROUND != does;
     if matches!(does, RUNS | FOREIGN) {
-        return of_tasks(id, true, runs);
+        let rest = of_tasks(id, true, runs);
+        return if changed() { Rest::Runs } else { rest };
     }
     // What it says holds as long as nothing woke it.
-    if !looks && of_tasks(id, false, &mut Vec::new()) == Rest::Runs {
+    if !looks && of_tasks(id, false, &mut Vec::new()) == Rest::Runs || changed() {
         return Rest::Runs;
     }
     if waiting.said == SETTLES || is_later(waiting, number, process) {
