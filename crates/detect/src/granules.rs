@@ -44,8 +44,12 @@ pub struct Transition {
     pub memo: bool,
 }
 
-/// Entries of the transition cache; a power of two.
+/// Maximum of entries of the transition cache; a power of two.
 const CACHE: usize = 8192;
+/// Its first size. A short run pays for each page that it touches.
+const SMALL_CACHE: usize = 512;
+/// It gets its full size after this many misses.
+const MISSES_TO_GROW: u64 = 1 << 16;
 
 const WRITE: u32 = 1 << 31;
 const MOVE: u32 = 1 << 30;
@@ -77,6 +81,7 @@ struct Cached {
 pub struct Granules {
     sets: HistorySets,
     cache: Vec<Cached>,
+    misses: u64,
     flags: Flags,
     /// Entries seen while a set is rebuilt; empty in between.
     seen: Vec<Entry>,
@@ -87,7 +92,8 @@ impl Granules {
     pub fn new(per_signature: u32) -> Granules {
         Granules {
             sets: HistorySets::new(),
-            cache: vec![Cached::default(); CACHE],
+            cache: vec![Cached::default(); SMALL_CACHE],
+            misses: 0,
             flags: Flags::new(per_signature),
             seen: Vec::new(),
         }
@@ -114,10 +120,14 @@ impl Granules {
         let mixed = (w as u64 | (r as u64) << 32).wrapping_mul(0x9E37_79B9_7F4A_7C15)
             ^ (set as u64 | (access as u64) << 32).wrapping_mul(0xC2B2_AE3D_27D4_EB4F);
         let slot = (mixed ^ mixed >> 29).wrapping_mul(0xD6E8_FEB8_6659_FD93) >> (64 - CACHE.trailing_zeros());
-        let slot = slot as usize & (CACHE - 1);
+        let slot = slot as usize & (self.cache.len() - 1);
         let c = &self.cache[slot];
         if c.access != access || c.w != w || c.r != r || c.set != set || c.version != version {
             let next = self.compute(hb, thread, current, w, r, set, write, covered);
+            self.misses += 1;
+            if self.misses == MISSES_TO_GROW {
+                self.cache.resize(CACHE, Cached::default());
+            }
             self.cache[slot] = Cached {
                 w,
                 r,

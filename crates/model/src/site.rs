@@ -54,6 +54,7 @@ pub enum SiteKind {
 
 impl SiteKind {
     /// The kind with this number.
+    #[inline]
     pub fn from_u8(n: u8) -> Option<SiteKind> {
         use SiteKind::*;
         [

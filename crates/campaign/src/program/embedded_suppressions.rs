@@ -40,6 +40,14 @@ fn parse(program: &Path) -> (Suppressions, Option<Notice>) {
     for list in lists {
         all.extend(&Suppressions::of_ignorelist(&String::from_utf8_lossy(list)));
     }
+    // Each symbol's name costs a read of the file, so the string tables are searched first.
+    let has_name = |table: &str| {
+        let names = elf.section_by_name(table).and_then(|section| section.data().ok());
+        names.is_some_and(|names| memchr::memmem::find(names, FUNCTION.as_bytes()).is_some())
+    };
+    if !has_name(".strtab") && !has_name(".dynstr") {
+        return (all, None);
+    }
     let mut symbols = elf.symbols().chain(elf.dynamic_symbols());
     let Some(function) = symbols.find(|symbol| symbol.is_definition() && symbol.name() == Ok(FUNCTION)) else {
         return (all, None);

@@ -4,6 +4,7 @@ use crate::program::hash::Fnv;
 use crate::program::output_files;
 use deadheat_confirm::{Chosen, Client, PerFile, Program, StageOptions};
 use serde::{Deserialize, Serialize};
+use std::io::BufRead;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
@@ -209,5 +210,14 @@ impl Input {
 /// Hash of a file's contents.
 pub fn hash_file(path: &std::path::Path) -> std::io::Result<u64> {
     static HASHED: PerFile<u64> = PerFile::new();
-    HASHED.try_get(path, || Ok(Fnv::default().bytes(&std::fs::read(path)?).number()))
+    HASHED.try_get(path, || {
+        // Read in pieces: every page that the tool holds makes its forks slower.
+        let mut file = std::io::BufReader::with_capacity(64 << 10, std::fs::File::open(path)?);
+        let mut hash = Fnv::default();
+        while !file.fill_buf()?.is_empty() {
+            hash.bytes(file.buffer());
+            file.consume(file.buffer().len());
+        }
+        Ok(hash.number())
+    })
 }

@@ -17,6 +17,8 @@ const SIZE: usize = 1 << 38;
 const CLASSES: usize = 40;
 /// Blocks of this class and above are whole large pages.
 const LARGE: usize = 21;
+/// From this size on, one system call for the pages of a copy is cheaper than their faults.
+const POPULATED: usize = 16 << 10;
 
 struct Region {
     locked: AtomicBool,
@@ -95,6 +97,27 @@ unsafe impl GlobalAlloc for Region {
             unsafe { core::ptr::write_bytes(block, 0, layout.size()) };
         }
         block
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        // SAFETY: the caller promises a valid new layout, and that `block` has the old one.
+        unsafe {
+            let resized = Layout::from_size_align_unchecked(size, layout.align());
+            if Region::class(resized) == Region::class(layout) {
+                return block;
+            }
+            let (moved, fresh) = self.take(resized);
+            if moved == 0 {
+                return core::ptr::null_mut();
+            }
+            let kept = size.min(layout.size());
+            if fresh && kept >= POPULATED {
+                sys!(libc::SYS_madvise, moved, kept, libc::MADV_POPULATE_WRITE);
+            }
+            core::ptr::copy_nonoverlapping(block, moved as *mut u8, kept);
+            self.dealloc(block, layout);
+            moved as *mut u8
+        }
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {

@@ -33,6 +33,7 @@ mod cxx_library;
 mod daemon;
 pub mod exec;
 mod exits;
+mod exported;
 mod fibers;
 mod file_locks;
 mod files;
@@ -74,6 +75,8 @@ pub use exits::leave;
 pub use heap::{brings_its_own as own_allocations, is_passed_by as passes_allocations};
 pub use mutex_entry::forward;
 
+pub use exported::exports;
+
 use crate::base::held::Held;
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -99,9 +102,6 @@ macro_rules! interpose {
     )* };
 }
 pub(crate) use interpose;
-
-/// Names of all interposed functions and exported entries, as the build makes them global.
-const EXPORTS: &str = include_str!("../../exports.txt");
 
 /// Functions of the synchronising families that need no model.
 const HARMLESS: &[&str] = &[
@@ -148,11 +148,6 @@ const HARMLESS_PREFIXES: &[&str] = &[
 /// Whether a synchronising function is modelled or needs no model.
 pub fn knows(name: &str) -> bool {
     HARMLESS.contains(&name) || HARMLESS_PREFIXES.iter().any(|p| name.starts_with(p)) || exports(name)
-}
-
-/// Whether a function of this name is ours.
-pub fn exports(name: &str) -> bool {
-    EXPORTS.lines().any(|line| line == name)
 }
 
 /// One function of each family, to check that calls reach us.

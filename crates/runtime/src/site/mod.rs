@@ -322,15 +322,24 @@ fn patch_targets(module: &mut Module, targets: &Targets) -> patch::Outcome {
     let named = targets.first.iter().chain(&targets.second);
     let mut named: Vec<u32> = named.filter(|id| id.module == number).map(|id| id.index).collect();
     named.sort_unstable();
+    // A checkpoint has switched on the synchronising sites already.
+    let only_targets = !module.stubs.is_empty() && targets.stop.is_none();
     let mut on = Vec::new();
     for site in &module.stubs {
         // SAFETY: leaked rows; no stub is running.
         let site = unsafe { &mut **site };
-        site.target = named.binary_search(&site.id.index).is_ok();
-        on.push(site.id.index);
+        let target = named.binary_search(&site.id.index).is_ok();
+        // After a fork, each write copies a page.
+        if site.target != target {
+            site.target = target;
+        }
+        if target || !only_targets {
+            on.push(site.id.index);
+        }
     }
     on.sort_unstable();
-    let mut outcome = patch::sites(module, |index, kind| {
+    let considered = |index: u32| !only_targets || named.binary_search(&index).is_ok();
+    let mut outcome = patch::sites_among(module, considered, |index, kind| {
         let target = named.binary_search(&index).is_ok();
         let wanted = target || is_auxiliary(targets, SiteId { module: number, index }, kind);
         (wanted && on.binary_search(&index).is_err()).then_some(target)

@@ -11,7 +11,7 @@ use super::{Module, Site, handler, stub};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use deadheat_model::SiteKind;
-use deadheat_wire::object::{BACK_EDGE, FLAG_DYNAMIC, PATCH_SIZE, VARIANT_SIZE};
+use deadheat_wire::object::{BACK_EDGE, FLAG_DYNAMIC, PATCH_SIZE, SITE_SIZE, VARIANT_SIZE};
 
 /// What a function's plain body starts with.
 const ENTRY_NOP: [u8; 5] = [0x0f, 0x1f, 0x44, 0, 0];
@@ -93,14 +93,27 @@ pub fn variants(module: &Module, wanted: impl Fn(u64) -> bool) -> Outcome {
 /// Makes stubs and writes jumps to them for the sites of the module that `wanted` chooses
 /// (`Some(true)`: a target).
 pub fn sites(module: &Module, wanted: impl Fn(u32, SiteKind) -> Option<bool>) -> Outcome {
+    sites_among(module, |_| true, wanted)
+}
+
+/// The same for the sites whose index `considered` accepts. The descriptors of the others are not read.
+pub fn sites_among(
+    module: &Module,
+    considered: impl Fn(u32) -> bool,
+    wanted: impl Fn(u32, SiteKind) -> Option<bool>,
+) -> Outcome {
     let mut outcome = Outcome::default();
     let mut chosen: Vec<Site> = Vec::new();
     for row in module.sites.clone().step_by(PATCH_SIZE) {
-        let Some(mut site) = module.site(relative(row + 4)) else {
-            continue;
-        };
-        site.nop = relative(row);
-        if let Some(target) = wanted(site.id.index, site.kind) {
+        let desc = relative(row + 4);
+        let index = (desc.wrapping_sub(module.descs.start) / SITE_SIZE as u64) as u32;
+        if considered(index)
+            && module.descs.contains(&desc)
+            && let Some(kind) = SiteKind::from_u8(bytes::<1>(desc)[0])
+            && let Some(target) = wanted(index, kind)
+            && let Some(mut site) = module.site(desc)
+        {
+            site.nop = relative(row);
             site.target = target;
             site.covered = Some(bytes(site.nop));
             chosen.push(site);
