@@ -13,11 +13,8 @@ use crate::{Outcome, cases, layout, process, symbols};
 /// Each release, and what it needs beside `g++`.
 const RELEASES: [(&str, &str); 3] = [
     ("bullseye", "make"),
-    ("trixie", "clang-22,lld-22"),
-    (
-        "sid",
-        "clang-22,lld-22,clang-21,llvm-21-dev,clang-23,llvm-23-dev,libc++-22-dev,libc++abi-22-dev",
-    ),
+    ("trixie", "clang-22,lld-22,libc++-22-dev,libc++abi-22-dev"),
+    ("sid", "clang-22,lld-22,clang-21,llvm-21-dev,clang-23,llvm-23-dev"),
 ];
 
 /// What is changed.
@@ -29,7 +26,7 @@ enum Factor {
     Root(&'static str, &'static str),
     /// This machine's clang of this name compiles.
     Clang(&'static str),
-    /// C++ programs use libc++, in sid.
+    /// C++ programs use libc++, in Debian 13.
     Libcxx,
     /// This allocator is preloaded.
     Allocator(&'static str),
@@ -133,7 +130,7 @@ fn changed(factor: Factor, program: &Path) -> Result<Command, Box<dyn std::error
         Factor::Sysroot(release) => command.env("DEADHEAT_CLANG", cross_compiler(&root(release)?)?),
         Factor::Clang(clang) => command.env("DEADHEAT_CLANG", clang),
         Factor::Libcxx => {
-            command = changed(Factor::Root("sid", "clang-22"), program)?;
+            command = changed(Factor::Root("trixie", "clang-22"), program)?;
             command.env("DEADHEAT_CLANG", libcxx_compiler()?)
         }
         Factor::Allocator(library) => command.env(cases::PRELOAD, library),
