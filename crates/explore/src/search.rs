@@ -17,10 +17,12 @@
 //! each run against the prefix that it was made for: one that leaves it earlier *diverged* and is counted.
 
 mod open_sides;
+mod obstacles;
 mod pruning;
 mod short_numbers;
 mod state;
 
+pub use obstacles::Obstacles;
 pub use pruning::{Prune, Pruned};
 pub use short_numbers::ShortNumber;
 pub use state::State;
@@ -150,6 +152,8 @@ pub struct Search {
     pub tally: Tally,
     /// What was pruned by this search.
     pub pruned: Pruned,
+    /// Why other paths were not pruned.
+    pub obstacles: Obstacles,
     pruning: Pruning,
     /// Nodes that the path that is being added was compared with.
     compared: usize,
@@ -242,6 +246,7 @@ impl Search {
             prover,
             tally: Tally::default(),
             pruned: Pruned::default(),
+            obstacles: Obstacles::default(),
             pruning: Pruning::default(),
             compared: 0,
             own,

@@ -23,6 +23,7 @@
 //! into others; then the same must hold with what lies behind those. That is well-founded: what stands for the turns of
 //! a path from a node on takes at least one more branch to come to the next such node.
 
+use super::obstacles::Obstacle;
 use super::{Next, Order, Search, Side, longer, rank};
 use crate::accesses::{Accesses, Differing, Line};
 use crate::evaluate::Evaluation;
@@ -290,12 +291,20 @@ impl Search {
             return None;
         }
         self.expose(run);
-        for n in from..path.constraints.len() {
-            if let Some(cancelled) = self.merge(run, path, prefixes, n as u32) {
-                return Some(cancelled);
-            }
-        }
         let exact = |c: &Constraint| !safe || line.is_exact_after(c.segment);
+        let mut closest = None;
+        for (n, constraint) in path.constraints.iter().enumerate().skip(from) {
+            let obstacle = match self.merge(run, path, prefixes, n as u32) {
+                Ok(cancelled) => return Some(cancelled),
+                // Such branches get no nodes to match.
+                Err(Obstacle::NoMatch) if !exact(constraint) => Obstacle::Untracked,
+                Err(obstacle) => obstacle,
+            };
+            closest = closest.max(Some(obstacle));
+        }
+        if let Some(obstacle) = closest {
+            self.obstacles.count(obstacle);
+        }
         for (n, c) in path.constraints.iter().enumerate().skip(from).take(NODES) {
             let prefix = before(prefixes, n);
             let Some(place) = self.pruning.place(c).filter(|_| exact(c)) else {
@@ -366,20 +375,24 @@ impl Search {
     }
 
     /// Merges a path at a position, if a node there stands for its turns.
-    fn merge(&mut self, run: u32, path: &Rc<Path>, prefixes: &Rc<[u64]>, position: u32) -> Option<Cancelled> {
-        let place = self.pruning.place(&path.constraints[position as usize])?;
-        let alike = self.pruning.by_place.get(&place)?.clone();
+    fn merge(&mut self, run: u32, path: &Rc<Path>, prefixes: &Rc<[u64]>, position: u32) -> Result<Cancelled, Obstacle> {
+        let mut closest = Obstacle::NoMatch;
+        let place = self.pruning.place(&path.constraints[position as usize]).ok_or(closest)?;
+        let alike = self.pruning.by_place.get(&place).ok_or(closest)?.clone();
         for id in alike {
             let node = &self.pruning.nodes[id as usize];
             let own = self.pruning.run(run).is_none_or(|r| r.nodes.contains(&id));
+            if !own && node.closed {
+                closest = closest.max(Obstacle::Untracked);
+            }
             if own || node.closed || self.compared >= COMPARED {
                 continue;
             }
             self.compared += 1;
             let prefix = node.prefix;
-            let Some((differing, accessed)) = self.alike(run, path, position, id) else {
-                continue;
-            };
+            let state = self.alike(run, path, position, id);
+            closest = closest.max(state.as_ref().err().copied().unwrap_or(Obstacle::Core));
+            let Ok((differing, accessed)) = state else { continue };
             let merged = Merged {
                 node: id,
                 position,
@@ -407,29 +420,31 @@ impl Search {
                 });
             }
             let still = self.pruning.run(run).is_some_and(|r| r.merged.is_some());
-            return still.then_some(Cancelled {
+            let cancelled = Cancelled {
                 from: position,
                 node: prefix,
-            });
+            };
+            return still.then_some(cancelled).ok_or(Obstacle::State);
         }
-        None
+        Err(closest)
     }
 
     /// Whether the state is the same as at a node: what is different and nobody asks for.
-    fn alike(&self, run: u32, path: &Path, position: u32, id: u32) -> Option<(Differing, FxHashSet<u64>)> {
+    fn alike(&self, run: u32, path: &Path, position: u32, id: u32) -> Result<(Differing, FxHashSet<u64>), Obstacle> {
         if self.pruning.mode != Prune::RaceSafe {
-            return Some(Default::default());
+            return Ok(Default::default());
         }
         let node = &self.pruning.nodes[id as usize];
-        let (line, other) = (&self.pruning.run(run)?.line, &self.pruning.run(node.owner)?.line);
+        let line_of = |run| self.pruning.run(run).map(|known| &known.line).ok_or(Obstacle::Untracked);
+        let (line, other) = (line_of(run)?, line_of(node.owner)?);
         let (here, there) = (path.constraints[position as usize].segment, node.segment);
         if line.is_opaque(here) || other.is_opaque(there) {
-            return None;
+            return Err(Obstacle::Untracked);
         }
-        let differing = line.differing(here, other, there, DIFFERENCES)?;
+        let differing = line.differing(here, other, there, DIFFERENCES).ok_or(Obstacle::State)?;
         let accessed = line.newly_accessed(here, other, there);
         let fits = accessed.len() <= ACCESSED && !self.pruning.is_disturbed(&differing, &accessed, id);
-        fits.then_some((differing, accessed))
+        fits.then_some((differing, accessed)).ok_or(Obstacle::State)
     }
 
     /// Whether a merged path's conditions exclude what of a core lies behind the node: the positions that do.

@@ -171,6 +171,8 @@ fn paths_with_something_opaque_stay_apart() {
                 BTreeSet::new()
             });
             assert_eq!(explored.paths.len(), 8, "{order:?}");
+            let obstacles = explored.search.obstacles;
+            assert!(obstacles.untracked > 0 && obstacles.core == 0, "{obstacles:?}");
         }
     }
 }

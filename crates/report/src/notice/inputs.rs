@@ -86,6 +86,17 @@ pub enum InputsNotice {
         /// Runs with too many accesses to take part.
         too_large: u64,
     },
+    /// Paths that were not pruned, by reason.
+    NotPruned {
+        /// No other path reaches one of their branches in the same way.
+        no_match: u64,
+        /// Pruning is unsafe there: input became concrete, uninstrumented code ran, or a candidate follows.
+        untracked: u64,
+        /// Their memory differs.
+        state: u64,
+        /// An unsatisfiable core does not apply to them.
+        core: u64,
+    },
     /// The exploration lost precision or coverage this many times.
     Lost(Loss, u64),
     /// Functions without bitcode got input: their symbols and numbers of calls, the most frequent first. Calls through pointers
@@ -246,6 +257,16 @@ impl fmt::Display for InputsNotice {
                     "{made} inputs were made by mutation; {kept} of them showed something new"
                 )
             }
+            Self::NotPruned {
+                no_match,
+                untracked,
+                state,
+                core,
+            } => write!(
+                f,
+                "paths not pruned: {no_match} with no similar path, {untracked} with lost input, uninstrumented code \
+                 or a candidate, {state} with different memory, {core} with more feasible branches"
+            ),
             Self::Pruned {
                 flips,
                 paths,

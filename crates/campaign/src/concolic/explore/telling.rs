@@ -2,7 +2,7 @@
 
 use super::{Explorer, Prune};
 use crate::concolic::coverage::Branch;
-use deadheat_explore::search::{Side, Tally};
+use deadheat_explore::search::{Obstacles, Side, Tally};
 use deadheat_report::finding;
 use deadheat_report::notice::{InputsNotice, Loss, Notice};
 
@@ -49,6 +49,13 @@ impl Explorer<'_> {
             });
         }
         told.extend(self.pruning_told());
+        let obstacles = self.search.obstacles;
+        told.extend((obstacles != Obstacles::default()).then_some(InputsNotice::NotPruned {
+            no_match: obstacles.no_match,
+            untracked: obstacles.untracked,
+            state: obstacles.state,
+            core: obstacles.core,
+        }));
         let mut foreign: Vec<(String, u64)> = self.foreign.iter().map(|(name, calls)| (name.clone(), *calls)).collect();
         foreign.sort_by_key(|(_, calls)| std::cmp::Reverse(*calls));
         // An exploration that was continued may know only their number.
