@@ -31,6 +31,7 @@ pub use program::{Chosen, Program, ProgramError};
 pub use records::Records;
 pub use run::output::Output;
 pub use run::per_file::PerFile;
+pub use run::working_copy::Copied;
 pub use run::{client, isolation, oracle, program, records};
 pub use stage::{End, Run, RunError, Stage, StageError, StageOptions, StopReason};
 pub use verdict::{candidate, deadlock, hang, judge, replay, together, weak};

@@ -16,6 +16,7 @@ pub mod records;
 pub(crate) mod scratch;
 pub(crate) mod server;
 pub mod tied;
+pub(crate) mod watch;
 pub(crate) mod working_copy;
 
 use crate::run::client::ClientEnd;

@@ -29,12 +29,11 @@ use crate::run::oracle::{self, Checked, Oracle};
 use crate::run::output::{Growing, Output};
 use crate::run::program::Program;
 use crate::run::records::Records;
-use crate::run::scratch::{Input, RunDirectory, Scratch};
+use crate::run::scratch::{Input, Scratch};
 use crate::run::server::Servers;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 use deadheat_wire::record::{Module, Notice};
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::fs::File;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
@@ -375,7 +374,6 @@ impl Stage {
         let place = self.place(plan)?;
         let begun = Instant::now();
         let mut child = self.spawn(&place, plan.is_some(), &self.stdin_file()?.into(), true)?;
-        let work = self.directory(&place.directory);
         let duplicate = |file: &File| file.try_clone().map_err(RunError::Files);
         let mut peer = match &self.options.client {
             Some(client) => {
@@ -383,7 +381,7 @@ impl Stage {
                 let place = Place {
                     supervisor: child.id(),
                     environment: &place.environment,
-                    directory: &work,
+                    directory: &place.work,
                     outputs: [duplicate(&place.stdout)?, duplicate(&place.stderr)?],
                     said,
                     record: place.record.as_ref(),
@@ -443,7 +441,7 @@ impl Stage {
         let stdout = stdout.finish();
         let judged = match records.ended_early {
             true => Ok(None),
-            false => self.objection(end, &stdout, &place.directory, &place.environment)?,
+            false => self.objection(end, &stdout, place)?,
         };
         let objection = match judged {
             Ok(objection) => objection,
@@ -469,8 +467,7 @@ impl Stage {
         &self,
         end: End,
         stdout: &Output,
-        directory: &RunDirectory,
-        environment: &[(OsString, OsString)],
+        place: &Prepared,
     ) -> Result<Result<Option<String>, StopReason>, RunError> {
         let End::Exit(status) = end else {
             return Ok(Ok(None));
@@ -486,10 +483,10 @@ impl Stage {
         };
         let run = Checked {
             status,
-            output: &directory.join("stdout"),
-            said: &directory.join("checked"),
-            directory: &self.directory(directory),
-            environment,
+            output: &place.directory.join("stdout"),
+            said: &place.directory.join("checked"),
+            directory: &place.work,
+            environment: &place.environment,
         };
         let begun = Instant::now();
         let stop = || self.stopped() || begun.elapsed() > self.limit();

@@ -4,7 +4,7 @@
 //! Needs an installation in `dist` (`cargo xtask build`).
 #![cfg(test)]
 
-use deadheat_confirm::{End, Program, Run, Stage, StageOptions, replay};
+use deadheat_confirm::{Copied, End, Isolation, Program, Run, Stage, StageOptions, replay};
 use deadheat_model::{SiteId, ThreadId};
 use deadheat_wire::plan::{Mode, Plan, Policy, ProcessName, Stop, Targets};
 use std::path::{Path, PathBuf};
@@ -143,7 +143,17 @@ impl Built {
         let baseline = stages[0].run(&Plan::new(Mode::Schedule, Policy::Fifo)).unwrap().records;
         stages.iter_mut().for_each(|stage| stage.leave_network(&baseline));
         stages[1].serve(&baseline);
-        matches!(stages[1].isolation, deadheat_confirm::Isolation::Overlay { .. }).then_some(stages)
+        stages[1].isolation.same_files().then_some(stages)
+    }
+
+    /// The same with working copies, as in a container.
+    fn stages_with_copies(&self) -> [Stage; 2] {
+        let mut stages = [self.stage(), self.stage()];
+        for stage in &mut stages {
+            stage.isolation = Isolation::Copy(Copied::AllButBuildOutput);
+        }
+        stages[1].serve(&stages[0].run(&Plan::new(Mode::Schedule, Policy::Fifo)).unwrap().records);
+        stages
     }
 }
 
@@ -285,6 +295,31 @@ fn what_a_fork_would_lose_or_share_is_run_from_scratch() {
             same(&stages, Mode::Schedule, random(seed));
         }
         assert_eq!(stages[1].forked_after_start_up(), forked, "{start}; {end}");
+    }
+}
+
+#[test]
+fn forked_runs_share_a_working_copy_until_one_changes_it() {
+    let through_mapping = r#"char *m = mmap(0, 1, 3, MAP_SHARED, open("data", O_RDWR), 0); putchar(*m); ++*m"#;
+    let (outside, remove) = (
+        r#"char name[] = "/tmp/dh-cheap-XXXXXX"; mkdtemp(name)"#,
+        "putchar(48 + rmdir(name))",
+    );
+    let programs = [
+        ("", "", true),
+        ("", r#"putchar(48 + unlink("data"))"#, true),
+        ("", through_mapping, true),
+        (outside, remove, false),
+        ("getpid()", r#"putchar(48 + unlink("data"))"#, false),
+    ];
+    for (n, (start, end, has_checkpoint)) in programs.into_iter().enumerate() {
+        let built = Built::slow_start(&format!("copies{n}"), start, end);
+        let stages = built.stages_with_copies();
+        for seed in 0..9 {
+            same(&stages, Mode::Schedule, random(seed));
+        }
+        assert_eq!(stages[1].served(), 9, "{start}; {end}");
+        assert_eq!(stages[1].forked_after_start_up() > 0, has_checkpoint, "{start}; {end}");
     }
 }
 

@@ -124,6 +124,11 @@ impl Scratch {
         free(&self.root) < FULL
     }
 
+    /// Whether there is room to keep working copies between runs.
+    pub(crate) fn has_spare_room(&self) -> bool {
+        free(&self.root) >= AMPLE / 2
+    }
+
     /// Where it is.
     pub fn place(&self) -> &Path {
         self.root.parent().unwrap_or(&self.root)

@@ -4,6 +4,7 @@
 //! client and is not prepared by a command, and the files and the network that it sees are those of every run. The last is looked at
 //! after each run: no packet may have passed, and what a program creates, changes or removes below an overlaid directory makes an entry in the
 //! overlay's upper directory, or changes that itself, and then its time of change is another. Such a server is ended.
+//! Without overlays, the server has one working copy for its runs, which is made again after a change ([`Watch`]).
 //!
 //! The other side is `runtime::serve`. A server ends when its socket is closed, and with it all that it has started.
 
@@ -11,6 +12,7 @@ use crate::run::StopReason;
 use crate::run::isolation::Isolation;
 use crate::run::{network, processes};
 use crate::run::scratch::RunDirectory;
+use crate::run::watch::Watch;
 use deadheat_wire::server::{HELLO, LONGEST};
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -47,6 +49,8 @@ pub(crate) struct Server {
     note: File,
     /// What takes the place of the overlaid directories' contents, and how it was before the first run.
     uppers: Vec<(File, Stamp)>,
+    /// Its working copy, where there are no overlays.
+    copy: Option<Watch>,
     /// Whether it has a network namespace, which its runs use one after the other.
     own_network: bool,
     /// Holds the mount point of its file system, and the names in its environment, unless somebody else does.
@@ -89,6 +93,7 @@ impl Server {
             socket,
             note,
             uppers: Vec::new(),
+            copy: None,
             own_network,
             directory: None,
         };
@@ -116,6 +121,24 @@ impl Server {
     pub(crate) fn owning(mut self, directory: RunDirectory) -> Server {
         self.directory = Some(directory);
         self
+    }
+
+    /// The server, with a watch on its working copy.
+    pub(crate) fn watching(mut self, copy: Option<Watch>) -> Server {
+        self.copy = copy;
+        self
+    }
+
+    /// Whether this is still its working directory.
+    pub(crate) fn works_in(&self, directory: &Path) -> bool {
+        let inode = |path: &Path| path.metadata().map(|metadata| (metadata.dev(), metadata.ino())).ok();
+        let own = inode(Path::new(&format!("/proc/{}/cwd", self.child.id())));
+        own.is_some() && own == inode(directory)
+    }
+
+    /// The directory that it owns.
+    pub(crate) fn directory(&self) -> Option<&RunDirectory> {
+        self.directory.as_ref()
     }
 
     /// The processor time that the server's own process has used, if the kernel tells.
@@ -212,7 +235,9 @@ impl Server {
     /// Whether a further run would find the files and the network that the first one found.
     pub(crate) fn unchanged(&self) -> bool {
         let same = |(upper, before): &(File, Stamp)| stamp(upper).is_ok_and(|now| now == *before);
-        self.uppers.iter().all(same) && !(self.own_network && network::was_used(self.child.id()))
+        self.uppers.iter().all(same)
+            && self.copy.as_ref().is_none_or(Watch::is_unchanged)
+            && !(self.own_network && network::was_used(self.child.id()))
     }
 }
 
@@ -299,11 +324,11 @@ impl Servers {
     }
 
     /// One has served a run; it serves others, if they find the same files.
-    pub(crate) fn give_back(&self, server: Server) {
+    /// `restore` may undo changes to them.
+    pub(crate) fn give_back(&self, server: Server, restore: impl FnOnce(Server) -> Option<Server>) {
         self.served.fetch_add(1, Relaxed);
-        if !server.unchanged() {
-            return;
-        }
+        let usable = if server.unchanged() { Some(server) } else { restore(server) };
+        let Some(server) = usable else { return };
         if let Ok(mut idle) = self.idle.lock()
             && let Some(idle) = idle.as_mut()
         {

@@ -138,9 +138,52 @@ pub(crate) fn make(directory: &Path, root: &Path, copied: Copied) -> io::Result<
     Ok(())
 }
 
+/// Empties a copy for another [`make`]. The working directory and its ancestors stay, since a server is in it. Fails if
+/// a run has replaced one of them or changed its mode.
+pub(crate) fn clear(directory: &Path, root: &Path) -> io::Result<()> {
+    let work = path(directory, root);
+    let fresh = root.parent().unwrap_or(root).metadata()?.permissions();
+    let kept: Vec<&Path> = work.ancestors().take_while(|path| path.starts_with(root)).collect();
+    // From the top, so that no link leads out of the copy.
+    for ancestor in kept.iter().rev() {
+        let metadata = ancestor.symlink_metadata()?;
+        if !metadata.is_dir() || metadata.permissions() != fresh {
+            return Err(io::ErrorKind::InvalidData.into());
+        }
+        for entry in fs::read_dir(ancestor)? {
+            let entry = entry?;
+            match entry.path() {
+                path if kept.contains(&path.as_path()) => {}
+                path if entry.file_type()?.is_dir() => fs::remove_dir_all(path)?,
+                path => fs::remove_file(path)?,
+            }
+        }
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn clearing_a_copy_never_touches_the_original() {
+        let base = std::env::temp_dir().join(format!("deadheat-cleared-copy-{}", std::process::id()));
+        let (directory, root) = (base.join("project/build"), base.join("run"));
+        let originals = ["project/build/own", "project/data/beside"].map(|name| base.join(name));
+        for file in &originals {
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, "original").unwrap();
+        }
+        make(&directory, &root, Copied::Everything).unwrap();
+        let work = path(&directory, &root);
+        clear(&directory, &root).unwrap();
+        fs::remove_dir(&work).unwrap();
+        symlink(&directory, &work).unwrap();
+        assert!(clear(&directory, &root).is_err());
+        assert!(originals.iter().all(|file| file.exists()));
+        fs::remove_dir_all(base).unwrap();
+    }
 
     #[test]
     fn files_beside_the_directory_are_reached_and_those_in_it_are_private() {

@@ -8,7 +8,6 @@
 //! that cannot be forked, when runs keep changing files, and when a repetition from scratch differs from its forked run.
 
 use super::{End, Prepared, Run, RunError, Stage};
-use crate::run::isolation::Isolation;
 use crate::run::output::Growing;
 use crate::run::server::{self, Served, Server};
 use deadheat_wire::channel::HEADER_SIZE;
@@ -196,11 +195,12 @@ impl Stage {
 
     /// Starts the program and waits until it has come to the end of its start-up.
     fn checkpoint(&self, key: &Key) -> io::Result<Checkpoint> {
-        let Isolation::Overlay { .. } = &self.isolation else {
+        if !self.isolation.same_files() {
             // Nobody would notice that the start-up prepares files for its run.
             return Err(io::ErrorKind::Unsupported.into());
-        };
+        }
         let place = self.place(Some(&key.0)).map_err(io::Error::other)?;
+        let copy = self.watch_copy(&place.directory)?;
         let plan = place.directory.join("plan");
         std::fs::write(&plan, [&CHECKPOINT_MAGIC[..], &std::fs::read(&plan)?].concat())?;
         let note = Self::output(&place.directory, NOTE_FILE).map_err(io::Error::other)?;
@@ -211,7 +211,7 @@ impl Stage {
         let socket = self
             .accept(&listener, &mut child)
             .inspect_err(|_| server::end(&mut child))?;
-        let server = Server::new(child, socket, note, &place.directory, &self.isolation)?;
+        let server = Server::new(child, socket, note, &place.directory, &self.isolation)?.watching(copy);
         let start_up = server.processor_time().unwrap_or_else(|| begun.elapsed());
         let mut header = vec![0; HEADER_SIZE];
         record(&place)?.read_exact_at(&mut header, 0)?;

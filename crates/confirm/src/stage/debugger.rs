@@ -45,6 +45,7 @@ impl Stage {
             ..self.given(plan)
         };
         self.files(&directory, Some(&plan))?;
+        self.copy_files(&directory)?;
         let plan = released::decode_plan(&fs::read(directory.join("plan"))?);
         let plan = plan.map_err(|error| io::Error::other(error.to_string()))?;
         for (index, &stop_at) in stops.iter().enumerate() {

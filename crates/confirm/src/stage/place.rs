@@ -5,6 +5,7 @@ use crate::run::client::Peer;
 use crate::run::isolation::Isolation;
 use crate::run::launch::{self, Launch};
 use crate::run::scratch::RunDirectory;
+use crate::run::watch::Watch;
 use crate::run::working_copy;
 use deadheat_wire::channel::{self, module_key};
 use deadheat_wire::plan::{PLAN_VARIABLE, Plan, RECORD_VARIABLE};
@@ -29,6 +30,8 @@ pub(super) struct Prepared {
     /// The modules that the run begins with.
     pub modules: Vec<Module>,
     pub directory: RunDirectory,
+    /// The working directory.
+    pub work: PathBuf,
     pub record: Option<File>,
     pub environment: Vec<(OsString, OsString)>,
     pub stdout: File,
@@ -48,6 +51,30 @@ impl Stage {
 
     /// The files of a run that is about to begin.
     pub(super) fn place(&self, plan: Option<&Plan>) -> Result<Prepared, RunError> {
+        let place = self.place_without_copy(plan)?;
+        self.copy_files(&place.directory).map_err(RunError::Files)?;
+        Ok(place)
+    }
+
+    /// Makes the working copy, if runs have one.
+    pub(super) fn copy_files(&self, directory: &RunDirectory) -> io::Result<()> {
+        match self.isolation {
+            Isolation::Copy(copied) => working_copy::make(&self.program.directory, &directory.join("work"), copied),
+            _ => Ok(()),
+        }
+    }
+
+    /// Starts to watch the working copy, if there is one. Fails if it cannot be kept for further runs.
+    pub(super) fn watch_copy(&self, directory: &RunDirectory) -> io::Result<Option<Watch>> {
+        match self.isolation {
+            Isolation::Copy(_) if self.scratch.has_spare_room() => Watch::new(&directory.join("work")).map(Some),
+            Isolation::Copy(_) => Err(io::ErrorKind::StorageFull.into()),
+            _ => Ok(None),
+        }
+    }
+
+    /// The files of a run, except for its working copy.
+    pub(super) fn place_without_copy(&self, plan: Option<&Plan>) -> Result<Prepared, RunError> {
         let directory = self.scratch.run().map_err(RunError::Files)?;
         let record = self.files(&directory, plan).map_err(RunError::Files)?;
         let modules = self.modules.lock().map(|m| m.clone()).unwrap_or_default();
@@ -63,6 +90,7 @@ impl Stage {
         }
         Ok(Prepared {
             modules,
+            work: self.directory(&directory),
             record,
             environment: self.environment(&directory, plan.is_some()),
             stdout: Self::output(&directory, "stdout")?,
@@ -83,12 +111,9 @@ impl Stage {
         }
     }
 
-    /// Writes the plan, makes the record file at its full sparse size, and the private directories.
+    /// Writes the plan, makes the record file at its full sparse size, and the temporary directory.
     pub(super) fn files(&self, directory: &RunDirectory, plan: Option<&Plan>) -> io::Result<Option<File>> {
         std::fs::create_dir(directory.join("tmp"))?;
-        if let Isolation::Copy(copied) = self.isolation {
-            working_copy::make(&self.program.directory, &directory.join("work"), copied)?;
-        }
         let Some(plan) = plan else { return Ok(None) };
         let mut plan = Plan {
             stack_limit: unusual_stack(),
@@ -161,7 +186,6 @@ impl Stage {
         supervised: bool,
     ) -> Result<Child, RunError> {
         self.check_files()?;
-        let directory = self.directory(&place.directory);
         let own = place.directory.join("");
         let private = match &self.isolation {
             Isolation::Overlay {
@@ -176,7 +200,7 @@ impl Stage {
             name: &self.program.name,
             args: &self.program.args,
             environment: &place.environment,
-            directory: &directory,
+            directory: &place.work,
             stdio: [
                 stdin.try_clone().map_err(RunError::Files)?.into(),
                 duplicate(&place.stdout)?,

@@ -209,3 +209,27 @@ fn doctor_hunts_a_program_and_fails_if_it_cannot() {
         "{told}"
     );
 }
+
+#[test]
+fn a_check_reads_the_files_of_its_own_run_and_leaves_none_for_the_next() {
+    let place = container("container-check");
+    let source = r#"#include <pthread.h>
+#include <stdio.h>
+static void *work(void *unused) { return unused; }
+int main(int count, char **words) {
+    pthread_t thread;
+    pthread_create(&thread, 0, work, 0);
+    pthread_join(thread, 0);
+    return count > 1 && !fopen(words[1], "wx");
+}
+"#;
+    place.build("writer", source);
+    for words in [
+        &["--check", "test -f result", "--", "../writer", "result"][..],
+        &["--check", "mkdir once", "--", "../writer"],
+    ] {
+        let report = hunt(&place, words, 0);
+        assert_eq!(report["findings"], serde_json::json!([]), "{report}");
+        assert_eq!(report["stats"]["complete"], true, "{report}");
+    }
+}

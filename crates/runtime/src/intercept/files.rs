@@ -65,6 +65,11 @@ fn has_writer(fd: c_int) -> bool {
 
 unsafe fn open_at(t: &mut Thread, directory: c_int, path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
     super::thread_state::looks_at(t, path);
+    let writes = flags & (libc::O_ACCMODE | libc::O_CREAT | libc::O_TRUNC) != libc::O_RDONLY;
+    // SAFETY: the caller's path.
+    if writes && !path.is_null() && unsafe { c_string(path) } != b"/dev/null" {
+        super::kernel_state::CHANGES_FILES.store(true, core::sync::atomic::Ordering::Relaxed);
+    }
     // SAFETY: the caller's path.
     unsafe {
         let call = |flags: c_int| sys!(libc::SYS_openat, directory, path, flags, mode);

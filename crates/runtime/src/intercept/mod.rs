@@ -42,7 +42,7 @@ mod futex;
 mod guard;
 mod heap;
 mod jumps;
-mod kernel_state;
+pub mod kernel_state;
 mod library_search;
 mod loader;
 mod look_ups;

@@ -11,6 +11,7 @@ use super::Connection;
 use crate::base::held::Held;
 use crate::base::sys::{exit_group, gettid, sys};
 use crate::base::{processor, report, settings};
+use crate::intercept::kernel_state::CHANGES_FILES;
 use crate::os::{family, signals};
 use crate::process::start;
 use crate::sched::thread::Thread;
@@ -124,6 +125,7 @@ fn can_be_forked() -> bool {
         && !signals::came()
         && !token::scheduler().others
         && !KNOWS_PROCESS_ID.load(Relaxed)
+        && !CHANGES_FILES.load(Relaxed)
         && !site::has_calls()
         && contents(c"/proc/self/timers").is_none_or(|timers| timers.is_empty())
         && contents(c"/proc/self/smaps").is_some_and(|maps| has_private_memory(&maps))
