@@ -50,6 +50,31 @@ char *dh_model_stpncpy(char *to, const char *from, size_t n)
     return dh_model_strncpy(to, from, n) + dh_model_strnlen(from, n);
 }
 
+// The pass sends only formats with %%, %c, %s, %.Ns and %.*s here.
+static int dh_model_format(char *to, size_t size, const char *format, va_list *list)
+{
+    size_t length = 0;
+    for (; *format; format++) {
+        char letter = *format;
+        const char *text = &letter;
+        size_t count = 1;
+        if (letter == '%' && *++format == 'c') {
+            letter = (char)va_arg(*list, int);
+        } else if (letter == '%' && *format != '%') {
+            int precision = *format == '.' ? 0 : -1;
+            for (format += *format == '.'; *format != 's'; format++)
+                precision = *format == '*' ? va_arg(*list, int) : 10 * precision + *format - '0';
+            text = va_arg(*list, const char *);
+            if (!text) text = precision < 0 || precision >= 6 ? "(null)" : "";
+            count = precision < 0 ? dh_model_strlen(text) : dh_model_strnlen(text, (size_t)precision);
+        }
+        for (size_t n = 0; n < count; n++, length++)
+            if (length + 1 < size) to[length] = text[n];
+    }
+    if (size) to[length < size ? length : size - 1] = 0;
+    return (int)length;
+}
+
 int dh_model_getsubopt(char **rest, char *const *names, char **value)
 {
     char *option = *rest;
@@ -110,4 +135,17 @@ SAME(char *, __strncpy_chk, (char *to, const char *from, size_t n, size_t size),
 SAME(char *, __strncat_chk, (char *to, const char *from, size_t n, size_t size), strncat(to, from, n))
 SAME(char *, __fgets_chk, (char *to, size_t size, int n, FILE *f), fgets(to, n, f))
 SAME(size_t, __fread_chk, (void *to, size_t limit, size_t size, size_t n, FILE *f), fread(to, size, n, f))
+#define FORMATS(name, size, ...)                                                                                       \
+    int dh_model_##name(__VA_ARGS__, const char *format, ...)                                                          \
+    {                                                                                                                  \
+        va_list list;                                                                                                  \
+        va_start(list, format);                                                                                        \
+        int length = dh_model_format(to, size, format, &list);                                                         \
+        va_end(list);                                                                                                  \
+        return length;                                                                                                 \
+    }
+FORMATS(snprintf, size, char *to, size_t size)
+FORMATS(sprintf, SIZE_MAX, char *to)
+FORMATS(__snprintf_chk, size, char *to, size_t size, int flag, size_t limit)
+FORMATS(__sprintf_chk, SIZE_MAX, char *to, int flag, size_t limit)
 #pragma clang diagnostic pop

@@ -32,6 +32,7 @@ pub fn is_model(name: &str) -> bool {
 
 /// Replaces each external function that has a model by the model, also where its address is taken (`std::stoi` does that).
 pub fn redirect_to_models(ir: &Ir) {
+    super::formats::redirect(ir);
     for function in ir::functions(ir.module) {
         let name = ir::name(function);
         if is_external(function) && has_model(&name) {

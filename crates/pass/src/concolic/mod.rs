@@ -26,6 +26,7 @@ mod branches;
 mod calls;
 mod flow;
 mod foreign;
+mod formats;
 mod function;
 mod hashes;
 mod memory;
