@@ -97,6 +97,8 @@ pub struct Stage {
     expected: OnceLock<(End, Output)>,
     /// The records of the first run that the time limit stopped after it had recorded where its threads were.
     pub first_stopped: OnceLock<Records>,
+    /// The duration of the longest run that ended by itself.
+    longest_micros: AtomicU64,
     stdin: Input,
     /// [`Plan::exchanges`] of the runs.
     exchanges: Option<String>,
@@ -128,6 +130,8 @@ enum Begin {
 
 /// Exit status of a runtime that refuses to go on.
 const REFUSED: i32 = 70;
+/// A run that the budget cuts counts as stuck if it took this many times as long as any other.
+const STUCK_FACTOR: u64 = 4;
 
 impl Stage {
     /// Makes a stage; tries out how runs can be kept apart.
@@ -164,6 +168,7 @@ impl Stage {
             ordinary_ends: OrdinaryEnds::default(),
             expected: OnceLock::new(),
             first_stopped: OnceLock::new(),
+            longest_micros: AtomicU64::new(0),
             exchanges: None,
             servers,
             checkpoints: Checkpoints::default(),
@@ -303,7 +308,13 @@ impl Stage {
                 .start(Some(given))
                 .inspect(|run| self.checkpoints.note_fresh(given, run))?,
         };
-        if run.end == End::Stopped(StopReason::TimeLimit) && run.records.snapshot.is_some() && !self.past_deadline() {
+        let micros = run.elapsed.as_micros() as u64;
+        if !matches!(run.end, End::Stopped(_)) {
+            self.longest_micros.fetch_max(micros, Ordering::Relaxed);
+        }
+        // The end of the budget also cuts ordinary runs.
+        let is_stuck = !self.past_deadline() || micros / STUCK_FACTOR > self.longest_micros.load(Ordering::Relaxed);
+        if run.end == End::Stopped(StopReason::TimeLimit) && run.records.snapshot.is_some() && is_stuck {
             self.first_stopped.get_or_init(|| run.records.clone());
         }
         if let Ok(mut misuses) = self.misuses.lock() {

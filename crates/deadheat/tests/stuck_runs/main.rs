@@ -62,17 +62,22 @@ fn a_program_that_always_waits_for_its_own_pipe_has_that_finding() {
 #[test]
 fn a_stopped_run_shows_where_its_threads_were() {
     let place = Place::new("stopped");
-    let source = "atomic_int started;\nvoid *start(void *p) { started = 1; return p; }\n\
+    // The native run always ends.
+    let source = "char *getenv(const char *); atomic_int started;\nvoid *start(void *p) { started = 1; return p; }\n\
         int main(void) { pthread_t t; pthread_create(&t, 0, start, 0);\n\
-        if (started) for (;;) usleep(1000);\npthread_join(t, 0); }\n";
+        if (started && getenv(\"DEADHEAT_PLAN\")) for (;;) usleep(1000);\npthread_join(t, 0); }\n";
     place.build("stopped", &format!("{HEAD}{source}"));
-    let (status, report) = hunt(&place, &["--timeout", "200ms", "--budget", "3s"], "./stopped");
-    let notices = report["notices"].to_string();
-    assert!(status == 0 && has_reason(&report, "stopped-runs"), "{report}");
-    assert!(
-        notices.contains("main thread waited for") && notices.contains("stopped.c:7"),
-        "{notices}"
-    );
+    // The time limit stops it, or the budget does.
+    for timeout in ["200ms", "1m"] {
+        let options = ["--timeout", timeout, "--budget", "4s", "--store", timeout];
+        let (status, report) = hunt(&place, &options, "./stopped");
+        let notices = report["notices"].to_string();
+        assert!(status == 0 && has_reason(&report, "stopped-runs"), "{report}");
+        assert!(
+            notices.contains("main thread waited for") && notices.contains("stopped.c:7"),
+            "{notices}"
+        );
+    }
 }
 
 #[test]

@@ -151,7 +151,7 @@ impl Work<'_> {
             BaselineNotice::FreedUse(Box::new(names.of(&context).freed_use(&seen.freed_use))).into()
         }));
         let mut stats = self.stats(&judged, phase);
-        if let Some(records) = self.stage.first_stopped.get().filter(|_| stats.inconclusive > 0)
+        if let Some(records) = self.stage.first_stopped.get().filter(|_| stats.inconclusive > 0 || !stats.remaining.is_empty())
             && let Some(snapshot) = &records.snapshot
         {
             let context = Context::of(records, snapshot.process);
