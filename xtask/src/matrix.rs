@@ -13,7 +13,8 @@ use crate::{Outcome, cases, layout, process, symbols};
 /// Each release, and what it needs beside `g++`.
 const RELEASES: [(&str, &str); 3] = [
     ("bullseye", "make"),
-    ("trixie", "clang-22,lld-22,libc++-22-dev,libc++abi-22-dev"),
+    // Its libc++.so is version 19, whichever headers are installed.
+    ("trixie", "clang-22,lld-22,libc++-dev,libc++abi-dev"),
     ("sid", "clang-22,lld-22,clang-21,llvm-21-dev,clang-23,llvm-23-dev"),
 ];
 
