@@ -76,7 +76,10 @@ impl Baseline {
             .max()
             .unwrap_or_default();
         let hashes: Vec<_> = runs.iter().filter(ended).map(|r| r.records.schedule_hash()).collect();
-        let fifo = runs.iter().map(Outcome::of).collect();
+        let fifo: Vec<Outcome> = runs.iter().map(Outcome::of).collect();
+        if let Some(first) = fifo.first().filter(|first| fifo.iter().all(|other| other.alike(first))) {
+            stage.expect_of_baseline(&plan, first);
+        }
         let last = runs.iter().rposition(|r| ended(&r)).or(runs.len().checked_sub(1));
         let run = last.map_or_else(|| native.clone(), |n| runs.swap_remove(n));
         let started = run.records.started.as_ref();
@@ -94,6 +97,11 @@ impl Baseline {
             run,
             fifo_plan: plan,
         })
+    }
+
+    /// Whether the baseline runs have one schedule and end with one exit status.
+    pub fn is_steady(&self) -> bool {
+        self.repeatable && self.status().is_some()
     }
 
     /// Whether the program does not end by itself, so that the runtime ends its runs.

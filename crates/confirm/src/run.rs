@@ -62,6 +62,12 @@ pub enum RunError {
     /// The input changes a file that runs share.
     #[error("the input changes `{}`, but runs share that file, because they are not isolated (see the notes)", .0.display())]
     NotOwnFile(PathBuf),
+    /// Files that one run left behind change how further runs end.
+    #[error(
+        "a run failed or was stopped, and the program has not ended as before since then; runs share `{}`, so restore it, and reset it before each run: --setup CMD",
+        .0.escape_debug()
+    )]
+    SharedFileChanged(String),
     /// The runtime never took control.
     #[error(
         "the program ran, but deadheat's runtime was not in it ({0}); it must be built and linked with `deadheat cc` or `deadheat c++`"

@@ -8,6 +8,7 @@ mod checkpoints;
 mod debugger;
 mod place;
 mod serving;
+mod shared_files;
 mod switching;
 mod traced;
 mod watching;
@@ -15,6 +16,7 @@ mod watching;
 pub use crate::run::{End, Run, RunError, StageError, StopReason};
 use checkpoints::Checkpoints;
 use place::Prepared;
+use shared_files::SharedFiles;
 
 use crate::outcome::Outcome;
 use crate::outcome::ends::Ends;
@@ -99,6 +101,7 @@ pub struct Stage {
     pub first_stopped: OnceLock<Records>,
     /// The duration of the longest run that ended by itself.
     longest_micros: AtomicU64,
+    shared_files: SharedFiles,
     stdin: Input,
     /// [`Plan::exchanges`] of the runs.
     exchanges: Option<String>,
@@ -169,6 +172,7 @@ impl Stage {
             expected: OnceLock::new(),
             first_stopped: OnceLock::new(),
             longest_micros: AtomicU64::new(0),
+            shared_files: SharedFiles::default(),
             exchanges: None,
             servers,
             checkpoints: Checkpoints::default(),
@@ -201,7 +205,11 @@ impl Stage {
             self.limit(),
             shared,
         )?;
-        Ok(Stage { exchanges, ..stage })
+        Ok(Stage {
+            exchanges,
+            shared_files: self.shared_files.for_another_input(),
+            ..stage
+        })
     }
 
     /// Gives further runs no network of their own if the program, by its files and the records of an ordinary run, has
@@ -280,6 +288,7 @@ impl Stage {
     }
 
     fn run_with(&self, plan: &Plan, given: Plan, begin: Begin) -> Result<Run, RunError> {
+        let _turn = self.shared_files.take_turn();
         let mut run = self.controlled(plan, &given, begin)?;
         self.ordinary_ends.set_apart(&mut run.records);
         self.freed_uses.leave_out(&mut run.records);
@@ -290,6 +299,7 @@ impl Stage {
                 .learn(&ordinary, &mut self.run_whole(&ordinary)?.records);
             self.freed_uses.leave_out(&mut run.records);
         }
+        self.check_shared_files(&run)?;
         self.ends.note(Outcome::of(&run));
         Ok(run)
     }
@@ -356,6 +366,7 @@ impl Stage {
     /// Runs the program by itself, without a plan. A program for which random numbers or the time were chosen
     /// cannot get them so: a run under `fifo` stands for it.
     pub fn run_natively(&self) -> Result<Run, RunError> {
+        let _turn = self.shared_files.take_turn();
         if self.program.chosen.values.is_empty() {
             self.start(None)
         } else {

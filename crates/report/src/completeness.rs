@@ -108,6 +108,10 @@ pub enum Remaining {
     Mutations,
     /// Files that a scan could not compile or read. The notices name them.
     FilesNotScanned,
+    /// The program changes a file that runs share, and its baseline runs differ or fail.
+    SharedFiles,
+    /// An exploration could not vary a file that an argument names, because runs share it.
+    FilesNotVaried,
 }
 
 impl Remaining {

@@ -84,6 +84,8 @@ pub enum Notice {
     MoreUnusedSuppressions(usize),
     /// Why the program's `__tsan_default_suppressions` is not applied.
     DefaultSuppressionsUnusable(String),
+    /// The first file that a run changed for other runs too.
+    SharedFile(String),
     /// Where the threads of the first run that the time limit stopped were last seen.
     StoppedRun(Vec<Waiting>),
     /// The count of something that an analysis skipped or merged at one of its limits, as a sentence.
@@ -384,6 +386,12 @@ impl fmt::Display for Notice {
                     threads.join("; ")
                 )
             }
+            Notice::SharedFile(file) => write!(
+                f,
+                "the program changes `{}`, which is not isolated: the change stays, and runs are made one at a time; \
+                 --setup can reset it",
+                file.escape_debug()
+            ),
             Notice::Shard(notice) => notice.fmt(f),
             Notice::Counter(text) => write!(f, "{COUNTER}{text}"),
             Notice::Text(text) => f.write_str(text),

@@ -4,6 +4,7 @@ pub mod clock;
 pub mod descriptors;
 pub mod ending;
 pub mod family;
+pub mod file_changes;
 pub mod inside;
 pub mod peer;
 pub mod rest;

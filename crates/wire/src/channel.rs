@@ -37,6 +37,8 @@ pub const ADOPTED_AT: usize = 72;
 pub const PARENT_AT: usize = 76;
 /// Offset of the number of programs (`u32`) that began in processes of which nobody knew.
 pub const ARRIVED_AT: usize = 80;
+/// Offset of a word (`u32`) that is 1 if runs share the files outside the tool's own directory.
+pub const SHARED_FILES_AT: usize = 84;
 /// Offset of the time (`u64`, nanoseconds) up to which processes that know of one another have let time pass.
 pub const TIME_AT: usize = 64;
 /// Offset of what those processes say of themselves: [`PROCESSES`] entries of [`PROCESS_SIZE`] bytes (the runtime's

@@ -93,6 +93,8 @@ pub enum Record {
     EdgeStacks(Vec<(u64, Stack)>),
     /// The program gave a thread a name.
     ThreadName(ThreadId, String),
+    /// The first file that the process changed for other runs too.
+    SharedFile(String),
 }
 
 /// The state of a run that has not ended.

@@ -239,7 +239,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
 fn jobs(stage: &Stage, options: &Options) -> usize {
     let alone =
         matches!(stage.isolation, Isolation::Shared(_)) || !stage.isolation.own_network() && stage.program.listens();
-    if alone { 1 } else { options.jobs.max(1) }
+    if alone || stage.shared_file().is_some() { 1 } else { options.jobs.max(1) }
 }
 
 /// How many of so many runs without deadheat fail.

@@ -124,7 +124,7 @@ impl Isolation {
                 Some("network namespaces are refused here: programs that listen are run one at a time".into())
             }
             Isolation::Copy(_) => Some(
-                "namespaces are refused here (or the limit on open files, ulimit -n, is below 230): each run works in a copy of the working directory; files elsewhere are shared"
+                "namespaces are refused here (or the limit on open files, ulimit -n, is below 230): each run works in a copy of the working directory; files elsewhere, or named by an absolute path, are shared"
                     .into(),
             ),
             Isolation::Shared(why) => {

@@ -106,6 +106,8 @@ pub struct Records {
     pub strengthening: Vec<(AtomicOperation, MemoryOrder)>,
     /// See [`Record::EndedEarly`].
     pub ended_early: bool,
+    /// The first file that the run changed for other runs too.
+    pub shared_file: Option<String>,
     /// From which places objects of synchronisation were come to, see [`Record::Places`].
     pub places: Vec<Visited>,
     /// The objects that were come to most often.
@@ -262,6 +264,7 @@ impl Records {
             Record::Contended(all) => self.contended.extend(all.into_iter().map(|record| Of { process, record })),
             Record::Snapshot(record) => self.snapshot = Some(Of { process, record }),
             Record::Weak(weak) => self.weak = self.weak.take().or(Some(weak)),
+            Record::SharedFile(file) => self.shared_file = self.shared_file.take().or(Some(file)),
             Record::EndedEarly => self.ended_early = true,
             Record::Switches(s) => self.switches.extend(s),
             Record::Places(places) => self.places.extend(places),

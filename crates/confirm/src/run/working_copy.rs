@@ -6,7 +6,7 @@
 use std::ffi::OsString;
 use std::fs::{self, DirEntry, File};
 use std::io::{self, Read};
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{FileTypeExt, MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 
 /// Further ancestors get no links once there are this many: each is made and removed in every run.
@@ -75,27 +75,43 @@ impl Copied {
         self == Copied::AllButBuildOutput && is_build_output(&entry.path())
     }
 
-    /// Copies a directory's contents; links stay links.
-    fn copy(self, from: &Path, to: &Path) -> io::Result<()> {
-        fs::create_dir_all(to)?;
+    /// Copies the directory `from`, which lies in the working directory `top`. Links stay links, and stay within the copy.
+    fn copy(self, from: &Path, top: &Path, root: &Path) -> io::Result<()> {
+        let to = below(root, from);
+        fs::create_dir_all(&to)?;
         for entry in fs::read_dir(from)?.flatten().filter(|entry| entry.file_name() != STORE) {
-            let (kind, target) = (entry.file_type()?, to.join(entry.file_name()));
+            let (kind, source, target) = (entry.file_type()?, entry.path(), to.join(entry.file_name()));
             if self.links(&entry) {
-                symlink(entry.path(), target)?;
+                symlink(source, target)?;
             } else if kind.is_dir() {
-                self.copy(&entry.path(), &target)?;
+                self.copy(&source, top, root)?;
             } else if kind.is_symlink() {
-                symlink(fs::read_link(entry.path())?, target)?;
+                let link = fs::read_link(source)?;
+                symlink(
+                    if link.starts_with(top) {
+                        below(root, &link)
+                    } else {
+                        link
+                    },
+                    target,
+                )?;
             } else if kind.is_file() {
-                fs::copy(entry.path(), &target)?;
-                // Programs look at the times of their input files.
-                let file = File::open(&target);
-                file.and_then(|file| file.set_modified(entry.metadata()?.modified()?))
-                    .unwrap_or_default();
+                fs::copy(&source, &target)?;
+                copy_time(&source, &target).unwrap_or_default();
+            } else if kind.is_fifo() {
+                rustix::fs::mkfifoat(rustix::fs::CWD, target, entry.metadata()?.mode().into())?;
+            } else {
+                symlink(source, target)?;
             }
         }
+        copy_time(from, &to).unwrap_or_default();
         Ok(())
     }
+}
+
+/// Programs look at the times of their input files.
+fn copy_time(from: &Path, to: &Path) -> io::Result<()> {
+    File::open(to)?.set_modified(from.metadata()?.modified()?)
 }
 
 fn is_build_output(path: &Path) -> bool {
@@ -122,7 +138,7 @@ fn below(root: &Path, canonical: &Path) -> PathBuf {
 /// Makes the copy.
 pub(crate) fn make(directory: &Path, root: &Path, copied: Copied) -> io::Result<()> {
     let directory = &directory.canonicalize()?;
-    copied.copy(directory, &below(root, directory))?;
+    copied.copy(directory, directory, root)?;
     let mut links = 0;
     for (inner, ancestor) in directory.ancestors().zip(directory.ancestors().skip(1)) {
         if links >= MAX_LINKS {

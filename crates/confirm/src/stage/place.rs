@@ -137,6 +137,9 @@ impl Stage {
         if self.isolation.own_network() {
             record.write_all_at(&1u32.to_le_bytes(), channel::OWN_NETWORK_AT as u64)?;
         }
+        if !matches!(self.isolation, Isolation::Overlay { .. }) {
+            record.write_all_at(&1u32.to_le_bytes(), channel::SHARED_FILES_AT as u64)?;
+        }
         if self.options.client.is_some() {
             Peer::announce(&record)?;
         }
@@ -150,6 +153,9 @@ impl Stage {
             environment.retain(|(k, _)| k != key);
             environment.push((OsString::from(key), value.into_os_string()));
         };
+        if matches!(self.isolation, Isolation::Copy(_)) {
+            set("PWD", self.directory(run));
+        }
         set("TMPDIR", run.join("tmp"));
         if plan {
             set(PLAN_VARIABLE, run.join("plan"));
@@ -170,7 +176,11 @@ impl Stage {
     pub(super) fn check_files(&self) -> Result<(), RunError> {
         for (name, _) in &self.program.chosen.files {
             let name = Path::new(OsStr::from_bytes(name));
-            if !self.isolation.can_replace(name, &self.program.directory) {
+            let directory = &self.program.directory;
+            let is_bypassed = |argument: &OsString| {
+                Path::new(argument) == directory.join(name) && !self.isolation.can_replace(argument.as_ref(), directory)
+            };
+            if !self.isolation.can_replace(name, directory) || self.program.args.iter().any(is_bypassed) {
                 return Err(RunError::NotOwnFile(name.into()));
             }
         }

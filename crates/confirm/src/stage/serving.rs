@@ -25,7 +25,7 @@ impl Stage {
         let prepared = self.options.client.is_some() || self.options.setup.is_some();
         if own_files && fixed && !prepared && !network::may_start_processes(&self.program.file, ordinary) {
             self.servers.open();
-            if ordinary.ended.as_ref().is_some_and(|ended| ended.threads > 1) {
+            if ordinary.ended.as_ref().is_some_and(|ended| ended.threads > 1) && self.shared_file().is_none() {
                 self.checkpoints.open();
             }
         }

@@ -5,6 +5,7 @@ mod allocators;
 mod compilers;
 #[path = "../programs/mod.rs"]
 mod programs;
+mod shared_files;
 
 use programs::{Place, dist, text};
 use serde_json::Value;

@@ -6,6 +6,7 @@ use crate::base::bytes::c_string;
 use crate::base::held::Held;
 use crate::base::sys::{c_result, fail, sys};
 use crate::detect::observe;
+use crate::os::file_changes::{self, Change};
 use crate::os::descriptors::{self, tells};
 use crate::sched::thread::{NEVER, Thread};
 use crate::sched::token::{point, wait};
@@ -68,13 +69,16 @@ unsafe fn open_at(t: &mut Thread, directory: c_int, path: *const c_char, flags: 
     let writes = flags & (libc::O_ACCMODE | libc::O_CREAT | libc::O_TRUNC) != libc::O_RDONLY;
     // SAFETY: the caller's path.
     if writes && !path.is_null() && unsafe { c_string(path) } != b"/dev/null" {
-        super::kernel_state::CHANGES_FILES.store(true, core::sync::atomic::Ordering::Relaxed);
+        file_changes::attempt();
     }
     // SAFETY: the caller's path.
     unsafe {
         let call = |flags: c_int| sys!(libc::SYS_openat, directory, path, flags, mode);
         if flags & libc::O_NONBLOCK != 0 || flags & libc::O_ACCMODE == libc::O_RDWR || !is_fifo(directory, path) {
             let fd = c_result(call(flags)) as c_int;
+            if writes && fd >= 0 {
+                file_changes::changed(Change::Contents, directory, path);
+            }
             let random = matches!(c_string(path), b"/dev/urandom" | b"/dev/random");
             // That any other file is there, or is not, may be another thread's doing.
             if !random && !matches!(c_string(path), b"/dev/null" | b"/dev/zero") {

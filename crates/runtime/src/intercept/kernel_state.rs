@@ -7,25 +7,18 @@ use super::interpose;
 use crate::base::bytes::c_string;
 use crate::base::real::real;
 use crate::detect::observe;
+use crate::os::file_changes::{self, Change};
 use core::ffi::c_void;
-use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use deadheat_model::ObjectKind;
-use libc::{c_char, c_int, c_uint, c_ulong, iovec, off_t, size_t, ssize_t};
+use libc::{AT_FDCWD, c_char, c_int, c_uint, c_ulong, iovec, off_t, size_t, ssize_t};
 
 type Path = *const c_char;
 type Buffer = *mut c_void;
 type File = *mut c_void;
 
-/// Whether the program has tried to create, write or remove a file. A start-up that does so may prepare it for just one
-/// run, and the tool sees that only in the directories that it isolates.
-pub static CHANGES_FILES: AtomicBool = AtomicBool::new(false);
-
 macro_rules! told {
-    (changes_files: $changes:literal; $(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty;)*) => { interpose! { $(
+    ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty;)*) => { interpose! { $(
         fn $name(t; $($p: $ty),*) -> $r {
-            if $changes {
-                CHANGES_FILES.store(true, Relaxed);
-            }
             let result = real!($name: fn($($ty),*) -> $r)($($p),*);
             observe::told(t.id, ObjectKind::Descriptor, None);
             result
@@ -34,7 +27,6 @@ macro_rules! told {
 }
 
 told! {
-    changes_files: false;
     fn access(path: Path, mode: c_int) -> c_int;
     fn bind(fd: c_int, address: *const c_void, len: c_uint) -> c_int;
     fn epoll_ctl(epoll: c_int, what: c_int, fd: c_int, event: Buffer) -> c_int;
@@ -63,46 +55,63 @@ told! {
     fn umask(mask: c_uint) -> c_uint;
 }
 
-told! {
-    changes_files: true;
-    fn creat(path: Path, mode: c_uint) -> c_int;
-    fn creat64(path: Path, mode: c_uint) -> c_int;
-    fn freopen(path: Path, mode: Path, file: File) -> File;
-    fn freopen64(path: Path, mode: Path, file: File) -> File;
-    fn link(from: Path, to: Path) -> c_int;
-    fn linkat(from_directory: c_int, from: Path, to_directory: c_int, to: Path, flags: c_int) -> c_int;
-    fn mkdir(path: Path, mode: c_uint) -> c_int;
-    fn mkdirat(directory: c_int, path: Path, mode: c_uint) -> c_int;
-    fn mkdtemp(template: Path) -> Path;
-    fn mkfifo(path: Path, mode: c_uint) -> c_int;
-    fn mkfifoat(directory: c_int, path: Path, mode: c_uint) -> c_int;
-    fn mkostemp(template: Path, flags: c_int) -> c_int;
-    fn mkostemp64(template: Path, flags: c_int) -> c_int;
-    fn mkostemps(template: Path, suffix: c_int, flags: c_int) -> c_int;
-    fn mkostemps64(template: Path, suffix: c_int, flags: c_int) -> c_int;
-    fn mkstemp(template: Path) -> c_int;
-    fn mkstemp64(template: Path) -> c_int;
-    fn mkstemps(template: Path, suffix: c_int) -> c_int;
-    fn mkstemps64(template: Path, suffix: c_int) -> c_int;
-    fn mq_open(name: Path, flags: c_int, mode: c_uint, attributes: Buffer) -> c_int;
-    fn mq_unlink(name: Path) -> c_int;
-    fn msgget(key: c_int, flags: c_int) -> c_int;
-    fn remove(path: Path) -> c_int;
-    fn rename(from: Path, to: Path) -> c_int;
-    fn renameat(from_directory: c_int, from: Path, to_directory: c_int, to: Path) -> c_int;
-    fn renameat2(from_directory: c_int, from: Path, to_directory: c_int, to: Path, flags: c_uint) -> c_int;
-    fn rmdir(path: Path) -> c_int;
-    fn sem_open(name: Path, flags: c_int, mode: c_uint, value: c_uint) -> Buffer;
-    fn sem_unlink(name: Path) -> c_int;
-    fn semget(key: c_int, count: c_int, flags: c_int) -> c_int;
-    fn shm_unlink(name: Path) -> c_int;
-    fn shmget(key: c_int, size: size_t, flags: c_int) -> c_int;
-    fn symlink(target: Path, path: Path) -> c_int;
-    fn symlinkat(target: Path, directory: c_int, path: Path) -> c_int;
-    fn truncate(path: Path, len: off_t) -> c_int;
-    fn truncate64(path: Path, len: off_t) -> c_int;
-    fn unlink(path: Path) -> c_int;
-    fn unlinkat(directory: c_int, path: Path, flags: c_int) -> c_int;
+/// The same for calls that change files. The brackets say what a successful call has changed.
+macro_rules! changing {
+    ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty [$($change:ident($at:expr, $path:expr)),*];)*) => { interpose! { $(
+        fn $name(t; $($p: $ty),*) -> $r {
+            file_changes::attempt();
+            let result = real!($name: fn($($ty),*) -> $r)($($p),*);
+            $(if result as isize != -1 {
+                file_changes::changed(Change::$change, $at, $path);
+            })*
+            observe::told(t.id, ObjectKind::Descriptor, None);
+            result
+        }
+    )* } };
+}
+
+changing! {
+    fn creat(path: Path, mode: c_uint) -> c_int [Contents(AT_FDCWD, path)];
+    fn creat64(path: Path, mode: c_uint) -> c_int [Contents(AT_FDCWD, path)];
+    fn freopen(path: Path, mode: Path, file: File) -> File [Contents(AT_FDCWD, if_written(path, mode))];
+    fn freopen64(path: Path, mode: Path, file: File) -> File [Contents(AT_FDCWD, if_written(path, mode))];
+    fn link(from: Path, to: Path) -> c_int [Entry(AT_FDCWD, to)];
+    fn linkat(from_directory: c_int, from: Path, to_directory: c_int, to: Path, flags: c_int) -> c_int
+        [Entry(to_directory, to)];
+    fn mkdir(path: Path, mode: c_uint) -> c_int [Entry(AT_FDCWD, path)];
+    fn mkdirat(directory: c_int, path: Path, mode: c_uint) -> c_int [Entry(directory, path)];
+    fn mkdtemp(template: Path) -> Path [Temporary(AT_FDCWD, template)];
+    fn mkfifo(path: Path, mode: c_uint) -> c_int [Entry(AT_FDCWD, path)];
+    fn mkfifoat(directory: c_int, path: Path, mode: c_uint) -> c_int [Entry(directory, path)];
+    fn mkostemp(template: Path, flags: c_int) -> c_int [Temporary(AT_FDCWD, template)];
+    fn mkostemp64(template: Path, flags: c_int) -> c_int [Temporary(AT_FDCWD, template)];
+    fn mkostemps(template: Path, suffix: c_int, flags: c_int) -> c_int [Temporary(AT_FDCWD, template)];
+    fn mkostemps64(template: Path, suffix: c_int, flags: c_int) -> c_int [Temporary(AT_FDCWD, template)];
+    fn mkstemp(template: Path) -> c_int [Temporary(AT_FDCWD, template)];
+    fn mkstemp64(template: Path) -> c_int [Temporary(AT_FDCWD, template)];
+    fn mkstemps(template: Path, suffix: c_int) -> c_int [Temporary(AT_FDCWD, template)];
+    fn mkstemps64(template: Path, suffix: c_int) -> c_int [Temporary(AT_FDCWD, template)];
+    fn mq_open(name: Path, flags: c_int, mode: c_uint, attributes: Buffer) -> c_int [];
+    fn mq_unlink(name: Path) -> c_int [];
+    fn msgget(key: c_int, flags: c_int) -> c_int [];
+    fn remove(path: Path) -> c_int [Entry(AT_FDCWD, path)];
+    fn rename(from: Path, to: Path) -> c_int [Entry(AT_FDCWD, from), Entry(AT_FDCWD, to)];
+    fn renameat(from_directory: c_int, from: Path, to_directory: c_int, to: Path) -> c_int
+        [Entry(from_directory, from), Entry(to_directory, to)];
+    fn renameat2(from_directory: c_int, from: Path, to_directory: c_int, to: Path, flags: c_uint) -> c_int
+        [Entry(from_directory, from), Entry(to_directory, to)];
+    fn rmdir(path: Path) -> c_int [Entry(AT_FDCWD, path)];
+    fn sem_open(name: Path, flags: c_int, mode: c_uint, value: c_uint) -> Buffer [];
+    fn sem_unlink(name: Path) -> c_int [];
+    fn semget(key: c_int, count: c_int, flags: c_int) -> c_int [];
+    fn shm_unlink(name: Path) -> c_int [];
+    fn shmget(key: c_int, size: size_t, flags: c_int) -> c_int [];
+    fn symlink(target: Path, path: Path) -> c_int [Entry(AT_FDCWD, path)];
+    fn symlinkat(target: Path, directory: c_int, path: Path) -> c_int [Entry(directory, path)];
+    fn truncate(path: Path, len: off_t) -> c_int [Contents(AT_FDCWD, path)];
+    fn truncate64(path: Path, len: off_t) -> c_int [Contents(AT_FDCWD, path)];
+    fn unlink(path: Path) -> c_int [Entry(AT_FDCWD, path)];
+    fn unlinkat(directory: c_int, path: Path, flags: c_int) -> c_int [Entry(directory, path)];
 }
 
 interpose! {
@@ -117,14 +126,33 @@ interpose! {
     }
 }
 
+/// # Safety
+/// `mode` is null or a C string.
+unsafe fn writes(mode: Path) -> bool {
+    // SAFETY: the caller's promise.
+    !mode.is_null() && unsafe { c_string(mode) }.iter().any(|letter| b"wa+".contains(letter))
+}
+
+/// The path if a stream of this mode can write, else null.
+///
+/// # Safety
+/// As for [`writes`].
+unsafe fn if_written(path: Path, mode: Path) -> Path {
+    // SAFETY: the caller's promise.
+    if unsafe { writes(mode) } { path } else { core::ptr::null() }
+}
+
 macro_rules! opens {
     ($($name:ident),*) => { interpose! { $(
         fn $name(t; path: Path, mode: Path) -> File {
             super::thread_state::looks_at(t, path);
-            if !mode.is_null() && c_string(mode).iter().any(|letter| b"wa+".contains(letter)) {
-                CHANGES_FILES.store(true, Relaxed);
+            if writes(mode) {
+                file_changes::attempt();
             }
             let result = real!($name: fn(Path, Path) -> File)(path, mode);
+            if !result.is_null() {
+                file_changes::changed(Change::Contents, AT_FDCWD, if_written(path, mode));
+            }
             observe::told(t.id, ObjectKind::Descriptor, None);
             result
         }

@@ -42,7 +42,7 @@ mod futex;
 mod guard;
 mod heap;
 mod jumps;
-pub mod kernel_state;
+mod kernel_state;
 mod library_search;
 mod loader;
 mod look_ups;

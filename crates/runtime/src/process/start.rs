@@ -53,6 +53,7 @@ unsafe extern "C" fn before_all(_count: c_int, arguments: *const *const c_char, 
     if !record.is_some_and(report::start) {
         refuse("the record file cannot be mapped");
     }
+    crate::os::file_changes::start(path);
     // SAFETY: the loader's environment.
     unsafe { crate::intercept::exec::start(environment) };
     take_control(plan);

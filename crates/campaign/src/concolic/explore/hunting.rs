@@ -182,6 +182,7 @@ impl Source for Explorer<'_> {
             (flips > 0).then_some(Remaining::UnexploredBranches { count: flips }),
             (!self.queue.is_exhausted && self.may_mutate()).then_some(Remaining::Mutations),
             (self.search.tally.losses.foreign > 0).then_some(Remaining::InputLost),
+            (self.files.names_shared && self.search.tally.losses.files > 0).then_some(Remaining::FilesNotVaried),
             (missed > 0).then_some(Remaining::InputsNotHunted { count: missed }),
         ];
         Ok(Summary {

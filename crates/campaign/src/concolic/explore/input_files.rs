@@ -8,7 +8,7 @@ use crate::program::input::hash_file;
 use deadheat_confirm::{Isolation, Program};
 use deadheat_wire::trace::source;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
@@ -24,17 +24,30 @@ pub(super) struct InputFiles {
     changeable: bool,
     /// Named by the given arguments.
     named: BTreeSet<Vec<u8>>,
+    /// Whether an argument names a file that would be input if runs did not share it.
+    pub names_shared: bool,
 }
 
 impl InputFiles {
     pub(super) fn of(given: &Program, prepared: bool, isolation: &Isolation) -> InputFiles {
+        let is_shared = |argument: &OsString| {
+            let is_small = given.directory.join(argument).metadata().is_ok_and(|file| file.len() <= LARGEST.into());
+            let is_own = |path: &Path| isolation.can_replace(path, &given.directory);
+            is_small && name(given, argument).is_some_and(|file| !is_own(&file) || !is_own(argument.as_ref()))
+        };
+        let has_overlays = matches!(isolation, Isolation::Overlay { .. });
+        let names_shared = !prepared && !has_overlays && given.args.iter().any(is_shared);
         if prepared || !isolation.can_replace(Path::new("file"), &given.directory) {
-            return InputFiles::default();
+            return InputFiles {
+                names_shared,
+                ..InputFiles::default()
+            };
         }
         let files = given.args.iter().filter_map(|argument| name(given, argument));
         let own = files.filter(|file| isolation.can_replace(file, &given.directory));
         InputFiles {
             changeable: true,
+            names_shared,
             named: own
                 .map(|f| f.as_os_str().as_bytes().to_vec())
                 .take(MOST_NAMED)

@@ -150,6 +150,8 @@ impl Work<'_> {
             let context = Context::of(&seen.context, seen.freed_use.process);
             BaselineNotice::FreedUse(Box::new(names.of(&context).freed_use(&seen.freed_use))).into()
         }));
+        let shared = self.unreset_file().map(|file| Notice::SharedFile(file.into()));
+        self.notices.extend(shared);
         let mut stats = self.stats(&judged, phase);
         if let Some(records) = self.stage.first_stopped.get().filter(|_| stats.inconclusive > 0 || !stats.remaining.is_empty())
             && let Some(snapshot) = &records.snapshot
@@ -389,6 +391,11 @@ impl Work<'_> {
         stats
     }
 
+    /// A file that runs change for each other, and that no command resets.
+    fn unreset_file(&self) -> Option<&str> {
+        self.stage.shared_file().filter(|_| self.options.setup.is_none())
+    }
+
     /// Why the hunt is incomplete; nothing if it is complete.
     fn remaining(&self, stats: &Stats, judged: &Judged, phase: &PhaseOne) -> Vec<Remaining> {
         let pairs = judged.cases.iter().chain(&judged.suspects.cases);
@@ -400,6 +407,7 @@ impl Work<'_> {
         let untried = (pairs.count() + rings.count()) as u32;
         let quiet = self.search.is_quiet(phase) || self.baseline.has_one_schedule();
         let untested = self.search.untested();
+        let is_disturbed = self.unreset_file().is_some() && !self.baseline.is_steady();
         let reasons = [
             (untried > 0, Remaining::UntriedCandidates { count: untried }),
             (
@@ -409,6 +417,7 @@ impl Work<'_> {
                     count: stats.inconclusive,
                 },
             ),
+            (is_disturbed, Remaining::SharedFiles),
             (self.baseline.is_bounded(), Remaining::BoundedRuns),
             (self.weak.is_cut && !self.has_enough(), Remaining::StaleReads),
             (untested > 0, Remaining::UntestedEdges { count: untested }),

@@ -11,8 +11,7 @@ use super::Connection;
 use crate::base::held::Held;
 use crate::base::sys::{exit_group, gettid, sys};
 use crate::base::{processor, report, settings};
-use crate::intercept::kernel_state::CHANGES_FILES;
-use crate::os::{family, signals};
+use crate::os::{family, file_changes, signals};
 use crate::process::start;
 use crate::sched::thread::Thread;
 use crate::sched::{switching, token};
@@ -42,6 +41,7 @@ struct OpenFile {
 
 /// This process serves at the end of its start-up. `plan` is the path of its plan.
 pub fn prepare(plan: &[u8]) {
+    file_changes::set_checkpoint(true);
     let name = plan.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1);
     *DIRECTORY.get() = Some(plan[..name].to_vec());
     let inherited = descriptors()
@@ -74,6 +74,7 @@ pub fn serve(main: &mut Thread) {
     let Some(directory) = DIRECTORY.get().take() else {
         return;
     };
+    file_changes::set_checkpoint(false);
     let path = |name: &str| [&directory, name.as_bytes(), b"\0"].concat();
     let outputs = ["stdout", "stderr"].map(|name| status(libc::AT_FDCWD, &path(name)));
     let Some(files) = open_files(&outputs).filter(|_| can_be_forked()) else {
@@ -125,7 +126,6 @@ fn can_be_forked() -> bool {
         && !signals::came()
         && !token::scheduler().others
         && !KNOWS_PROCESS_ID.load(Relaxed)
-        && !CHANGES_FILES.load(Relaxed)
         && !site::has_calls()
         && contents(c"/proc/self/timers").is_none_or(|timers| timers.is_empty())
         && contents(c"/proc/self/smaps").is_some_and(|maps| has_private_memory(&maps))

@@ -1,0 +1,73 @@
+//! Runs that change files which other runs see. That happens without overlays, mostly through absolute paths.
+//!
+//! Such runs are made one at a time. One that fails may skip its clean-up, and later runs would then fail under any
+//! schedule. So each unusual end is followed by a baseline run, which must end as it did before.
+
+use super::{Run, RunError, Stage};
+use crate::outcome::Outcome;
+use deadheat_wire::plan::Plan;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+/// Indexed by a hash of the path, so that tests which change the same file first take turns too.
+static TURNS: [Mutex<()>; 256] = [const { Mutex::new(()) }; 256];
+
+#[derive(Debug, Default)]
+pub(super) struct SharedFiles {
+    /// The first one that a run of this program changed, under any input.
+    first: Arc<OnceLock<String>>,
+    baseline: OnceLock<(Plan, Outcome)>,
+}
+
+impl SharedFiles {
+    pub(super) fn for_another_input(&self) -> SharedFiles {
+        SharedFiles {
+            first: self.first.clone(),
+            baseline: OnceLock::new(),
+        }
+    }
+
+    /// Waits until no other run that changes the file is going on.
+    pub(super) fn take_turn(&self) -> Option<MutexGuard<'static, ()>> {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(self.first.get()?);
+        Some(
+            TURNS[hash as usize % TURNS.len()]
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner),
+        )
+    }
+}
+
+impl Stage {
+    /// The first file that a run changed for all other runs.
+    pub fn shared_file(&self) -> Option<&str> {
+        self.shared_files.first.get().map(String::as_str)
+    }
+
+    /// All baseline runs of this plan had this outcome.
+    pub(crate) fn expect_of_baseline(&self, plan: &Plan, outcome: &Outcome) {
+        self.shared_files
+            .baseline
+            .get_or_init(|| (plan.clone(), outcome.clone()));
+    }
+
+    /// Fails if shared files have changed how the program ends. The caller still has the run's turn.
+    pub(super) fn check_shared_files(&self, run: &Run) -> Result<(), RunError> {
+        if let Some(file) = &run.records.shared_file {
+            self.shared_files.first.get_or_init(|| file.clone());
+        }
+        let (Some(file), Some((plan, expected))) = (self.shared_file(), self.shared_files.baseline.get()) else {
+            return Ok(());
+        };
+        if Outcome::of(run).alike(expected) || self.stopped() {
+            return Ok(());
+        }
+        let mut control = self.run_whole(plan)?;
+        self.ordinary_ends.set_apart(&mut control.records);
+        self.freed_uses.leave_out(&mut control.records);
+        match Outcome::of(&control) {
+            outcome if outcome.alike(expected) || outcome.inconclusive() && self.stopped() => Ok(()),
+            _ => Err(RunError::SharedFileChanged(file.into())),
+        }
+    }
+}

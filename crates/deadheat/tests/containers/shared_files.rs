@@ -1,0 +1,114 @@
+//! Programs that use files by absolute paths, which lead out of a run's working copy.
+
+use crate::programs::{Place, text};
+use crate::{container, hunt, real, restricted};
+use serde_json::{Value, json};
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+
+/// A slow start-up, then two threads that can lose an update. `BEFORE` and `AFTER` stand around them.
+const PROGRAM: &str = r#"#include <assert.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+static _Atomic int sum;
+static void *add(void *unused) { sum = sum + 1; return unused; }
+int main(int count, char **words) {
+    for (volatile int n = 0; n < 4000000; n++) {}
+    BEFORE;
+    pthread_t thread;
+    pthread_create(&thread, 0, add, 0);
+    add(0);
+    pthread_join(thread, 0);
+    AFTER;
+}
+"#;
+const MAKE: &str = "assert(!mkdir(words[1], 0700))";
+
+/// Returns an absolute path in the working directory too.
+fn build(name: &str, before: &str, after: &str) -> (Place, String) {
+    let place = container(name);
+    place.build("program", &PROGRAM.replace("BEFORE", before).replace("AFTER", after));
+    let path = place.join("work/shared").display().to_string();
+    (place, path)
+}
+
+fn is_left(report: &Value, reason: &str) -> bool {
+    report["stats"]["remaining"]
+        .as_array()
+        .unwrap()
+        .contains(&json!({"reason": reason}))
+}
+
+#[test]
+fn a_program_that_cleans_up_is_clean() {
+    let (place, path) = build("shared-clean", MAKE, "assert(!rmdir(words[1]))");
+    let report = hunt(&place, &["-j2", "--require-complete", "--", "../program", &path], 0);
+    assert!(report["notices"].to_string().contains(&path), "{report}");
+    assert!(!fs::exists(path).unwrap());
+}
+
+#[test]
+fn the_leftovers_of_a_failing_run_are_not_blamed_on_a_schedule() {
+    let (place, path) = build(
+        "shared-leftover",
+        MAKE,
+        "assert(sum == 2 || !getenv(\"DEADHEAT_PLAN\")); rmdir(words[1])",
+    );
+    let output = restricted(&place, &["hunt", "--runs", "3", "--", "../program", &path]);
+    assert_eq!(output.status.code(), Some(3), "{}", text(&output));
+    assert!(text(&output).contains("so restore it"), "{}", text(&output));
+    let reset = format!("rm -rf {path}");
+    let report = hunt(&place, &["--setup", &reset, "--", "../program", &path], 1);
+    let is_lost_update = |finding: &&Value| finding["harm"].to_string().contains("sum == 2");
+    assert!(real(&report).iter().all(is_lost_update), "{report}");
+}
+
+#[test]
+fn a_hunt_is_incomplete_if_the_first_run_makes_the_others_return_early() {
+    let (place, path) = build("shared-early", "if (mkdir(words[1], 0700)) return 0", "");
+    let report = hunt(&place, &["--", "../program", &path], 0);
+    assert!(is_left(&report, "shared-files"), "{report}");
+}
+
+#[test]
+fn an_exploration_is_incomplete_if_it_cannot_vary_its_file() {
+    let (place, path) = build("shared-input", "if (fgetc(fopen(words[1], \"r\")) != 'x') return 0", "");
+    fs::write(&path, "a").unwrap();
+    let options = [
+        "hunt",
+        "--explore",
+        "--fixed=arguments",
+        "--no-mutation",
+        "--no-isolation",
+        "--format=json",
+        "-o",
+        "report",
+    ];
+    let (status, output) = place.run(&[&options[..], &["--", "./program", &path]].concat());
+    assert_eq!(status, 0, "{output}");
+    let report = serde_json::from_slice(&fs::read(place.join("report")).unwrap()).unwrap();
+    assert!(is_left(&report, "files-not-varied"), "{report}");
+}
+
+#[test]
+fn pwd_links_and_temporary_names_do_not_reach_shared_files() {
+    let before = r#"char name[] = "/tmp/dh-unique-XXXXXX"; mkstemp(name); unlink(name);
+        assert(!chdir(getenv("PWD")) && !access("fifo", F_OK) && fopen("link", "w") && !unlink("shared"))"#;
+    let (place, path) = build("shared-links", before, "");
+    fs::write(&path, "original").unwrap();
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o666)).unwrap();
+    symlink(&path, place.join("work/link")).unwrap();
+    assert!(
+        std::process::Command::new("mkfifo")
+            .arg(place.join("work/fifo"))
+            .status()
+            .unwrap()
+            .success()
+    );
+    let report = hunt(&place, &["--", "../program"], 0);
+    assert!(!report["notices"].to_string().contains("not isolated"), "{report}");
+    assert_eq!(fs::read_to_string(path).unwrap(), "original");
+}

@@ -1,0 +1,128 @@
+//! Notices when the program creates, writes or removes a file through the C library.
+//!
+//! A start-up that does so gets no checkpoint, since it may prepare the file for just one run. Where runs have no overlays,
+//! the first change outside the tool's own directory is recorded, since other runs see it.
+
+use crate::base::bytes::c_string;
+use crate::base::held::Held;
+use crate::base::sys::{exit_group, sys};
+use crate::base::{report, settings};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::sync::atomic::Ordering::Relaxed;
+use deadheat_wire::channel::SHARED_FILES_AT;
+use deadheat_wire::record::Record;
+use libc::{AT_FDCWD, c_char, c_int};
+
+/// Unique temporary names that are remembered.
+const MAX_TEMPORARY: usize = 256;
+const KERNEL_DIRECTORIES: [&[u8]; 3] = [b"/dev", b"/proc", b"/sys"];
+
+struct Changes {
+    /// This process runs a start-up in order to become a checkpoint.
+    is_checkpoint: bool,
+    /// The directory with the files of all runs, as long as changes elsewhere are to be recorded.
+    scratch: Option<Vec<u8>>,
+    temporary: Vec<Vec<u8>>,
+}
+
+static CHANGES: Held<Changes> = Held::new(Changes {
+    is_checkpoint: false,
+    scratch: None,
+    temporary: Vec::new(),
+});
+
+/// `plan` is the path of the run's plan.
+pub fn start(plan: &[u8]) {
+    if report::header(SHARED_FILES_AT).is_some_and(|word| word.load(Relaxed) != 0) {
+        CHANGES.get().scratch = resolve(AT_FDCWD, split(split(plan).0).0);
+    }
+}
+
+/// Whether an attempt to change a file ends this process.
+pub fn set_checkpoint(is_checkpoint: bool) {
+    CHANGES.get().is_checkpoint = is_checkpoint;
+}
+
+/// Call this before the change: a start-up that is given up must leave nothing behind.
+pub fn attempt() {
+    if CHANGES.get().is_checkpoint {
+        exit_group(settings::REFUSED);
+    }
+}
+
+/// What a successful call did to a path.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Change {
+    /// It opened the file for writing, or truncated it.
+    Contents,
+    /// It added or removed the directory entry.
+    Entry,
+    /// It created a name that no other run has.
+    Temporary,
+}
+
+/// # Safety
+/// `path` is null or a C string.
+pub unsafe fn changed(change: Change, directory: c_int, path: *const c_char) {
+    let Changes { scratch, temporary, .. } = CHANGES.get();
+    let Some(own) = scratch.as_deref().filter(|_| !path.is_null()) else {
+        return;
+    };
+    // SAFETY: the caller's promise.
+    let path = unsafe { c_string(path) };
+    let (parent, name) = split(path);
+    let resolved = match change {
+        Change::Entry => resolve(directory, parent).map(|parent| [&parent, &b"/"[..], name].concat()),
+        Change::Contents | Change::Temporary => resolve(directory, path),
+    };
+    let mut private = temporary
+        .iter()
+        .map(Vec::as_slice)
+        .chain([own])
+        .chain(KERNEL_DIRECTORIES);
+    let Some(path) = resolved.filter(move |path| !private.any(|root| is_below(path, root))) else {
+        return;
+    };
+    if change == Change::Temporary && temporary.len() < MAX_TEMPORARY {
+        temporary.push(path);
+    } else {
+        *scratch = None;
+        report::write(&Record::SharedFile(String::from_utf8_lossy(&path).into()));
+    }
+}
+
+fn is_below(path: &[u8], root: &[u8]) -> bool {
+    matches!(path.strip_prefix(root), Some([] | [b'/', ..]))
+}
+
+/// The directory and the last name of a path.
+fn split(mut path: &[u8]) -> (&[u8], &[u8]) {
+    while let [rest @ .., b'/'] = path {
+        path = rest;
+    }
+    let slash = path.iter().rposition(|byte| *byte == b'/');
+    slash.map_or((b".", path), |at| path.split_at(at + 1))
+}
+
+/// The absolute path without links, if the file has one.
+fn resolve(directory: c_int, path: &[u8]) -> Option<Vec<u8>> {
+    let path = [path, b"\0"].concat();
+    let mut resolved = alloc::vec![0u8; libc::PATH_MAX as usize];
+    // SAFETY: terminated paths, and a buffer and a descriptor of ours.
+    let length = unsafe {
+        let fd = sys!(
+            libc::SYS_openat,
+            directory,
+            path.as_ptr(),
+            libc::O_PATH | libc::O_CLOEXEC,
+            0i32
+        );
+        let link = alloc::format!("/proc/thread-self/fd/{fd}\0");
+        let length = sys!(libc::SYS_readlink, link.as_ptr(), resolved.as_mut_ptr(), resolved.len());
+        sys!(libc::SYS_close, fd);
+        length
+    };
+    resolved.truncate(usize::try_from(length).ok()?);
+    resolved.starts_with(b"/").then_some(resolved)
+}
