@@ -84,6 +84,21 @@ pub struct Options {
     pub store_is_locked: bool,
     /// Shell command that a replay runs before `setup`. The hunt itself does not need it.
     pub replay_setup: Option<String>,
+    /// The run that a suite made before this hunt. Its side effects may change what the program does.
+    pub previous_run: Option<PreviousRun>,
+}
+
+/// What a run before the baseline runs showed.
+#[derive(Clone, Debug)]
+pub struct PreviousRun {
+    /// The threads that it started.
+    pub threads: usize,
+    /// How many of them belong to a test harness.
+    pub harness_threads: usize,
+    /// Whether it exited with status 0.
+    pub passed: bool,
+    /// The first file that it changed for other runs too.
+    pub shared_file: Option<String>,
 }
 
 impl Options {

@@ -64,10 +64,16 @@ pub enum RunError {
     NotOwnFile(PathBuf),
     /// Files that one run left behind change how further runs end.
     #[error(
-        "a run failed or was stopped, and the program has not ended as before since then; runs share `{}`, so restore it, and reset it before each run: --setup CMD",
-        .0.escape_debug()
+        "a run ended unusually ({}), and baseline runs no longer end as before; runs share `{}`, so restore it, and reset it before each run: --setup CMD",
+        .end.escape_debug(),
+        .file.escape_debug()
     )]
-    SharedFileChanged(String),
+    SharedFileChanged {
+        /// The first that was changed.
+        file: String,
+        /// How the run ended.
+        end: String,
+    },
     /// The runtime never took control.
     #[error(
         "the program ran, but deadheat's runtime was not in it ({0}); it must be built and linked with `deadheat cc` or `deadheat c++`"

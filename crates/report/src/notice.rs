@@ -388,7 +388,7 @@ impl fmt::Display for Notice {
             }
             Notice::SharedFile(file) => write!(
                 f,
-                "the program changes `{}`, which is not isolated: the change stays, and runs are made one at a time; \
+                "the program uses `{}`, which is not isolated: changes to it stay, and runs are made one at a time; \
                  --setup can reset it",
                 file.escape_debug()
             ),

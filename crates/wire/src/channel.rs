@@ -37,8 +37,12 @@ pub const ADOPTED_AT: usize = 72;
 pub const PARENT_AT: usize = 76;
 /// Offset of the number of programs (`u32`) that began in processes of which nobody knew.
 pub const ARRIVED_AT: usize = 80;
-/// Offset of a word (`u32`) that is 1 if runs share the files outside the tool's own directory.
+/// Offset of a word (`u32`) that says which files runs share, outside the tool's own directory; 0 if that is not known.
 pub const SHARED_FILES_AT: usize = 84;
+/// They share all.
+pub const SHARES_ALL: u32 = 1;
+/// They share those that are not on an overlay file system.
+pub const SHARES_ALL_BUT_OVERLAYS: u32 = 2;
 /// Offset of the time (`u64`, nanoseconds) up to which processes that know of one another have let time pass.
 pub const TIME_AT: usize = 64;
 /// Offset of what those processes say of themselves: [`PROCESSES`] entries of [`PROCESS_SIZE`] bytes (the runtime's

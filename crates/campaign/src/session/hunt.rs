@@ -12,6 +12,7 @@ mod other_callers;
 mod proving;
 mod results;
 mod searching;
+mod side_effects;
 mod stored;
 mod suppressed;
 mod suspects;

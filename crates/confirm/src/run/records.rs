@@ -166,6 +166,12 @@ impl Seen {
 }
 
 impl Records {
+    /// Threads other than a main thread, in all processes.
+    pub fn started_threads(&self) -> usize {
+        let threads = self.processes.iter().flat_map(|process| &process.threads);
+        threads.filter(|created| created.thread.0 != 0).count()
+    }
+
     /// Reads a record file, of whose (sparse) size only the committed part is looked at. `known`: the modules that it
     /// began with.
     pub fn read(file: &File, known: &[Module]) -> std::io::Result<Records> {

@@ -137,9 +137,11 @@ impl Stage {
         if self.isolation.own_network() {
             record.write_all_at(&1u32.to_le_bytes(), channel::OWN_NETWORK_AT as u64)?;
         }
-        if !matches!(self.isolation, Isolation::Overlay { .. }) {
-            record.write_all_at(&1u32.to_le_bytes(), channel::SHARED_FILES_AT as u64)?;
-        }
+        let shared = match self.isolation {
+            Isolation::Overlay { .. } => channel::SHARES_ALL_BUT_OVERLAYS,
+            _ => channel::SHARES_ALL,
+        };
+        record.write_all_at(&shared.to_le_bytes(), channel::SHARED_FILES_AT as u64)?;
         if self.options.client.is_some() {
             Peer::announce(&record)?;
         }

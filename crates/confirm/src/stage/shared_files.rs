@@ -1,4 +1,4 @@
-//! Runs that change files which other runs see. That happens without overlays, mostly through absolute paths.
+//! Runs that change files which other runs see. That happens outside the overlays or the working copy.
 //!
 //! Such runs are made one at a time. One that fails may skip its clean-up, and later runs would then fail under any
 //! schedule. So each unusual end is followed by a baseline run, which must end as it did before.
@@ -67,7 +67,14 @@ impl Stage {
         self.freed_uses.leave_out(&mut control.records);
         match Outcome::of(&control) {
             outcome if outcome.alike(expected) || outcome.inconclusive() && self.stopped() => Ok(()),
-            _ => Err(RunError::SharedFileChanged(file.into())),
+            _ => Err(RunError::SharedFileChanged {
+                file: file.into(),
+                end: Outcome::of(run)
+                    .as_harm()
+                    .map(|harm| harm.detail)
+                    .filter(|detail| !detail.is_empty())
+                    .unwrap_or("stuck or stopped".into()),
+            }),
         }
     }
 }

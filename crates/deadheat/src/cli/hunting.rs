@@ -362,6 +362,7 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         earlier: Arc::default(),
         store_is_locked: false,
         replay_setup: None,
+        previous_run: None,
     })
 }
 

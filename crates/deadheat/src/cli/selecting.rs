@@ -58,6 +58,7 @@ pub fn select(select: Select) -> ExitCode {
         warnings: Arc::default(),
         store_is_locked: false,
         replay_setup: None,
+        previous_run: None,
     };
     let list = match deadheat_campaign::inputs::read(&select.inputs, &program) {
         Ok(list) => list,

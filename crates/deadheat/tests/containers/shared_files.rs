@@ -8,9 +8,12 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 
 /// A slow start-up, then two threads that can lose an update. `BEFORE` and `AFTER` stand around them.
 const PROGRAM: &str = r#"#include <assert.h>
+#include <arpa/inet.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 static _Atomic int sum;
@@ -111,4 +114,49 @@ fn pwd_links_and_temporary_names_do_not_reach_shared_files() {
     let report = hunt(&place, &["--", "../program"], 0);
     assert!(!report["notices"].to_string().contains("not isolated"), "{report}");
     assert_eq!(fs::read_to_string(path).unwrap(), "original");
+}
+
+#[test]
+fn a_test_is_incomplete_if_only_its_first_run_has_threads() {
+    let (place, path) = build("shared-suite", "if (mkdir(words[1], 0700)) return 0", "");
+    let test = format!("add_test(cached {} {path})\n", place.join("program").display());
+    place.write("work/CTestTestfile.cmake", &test);
+    let output = restricted(&place, &["test", ".", "--runs=3", "--format=json"]);
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output)));
+    assert!(
+        is_left(&report, "shared-files") && report["notices"].to_string().contains(&path),
+        "{report}"
+    );
+}
+
+#[test]
+fn runs_take_turns_with_named_shared_memory() {
+    let create = "assert(shm_open(words[1], O_RDWR | O_CREAT | O_EXCL, 0600) >= 0)";
+    let (place, _) = build("shared-memory", create, "shm_unlink(words[1])");
+    let name = format!("/deadheat-test-{}", std::process::id());
+    let (status, output) = place.run(&[
+        "hunt",
+        "-j2",
+        "--runs=3",
+        "--require-complete",
+        "--",
+        "./program",
+        &name,
+    ]);
+    assert!(status == 0 && output.contains(&format!("`/dev/shm{name}`")), "{output}");
+    assert!(!fs::exists(format!("/dev/shm{name}")).unwrap());
+}
+
+#[test]
+fn a_hunt_is_incomplete_if_its_port_is_in_use() {
+    let bind = "struct sockaddr_in at = {AF_INET, htons(atoi(words[1])), {htonl(INADDR_LOOPBACK)}};
+        assert(!bind(socket(AF_INET, SOCK_STREAM, 0), (void *)&at, sizeof at))";
+    let (place, _) = build("shared-port", bind, "");
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port().to_string();
+    let output = text(&restricted(&place, &["hunt", "--runs=3", "--", "../program", &port]));
+    assert!(
+        output.contains(&format!("`port {port}`")) && output.contains("reset what runs share"),
+        "{output}"
+    );
 }

@@ -8,6 +8,8 @@ use crate::base::bytes::c_string;
 use crate::base::real::real;
 use crate::detect::observe;
 use crate::os::file_changes::{self, Change};
+use alloc::format;
+use alloc::string::String;
 use core::ffi::c_void;
 use deadheat_model::ObjectKind;
 use libc::{AT_FDCWD, c_char, c_int, c_uint, c_ulong, iovec, off_t, size_t, ssize_t};
@@ -28,7 +30,6 @@ macro_rules! told {
 
 told! {
     fn access(path: Path, mode: c_int) -> c_int;
-    fn bind(fd: c_int, address: *const c_void, len: c_uint) -> c_int;
     fn epoll_ctl(epoll: c_int, what: c_int, fd: c_int, event: Buffer) -> c_int;
     fn faccessat(directory: c_int, path: Path, mode: c_int, flags: c_int) -> c_int;
     fn ftruncate(fd: c_int, len: off_t) -> c_int;
@@ -91,9 +92,7 @@ changing! {
     fn mkstemp64(template: Path) -> c_int [Temporary(AT_FDCWD, template)];
     fn mkstemps(template: Path, suffix: c_int) -> c_int [Temporary(AT_FDCWD, template)];
     fn mkstemps64(template: Path, suffix: c_int) -> c_int [Temporary(AT_FDCWD, template)];
-    fn mq_open(name: Path, flags: c_int, mode: c_uint, attributes: Buffer) -> c_int [];
     fn mq_unlink(name: Path) -> c_int [];
-    fn msgget(key: c_int, flags: c_int) -> c_int [];
     fn remove(path: Path) -> c_int [Entry(AT_FDCWD, path)];
     fn rename(from: Path, to: Path) -> c_int [Entry(AT_FDCWD, from), Entry(AT_FDCWD, to)];
     fn renameat(from_directory: c_int, from: Path, to_directory: c_int, to: Path) -> c_int
@@ -101,11 +100,8 @@ changing! {
     fn renameat2(from_directory: c_int, from: Path, to_directory: c_int, to: Path, flags: c_uint) -> c_int
         [Entry(from_directory, from), Entry(to_directory, to)];
     fn rmdir(path: Path) -> c_int [Entry(AT_FDCWD, path)];
-    fn sem_open(name: Path, flags: c_int, mode: c_uint, value: c_uint) -> Buffer [];
     fn sem_unlink(name: Path) -> c_int [];
-    fn semget(key: c_int, count: c_int, flags: c_int) -> c_int [];
     fn shm_unlink(name: Path) -> c_int [];
-    fn shmget(key: c_int, size: size_t, flags: c_int) -> c_int [];
     fn symlink(target: Path, path: Path) -> c_int [Entry(AT_FDCWD, path)];
     fn symlinkat(target: Path, directory: c_int, path: Path) -> c_int [Entry(directory, path)];
     fn truncate(path: Path, len: off_t) -> c_int [Contents(AT_FDCWD, path)];
@@ -114,11 +110,64 @@ changing! {
     fn unlinkat(directory: c_int, path: Path, flags: c_int) -> c_int [Entry(directory, path)];
 }
 
+/// The same for calls that open an object of the whole machine, with its name if other runs can open it too.
+macro_rules! sharing {
+    ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty, $object:expr;)*) => { interpose! { $(
+        fn $name(t; $($p: $ty),*) -> $r {
+            file_changes::attempt();
+            if let Some(object) = $object {
+                file_changes::shared(object);
+            }
+            let result = real!($name: fn($($ty),*) -> $r)($($p),*);
+            observe::told(t.id, ObjectKind::Descriptor, None);
+            result
+        }
+    )* } };
+}
+
+sharing! {
+    fn mq_open(name: Path, flags: c_int, mode: c_uint, attributes: Buffer) -> c_int,
+        Some(named("message queue ", name));
+    fn msgget(key: c_int, flags: c_int) -> c_int, keyed(key);
+    fn sem_open(name: Path, flags: c_int, mode: c_uint, value: c_uint) -> Buffer,
+        Some(named("/dev/shm/sem.", name));
+    fn semget(key: c_int, count: c_int, flags: c_int) -> c_int, keyed(key);
+    fn shmget(key: c_int, size: size_t, flags: c_int) -> c_int, keyed(key);
+}
+
+/// # Safety
+/// `name` is a C string.
+unsafe fn named(prefix: &str, name: Path) -> String {
+    // SAFETY: the caller's promise.
+    let name = String::from_utf8_lossy(unsafe { c_string(name) });
+    format!("{prefix}{}", name.trim_start_matches('/'))
+}
+
+fn keyed(key: c_int) -> Option<String> {
+    (key != libc::IPC_PRIVATE).then(|| format!("System V key {key:#x}"))
+}
+
 interpose! {
+    fn bind(t; fd: c_int, address: *const c_void, len: c_uint) -> c_int {
+        let result = real!(bind: fn(c_int, *const c_void, c_uint) -> c_int)(fd, address, len);
+        if result < 0 && crate::base::sys::errno() == libc::EADDRINUSE && !crate::os::inside::own_network() {
+            let field = |number: usize| address.cast::<u16>().add(number).read_unaligned();
+            if matches!(field(0).into(), libc::AF_INET | libc::AF_INET6) {
+                file_changes::shared(format!("port {}", u16::from_be(field(1))));
+            }
+        }
+        observe::told(t.id, ObjectKind::Descriptor, None);
+        result
+    }
     fn shm_open(t; name: Path, flags: c_int, mode: c_uint) -> c_int {
+        let is_openmp = c_string(name).starts_with(b"/__KMP_REGISTERED_LIB_");
+        if !is_openmp && flags & (libc::O_ACCMODE | libc::O_CREAT) != libc::O_RDONLY {
+            file_changes::attempt();
+            file_changes::shared(named("/dev/shm/", name));
+        }
         let result = real!(shm_open: fn(Path, c_int, c_uint) -> c_int)(name, flags, mode);
         // `libomp` removes this file only at a normal exit, and a hunt stops many runs before that.
-        if result >= 0 && core::ffi::CStr::from_ptr(name).to_bytes().starts_with(b"/__KMP_REGISTERED_LIB_") {
+        if result >= 0 && is_openmp {
             real!(shm_unlink: fn(Path) -> c_int)(name);
         }
         observe::told(t.id, ObjectKind::Descriptor, None);

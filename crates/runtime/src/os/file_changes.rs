@@ -1,7 +1,7 @@
 //! Notices when the program creates, writes or removes a file through the C library.
 //!
-//! A start-up that does so gets no checkpoint, since it may prepare the file for just one run. Where runs have no overlays,
-//! the first change outside the tool's own directory is recorded, since other runs see it.
+//! A start-up that does so gets no checkpoint, since it may prepare the file for just one run. The first change that
+//! other runs can see is recorded. Named semaphores, shared memory, queues and ports count as files here.
 
 use crate::base::bytes::c_string;
 use crate::base::held::Held;
@@ -10,7 +10,7 @@ use crate::base::{report, settings};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::sync::atomic::Ordering::Relaxed;
-use deadheat_wire::channel::SHARED_FILES_AT;
+use deadheat_wire::channel::{SHARED_FILES_AT, SHARES_ALL_BUT_OVERLAYS};
 use deadheat_wire::record::Record;
 use libc::{AT_FDCWD, c_char, c_int};
 
@@ -23,20 +23,23 @@ struct Changes {
     is_checkpoint: bool,
     /// The directory with the files of all runs, as long as changes elsewhere are to be recorded.
     scratch: Option<Vec<u8>>,
+    has_overlays: bool,
     temporary: Vec<Vec<u8>>,
 }
 
 static CHANGES: Held<Changes> = Held::new(Changes {
     is_checkpoint: false,
     scratch: None,
+    has_overlays: false,
     temporary: Vec::new(),
 });
 
 /// `plan` is the path of the run's plan.
 pub fn start(plan: &[u8]) {
-    if report::header(SHARED_FILES_AT).is_some_and(|word| word.load(Relaxed) != 0) {
-        CHANGES.get().scratch = resolve(AT_FDCWD, split(split(plan).0).0);
-    }
+    let shared = report::header(SHARED_FILES_AT).map_or(0, |word| word.load(Relaxed));
+    let changes = CHANGES.get();
+    changes.scratch = (shared != 0).then(|| split(split(plan).0).0.to_vec());
+    changes.has_overlays = shared == SHARES_ALL_BUT_OVERLAYS;
 }
 
 /// Whether an attempt to change a file ends this process.
@@ -65,30 +68,37 @@ pub enum Change {
 /// # Safety
 /// `path` is null or a C string.
 pub unsafe fn changed(change: Change, directory: c_int, path: *const c_char) {
-    let Changes { scratch, temporary, .. } = CHANGES.get();
-    let Some(own) = scratch.as_deref().filter(|_| !path.is_null()) else {
+    let changes = CHANGES.get();
+    let Some(scratch) = changes.scratch.as_deref().filter(|_| !path.is_null()) else {
         return;
     };
     // SAFETY: the caller's promise.
     let path = unsafe { c_string(path) };
     let (parent, name) = split(path);
+    let find = |path: &[u8]| resolve(directory, path, changes.has_overlays);
     let resolved = match change {
-        Change::Entry => resolve(directory, parent).map(|parent| [&parent, &b"/"[..], name].concat()),
-        Change::Contents | Change::Temporary => resolve(directory, path),
+        Change::Entry => find(parent).map(|parent| [&parent, &b"/"[..], name].concat()),
+        Change::Contents | Change::Temporary => find(path),
     };
-    let mut private = temporary
-        .iter()
-        .map(Vec::as_slice)
-        .chain([own])
-        .chain(KERNEL_DIRECTORIES);
-    let Some(path) = resolved.filter(move |path| !private.any(|root| is_below(path, root))) else {
-        return;
+    let is_private = |path: &[u8]| {
+        KERNEL_DIRECTORIES.iter().any(|root| is_below(path, root)) && !is_below(path, b"/dev/shm")
+            || changes.temporary.iter().any(|root| is_below(path, root))
+            || path.starts_with(scratch)
+            || resolve(AT_FDCWD, scratch, false).is_some_and(|root| is_below(path, &root))
     };
-    if change == Change::Temporary && temporary.len() < MAX_TEMPORARY {
-        temporary.push(path);
-    } else {
-        *scratch = None;
-        report::write(&Record::SharedFile(String::from_utf8_lossy(&path).into()));
+    match resolved.filter(|path| !is_private(path)) {
+        Some(path) if change == Change::Temporary && changes.temporary.len() < MAX_TEMPORARY => {
+            changes.temporary.push(path)
+        }
+        Some(path) => shared(String::from_utf8_lossy(&path).into()),
+        None => {}
+    }
+}
+
+/// The program uses something of this name that outlives its run.
+pub fn shared(name: String) {
+    if CHANGES.get().scratch.take().is_some() {
+        report::write(&Record::SharedFile(name));
     }
 }
 
@@ -106,7 +116,7 @@ fn split(mut path: &[u8]) -> (&[u8], &[u8]) {
 }
 
 /// The absolute path without links, if the file has one.
-fn resolve(directory: c_int, path: &[u8]) -> Option<Vec<u8>> {
+fn resolve(directory: c_int, path: &[u8], skips_overlays: bool) -> Option<Vec<u8>> {
     let path = [path, b"\0"].concat();
     let mut resolved = alloc::vec![0u8; libc::PATH_MAX as usize];
     // SAFETY: terminated paths, and a buffer and a descriptor of ours.
@@ -119,7 +129,12 @@ fn resolve(directory: c_int, path: &[u8]) -> Option<Vec<u8>> {
             0i32
         );
         let link = alloc::format!("/proc/thread-self/fd/{fd}\0");
-        let length = sys!(libc::SYS_readlink, link.as_ptr(), resolved.as_mut_ptr(), resolved.len());
+        let mut system: libc::statfs = core::mem::zeroed();
+        sys!(libc::SYS_fstatfs, fd, &raw mut system);
+        let length = match skips_overlays && system.f_type == libc::OVERLAYFS_SUPER_MAGIC {
+            true => 0,
+            false => sys!(libc::SYS_readlink, link.as_ptr(), resolved.as_mut_ptr(), resolved.len()),
+        };
         sys!(libc::SYS_close, fd);
         length
     };

@@ -129,7 +129,7 @@ fn reach_of(fd: i32, depth: u32) -> Reach {
     }
 }
 
-fn own_network() -> bool {
+pub fn own_network() -> bool {
     report::header(OWN_NETWORK_AT).is_some_and(|own| own.load(Relaxed) == 1)
 }
 

@@ -391,11 +391,6 @@ impl Work<'_> {
         stats
     }
 
-    /// A file that runs change for each other, and that no command resets.
-    fn unreset_file(&self) -> Option<&str> {
-        self.stage.shared_file().filter(|_| self.options.setup.is_none())
-    }
-
     /// Why the hunt is incomplete; nothing if it is complete.
     fn remaining(&self, stats: &Stats, judged: &Judged, phase: &PhaseOne) -> Vec<Remaining> {
         let pairs = judged.cases.iter().chain(&judged.suspects.cases);
@@ -407,7 +402,6 @@ impl Work<'_> {
         let untried = (pairs.count() + rings.count()) as u32;
         let quiet = self.search.is_quiet(phase) || self.baseline.has_one_schedule();
         let untested = self.search.untested();
-        let is_disturbed = self.unreset_file().is_some() && !self.baseline.is_steady();
         let reasons = [
             (untried > 0, Remaining::UntriedCandidates { count: untried }),
             (
@@ -417,7 +411,7 @@ impl Work<'_> {
                     count: stats.inconclusive,
                 },
             ),
-            (is_disturbed, Remaining::SharedFiles),
+            (self.is_disturbed(), Remaining::SharedFiles),
             (self.baseline.is_bounded(), Remaining::BoundedRuns),
             (self.weak.is_cut && !self.has_enough(), Remaining::StaleReads),
             (untested > 0, Remaining::UntestedEdges { count: untested }),

@@ -144,6 +144,7 @@ impl Examination {
         let Some(first) = self.first.clone() else { return };
         let begun = Instant::now();
         let budget = options.budget.filter(|_| options.runs.is_none());
+        options.previous_run = Some(first.summary.clone());
         options.isolate &= !self.needs_real_system;
         options.limit = options
             .limit

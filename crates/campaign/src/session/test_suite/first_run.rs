@@ -4,10 +4,10 @@
 //! is not blamed for something that only happens under the scheduler.
 
 use super::priority::Pairs;
-use crate::options::{HuntError, Options};
+use crate::options::{HuntError, Options, PreviousRun};
 use crate::suite::test_case::{Judgement, Test};
 use deadheat_confirm::candidate::Rules;
-use deadheat_confirm::{Baseline, Oracle, Outcome, Records, Run, Stage, StageOptions};
+use deadheat_confirm::{Baseline, Oracle, Outcome, Run, Stage, StageOptions};
 use deadheat_report::test_result::Reason;
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Mode, Plan, Policy};
@@ -51,6 +51,7 @@ pub(super) struct FirstRun {
     pub modules: Vec<Module>,
     /// Empty unless they were asked for.
     pub pairs: Pairs,
+    pub summary: PreviousRun,
 }
 
 impl FirstRun {
@@ -69,7 +70,7 @@ impl FirstRun {
         let outcome = Outcome::of(&run);
         let mut first = FirstRun {
             next: Next::Hunt,
-            threaded: started_threads(&run.records) > usize::from(test.has_harness_thread),
+            threaded: run.records.started_threads() > usize::from(test.has_harness_thread),
             failure: None,
             output: String::new(),
             passes_natively: false,
@@ -77,6 +78,12 @@ impl FirstRun {
             runs: 0,
             modules: run.records.modules.clone(),
             pairs: Pairs::default(),
+            summary: PreviousRun {
+                threads: run.records.started_threads(),
+                harness_threads: test.has_harness_thread.into(),
+                passed: outcome == Outcome::Exit(0),
+                shared_file: run.records.shared_file.clone(),
+            },
         };
         // Sleeps take no time under the scheduler, so a test may exceed its timeout only natively.
         let slept = Duration::from_nanos(run.records.ended.as_ref().map_or(0, |ended| ended.virtual_ns));
@@ -139,12 +146,6 @@ fn plan(options: &Options, measures_pairs: bool) -> Plan {
         hang_yields: Rules::new(options.seed).plan.hang_yields,
         ..Plan::new(Mode::Functions, Policy::Fifo)
     }
-}
-
-/// Threads other than a main thread, in all processes.
-fn started_threads(records: &Records) -> usize {
-    let threads = records.processes.iter().flat_map(|process| &process.threads);
-    threads.filter(|created| created.thread.0 != 0).count()
 }
 
 fn passes_natively(test: &Test, stage: &Stage) -> Result<bool, HuntError> {
