@@ -12,7 +12,7 @@ std::atomic<int> ready;
 std::latch arrived(1);
 std::binary_semaphore posted(0);
 int main() {
-    std::jthread worker([] {
+    std::thread worker([] {
         first = 1, ready = 1, ready.notify_one();
         second = 1, arrived.count_down();
         third = 1, posted.release();
@@ -23,6 +23,7 @@ int main() {
     assert(second);
     if (posted.try_acquire_for(std::chrono::seconds(100)))
         assert(third);
+    worker.join();
 }
 #else
 int main() {}

@@ -117,8 +117,8 @@ fn pwd_links_and_temporary_names_do_not_reach_shared_files() {
 }
 
 #[test]
-fn a_test_is_incomplete_if_only_its_first_run_has_threads() {
-    let (place, path) = build("shared-suite", "if (mkdir(words[1], 0700)) return 0", "");
+fn a_test_is_incomplete_if_only_its_first_run_changes_a_file() {
+    let (place, path) = build("shared-suite", "mkdir(words[1], 0700)", "");
     let test = format!("add_test(cached {} {path})\n", place.join("program").display());
     place.write("work/CTestTestfile.cmake", &test);
     let output = restricted(&place, &["test", ".", "--runs=3", "--format=json"]);

@@ -18,7 +18,10 @@ impl Work<'_> {
         let differs_from_previous = self.options.previous_run.as_ref().is_some_and(|previous| {
             // A test that has lost all its threads counts even if no shared file is known.
             let lost_threads = threads < previous.threads && (shares || threads <= previous.harness_threads);
-            lost_threads || shares && previous.passed && self.baseline.status() != Some(0)
+            // Such as a test that fills a cache.
+            let changed_once = previous.shared_file.is_some() && self.baseline.run.records.shared_file.is_none();
+            let fails_now = previous.passed && self.baseline.status() != Some(0);
+            lost_threads || shares && (changed_once || fails_now)
         });
         differs_from_previous || shares && !self.baseline.is_steady()
     }
