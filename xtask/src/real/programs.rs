@@ -33,7 +33,7 @@ s=debian/tests/stuff
 echo 'its 3 Debian tests'";
 
 const CHECK_MEMCACHED: &str = "./memcached -u root -l 127.0.0.1 -p 21987 -U 0 -t 4 & server=$!
-trap 'kill $server' EXIT
+trap 'kill $server; wait $server || true' EXIT
 sleep 2
 cat > client.bash <<'END'
 set -e
@@ -116,7 +116,7 @@ END
 const CHECK_UNBOUND: &str = concat!(
     unbound!(),
     "./unbound -d -c unbound.conf > server.log 2>&1 & server=$!
-trap 'kill $server' EXIT
+trap 'kill $server; wait $server || true' EXIT
 sleep 2
 sh client.sh
 echo '6 clients'"
@@ -124,7 +124,7 @@ echo '6 clients'"
 
 const CHECK_REDIS: &str = "cd src
 ./redis-server --port 21999 --io-threads 2 --io-threads-do-reads yes --save '' > server.log 2>&1 & server=$!
-trap 'kill $server' EXIT
+trap 'kill $server; wait $server || true' EXIT
 for i in 1 2 3 4 5 6 7 8 9 10; do ./redis-cli -p 21999 ping > /dev/null 2>&1 && break; sleep 1; done
 ./redis-cli -p 21999 set counter 1 > /dev/null
 test \"$(./redis-cli -p 21999 incr counter)\" = 2
