@@ -112,6 +112,23 @@ pub enum Remaining {
     SharedFiles,
     /// An exploration could not vary a file that an argument names, because runs share it.
     FilesNotVaried,
+    /// Tests whose command executes no test case.
+    TestsNotExecuted {
+        /// How many.
+        count: u32,
+    },
+    /// Tests whose hunt did not end, or whose stored result is lost or belongs to an earlier build.
+    UnfinishedTests {
+        /// How many.
+        count: u32,
+    },
+    /// Races that a run left unordered, and that could not be proven. Their findings give the reason.
+    UnprovenRaces {
+        /// How many.
+        count: u32,
+    },
+    /// The program replaced itself by one that deadheat does not control.
+    UncontrolledExec,
 }
 
 impl Remaining {
@@ -133,6 +150,9 @@ impl Remaining {
             | (Some(MissingShards { count }), MissingShards { count: more })
             | (Some(FailingTests { count }), FailingTests { count: more })
             | (Some(UninstrumentedTests { count }), UninstrumentedTests { count: more })
+            | (Some(TestsNotExecuted { count }), TestsNotExecuted { count: more })
+            | (Some(UnfinishedTests { count }), UnfinishedTests { count: more })
+            | (Some(UnprovenRaces { count }), UnprovenRaces { count: more })
             | (Some(UnexploredBranches { count }), UnexploredBranches { count: more }) => {
                 *count = count.saturating_add(more);
             }

@@ -2,8 +2,14 @@
 
 mod inputs;
 mod shards;
+mod sanitizer;
+mod store;
+mod suites;
 
 pub use inputs::{AimedWarnings, InputsNotice, Loss};
+pub use suites::SuiteNotice;
+pub use store::StoreNotice;
+pub use sanitizer::SanitizerNotice;
 pub use shards::{Mismatch, ShardNotice, Work};
 
 use crate::as_text::json_as_text;
@@ -27,6 +33,12 @@ pub enum Notice {
     Inputs(InputsNotice),
     /// About shards and their merge.
     Shard(ShardNotice),
+    /// About a ThreadSanitizer configuration.
+    Sanitizer(SanitizerNotice),
+    /// About the store and the results in it.
+    Store(StoreNotice),
+    /// About the tests of a suite and their harness.
+    Suite(SuiteNotice),
     /// An option that was given has no effect.
     UnusedOption {
         /// Its name, with dashes.
@@ -393,6 +405,9 @@ impl fmt::Display for Notice {
                 file.escape_debug()
             ),
             Notice::Shard(notice) => notice.fmt(f),
+            Notice::Sanitizer(notice) => notice.fmt(f),
+            Notice::Store(notice) => notice.fmt(f),
+            Notice::Suite(notice) => notice.fmt(f),
             Notice::Counter(text) => write!(f, "{COUNTER}{text}"),
             Notice::Text(text) => f.write_str(text),
         }

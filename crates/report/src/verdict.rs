@@ -126,6 +126,10 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::MissingShards { count: n } => count(n.into(), "missing shard"),
         Remaining::FailingTests { count: n } => count(n.into(), "failing test"),
         Remaining::UninstrumentedTests { count: n } => count(n.into(), "uninstrumented test"),
+        Remaining::TestsNotExecuted { count: n } => format!("{} without an executed test case", count(n.into(), "test")),
+        Remaining::UnfinishedTests { count: n } => count(n.into(), "unfinished test"),
+        Remaining::UnprovenRaces { count: n } => format!("{} not proven", count(n.into(), "unordered race")),
+        Remaining::UncontrolledExec => "what the program does after exec".into(),
     };
     remaining.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
@@ -141,6 +145,10 @@ fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::Error => "correct the error",
         Remaining::FailingTests { .. } => "fix the failing tests, or skip them in deadheat.toml",
         Remaining::UninstrumentedTests { .. } => "build those tests with deadheat, or skip them in deadheat.toml",
+        Remaining::TestsNotExecuted { .. } => "correct the commands that select no test case",
+        Remaining::UnfinishedTests { .. } => "run those tests again",
+        Remaining::UnprovenRaces { .. } => "build the code that the suspected races name with deadheat, or annotate it",
+        Remaining::UncontrolledExec => "build the executed program with deadheat, and pass the environment on to it",
         // Whatever else is left then may well be a consequence.
         _ if has(Remaining::Interrupted) => "run the command again",
         _ if has(Remaining::FailFast) => "hunt without --fail-fast",
