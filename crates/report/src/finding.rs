@@ -197,6 +197,9 @@ pub struct Access {
     /// Whether it is a call on a lock or a similar object: a read uses the object, and a write initialises or destroys it.
     #[serde(default, skip_serializing_if = "is_false")]
     pub sync_object: bool,
+    /// The library function that makes the access for its caller, such as `memcpy` or `free`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub call: Option<String>,
     /// Bytes.
     pub size: u64,
     /// Who.

@@ -123,6 +123,7 @@ impl Described<'_> {
             kind: w.access.access_kind(),
             atomic: w.access.kind.is_atomic(),
             sync_object: self.sites.is_on_sync_object(w.access.site),
+            call: None,
             size: w.access.bytes.len,
             thread: self.standing(w.access.thread, &stack),
             stack,

@@ -300,6 +300,7 @@ impl Words<'_> {
             kind: access_kind(side.class.kind),
             atomic: side.class.atomic,
             sync_object: false,
+            call: None,
             size: if side.class.kind == Accessed::Free {
                 0
             } else {

@@ -37,6 +37,7 @@ fn access(role: &str, line: u32, kind: AccessKind, number: u32) -> Access {
         kind,
         atomic: false,
         sync_object: false,
+        call: None,
         size: 4,
         thread: thread(number),
         stack: vec![frame("deposit", line), frame("teller", 30)],
