@@ -62,6 +62,12 @@ pub struct Finding {
     /// How far it is established.
     #[schemars(schema_with = "schema::verdict")]
     pub verdict: Verdict,
+    /// With the verdict `timing`: the shortest stall that was found to cause the failure, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub needs_stall_ms: Option<u64>,
+    /// For a suspected race that a run left unordered: why it is not proven.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unproven: Option<crate::unproven::Unproven>,
     /// On what ground; null while suspected.
     #[schemars(schema_with = "schema::evidence")]
     pub evidence: Option<Evidence>,
@@ -514,6 +520,9 @@ pub struct Stats {
     /// With `--baseline`: what became of each proven finding of the baseline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<Vec<Accepted>>,
+    /// The kinds of search that had to stay off, each with its cause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disabled: Vec<crate::unproven::DisabledSearch>,
     /// The [`cause::command`] of each hunt, and whether that hunt was complete.
     #[serde(skip)]
     pub commands: Vec<(String, bool)>,

@@ -2,6 +2,7 @@
 //!
 //! - [`finding`]: the report itself, which is also the JSON format (`docs/schema/findings-1.json`);
 //! - [`notice`], [`stop`], [`completeness`], [`verdict`]: what limits a result, why work ended, what is left of a hunt;
+//! - [`unproven`]: why a race is only suspected, and which kinds of search were off;
 //! - [`symbol`]: addresses to functions, lines and variables, from ELF and DWARF;
 //! - [`cause`], [`location`]: which entries are one bug, and where it is in the user's code;
 //! - [`debugger`]: where `replay --gdb` stops;
@@ -56,6 +57,7 @@ pub mod task;
 pub mod terminal;
 pub mod test_result;
 pub mod text_file;
+pub mod unproven;
 pub mod verdict;
 pub mod verification;
 pub mod weak;

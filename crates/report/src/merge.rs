@@ -32,6 +32,7 @@ impl Stats {
             harmless,
             exploration,
             baseline,
+            disabled,
             commands,
             suppressions,
         } = later;
@@ -58,6 +59,9 @@ impl Stats {
         if let Some(later) = baseline {
             crate::baseline::merge(self.baseline.get_or_insert_default(), later);
         }
+        self.disabled.extend(disabled);
+        self.disabled.sort();
+        self.disabled.dedup();
         self.commands.extend(commands);
         self.suppressions.extend(&suppressions);
         self.complete &= complete;

@@ -12,8 +12,10 @@ pub fn line(stats: &Stats) -> Option<String> {
 
 /// The verdict line; without `verbose` it does not say how edges were tested.
 pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> {
+    let disabled = crate::unproven::disabled_sentences(&stats.disabled);
     if stats.complete {
-        return Some(format!("complete: {}", coverage(stats, verbose)));
+        let period = if disabled.is_empty() { "" } else { "." };
+        return Some(format!("complete: {}{period}{disabled}", coverage(stats, verbose)));
     }
     if stats.remaining.is_empty() {
         return None;
@@ -32,7 +34,7 @@ pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> 
         false => format!(": {}", coverage(stats, verbose)),
     };
     let (left, advice) = (left(&stats.remaining), advice.join("; "));
-    Some(format!("incomplete{coverage}. Left: {left}. To go on: {advice}."))
+    Some(format!("incomplete{coverage}. Left: {left}. To go on: {advice}.{disabled}"))
 }
 
 /// The verdict without coverage and advice, for one row of a list of programs or tests.

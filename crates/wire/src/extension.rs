@@ -1,7 +1,7 @@
 //! The settings that plans gained after layout 23.
 //!
 //! They follow the plan's own bytes, and are left out if they have their default values, so the encoding of an old plan
-//! is unchanged. Once a release has these fields, further ones need a second extension behind this one.
+//! is unchanged. Those of layout 25 follow in the same way, as [`Second`].
 
 use crate::plan::Plan;
 use crate::weak::Weak;
@@ -16,6 +16,21 @@ pub struct Extension {
     pub reuses_blocks: bool,
     /// Atomic loads may be stale.
     pub weak: Option<Weak>,
+    /// The settings of layout 25.
+    #[serde(skip)]
+    pub second: Second,
+}
+
+/// The settings that plans gained after layout 24. Once a release has them, further ones need a third extension.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Second {
+    /// Freed blocks stay in quarantine until allocations of their size need them. A run of `Mode::Statements` then records
+    /// the accesses to them.
+    pub keeps_freed_blocks: bool,
+    /// The run ends right after this many observations; 0 if it does not.
+    pub ends_after: u32,
+    /// A debugger steps through the run, so no code is made to fault.
+    pub is_debugged: bool,
 }
 
 /// What the baseline runs showed about the end of a program.

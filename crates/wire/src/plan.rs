@@ -566,6 +566,9 @@ impl Plan {
         if self.extension != Extension::default() {
             bytes.extend(postcard::to_allocvec(&self.extension).unwrap_or_default());
         }
+        if self.extension.second != Default::default() {
+            bytes.extend(postcard::to_allocvec(&self.extension.second).unwrap_or_default());
+        }
         bytes
     }
 
@@ -577,10 +580,18 @@ impl Plan {
         if version != crate::VERSION {
             return Err(PlanError::Version(version));
         }
+        Plan::decode_body(body)
+    }
+
+    /// Reads what follows the magic number, in any layout.
+    pub(crate) fn decode_body(body: &[u8]) -> Result<Plan, PlanError> {
         let damaged = |e| PlanError::Damaged(alloc::format!("{e}"));
-        let (mut plan, rest): (Plan, _) = postcard::take_from_bytes(body).map_err(damaged)?;
+        let (mut plan, mut rest): (Plan, _) = postcard::take_from_bytes(body).map_err(damaged)?;
         if !rest.is_empty() {
-            plan.extension = postcard::from_bytes(rest).map_err(damaged)?;
+            (plan.extension, rest) = postcard::take_from_bytes(rest).map_err(damaged)?;
+        }
+        if !rest.is_empty() {
+            plan.extension.second = postcard::from_bytes(rest).map_err(damaged)?;
         }
         Ok(plan)
     }
@@ -600,8 +611,8 @@ mod tests {
         assert_eq!(
             (crate::VERSION, text.as_str()),
             (
-                24,
-                "18030000000000000000000001a0c21ea09c01a09c018080a8b1e39fe7cb170100000000010001000000000000000000000100"
+                25,
+                "19030000000000000000000001a0c21ea09c01a09c018080a8b1e39fe7cb170100000000010001000000000000000000000100"
             )
         );
     }

@@ -9,7 +9,6 @@
 //! the frozen bytes of every variant.
 
 use crate::plan::{MAGIC, Plan, PlanError};
-use alloc::string::ToString;
 
 /// The layout of the first release.
 pub const OLDEST: u32 = 23;
@@ -18,7 +17,7 @@ pub const OLDEST: u32 = 23;
 pub fn decode_plan(bytes: &[u8]) -> Result<Plan, PlanError> {
     match Plan::decode(bytes) {
         Err(PlanError::Version(layout)) if (OLDEST..crate::VERSION).contains(&layout) => {
-            postcard::from_bytes(&bytes[MAGIC.len()..]).map_err(|error| PlanError::Damaged(error.to_string()))
+            Plan::decode_body(&bytes[MAGIC.len()..])
         }
         current => current,
     }

@@ -247,6 +247,8 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         orders: Vec::new(),
         threads,
         threads_left_out,
+        needs_stall_ms: None,
+        unproven: None,
         tasks,
         output: super::output::of_failure(&bad.shown.run),
         weak_memory: names.weak_memory(records),

@@ -27,6 +27,8 @@ impl Names<'_> {
             orders: Vec::new(),
             threads: Vec::new(),
             threads_left_out: 0,
+            needs_stall_ms: None,
+            unproven: None,
             tasks: Vec::new(),
             weak_memory: None,
             output: Vec::new(),

@@ -199,6 +199,8 @@ impl WaitingCycle {
             orders: Vec::new(),
             threads: names.of(&self.context).waiting(&threads),
             threads_left_out: 0,
+            needs_stall_ms: None,
+            unproven: None,
             tasks: Vec::new(),
             weak_memory: None,
             output: Vec::new(),

@@ -418,6 +418,8 @@ fn blank(kind: FindingKind, fingerprint: String) -> Finding {
         orders: vec![],
         threads: vec![],
         threads_left_out: 0,
+        needs_stall_ms: None,
+        unproven: None,
         tasks: Vec::new(),
         weak_memory: None,
         output: Vec::new(),

@@ -68,6 +68,8 @@ pub struct TestSuite {
     pub notices: Vec<Notice>,
     /// Other shards have further tests, so it is no error if none of these can be tested.
     pub is_part: bool,
+    /// Arguments for a test harness may have kept tests out of `tests`.
+    pub is_narrowed: bool,
 }
 
 /// Called with each test's final result as soon as it is known.

@@ -58,12 +58,14 @@ impl FirstRuns {
                 .flat_map(|p| &p.threads)
                 .any(|t| t.thread.0 > 0)
         };
+        // If the time limit came before the smallest bound, bounded runs would be stopped too.
+        let reaches_bound = |run: &Run| !Outcome::of(run).inconclusive() || run.records.steps >= LEAST_STEPS;
         if has_ended || stage.stopped() {
         } else if !Outcome::of(&native).inconclusive() {
             if stuck_after.is_some() {
                 (plan, runs) = under(Ending::after(native.elapsed.as_nanos() as u64))?;
             }
-        } else if runs.iter().any(threads) && !stage.has_client() {
+        } else if runs.iter().any(threads) && !stage.has_client() && runs.iter().any(reaches_bound) {
             let steps = affordable_steps(stage, &runs)?;
             (plan, runs) = under(Ending::Bounded { steps })?;
         }

@@ -107,6 +107,19 @@ pub enum Place {
 }
 
 impl Place {
+    /// Whether its arguments may select only some of its tests.
+    fn is_narrowed(&self) -> bool {
+        match self {
+            Place::Build(..) => false,
+            Place::Executable(program) => !program.args.is_empty(),
+            Place::Cargo(_, arguments) => {
+                let mut parts = arguments.splitn(2, |word| word == "--");
+                let is_filter = |word: &OsString| !word.as_encoded_bytes().starts_with(b"-");
+                parts.next().unwrap_or_default().iter().any(is_filter) || parts.any(|words| !words.is_empty())
+            }
+        }
+    }
+
     fn of(path: &Path, test: &Test) -> Result<Place, Refusal> {
         let absolute = path.canonicalize();
         let absolute = absolute.map_err(|error| Refusal::Failed(format!("{}: {error}", path.display())))?;
@@ -243,6 +256,7 @@ impl TestOptions {
             name: names.join(" "),
             store: self.runs.store.clone().or(default_store).unwrap_or_default(),
             is_part: false,
+            is_narrowed: places.iter().any(Place::is_narrowed),
             settings: found.tests.iter().map(settings).collect(),
             tests: found.tests,
             notices,

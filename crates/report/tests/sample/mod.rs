@@ -61,6 +61,8 @@ fn finding(id: &str, kind: FindingKind, verdict: Verdict) -> Finding {
         orders: vec![],
         threads: vec![],
         threads_left_out: 0,
+        needs_stall_ms: None,
+        unproven: None,
         tasks: Vec::new(),
         weak_memory: None,
         output: Vec::new(),

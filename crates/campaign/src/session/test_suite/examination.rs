@@ -29,6 +29,8 @@ pub(super) struct Examination {
     pub lacks_detection: bool,
     /// It passes only on the real file system and network.
     pub needs_real_system: bool,
+    /// The instrumented files of its first run.
+    pub modules: Vec<deadheat_wire::record::Module>,
 }
 
 impl Examination {
@@ -48,6 +50,7 @@ impl Examination {
             hunt: None,
             lacks_detection: false,
             needs_real_system: false,
+            modules: Vec::new(),
         };
         examination.leave_out(Reason::NotStarted);
         examination
@@ -103,6 +106,7 @@ impl Examination {
         match self.first_run(test, options, measures_pairs) {
             Err(error) => self.give_up(&error),
             Ok(first) => {
+                self.modules.clone_from(&first.modules);
                 self.result.threaded = first.threaded;
                 match (&first.next, &first.failure) {
                     (Next::Hunt, _) => self.first = Some(first),

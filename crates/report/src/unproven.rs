@@ -1,0 +1,86 @@
+//! What kept a race from being proven, and which kinds of search had to stay off.
+
+use crate::finding::Finding;
+use deadheat_model::Verdict;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// Places that one sentence names.
+const MAX_PLACES: usize = 3;
+
+/// Why a race that a run left unordered is only suspected.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "reason", rename_all = "kebab-case")]
+pub enum Unproven {
+    /// Code whose synchronisation deadheat cannot see may order the accesses.
+    UnseenCode {
+        /// The files, assembly statements or calls.
+        places: Vec<String>,
+    },
+    /// The kernel may order the accesses, or they may touch different bytes.
+    NotShown,
+    /// A run showed the race, but its schedule did not repeat.
+    NotRepeated,
+    /// A limit stopped the runs that would prove it.
+    NoTime,
+}
+
+/// A kind of search that was off for a whole program, or from some point of its runs on.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub struct DisabledSearch {
+    /// Which one.
+    pub search: SearchKind,
+    /// The file, call or property of the program that turned it off.
+    pub place: String,
+}
+
+/// A kind of search that unseen code can turn off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum SearchKind {
+    /// Proving a race by one run in which nothing orders its accesses.
+    UnorderedProofs,
+    /// Runs in which atomic loads read stale values.
+    StaleReads,
+}
+
+impl Finding {
+    /// Whether reports list it without `--suspected`.
+    pub fn is_listed_by_default(&self) -> bool {
+        self.verdict > Verdict::Suspected || self.unproven.is_some()
+    }
+}
+
+fn listed<'a>(places: impl IntoIterator<Item = &'a String>) -> String {
+    let places: Vec<&str> = places.into_iter().map(String::as_str).collect();
+    match places.split_at_checked(MAX_PLACES) {
+        Some((named, more @ [_, ..])) => format!("{} and {} more", named.join(", "), more.len()),
+        _ => places.join(", "),
+    }
+}
+
+impl fmt::Display for Unproven {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a run left the accesses unordered, but ")?;
+        match self {
+            Unproven::UnseenCode { places } => write!(f, "unseen code may order them: {}", listed(places)),
+            Unproven::NotShown => f.write_str("the kernel may order them, or they may touch different bytes"),
+            Unproven::NotRepeated => f.write_str("its schedule did not repeat"),
+            Unproven::NoTime => f.write_str("a limit stopped the runs that would prove the race"),
+        }
+    }
+}
+
+/// The sentences for the last line of a report, each after a space. Empty if nothing was off.
+pub(crate) fn disabled_sentences(disabled: &[DisabledSearch]) -> String {
+    let kinds = [
+        (SearchKind::UnorderedProofs, "Unordered proofs"),
+        (SearchKind::StaleReads, "Stale reads"),
+    ];
+    let sentence = |(kind, name): (SearchKind, &str)| {
+        let places = listed(disabled.iter().filter(|d| d.search == kind).map(|d| &d.place));
+        (!places.is_empty()).then(|| format!(" {name} were off because of {places}."))
+    };
+    kinds.into_iter().filter_map(sentence).collect()
+}
