@@ -108,11 +108,11 @@ impl Options {
     }
 
     /// These options with the suppressions that a program carries, and a notice if it has some that cannot be used.
-    pub fn with_suppressions_of(&self, program: &Program) -> (Options, Option<Notice>) {
+    pub fn with_suppressions_of(&self, program: &Program) -> Result<(Options, Option<Notice>), HuntError> {
         let (embedded, notice) = embedded_suppressions::read(&program.file);
         let mut options = self.clone();
         Arc::make_mut(&mut options.suppressions).extend(&embedded);
-        (options, notice)
+        Ok((options, notice))
     }
 
     /// Takes the findings of the baseline out of a session's sorted report, and names the suppressions that were not used.
@@ -139,9 +139,7 @@ impl Options {
 
     /// A program as it is stored with these options.
     pub fn input(&self, program: &Program) -> std::io::Result<Input> {
-        let setup = [self.replay_setup.clone(), self.setup.clone()].into_iter().flatten();
-        let input = Input::of(program, setup.reduce(|first, then| first + "\n" + &then))?
-            .served(self.client.clone(), self.follow);
+        let input = self.input_with_outputs(program)?;
         let usual = StageOptions::default();
         let share = self.budget.filter(|_| self.runs.is_none()).map(|budget| budget / 10);
         let probe = StageOptions {
@@ -156,6 +154,13 @@ impl Options {
             ..usual
         };
         Ok(input.without_outputs(program, probe))
+    }
+
+    /// A program with these options, before the files that it only writes are taken out of its input.
+    pub fn input_with_outputs(&self, program: &Program) -> std::io::Result<Input> {
+        let setup = [self.replay_setup.clone(), self.setup.clone()].into_iter().flatten();
+        let input = Input::of(program, setup.reduce(|first, then| first + "\n" + &then))?;
+        Ok(input.served(self.client.clone(), self.follow))
     }
 }
 

@@ -48,6 +48,12 @@ pub enum MisuseKind {
     HandlerSpoilsErrno,
     /// A synchronisation object is used on another thread's stack, in a function that has returned.
     UseAfterReturn,
+    /// An annotated lock is locked, or read-locked, while a writer holds it.
+    LockHeld,
+    /// An annotated lock is unlocked as a reader while a writer holds it, or as a writer while only readers do.
+    UnlockWrongMode,
+    /// A thread holds a lock where the program asserts that it holds none (`__tsan_check_no_mutexes_held`).
+    HeldInWrongContext,
 }
 
 impl MisuseKind {

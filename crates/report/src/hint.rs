@@ -234,6 +234,9 @@ fn misused(kind: MisuseKind) -> Option<&'static str> {
             "join or detach each thread exactly once"
         }
         EndHolding | ExitHolding => "unlock it on every path out of the thread",
+        LockHeld => "make the lock exclude other threads; annotate locking after the real operation, and unlocking before it",
+        UnlockWrongMode => "unlock it in the mode in which it was locked",
+        HeldInWrongContext => "unlock it before this call",
         UseUninitialised => "initialise it before any thread can use it",
         ThreadLeak | HandlerAllocates | HandlerSpoilsErrno => return None,
     })

@@ -32,7 +32,7 @@ const HARM_KINDS: [HarmKind; 12] = [
     HarmKind::DoubleFree,
 ];
 
-const MISUSE_KINDS: [MisuseKind; 18] = [
+const MISUSE_KINDS: [MisuseKind; 21] = [
     MisuseKind::UnlockByAnother,
     MisuseKind::UnlockUnlocked,
     MisuseKind::DestroyHeld,
@@ -51,6 +51,9 @@ const MISUSE_KINDS: [MisuseKind; 18] = [
     MisuseKind::ExitHolding,
     MisuseKind::UseUninitialised,
     MisuseKind::UseAfterReturn,
+    MisuseKind::LockHeld,
+    MisuseKind::UnlockWrongMode,
+    MisuseKind::HeldInWrongContext,
 ];
 
 /// The schema of [`Report`] as JSON text, as it stands in `docs/schema/findings-1.json`.

@@ -144,6 +144,9 @@ fn what(kind: MisuseKind, objects: &[Lock], who: &dyn Fn(&str) -> String) -> Str
         other => format!("which {other} holds"),
     };
     match kind {
+        MisuseKind::LockHeld => format!("locks {it}, {holds} exclusively"),
+        MisuseKind::UnlockWrongMode => format!("unlocks {it} in another mode than it was locked in"),
+        MisuseKind::HeldInWrongContext => format!("holds {it} where the program asserts that it holds no lock"),
         MisuseKind::UnlockByAnother | MisuseKind::UnlockUnlocked => format!("unlocks {it}, {holds}"),
         MisuseKind::DestroyHeld => format!("destroys {it}, {holds}"),
         MisuseKind::DestroyAwaited => format!("destroys {it}, for which {other} waits"),

@@ -118,7 +118,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
     let begun = Instant::now();
     let build = program.check()?;
     let input = options.input(&program)?;
-    let (options, unusable_suppressions) = options.with_suppressions_of(&program);
+    let (options, unusable_suppressions) = options.with_suppressions_of(&program)?;
     let options = &options;
     let beside = || {
         program

@@ -21,6 +21,9 @@ use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
+/// The variable that names a test whose command another test has too.
+pub const TEST_NAME: &str = "DEADHEAT_TEST_NAME";
+
 /// Why the tests of a build directory cannot be listed.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot list the tests of {}: {why}", directory.display())]
@@ -239,7 +242,6 @@ fn make_names_unique(tests: &mut [Test]) {
 /// The store identifies an input by the executable's contents and its arguments. Tests that share both, and differ in
 /// environment, directory or file name, would share stored results, so each gets a variable that names it.
 fn make_inputs_unique(tests: &mut [Test]) {
-    const VARIABLE: &str = "DEADHEAT_TEST_NAME";
     let copies = copies(tests.iter().map(|test| test.program.file.clone()).collect());
     let key = |test: &Test| {
         let file = copies.get(&test.program.file).unwrap_or(&test.program.file);
@@ -250,8 +252,8 @@ fn make_inputs_unique(tests: &mut [Test]) {
         *counts.entry(key(test)).or_default() += 1;
     }
     for test in tests.iter_mut().filter(|test| counts[&key(test)] > 1) {
-        set_variable(&mut test.program, VARIABLE, &test.name);
-        let variable = (VARIABLE.into(), Some(test.name.clone().into_bytes()));
+        set_variable(&mut test.program, TEST_NAME, &test.name);
+        let variable = (TEST_NAME.into(), Some(test.name.clone().into_bytes()));
         test.program.chosen.variables.push(variable);
     }
 }

@@ -13,6 +13,7 @@ use deadheat_campaign::report::reading::printable;
 use deadheat_campaign::report::{Finding, HarmKind, exit, words};
 use deadheat_campaign::shard::merge::has_scan;
 use deadheat_campaign::store::{Execution, StoreError, debugging::Debugging};
+use deadheat_campaign::suite::discovery::TEST_NAME;
 use deadheat_campaign::token::{Token, TokenError};
 use std::ffi::OsStr;
 use std::io::Write;
@@ -139,6 +140,12 @@ fn from_token(arguments: &Arguments) -> Result<(Input, Execution, Option<Finding
         .ok_or_else(|| other(&"name the program"))?;
     let mut program = Program::find(name, rest.to_vec()).map_err(|e| other(&e))?;
     program.stdin = stdin::capture(arguments.stdin.as_deref()).map_err(|e| other(&e))?;
+    // A suite gives this variable to tests that have the same command, and it is then a part of their input.
+    if let Some(test) = std::env::var_os(TEST_NAME) {
+        let value = test.as_encoded_bytes().to_vec();
+        program.chosen.variables.push((TEST_NAME.into(), Some(value)));
+        program.environment.push((TEST_NAME.into(), test));
+    }
     let input = Input::of(&program, arguments.setup.clone()).map_err(|e| other(&e))?;
     let input = input.served(arguments.serving.client(), !arguments.serving.no_follow);
     let execution = replay::of_token(&token, &input)?;

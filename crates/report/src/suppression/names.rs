@@ -167,7 +167,9 @@ fn misused_calls(misuse: &Misuse) -> Vec<String> {
     use MisuseKind::*;
     let object = misuse.object.as_ref().map_or("", |object| &object.kind);
     let mut names = match misuse.kind {
-        UnlockByAnother | UnlockUnlocked => calls(object, &RELEASING),
+        UnlockByAnother | UnlockUnlocked | UnlockWrongMode => calls(object, &RELEASING),
+        LockHeld => calls(object, &TAKING),
+        HeldInWrongContext => vec!["__tsan_check_no_mutexes_held".into()],
         DestroyHeld | DestroyAwaited => calls(object, &DESTROYING),
         UseDestroyed | UseUninitialised | UseAfterReturn => {
             [calls(object, &TAKING), calls(object, &RELEASING)].concat()
