@@ -30,6 +30,8 @@ pub enum FindingKind {
 pub enum Verdict {
     /// Predicted, not shown.
     Suspected,
+    /// A check failed in an execution, but only when a thread stalled for long.
+    Timing,
     /// Shown in an execution.
     Real,
     /// Real, and an outcome harms.

@@ -56,11 +56,12 @@ impl std::str::FromStr for Threshold {
     fn from_str(name: &str) -> Result<Threshold, String> {
         match name {
             "suspected" => Ok(Threshold(Verdict::Suspected, false)),
+            "timing" => Ok(Threshold(Verdict::Timing, false)),
             "confident" => Ok(Threshold(Verdict::Real, true)),
             "real" => Ok(Threshold(Verdict::Real, false)),
             "harmful" => Ok(Threshold(Verdict::Harmful, false)),
             other => Err(format!(
-                "unknown verdict `{other}`; verdicts are suspected, confident, real, harmful"
+                "unknown verdict `{other}`; verdicts are suspected, timing, confident, real, harmful"
             )),
         }
     }

@@ -74,7 +74,7 @@ fn level(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Harmful => "error",
         Verdict::Real => "warning",
-        Verdict::Suspected => "note",
+        Verdict::Timing | Verdict::Suspected => "note",
     }
 }
 

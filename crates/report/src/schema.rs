@@ -15,7 +15,7 @@ const FINDING_KINDS: [FindingKind; 8] = [
     FindingKind::Crash,
     FindingKind::Hang,
 ];
-const VERDICTS: [Verdict; 3] = [Verdict::Suspected, Verdict::Real, Verdict::Harmful];
+const VERDICTS: [Verdict; 4] = [Verdict::Suspected, Verdict::Timing, Verdict::Real, Verdict::Harmful];
 const EVIDENCE: [Evidence; 3] = [Evidence::Created, Evidence::Unordered, Evidence::Happened];
 const HARM_KINDS: [HarmKind; 12] = [
     HarmKind::Signal,

@@ -108,6 +108,7 @@ pub fn part(kind: MisuseKind) -> &'static str {
 pub fn verdict(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Suspected => "suspected",
+        Verdict::Timing => "timing",
         Verdict::Real => "real",
         Verdict::Harmful => "harmful",
     }

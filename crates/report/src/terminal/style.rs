@@ -12,6 +12,7 @@ pub fn colour(verdict: Verdict) -> Style {
     match verdict {
         Verdict::Harmful => AnsiColor::Red.on_default().bold(),
         Verdict::Real => AnsiColor::Yellow.on_default().bold(),
+        Verdict::Timing => AnsiColor::Magenta.on_default(),
         Verdict::Suspected => AnsiColor::Cyan.on_default(),
     }
 }

@@ -218,7 +218,7 @@ pub struct Output {
     /// Print full stacks, whole traces, statistics, and the counters of internal limits
     #[arg(short, long, help_heading = "Report")]
     pub verbose: bool,
-    /// The weakest verdict that gives exit status 1: suspected, confident (a scan's default list), real or harmful
+    /// The weakest verdict that gives exit status 1: suspected, timing, confident (a scan's default list), real or harmful
     #[arg(long, value_name = "VERDICT", default_value = "real", value_parser = verdict, help_heading = "Report")]
     pub fail_on: deadheat_campaign::report::exit::Threshold,
     /// Exit with this status, not 1, if something was found (ThreadSanitizer's is 66)
