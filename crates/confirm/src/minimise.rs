@@ -12,6 +12,7 @@
 //! waits.
 
 mod attempts;
+mod stall;
 mod story;
 
 pub use crate::outcome::shown::{Story, Swap};
@@ -19,6 +20,7 @@ pub use story::averted;
 
 use crate::outcome::Outcome;
 use crate::outcome::bad_end::BadEnd;
+use crate::outcome::ends::stalled::is_stalled_failure;
 use crate::run::plans::{deviations, with};
 use crate::run::{Run, RunError};
 use crate::stage::Stage;
@@ -141,6 +143,7 @@ impl Minimiser<'_> {
     /// The fewest switches of `run` that still show it; none if the run does not show it in this form.
     pub fn minimise(&self, plan: &Plan, run: &Run, showing: &Showing) -> Result<Option<Minimal>, RunError> {
         let mut attempts = Attempts::new(self.stage, plan, showing, self.runs);
+        attempts.avoids_stalls = matches!(showing, Showing::Ends(_)) && !is_stalled_failure(run);
         let mut switches = run.records.switches.clone();
         if attempts.run(&deviations(&switches))?.is_none() {
             return Ok(None);

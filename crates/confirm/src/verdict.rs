@@ -15,5 +15,6 @@ mod recorded;
 pub mod replay;
 mod reuse;
 pub(crate) mod seen_misuse;
+mod timing;
 pub mod together;
 pub mod weak;

@@ -306,6 +306,6 @@ fn a_story_says_for_how_long_threads_must_stall() {
         int main() { pthread_t t; pthread_create(&t, 0, work, 0); usleep(400000); int late = !done; pthread_join(t, 0); return late; }\n";
     let place = Place::new("stalled");
     place.build("sleeps", SLEEPS);
-    let (status, told) = place.run(&["hunt", "--", "./sleeps"]);
+    let (status, told) = place.run(&["hunt", "--fail-on", "timing", "--", "./sleeps"]);
     assert!(status == 1 && told.contains("other threads stall (400 ms)"), "{told}");
 }

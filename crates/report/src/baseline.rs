@@ -16,8 +16,8 @@ pub struct Baseline {
     entries: Vec<Finding>,
     /// For each entry, the commands that showed it; empty if they are not known.
     commands: Vec<BTreeSet<String>>,
-    /// The causes that have a proven entry.
-    proven: HashSet<String>,
+    /// The strongest verdict of each cause.
+    verdicts: HashMap<String, Verdict>,
     /// Entries by each of their [`lookup_keys`].
     index: HashMap<String, Vec<usize>>,
 }
@@ -95,9 +95,8 @@ impl Baseline {
         if entry.cause.is_empty() {
             entry.cause.clone_from(&entry.fingerprint);
         }
-        if entry.verdict > Verdict::Suspected {
-            self.proven.insert(entry.cause.clone());
-        }
+        let strongest = self.verdicts.entry(entry.cause.clone()).or_insert(entry.verdict);
+        *strongest = entry.verdict.max(*strongest);
         for key in lookup_keys(&entry) {
             self.index.entry(key.into()).or_default().push(self.entries.len());
         }
@@ -134,9 +133,9 @@ impl Baseline {
         let matched = deciding()
             .flat_map(|entry| self.matches(entry))
             .map(|known| known.cause.as_str());
-        // A candidate of the baseline does not accept the proof that it is real.
+        // A candidate of the baseline does not accept the proof that it is real, nor does a timing assumption accept a bug.
         let causes: BTreeSet<&str> = matched
-            .filter(|cause| !is_proven || self.proven.contains(*cause))
+            .filter(|cause| self.verdicts.get(*cause) >= Some(&verdict.min(Verdict::Real)))
             .collect();
         if causes.is_empty() {
             return (causes, group.entries.clone());

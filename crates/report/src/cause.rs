@@ -94,7 +94,7 @@ pub fn assign<'a>(entries: impl IntoIterator<Item = &'a mut Finding>) {
     let mut least = BTreeMap::new();
     for ((entry, origin), root) in with_origins.iter().zip(&roots) {
         let rank = (
-            entry.verdict == Verdict::Suspected,
+            Reverse(entry.verdict.min(Verdict::Real)),
             entry.accesses.is_empty(),
             origin::unlocked_and_locked(entry).is_none(),
             origin.sites.is_empty(),
@@ -190,8 +190,14 @@ pub fn same_family(a: &str, b: &str) -> bool {
 }
 
 impl Finding {
-    /// Gives the entry its own fingerprint if `known`, a proven entry with the same fingerprint, is another bug.
+    /// Gives the entry its own fingerprint if `known`, a proven entry with the same fingerprint, is another bug. A timing
+    /// assumption of one test is not the bug that fails the same check in another.
     pub fn separate_from(&mut self, known: &Finding) {
+        if (self.verdict == Verdict::Timing) != (known.verdict == Verdict::Timing) {
+            let key = self.origin.as_ref().map_or("", |origin| &origin.key);
+            self.fingerprint = corrected(&self.fingerprint, &format!("{key} {}", crate::words::verdict(self.verdict)));
+            return;
+        }
         if let Some(origin) = self.origin.as_ref().filter(|_| !has_same_origin(self, known)) {
             self.fingerprint = corrected(&self.fingerprint, &origin.key);
         }

@@ -11,6 +11,10 @@ use std::collections::BTreeSet;
 
 /// The hints of a proven finding. `others` are the further entries with its cause.
 pub fn all(finding: &Finding, others: &[&Finding]) -> Vec<String> {
+    if let Some(ms) = finding.needs_stall_ms {
+        let remedy = "wait for the event instead of a time, or allow more time";
+        return vec![format!("this failed only when threads stalled for {ms} ms, as they may on a busy machine; {remedy}")];
+    }
     if let Some(weak) = &finding.weak_memory {
         return weak.remedies();
     }

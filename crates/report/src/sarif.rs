@@ -179,6 +179,9 @@ impl Writer<'_> {
                 "entries": group.entries.iter().map(|entry| &entry.id).collect::<Vec<_>>(),
             },
         });
+        if let Some(ms) = main.needs_stall_ms {
+            result["properties"]["needs_stall_ms"] = ms.into();
+        }
         let traced = group
             .entries
             .iter()

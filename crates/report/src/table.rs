@@ -40,6 +40,9 @@ pub struct Row {
     pub real: u32,
     /// Of these, those that harm.
     pub harmful: u32,
+    /// Failed checks that need a long stall. They are not among `real`.
+    #[serde(default)]
+    pub timing: u32,
     /// Runs without deadheat.
     pub plain_runs: u32,
     /// Those of them that ended badly.
@@ -80,6 +83,7 @@ impl Row {
             potential: stats.candidates,
             real: report.count(Verdict::Real) as u32,
             harmful: report.count(Verdict::Harmful) as u32,
+            timing: (report.count(Verdict::Timing) - report.count(Verdict::Real)) as u32,
             plain_runs: stats.plain_runs,
             plain_failures: stats.plain_failures,
             first_failure: stats.first_failure,
@@ -178,6 +182,9 @@ impl Table {
         for row in &self.rows {
             if let Some(why) = &row.trouble {
                 let _ = writeln!(text, "\n{}: {why}", row.program);
+            }
+            if row.timing > 0 {
+                let _ = writeln!(text, "\n{}: {}", row.program, words::count(row.timing.into(), "timing assumption"));
             }
             if !row.remaining.is_empty() {
                 let _ = writeln!(text, "\n{}: {}", row.program, verdict::short(false, &row.remaining));

@@ -11,6 +11,7 @@ mod frames;
 pub(crate) mod marks;
 mod style;
 mod summary;
+mod timing;
 
 use crate::cause::{self, Group};
 use crate::finding::{Finding, Report};
@@ -37,11 +38,15 @@ pub fn shown<'a>(report: &'a Report, options: &Options) -> Vec<&'a Finding> {
 pub fn text(report: &Report, options: &Options) -> String {
     let mut out = String::new();
     let mut sources = Sources::default();
-    let shown = shown(report, options);
-    for one in cause::for_reading(&shown) {
-        out += &group(&one, options, &mut sources);
+    let (brief, shown): (Vec<_>, Vec<_>) = cause::for_reading(&shown(report, options))
+        .into_iter()
+        .partition(|group| timing::is_brief(group.main(), options));
+    for one in &shown {
+        out += &group(one, options, &mut sources);
         out.push('\n');
     }
+    let _ = timing::write(&mut out, &brief, options);
+    let shown: Vec<&Finding> = shown.into_iter().flat_map(|group| group.entries).collect();
     let _ = summary::write(&mut out, report, &shown, options);
     out
 }

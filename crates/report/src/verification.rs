@@ -80,8 +80,10 @@ impl Verification {
         let before = &entries[0];
         let mut groups = report.groups();
         groups.retain(|group| group.main().verdict > Verdict::Suspected);
+        // A timing assumption at the same check is not the bug that was to be fixed.
+        let least = before.verdict.clamp(Verdict::Timing, Verdict::Real);
         let matching = |old: &[Finding], group: &Group<'_>, test: fn(&Finding, &Finding) -> bool| {
-            let mut proven = group.entries.iter().filter(|new| new.verdict > Verdict::Suspected);
+            let mut proven = group.entries.iter().filter(|new| new.verdict >= least);
             proven
                 .find(|new| old.iter().any(|old| test(old, new)))
                 .map(|new| (*new).clone())
@@ -108,7 +110,7 @@ impl Verification {
         let hiding = others
             .iter()
             .chain(&now)
-            .find(|other| by_failure_only && other.harm.is_some());
+            .find(|other| by_failure_only && other.harm.is_some() && other.verdict != Verdict::Timing);
         let is_cut = |notice: &Notice| matches!(notice, Notice::Limit(Limit::GroupsNotTried(_)));
         let left_out = by_failure_only && report.notices.iter().any(is_cut);
         Verification {

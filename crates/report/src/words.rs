@@ -236,7 +236,13 @@ pub fn summary(finding: &Finding) -> String {
     {
         text += &format!("; {}", failure(h));
     }
+    text.extend(stall(finding).map(|stall| format!("; {stall}")));
     reading::printable(&text)
+}
+
+/// What a timing assumption needs in order to fail.
+pub fn stall(finding: &Finding) -> Option<String> {
+    finding.needs_stall_ms.map(|ms| format!("needs a stall of {ms} ms"))
 }
 
 /// The line that announces the first proof of a hunt.

@@ -31,6 +31,18 @@ pub struct Second {
     pub ends_after: u32,
     /// A debugger steps through the run, so no code is made to fault.
     pub is_debugged: bool,
+    /// Restricts the virtual time that passes while a thread could run.
+    pub stall_limit: Option<StallLimit>,
+}
+
+/// A bound on stalls. It restricts when sleeps and timed waits expire, and not the order of the threads that can run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StallLimit {
+    /// The time that the policy may skip in all to end sleeps and timed waits.
+    pub ns: u64,
+    /// This many operations take almost no time, so that no deadline passes while threads work. With 0, work takes its usual
+    /// time, and that time is no stall.
+    pub fast_steps: u64,
 }
 
 /// What the baseline runs showed about the end of a program.
@@ -67,6 +79,12 @@ impl Plan {
     /// The same plan for a program with this ending.
     pub fn with_ending(mut self, ending: Ending) -> Plan {
         self.extension.ending = ending;
+        self
+    }
+
+    /// The same plan with a bound on stalls.
+    pub fn with_stall_limit(mut self, limit: StallLimit) -> Plan {
+        self.extension.second.stall_limit = Some(limit);
         self
     }
 }

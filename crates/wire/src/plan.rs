@@ -618,6 +618,24 @@ mod tests {
     }
 
     #[test]
+    fn the_second_extension_follows_the_first() {
+        let bare = Plan::new(Mode::Schedule, Policy::Fifo);
+        for first in [bare.clone(), bare.with_ending(crate::extension::Ending::after(7))] {
+            let both = first.clone().with_stall_limit(crate::extension::StallLimit { ns: 5, fast_steps: 9 });
+            assert!(both.encode().starts_with(&first.encode()));
+            assert_eq!(Plan::decode(&both.encode()), Ok(both));
+        }
+    }
+
+    #[test]
+    fn a_plan_of_layout_24_keeps_its_extension() {
+        let mut plan = Plan::new(Mode::Schedule, Policy::Fifo).with_ending(crate::extension::Ending::after(7));
+        (plan.version, plan.extension.reuses_blocks) = (24, true);
+        assert!(plan.encode().ends_with(&[1, 7, 1, 1, 0]));
+        assert_eq!(crate::released::decode_plan(&plan.encode()), Ok(plan));
+    }
+
+    #[test]
     fn another_version_is_named() {
         let mut plan = Plan::new(Mode::Schedule, Policy::Fifo);
         plan.version = crate::VERSION + 1;

@@ -57,6 +57,8 @@ pub enum Expect {
     Harmful(Harm),
     /// A finding of this kind (`deadlock`, `crash`, …), by its name in reports.
     Kind(String),
+    /// A failed check that needs a stall of about this many milliseconds.
+    Timing(u64),
 }
 
 /// A harm as cases name it.
@@ -295,6 +297,9 @@ fn expect(word: &str) -> Result<Expect, String> {
         return known
             .map(|h| Expect::Harmful(*h))
             .ok_or_else(|| format!("unknown harm `{name}`"));
+    }
+    if let Some(ms) = word.strip_prefix("timing(").and_then(|rest| rest.strip_suffix(')')) {
+        return ms.parse().map(Expect::Timing).map_err(|_| format!("`{ms}` is no number of milliseconds"));
     }
     match word {
         "none" => Ok(Expect::None),

@@ -62,6 +62,8 @@ pub fn compare(case: &Case, stage: Stage, reported: &[Reported]) -> Vec<Differen
     for expect in &case.expect {
         let met = match expect {
             Expect::None | Expect::Real => true,
+            Expect::Timing(_) if stage == Stage::Scan => true,
+            Expect::Timing(ms) => reported.iter().any(|r| needs_stall(r, *ms)),
             Expect::Harmful(_) if stage == Stage::Scan => true,
             Expect::Harmful(harm) => reported.iter().any(|r| {
                 r.harm
@@ -77,6 +79,7 @@ pub fn compare(case: &Case, stage: Stage, reported: &[Reported]) -> Vec<Differen
             differences.push(Difference::Missing(match expect {
                 Expect::Harmful(harm) => format!("harm of kind {}", harm.kind),
                 Expect::Kind(kind) => format!("a {kind}"),
+                Expect::Timing(ms) => format!("a timing assumption of {ms} ms"),
                 Expect::None | Expect::Real => continue,
             }));
         }
@@ -88,6 +91,11 @@ pub fn compare(case: &Case, stage: Stage, reported: &[Reported]) -> Vec<Differen
 fn missed(case: &Case, stage: Stage, lines: &std::collections::BTreeSet<u32>) -> bool {
     let mut labels = case.labels.values();
     labels.any(|l| l.ask == Ask::Missed(stage) && l.lines == *lines)
+}
+
+/// Whether a finding is a timing assumption that needs this stall, give or take a tenth.
+fn needs_stall(reported: &Reported, ms: u64) -> bool {
+    reported.stall_ms.is_some_and(|needed| needed.abs_diff(ms) <= ms / 10)
 }
 
 fn is_pair(reported: &Reported) -> bool {
@@ -104,6 +112,11 @@ fn surplus(case: &Case, stage: Stage, reported: &Reported) -> Option<Difference>
             .any(|e| matches!(e, Expect::Harmful(h) if kind == h.kind && detail.contains(h.detail))),
     };
     let text = text(reported);
+    if let Some(needed) = reported.stall_ms {
+        let is_wanted = |e: &Expect| matches!(e, Expect::Timing(ms) if needs_stall(reported, *ms));
+        let surplus = || Difference::Surplus(format!("{text}, needs a stall of {needed} ms"));
+        return (!case.expect.iter().any(is_wanted)).then(surplus);
+    }
     if !is_pair(reported) {
         // The bad end that a marked pair leads to may also be reported by itself: the same failure can come
         // about in runs in which no single pair is to blame.
@@ -145,7 +158,11 @@ fn surplus(case: &Case, stage: Stage, reported: &Reported) -> Option<Difference>
 }
 
 fn text(reported: &Reported) -> String {
-    let verdict = if reported.real { "real" } else { "suspected" };
+    let verdict = match (reported.real, reported.stall_ms) {
+        (_, Some(_)) => "timing",
+        (true, None) => "real",
+        (false, None) => "suspected",
+    };
     let line = |line: &Option<u32>| line.map_or("outside".into(), |l| l.to_string());
     let mut text = format!("{} {verdict}", reported.kind);
     if !reported.lines.is_empty() {

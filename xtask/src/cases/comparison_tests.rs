@@ -12,6 +12,7 @@ fn pair(real: bool, first: u32, second: u32) -> Reported {
     Reported {
         kind: "data-race".into(),
         real,
+        stall_ms: None,
         harm: None,
         lines: vec![Some(first), Some(second)],
         waiting: vec![],

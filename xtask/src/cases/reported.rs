@@ -9,8 +9,10 @@ use serde::de::IgnoredAny;
 pub struct Reported {
     /// Kind, by its name in reports.
     pub kind: String,
-    /// Whether it was shown.
+    /// Whether it is real or harmful.
     pub real: bool,
+    /// The stall that it needs, if its verdict is `timing`.
+    pub stall_ms: Option<u64>,
     /// Kind and detail of its harm.
     pub harm: Option<(String, String)>,
     /// Line of each access, ascending; none where nothing on its stack lies in the case.
@@ -28,6 +30,7 @@ struct Report {
 struct Finding {
     kind: String,
     verdict: String,
+    needs_stall_ms: Option<u64>,
     harm: Option<Harm>,
     accesses: Vec<Access>,
     #[serde(default)]
@@ -84,7 +87,8 @@ pub fn read(json: &str, source: &str) -> Result<Vec<Reported>, serde_json::Error
         let mut lines: Vec<Option<u32>> = finding.accesses.iter().map(line).collect();
         lines.sort();
         Reported {
-            real: finding.verdict != "suspected",
+            real: matches!(finding.verdict.as_str(), "real" | "harmful"),
+            stall_ms: finding.needs_stall_ms.filter(|_| finding.verdict == "timing"),
             harm: finding.harm.map(|h| (h.kind, h.detail)),
             waiting: finding
                 .threads

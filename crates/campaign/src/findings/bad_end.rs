@@ -5,6 +5,7 @@ use crate::findings::stuck::Stuck;
 use crate::program::context::Context;
 use crate::program::hash::Fnv;
 use deadheat_confirm::candidate::BadRun;
+use deadheat_confirm::ends::stalled::stall_ms;
 use deadheat_confirm::outcome::Outcome;
 use deadheat_model::{Evidence, FindingKind, Harm, HarmKind, ObjectKind, Verdict, WaitReason};
 use deadheat_report::finding::{self, Finding, Frame};
@@ -178,10 +179,15 @@ pub(crate) fn is_mere_end(finding: &Finding) -> bool {
     finding.accesses.is_empty() && finding.misuse.is_none() && finding.tries == 0
 }
 
-/// Leaves out the bad ends that a racing pair among the findings has as its harm, whichever hunt found either.
+/// Leaves out the bad ends that a racing pair among the findings has as its harm, whichever hunt found either, and the timing
+/// assumptions whose failure is known to need no stall.
 pub fn leave_out_laid<T>(found: &mut Vec<T>, of: impl Fn(&T) -> &Finding) {
     let laid = laid(found.iter().map(&of));
     found.retain(|f| !(is_mere_end(of(f)) && cause(of(f)).is_some_and(|cause| laid.contains(&cause))));
+    let failure = |f: &Finding| (cause(f), f.harm.clone());
+    let harmful = found.iter().map(&of).filter(|f| f.verdict == Verdict::Harmful);
+    let harmful: Vec<_> = harmful.map(failure).collect();
+    found.retain(|f| of(f).verdict != Verdict::Timing || !harmful.contains(&failure(of(f))));
 }
 
 /// The finding of a bad end that a program comes to whatever the order of its threads.
@@ -193,6 +199,16 @@ pub fn crash(names: &mut Names<'_>, bad: &BadRun) -> Finding {
             kind => kind,
         },
         ..finding
+    }
+}
+
+/// The finding of a failed check that needs the long stall of this run.
+pub fn timing(names: &mut Names<'_>, bad: &BadRun) -> Finding {
+    Finding {
+        kind: FindingKind::OrderViolation,
+        verdict: Verdict::Timing,
+        needs_stall_ms: Some(stall_ms(&bad.shown.run)),
+        ..finding(names, bad)
     }
 }
 

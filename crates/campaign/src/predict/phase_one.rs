@@ -9,12 +9,13 @@ use crate::predict::earlier::Earlier;
 use crate::predict::limits::Limits;
 use crate::predict::waiting_cycle::{Seen, WaitingCycles};
 use crate::program::site_index::SiteIndex;
+use deadheat_confirm::ends::stalled::{Example, is_stalled_failure};
 use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::{BadEnd, Run, RunError, Stage};
 use deadheat_model::SiteId;
 use deadheat_report::notice::Limit;
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Different failures that are kept. A program whose exit status varies freely would never let the search end.
@@ -63,6 +64,9 @@ pub struct PhaseOne {
     pub ordinary: Option<Ending>,
     /// The different failures of the runs under other schedules than `fifo`.
     pub endings: Vec<Ending>,
+    /// The runs that failed a check after a long stall, until they are judged. They are not among `endings`, since each may hide
+    /// the same failure without a stall.
+    stalled: Mutex<Vec<Example>>,
     /// The first schedules in which a block seemed to be freed twice.
     pub double_frees: Vec<Plan>,
     /// Whether some list of hand-offs covers only the beginning of its run.
@@ -186,6 +190,11 @@ impl PhaseOne {
         }
     }
 
+    /// The runs since the last call that failed a check after a long stall.
+    pub fn take_stalled(&self) -> Vec<Example> {
+        self.stalled.lock().map(|mut kept| std::mem::take(&mut *kept)).unwrap_or_default()
+    }
+
     /// Notes how a schedule ended; returns whether that is a new failure.
     fn keep(&mut self, detection: Detection, first: bool) -> bool {
         let portable = detection.plan_in(detection.plan.mode.clone());
@@ -201,7 +210,12 @@ impl PhaseOne {
         let end = BadEnd::of(&run);
         let is_known = |known: &Ending| BadEnd::of(&known.run).same(&end);
         let has_room = self.endings.len() < MAX_FAILURES;
-        let is_new = !first && has_room && outcome.as_harm().is_some() && !self.endings.iter().any(is_known);
+        let is_stalled = is_stalled_failure(&run);
+        if let Some(stalled) = self.stalled.get_mut().ok().filter(|kept| is_stalled && kept.len() < MAX_FAILURES) {
+            let (plan, run) = (plan.clone(), run.clone());
+            stalled.push(Example { plan, run });
+        }
+        let is_new = !first && !is_stalled && has_room && outcome.as_harm().is_some() && !self.endings.iter().any(is_known);
         let ending = Ending {
             plan,
             portable,

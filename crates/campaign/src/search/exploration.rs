@@ -36,11 +36,12 @@ use crate::prove::confirmation::in_parallel;
 use crate::search::effort::Effort;
 use crate::search::policies::Policies;
 use deadheat_confirm::candidate::{BadRun, Shown};
+use deadheat_confirm::ends::stalled::is_stalled_failure;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::records::Records;
 use deadheat_confirm::{BadEnd, Run, RunError};
-use deadheat_model::{Harm, SiteId};
+use deadheat_model::SiteId;
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
 use deadheat_wire::record::{Busy, Visited};
 use std::borrow::Cow;
@@ -85,7 +86,7 @@ struct Walk {
     /// Whether a limit stopped it.
     inconclusive: bool,
     /// Its failure, not repeated yet.
-    failed: Option<(Harm, Run)>,
+    failed: Option<Run>,
     /// Where the ordinary runs always fail: this one if it ended well.
     good: Option<Shown>,
     /// Its records, if it belongs to an edge search.
@@ -439,8 +440,8 @@ impl<'a> Explorer<'a> {
     fn take_in(&mut self, walks: Vec<Walk>) -> Result<bool, RunError> {
         let mut new = false;
         for walk in walks {
-            if let Some((harm, run)) = walk.failed {
-                new |= self.keep_failure(&walk.plan, harm, &run)?;
+            if let Some(run) = walk.failed {
+                new |= self.keep_failure(&walk.plan, &run)?;
             }
             let explored = &mut self.explored;
             explored.inconclusive += u32::from(walk.inconclusive);
@@ -455,7 +456,13 @@ impl<'a> Explorer<'a> {
     }
 
     /// Repeats a run that failed in a new way, and keeps it. Returns whether it did.
-    fn keep_failure(&mut self, plan: &Plan, harm: Harm, run: &Run) -> Result<bool, RunError> {
+    fn keep_failure(&mut self, plan: &Plan, run: &Run) -> Result<bool, RunError> {
+        if is_stalled_failure(run) {
+            return match self.judge.failure(plan, run)? {
+                Some(bad) => self.keep_failure(&bad.shown.plan, &bad.shown.run),
+                None => Ok(false),
+            };
+        }
         let (outcome, end) = (Outcome::of(run), BadEnd::of(run));
         let same = |known: &BadEnd| {
             if outcome == Outcome::Deadlock {
@@ -475,19 +482,14 @@ impl<'a> Explorer<'a> {
         if plan.extension.reuses_blocks
             && let Some(bad) = self.judge.failure_with_reuse(plan, false)?
         {
-            return self.keep_failure(&bad.shown.plan, bad.harm, &bad.shown.run);
+            return self.keep_failure(&bad.shown.plan, &bad.shown.run);
         }
-        let Some(shown) = self.judge.happened(plan, run)? else {
+        let Some(bad) = self.judge.failure(plan, run)? else {
             return Ok(false);
         };
         self.known.push(end);
         self.failed = true;
-        self.explored.bad.push(BadRun {
-            outcome,
-            harm,
-            shown,
-            met: false,
-        });
+        self.explored.bad.push(bad);
         Ok(true)
     }
 
@@ -515,7 +517,7 @@ impl<'a> Explorer<'a> {
             walk.good = judge.happened(&walk.plan, &run)?;
         }
         walk.records = matches!(walk.plan.policy, Policy::Search(_)).then(|| run.records.clone());
-        walk.failed = judge.baseline.harm(&outcome).map(|harm| (harm, run));
+        walk.failed = judge.baseline.harm(&outcome).map(|_| run);
         Ok(())
     }
 }

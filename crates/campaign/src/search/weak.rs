@@ -9,6 +9,7 @@ use crate::predict::phase_one::PhaseOne;
 use crate::prove::confirmation::in_parallel;
 use crate::search::schedules::Schedule;
 use deadheat_confirm::candidate::{BadRun, Settled, Shown, meetings};
+use deadheat_confirm::ends::stalled::is_stalled_failure;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::weak::choices;
 use deadheat_confirm::{BadEnd, Case, Outcome, Run, RunError};
@@ -219,7 +220,11 @@ impl WeakSearch<'_> {
             choices,
             strengthened: Vec::new(),
         });
-        plan
+        // A timing assumption that is known would end most of these runs early.
+        match self.judge.stage.ends.stalled.all().is_empty() {
+            true => plan,
+            false => plan.with_stall_limit(self.judge.stall_limit(&self.judge.baseline.run)),
+        }
     }
 
     /// The same schedule in a run that watches these statements.
@@ -238,9 +243,15 @@ impl WeakSearch<'_> {
             .phase
             .ordinary
             .as_ref()
-            .is_some_and(|fifo| fifo.outcome.alike(&outcome));
+            .is_some_and(|fifo| fifo.outcome.alike(&outcome) && !is_stalled_failure(&fifo.run));
         if is_ordinary || judge.baseline.harm(&outcome).is_none() {
             return Ok(None);
+        }
+        if is_stalled_failure(first) {
+            return match judge.set_aside(&detection.plan, first) {
+                Some(limited) => self.failure(&Detection::first_run(judge.stage, limited, true)?),
+                None => Ok(None),
+            };
         }
         let atomics = Targets {
             atomics: true,
@@ -248,21 +259,13 @@ impl WeakSearch<'_> {
         };
         // With the quarantine the same bug may end in another way.
         let end = BadEnd::of(first);
-        let fails = |run: &Run| judge.baseline.harm(&Outcome::of(run)).is_some();
-        let fails_alike = |run: &Run| BadEnd::of(run).same(&end);
+        let fails = |run: &Run| judge.baseline.harm(&Outcome::of(run)).is_some() && !is_stalled_failure(run);
+        let fails_alike = |run: &Run| BadEnd::of(run).same(&end) && !is_stalled_failure(run);
         let fewest = match judge.with_fewest(&self.watching(detection, atomics), choices(first), &fails)? {
             None => judge.with_fewest(&detection.plan, choices(first), &fails_alike)?,
             fewest => fewest,
         };
-        let Some((plan, run)) = fewest else { return Ok(None) };
-        let outcome = Outcome::of(&run);
-        let shown = judge.happened(&plan, &run)?;
-        Ok(shown.zip(judge.baseline.harm(&outcome)).map(|(shown, harm)| BadRun {
-            outcome,
-            harm,
-            shown,
-            met: false,
-        }))
+        fewest.map_or(Ok(None), |(plan, run)| judge.failure(&plan, &run))
     }
 
     fn new_races(&mut self, detection: &Detection) -> Vec<Candidate> {

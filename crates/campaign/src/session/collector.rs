@@ -36,7 +36,7 @@ impl Collector {
         }
     }
 
-    /// Hands over findings that were just proven. Suspected, suppressed and repeated ones do no harm. The iterator is
+    /// Hands over findings that were just proven. Suspected, timing, suppressed and repeated ones are ignored. The iterator is
     /// advanced only while the result matters, so it may symbolise lazily.
     pub fn proven<F: Borrow<Finding>>(&self, findings: impl IntoIterator<Item = F>, progress: &Progress) {
         // Whether a finding is new is known only when its hunt has ended and its entries are grouped.
@@ -47,7 +47,7 @@ impl Collector {
         while self.announce.load(Relaxed) || self.ends_at.is_some() && !self.has_enough() {
             let Some(finding) = findings.next() else { return };
             let finding = finding.borrow();
-            if finding.verdict == Verdict::Suspected || self.suppressions.suppresses(finding).is_some() {
+            if finding.verdict < Verdict::Real || self.suppressions.suppresses(finding).is_some() {
                 continue;
             }
             if self.announce.swap(false, Relaxed) {

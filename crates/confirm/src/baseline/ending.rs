@@ -5,6 +5,7 @@
 
 use super::{LONG_RUN, fifo, ready};
 use crate::outcome::Outcome;
+use crate::outcome::ends::stalled::{TOLERATED_NS, is_stalled_failure};
 use crate::run::{Run, RunError, plans};
 use crate::stage::Stage;
 use deadheat_wire::extension::Ending;
@@ -19,6 +20,8 @@ const LEAST_STEPS: u64 = 1 << 10;
 /// The native run of a stuck program gets this part of the time limit, and [`LEAST_NATIVE`] at least.
 const NATIVE_DIVISOR: u32 = 4;
 const LEAST_NATIVE: Duration = Duration::from_secs(2);
+/// The time slice of baseline runs that fail with the usual one, because a thread polls for all of it.
+const SHORT_SLICE: u32 = 1_000;
 
 /// The baseline runs and their plan.
 pub(super) struct FirstRuns {
@@ -40,6 +43,10 @@ impl FirstRuns {
         if let Some(steps) = stuck_after {
             let steps = steps.saturating_mul(LONGER).max(MOST_STEPS);
             (plan, runs) = under(Ending::Bounded { steps })?;
+        }
+        if let Some(limited) = without_stall(stage, &plan, &runs)? {
+            runs = fifo(stage, &limited, count)?;
+            plan = limited;
         }
         let is_cut = |run: &Run| run.records.reached_bound();
         let has_ended = runs.iter().any(|run| !is_cut(run) && !Outcome::of(run).inconclusive());
@@ -75,6 +82,20 @@ impl FirstRuns {
             native,
         })
     }
+}
+
+/// If the default schedule itself stalls a thread until a check fails: a plan that does not, and passes.
+fn without_stall(stage: &Stage, plan: &Plan, runs: &[Run]) -> Result<Option<Plan>, RunError> {
+    let Some(failed) = runs.first().filter(|run| is_stalled_failure(run)) else {
+        return Ok(None);
+    };
+    let mut limited = plan.clone().with_stall_limit(plans::stall_limit(TOLERATED_NS, &[failed]));
+    limited.quantum = SHORT_SLICE;
+    if Outcome::of(&stage.run(&limited)?) != Outcome::Exit(0) {
+        return Ok(None);
+    }
+    stage.ends.stalled.note(plan, failed);
+    Ok(Some(limited))
 }
 
 /// A bound with which runs are short.

@@ -1,6 +1,7 @@
 //! Attempts of a minimisation: runs with some of the recorded switches alone.
 
 use super::Showing;
+use crate::outcome::ends::stalled::is_stalled_failure;
 use crate::run::plans::with;
 use crate::run::{Run, RunError};
 use crate::stage::Stage;
@@ -19,6 +20,8 @@ pub(super) struct Attempts<'a> {
     /// What each attempt's schedule is but for the switches.
     pub plan: Plan,
     pub showing: &'a Showing,
+    /// Whether a check that fails after a long stall is another failure than the one to show.
+    pub avoids_stalls: bool,
     /// Attempts to be made yet.
     pub left: u32,
     /// As many again, and how often.
@@ -42,6 +45,7 @@ impl<'a> Attempts<'a> {
                 ..plan.clone()
             },
             showing,
+            avoids_stalls: false,
             left: runs,
             more: runs,
             again: AGAIN,
@@ -56,7 +60,7 @@ impl<'a> Attempts<'a> {
         self.made += 1;
         let run = match self.stage.run(&with(&self.plan, kept)) {
             Err(RunError::NoRuntime(_)) => return Ok(None),
-            other => Some(other?).filter(|run| self.showing.by(run)),
+            other => Some(other?).filter(|run| self.showing.by(run) && !(self.avoids_stalls && is_stalled_failure(run))),
         };
         if let Some(run) = &run {
             self.preemptions = run.records.switches.iter().filter(|s| s.preempts).count() as u32;

@@ -1,5 +1,7 @@
 //! The different ends that a stage's runs came to, each with the run that showed it first.
 
+pub mod stalled;
+
 use crate::outcome::Outcome;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,6 +14,8 @@ const MOST: usize = 64;
 pub struct Ends {
     runs: AtomicU64,
     first: Mutex<Vec<(Outcome, u64)>>,
+    /// The failed checks of runs with a long stall.
+    pub stalled: stalled::StalledFailures,
 }
 
 impl Ends {

@@ -1,6 +1,7 @@
 //! Plans that several layers build: the baseline plan, and variants of a given plan.
 
-use deadheat_wire::extension::Extension;
+use crate::run::Run;
+use deadheat_wire::extension::{Extension, StallLimit};
 use deadheat_wire::plan::{Deviation, Mode, Plan, Policy, Switch, Targets};
 
 /// The plan of the baseline runs. Atomics and back edges are on, so that spin loops yield and loops are counted.
@@ -10,6 +11,16 @@ pub(crate) fn baseline() -> Plan {
         ..Targets::default()
     };
     Plan::new(Mode::Confirm(watched), Policy::Fifo)
+}
+
+/// Limits skipped time to `ns`, and makes work fast for several times as long as these runs took.
+pub(crate) fn stall_limit(ns: u64, runs: &[&Run]) -> StallLimit {
+    const FACTOR: u64 = 16;
+    const LEAST_STEPS: u64 = 1 << 12;
+    let ends = runs.iter().flat_map(|run| run.records.ended.iter().chain(&run.records.children));
+    let steps = ends.map(|end| end.steps).max().unwrap_or(0);
+    let fast_steps = steps.max(LEAST_STEPS).saturating_mul(FACTOR);
+    StallLimit { ns, fast_steps }
 }
 
 /// The same plan under another policy, with nothing recorded or stopped for.

@@ -34,14 +34,7 @@ impl Judge<'_> {
     }
 
     /// Decides whether a bad run is laid to the pair: the last meeting, or else the first, decided it.
-    pub(super) fn weigh(
-        &self,
-        case: &mut Case,
-        plan: &Plan,
-        run: &Run,
-        outcome: Outcome,
-        harm: Harm,
-    ) -> Result<(), RunError> {
+    pub(super) fn weigh(&self, case: &mut Case, plan: &Plan, run: &Run, harm: Harm) -> Result<(), RunError> {
         let ends: Vec<u32> = orders::ends(&case.targets, run).iter().map(|m| m.number).collect();
         let met = !ends.is_empty();
         let came_to = BadEnd::of(run);
@@ -73,7 +66,7 @@ impl Judge<'_> {
             return Ok(());
         }
         if !case.bad.iter().any(known) {
-            self.note_bad(case, plan, run, outcome, harm, met)?;
+            self.note_bad(case, plan, run, met)?;
         }
         Ok(())
     }

@@ -105,17 +105,8 @@ impl Judge<'_> {
         }
         let end = BadEnd::of(&run);
         let known = outcome != Outcome::Deadlock && case.bad.iter().any(|b| b.end().same(&end));
-        if case.bad.len() < BAD_RUNS
-            && !known
-            && let Some(harm) = self.baseline.harm(&outcome)
-            && let Some(shown) = self.happened(&plan, &run)?
-        {
-            case.bad.push(BadRun {
-                outcome,
-                harm,
-                shown,
-                met: false,
-            });
+        if case.bad.len() < BAD_RUNS && !known {
+            case.bad.extend(self.failure(&plan, &run)?);
         }
         Ok(())
     }

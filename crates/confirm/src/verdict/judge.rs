@@ -109,7 +109,7 @@ impl Judge<'_> {
         if let Some(harm) = harm {
             case.harms += 1;
             if case.harm.is_none() || !met {
-                self.weigh(case, &plan, &run, outcome, harm)?;
+                self.weigh(case, &plan, &run, harm)?;
             }
         }
         // The proof comes first: looking for harm takes a dozen runs, in which the budget may end.
@@ -325,19 +325,12 @@ impl Judge<'_> {
         case: &mut Case,
         plan: &Plan,
         run: &Run,
-        outcome: Outcome,
-        harm: Harm,
         met: bool,
     ) -> Result<(), RunError> {
         if case.bad.len() < BAD_RUNS
-            && let Some(shown) = self.happened(plan, run)?
+            && let Some(bad) = self.failure(plan, run)?
         {
-            case.bad.push(BadRun {
-                outcome,
-                harm,
-                shown,
-                met,
-            });
+            case.bad.push(BadRun { met, ..bad });
         }
         Ok(())
     }

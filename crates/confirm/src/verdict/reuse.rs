@@ -1,6 +1,5 @@
 //! Failures that need the allocator to reuse a freed block at once, which the quarantine otherwise prevents.
 
-use crate::outcome::Outcome;
 use crate::run::RunError;
 use crate::verdict::candidate::BadRun;
 use crate::verdict::judge::Judge;
@@ -11,16 +10,6 @@ impl Judge<'_> {
     pub fn failure_with_reuse(&self, plan: &Plan, reuses_blocks: bool) -> Result<Option<BadRun>, RunError> {
         let mut plan = plan.clone();
         plan.extension.reuses_blocks = reuses_blocks;
-        let run = self.stage.run(&plan)?;
-        let outcome = Outcome::of(&run);
-        let Some(harm) = self.baseline.harm(&outcome) else {
-            return Ok(None);
-        };
-        Ok(self.happened(&plan, &run)?.map(|shown| BadRun {
-            outcome,
-            harm,
-            shown,
-            met: false,
-        }))
+        self.failure(&plan, &self.stage.run(&plan)?)
     }
 }

@@ -58,9 +58,9 @@ impl Judge<'_> {
             return Ok(());
         };
         let nobody_met = run.records.meetings.is_empty();
-        if let (Some(harm), Some(first), true) = (self.baseline.harm(&outcome), cases.first_mut(), nobody_met) {
+        if let (Some(_), Some(first), true) = (self.baseline.harm(&outcome), cases.first_mut(), nobody_met) {
             first.harms += 1;
-            self.note_bad(first, &plan, &run, outcome, harm, false)?;
+            self.note_bad(first, &plan, &run, false)?;
         }
         for case in cases.iter_mut() {
             self.credit(case, &plan, &run)?;

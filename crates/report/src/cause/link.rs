@@ -310,8 +310,10 @@ pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
             sets.anchor(index);
         }
     }
+    let is_timing = |index: usize| entries[index].0.verdict == Verdict::Timing;
     for &a in &failures {
-        for &b in failures.iter().filter(|&&b| entries[a].1.is_same_failure(entries[b].1)) {
+        let is_same = |b: &&usize| is_timing(a) == is_timing(**b) && entries[a].1.is_same_failure(entries[**b].1);
+        for &b in failures.iter().filter(is_same) {
             let (root_a, root_b) = (sets.root(a), sets.root(b));
             let has_race = |sets: &mut Sets, root| races.iter().any(|race| sets.root(race.index) == root);
             if root_a != root_b && !has_race(&mut sets, root_a) {

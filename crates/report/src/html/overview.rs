@@ -80,9 +80,9 @@ impl<'a> Overview<'a> {
 
     /// The number of findings with each verdict that some have, the strongest first.
     fn totals(&self) -> Vec<(Verdict, usize)> {
-        let verdicts = [Verdict::Harmful, Verdict::Real, Verdict::Suspected];
-        let [harmful, real, all] = verdicts.map(|verdict| self.report.count(verdict));
-        let totals = verdicts.into_iter().zip([harmful, real - harmful, all - real]);
+        let verdicts = [Verdict::Harmful, Verdict::Real, Verdict::Timing, Verdict::Suspected];
+        let [harmful, real, timing, all] = verdicts.map(|verdict| self.report.count(verdict));
+        let totals = verdicts.into_iter().zip([harmful, real - harmful, timing - real, all - timing]);
         totals.filter(|(_, count)| *count > 0).collect()
     }
 

@@ -58,7 +58,11 @@ fn totals(out: &mut String, report: &Report, options: &Options) -> Result {
             format!("{real} real, of these {harmful} harmful"),
         ),
     };
-    match report.count(Verdict::Suspected) - real {
+    let totals = match report.count(Verdict::Timing) - real {
+        0 => totals,
+        timing => format!("{totals}, {}", count(timing as u64, "timing assumption")),
+    };
+    match report.count(Verdict::Suspected) - report.count(Verdict::Timing) {
         0 => write!(out, "{totals}"),
         suspected if options.suspected => write!(out, "{totals}, {suspected} suspected"),
         suspected => write!(out, "{totals}, {suspected} suspected (--suspected lists them)"),

@@ -23,6 +23,7 @@ fn read(t: &mut Thread, id: c_int) -> u64 {
         t.idle_calls = 0;
         token::give_way(t);
     }
+    token::clock_read(t);
     match id {
         libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => clock::worked(),
         _ => clock::base(id).unwrap_or(0).saturating_add(clock::now()),

@@ -9,7 +9,9 @@ use crate::sched::thread::NEVER;
 use libc::timespec;
 
 /// What an operation or a clock read costs.
-const TICK: u64 = 1_000;
+pub const TICK: u64 = 1_000;
+/// What it costs while the clock is [fast](is_fast).
+const FAST_TICK: u64 = 1;
 /// Monotonic clock at start: a machine that is up for a day.
 const UPTIME: u64 = 86_400_000_000_000;
 
@@ -17,6 +19,8 @@ struct Clock {
     now: u64,
     /// Of that, what passed without anybody running.
     slept: u64,
+    /// Operations that are still to take a [`FAST_TICK`].
+    fast: u64,
     epoch: u64,
     timer: u64,
     interval: u64,
@@ -25,6 +29,7 @@ struct Clock {
 static CLOCK: Held<Clock> = Held::new(Clock {
     now: 0,
     slept: 0,
+    fast: 0,
     epoch: 0,
     timer: NEVER,
     interval: 0,
@@ -42,12 +47,26 @@ pub fn now() -> u64 {
 
 /// One operation's worth of time passes.
 pub fn tick() {
-    CLOCK.get().now += TICK;
+    ticks(1);
 }
 
 /// As [`tick`], so often.
+#[inline]
 pub fn ticks(count: u64) {
-    CLOCK.get().now += count * TICK;
+    let clock = CLOCK.get();
+    let fast = count.min(clock.fast);
+    clock.fast -= fast;
+    clock.now += fast * FAST_TICK + (count - fast) * TICK;
+}
+
+/// The next `count` operations take almost no time, as on a very fast machine.
+pub fn speed_up(count: u64) {
+    CLOCK.get().fast = count;
+}
+
+/// Whether operations take almost no time.
+pub fn is_fast() -> bool {
+    CLOCK.get().fast > 0
 }
 
 /// Time passes until at least this moment.

@@ -227,7 +227,7 @@ pub fn finish(how: EndKind, place: Option<Place>) {
         target_hits: observe::target_hits(),
         let_go: s.let_go(),
         wakes: s.wakes,
-        hurried_ns: s.hurried,
+        hurried_ns: s.stalls.total(),
         others: s.others,
         stopped: targets::has_stopped(),
         at,

@@ -39,5 +39,6 @@ pub fn end() {
     let policy = start::policy(plan, ThreadId::MAIN);
     token::follow(policy, start::is_recorded(plan), plan.places);
     token::scheduler().trail.record_switches(plan.record_schedule);
+    token::scheduler().stalls.restrict(plan.extension.second.stall_limit);
     observe::start_up_ended(plan);
 }

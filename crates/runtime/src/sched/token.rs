@@ -11,9 +11,11 @@ mod crowd;
 mod idle;
 mod pick;
 mod preemption;
+mod stall_time;
 
 pub use account::forget as forget_passed;
 pub use preemption::without_preemption;
+pub use stall_time::clock_read;
 
 use crate::base::held::Held;
 use crate::hooks::intercept::unmodelled;
@@ -87,8 +89,8 @@ pub struct Scheduler {
     /// Nobody else can run until the running thread does more than access memory.
     alone: bool,
     waited_outside: bool,
-    /// Virtual time that passed before its turn by the policy's choice, nanoseconds.
-    pub hurried: u64,
+    /// Virtual time that passed while a thread could run.
+    pub stalls: stall_time::StallTime,
     /// A thread that waits for itself by way of others, and since which point.
     ring: Option<(ThreadId, u64)>,
     ending: Ending,
@@ -121,7 +123,7 @@ static SCHEDULER: Held<Scheduler> = Held::new(Scheduler {
     enabled: Vec::new(),
     alone: false,
     waited_outside: false,
-    hurried: 0,
+    stalls: stall_time::StallTime::NONE,
     ring: None,
     ending: Ending::Unknown,
     last_step: u64::MAX,
@@ -360,6 +362,9 @@ pub fn wait(t: &mut Thread, wait: Wait, next: Operation, deadline: u64) -> Outco
     if let Some(search) = s.search() {
         search.blocks(&next, || crate::sched::search::location(t, &next));
     }
+    if deadline != NEVER {
+        s.look_at_time(t);
+    }
     t.wait = wait;
     t.deadline = deadline;
     event_trace::waits(t, s.step);
@@ -381,6 +386,9 @@ pub fn wait(t: &mut Thread, wait: Wait, next: Operation, deadline: u64) -> Outco
     t.deadline = NEVER;
     if outcome != Outcome::Ready {
         scheduler().trail.mix(t.id, Event::Outcome, outcome as u64);
+    }
+    if outcome == Outcome::TimedOut {
+        scheduler().look_at_time(t);
     }
     if !matches!(wait, Wait::Spin(..)) {
         progress();
@@ -580,6 +588,7 @@ impl Scheduler {
         }
         let passed = round.saturating_sub(core::mem::take(&mut self.computed)) * IDLE;
         crate::base::report::heartbeat(self.step);
+        let has_work = self.has_work();
         for t in self.threads.iter() {
             if matches!(t.wait, Wait::Spin(..)) {
                 t.wait = Wait::None;
@@ -610,11 +619,18 @@ impl Scheduler {
                 _ => clock::advance_to(deadline),
             }
         }
+        if has_work && clock::is_fast() {
+            return;
+        }
+        let before = clock::now();
         if deadline != NEVER {
             clock::advance_to(deadline.min(clock::now() + passed));
         }
         if let Some(near) = self.near_deadline() {
             self.hurry(near);
+        }
+        if has_work {
+            self.stalls.add_work(clock::now() - before);
         }
     }
 

@@ -1,8 +1,11 @@
 //! The failures, misuses and uses of freed blocks that a hunt's runs showed without being directed at them.
 
+mod timing;
+
 use super::{Extent, Work};
 use crate::predict::phase_one::{Ending, PhaseOne};
 use deadheat_confirm::candidate::BadRun;
+use deadheat_confirm::ends::stalled::is_stalled_failure;
 use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{BadEnd, Outcome};
 use deadheat_report::Trouble;
@@ -21,7 +24,8 @@ impl Work<'_> {
             }
         }
         // Detecting bodies have frames and addresses of their own: what they come to under `fifo` too is no schedule's doing.
-        let anyway = phase.ordinary.as_ref().map(|ending| &ending.outcome);
+        let ordinary = phase.ordinary.as_ref().filter(|ending| !is_stalled_failure(&ending.run));
+        let anyway = ordinary.map(|ending| &ending.outcome);
         let schedules =
             |ending: &&Ending| anyway.is_none_or(|end| *end == Outcome::Deadlock || !end.alike(&ending.outcome));
         // Those runs have no quarantine either.
@@ -51,15 +55,16 @@ impl Work<'_> {
                 Ok(None) => {}
                 Err(error) => self.trouble = self.trouble.take().or(Some(Trouble::of(error))),
             }
-            if let Ok(Some(shown)) = judge.happened(&ending.plan, &ending.run) {
-                found.push(BadRun {
-                    outcome: ending.outcome.clone(),
-                    harm,
-                    shown,
-                    met: false,
-                });
+            found.extend(judge.failure(&ending.plan, &ending.run).ok().flatten());
+        }
+        for stalled in phase.take_stalled() {
+            let end = BadEnd::of(&stalled.run);
+            if !found.iter().any(|known| known.end().same(&end)) {
+                let bad = judge.failure(&stalled.plan, &stalled.run).ok().flatten();
+                found.extend(bad.filter(|bad| !bad.is_among(&found)));
             }
         }
+        self.examine_new_stalls(&mut found, phase);
         self.found_ends(&found, phase);
         self.failures_found = found;
     }

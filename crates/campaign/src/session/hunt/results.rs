@@ -12,7 +12,7 @@ use crate::store::{Execution, StoreError};
 use deadheat_confirm::candidate::{BadRun, Settled, Shown};
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::misuse::SeenMisuse;
-use deadheat_confirm::{Case, Outcome};
+use deadheat_confirm::{BadEnd, Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use deadheat_report::Trouble;
 use deadheat_report::cause::{self, Sources};
@@ -49,6 +49,17 @@ pub(super) struct Judged {
     pub inconclusive: u32,
 }
 
+impl Judged {
+    /// The failures that are findings of their own, or are attributed to a race.
+    pub fn ends(&self) -> Vec<BadEnd> {
+        let of_cases = self.cases.iter().flat_map(|case| &case.bad);
+        let bad = self.bad.iter().chain(of_cases).chain(self.rings.iter().flat_map(|ring| &ring.bad));
+        let harmful = self.cases.iter().filter(|case| case.harm.is_some());
+        let attributed = harmful.filter_map(|case| case.shown.as_ref());
+        bad.map(BadRun::end).chain(attributed.map(|shown| BadEnd::of(&shown.run))).collect()
+    }
+}
+
 /// A finding and the execution that shows it.
 pub(super) type Found = (Finding, Option<Execution>);
 
@@ -69,7 +80,8 @@ fn in_every_run<'a>(crash: Option<&'a BadRun>, uses: &'a [Option<BadRun>]) -> im
 }
 
 impl Work<'_> {
-    pub(super) fn report(mut self, judged: Judged, phase: &PhaseOne) -> Hunt {
+    pub(super) fn report(mut self, mut judged: Judged, phase: &PhaseOne) -> Hunt {
+        self.conclude_stalls(&mut judged, phase);
         let Judged {
             candidates,
             cases,
@@ -115,6 +127,7 @@ impl Work<'_> {
             });
             found.push((names.misuse(misuse), execution));
         }
+        found.extend(self.timing_findings(&mut names, &judged));
         found.extend(suspects.unproven().map(|finding| (finding, None)));
         if !self.options.warnings.is_empty() {
             self.notices.push(suspects.told());
@@ -399,7 +412,7 @@ impl Work<'_> {
             .rings
             .iter()
             .filter(|case| case.settled.is_none() && case.shown.is_none());
-        let untried = (pairs.count() + rings.count()) as u32;
+        let untried = (pairs.count() + rings.count() + self.undecided_stalls(judged)) as u32;
         let quiet = self.search.is_quiet(phase) || self.baseline.has_one_schedule();
         let untested = self.search.untested();
         let reasons = [

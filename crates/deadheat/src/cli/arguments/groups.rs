@@ -218,6 +218,9 @@ pub struct Output {
     /// Print full stacks, whole traces, statistics, and the counters of internal limits
     #[arg(short, long, help_heading = "Report")]
     pub verbose: bool,
+    // Before `fail_on`, whose parsing removes it from the matches.
+    #[command(flatten)]
+    pub fail_on_source: FailOnSource,
     /// The weakest verdict that gives exit status 1: suspected, timing, confident (a scan's default list), real or harmful
     #[arg(long, value_name = "VERDICT", default_value = "real", value_parser = verdict, help_heading = "Report")]
     pub fail_on: deadheat_campaign::report::exit::Threshold,
@@ -227,6 +230,43 @@ pub struct Output {
     /// Print no progress line, and do not announce the first proven bug
     #[arg(short, long, help_heading = "Report")]
     pub quiet: bool,
+}
+
+impl Output {
+    /// Applies the `fail-on` of a configuration file, unless the command line has `--fail-on`.
+    pub fn fail_by_default_on(&mut self, configured: Option<deadheat_campaign::report::exit::Threshold>) {
+        if let Some(threshold) = configured.filter(|_| !self.fail_on_source.is_command_line) {
+            self.fail_on = threshold;
+        }
+    }
+}
+
+/// Where the value of `--fail-on` comes from. It has no option of its own.
+#[derive(Clone, Copy, Debug)]
+pub struct FailOnSource {
+    is_command_line: bool,
+}
+
+impl clap::FromArgMatches for FailOnSource {
+    fn from_arg_matches(matches: &clap::ArgMatches) -> Result<Self, clap::Error> {
+        let is_command_line = matches.value_source("fail_on") == Some(clap::parser::ValueSource::CommandLine);
+        Ok(FailOnSource { is_command_line })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &clap::ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl Args for FailOnSource {
+    fn augment_args(command: clap::Command) -> clap::Command {
+        command
+    }
+
+    fn augment_args_for_update(command: clap::Command) -> clap::Command {
+        command
+    }
 }
 
 fn usual_exit_code() -> u8 {

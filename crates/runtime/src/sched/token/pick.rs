@@ -160,8 +160,7 @@ impl Scheduler {
                 });
             }
         }
-        if timeouts && self.hurried > 0 {
-            let left = self.time_to_take();
+        if timeouts && let Some(left) = self.time_to_take() {
             self.enabled
                 .retain(|e| !e.timeout || e.stamp.saturating_sub(moment) <= left);
         }
@@ -169,10 +168,13 @@ impl Scheduler {
     }
 
     /// How much more time may pass before its turn, in nanoseconds, once some did: no more than a far deadline's distance
-    /// altogether, and an eighth of the time that passes by itself. A loop of short sleeps is a watchdog too.
-    fn time_to_take(&self) -> u64 {
-        let by_itself = clock::now().saturating_sub(self.hurried);
-        (FAR + by_itself / 8).saturating_sub(self.hurried)
+    /// altogether, and an eighth of the time that passes by itself. A loop of short sleeps is a watchdog too. The plan's stall
+    /// limit applies from the start.
+    fn time_to_take(&self) -> Option<u64> {
+        let skipped = self.stalls.skipped;
+        let by_itself = clock::now().saturating_sub(skipped);
+        let usual = (skipped > 0).then(|| (FAR + by_itself / 8).saturating_sub(skipped));
+        usual.into_iter().chain(self.stalls.left()).min()
     }
 
     /// Asks the policy, waiting for the world outside as long as nobody can run.
@@ -241,7 +243,7 @@ impl Scheduler {
             if question.enabled.iter().all(|e| e.timeout) {
                 clock::advance_to(self.outlook().0.min(to.deadline));
             }
-            self.hurried += to.deadline.saturating_sub(clock::now());
+            self.stalls.skipped += to.deadline.saturating_sub(clock::now());
             self.hurry(to.deadline);
             to.outcome = Outcome::TimedOut;
         }

@@ -1,0 +1,98 @@
+//! The shortest stall with which a check still fails.
+//!
+//! A random schedule lets many sleeps and timeouts expire early, and most of them do not matter to its failure. Minimising its
+//! switches removes those. Another stall may be shorter than the ones that remain, so the plans that showed the failure then run
+//! again under a lower limit, for as long as one of them still fails.
+
+use super::{Minimiser, Showing};
+use crate::outcome::ends::stalled::{Example, StalledFailure, TOLERATED_NS, has_long_stall, stall_ms, stall_ns};
+use crate::outcome::shown::Shown;
+use crate::run::{Run, RunError};
+use crate::verdict::judge::Judge;
+use deadheat_wire::extension::StallLimit;
+use deadheat_wire::plan::Plan;
+
+/// How often the limit is lowered at most, and the part of the shortest stall by which it is.
+const MAX_ROUNDS: u32 = 4;
+const STEP_DIVISOR: u64 = 8;
+
+impl Minimiser<'_> {
+    /// The repeated run with the shortest stall that the failure's examples lead to. That stall may turn out to be no long one.
+    pub fn shortest_stall(&self, judge: Judge<'_>, failure: &StalledFailure) -> Result<Option<Shown>, RunError> {
+        let showing = Showing::Ends(failure.end.clone());
+        let mut best = failure.shortest.clone();
+        for Example { plan, run } in &failure.examples {
+            let improves = |best: &Shown| stall_ms(run) < stall_ms(&best.run) && plan.extension.weak.is_none();
+            let limit = judge.stall_limit(run);
+            // The same switches may do without the stall, where the policy that chose them takes another course.
+            if !(self.stop)()
+                && let Some(minimal) = self.minimise(&plan.clone().with_stall_limit(limit), run, &showing)?
+                && !has_long_stall(&minimal.run)
+            {
+                return self.repeated(judge, &minimal.plan, &minimal.run, &showing);
+            }
+            if best.as_ref().is_none_or(improves) {
+                best = self.measured(judge, plan, run, &showing)?.or(best);
+            }
+        }
+        for _ in 0..MAX_ROUNDS {
+            let Some(known) = best.as_ref().filter(|known| has_long_stall(&known.run)) else {
+                break;
+            };
+            match self.shorter(judge, &failure.examples, stall_ns(&known.run), &showing)? {
+                Some(shorter) => best = Some(shorter),
+                None => break,
+            }
+        }
+        Ok(best)
+    }
+
+    /// A run of one of these plans that shows the failure with a stall well below `known_ns`.
+    fn shorter(
+        &self,
+        judge: Judge<'_>,
+        examples: &[Example],
+        known_ns: u64,
+        showing: &Showing,
+    ) -> Result<Option<Shown>, RunError> {
+        let ns = (known_ns - known_ns / STEP_DIVISOR).max(TOLERATED_NS);
+        for example in examples.iter().take_while(|_| !(self.stop)()) {
+            let limit = judge.stall_limit(&example.run);
+            let plan = example.plan.clone().with_stall_limit(StallLimit { ns, ..limit });
+            let run = self.stage.run(&plan)?;
+            if showing.by(&run) && stall_ns(&run) <= ns {
+                return self.repeated(judge, &plan, &run, showing);
+            }
+        }
+        Ok(None)
+    }
+
+    /// As [`Self::repeated`]. In a program that works until deadlines, the run is made again without counting work as a stall.
+    fn measured(&self, judge: Judge<'_>, plan: &Plan, run: &Run, showing: &Showing) -> Result<Option<Shown>, RunError> {
+        let limit = judge.stall_limit(run);
+        if limit.fast_steps > 0 {
+            return self.repeated(judge, plan, run, showing);
+        }
+        let plan = plan.clone().with_stall_limit(StallLimit { ns: u64::MAX, ..limit });
+        let run = self.stage.run(&plan)?;
+        match showing.by(&run) {
+            true => self.repeated(judge, &plan, &run, showing),
+            false => Ok(None),
+        }
+    }
+
+    /// The run if it repeats, minimised unless that makes its stall longer.
+    fn repeated(&self, judge: Judge<'_>, plan: &Plan, run: &Run, showing: &Showing) -> Result<Option<Shown>, RunError> {
+        let Some(mut shown) = judge.happened(plan, run)? else {
+            return Ok(None);
+        };
+        if !(self.stop)()
+            && let Some(minimal) = self.minimise(plan, run, showing)?
+            && (!has_long_stall(&minimal.run) || stall_ms(&minimal.run) <= stall_ms(run))
+        {
+            (shown.plan, shown.run, shown.hash) = (minimal.plan, minimal.run, minimal.hash);
+            shown.story = Some(minimal.story);
+        }
+        Ok(Some(shown))
+    }
+}

@@ -1,0 +1,67 @@
+//! The short list of timing assumptions, which follows the other findings.
+
+use super::style::{BOLD, colour, paint};
+use crate::cause::Group;
+use crate::finding::{Finding, own};
+use crate::format::Options;
+use crate::{reading, test_result, words};
+use deadheat_model::{HarmKind, Verdict};
+use std::collections::BTreeSet;
+use std::fmt::{Result, Write};
+
+/// Whether a finding gets only its lines in this list. One that fails the run is printed in full.
+pub fn is_brief(finding: &Finding, options: &Options) -> bool {
+    let counts = options.fail_on.is_some_and(|least| least.0 <= Verdict::Timing);
+    finding.verdict == Verdict::Timing && !options.verbose && !counts
+}
+
+/// Lists the groups, if there are any.
+pub fn write(out: &mut String, groups: &[Group<'_>], options: &Options) -> Result {
+    let Some(first) = groups.first().map(Group::main) else {
+        return Ok(());
+    };
+    let heading = "timing assumptions: these fail only if a thread stalls, and count only with --fail-on timing";
+    writeln!(out, "{}", paint(BOLD, heading))?;
+    for group in groups {
+        let main = reading::sanitised(group.main());
+        let head = paint(
+            colour(main.verdict),
+            format!("{} {}", main.id, words::verdict(main.verdict)),
+        );
+        writeln!(
+            out,
+            "  {head}, {}: {}",
+            words::stall(&main).unwrap_or_default(),
+            failure(&main)
+        )?;
+        let tests: BTreeSet<&str> = group
+            .entries
+            .iter()
+            .flat_map(|f| &f.tests)
+            .map(String::as_str)
+            .collect();
+        if !tests.is_empty() {
+            let tests = test_result::named_by_finding(&Vec::from_iter(tests));
+            writeln!(out, "    {}", reading::printable(&tests))?;
+        }
+    }
+    let replay = format!("deadheat replay {}{}", options.store, reading::printable(&first.id));
+    match options.unstored {
+        true => writeln!(out, "  --verbose shows their traces\n"),
+        false => writeln!(out, "  --verbose shows their traces; again: {}\n", paint(BOLD, replay)),
+    }
+}
+
+/// The failure in one line, with its place.
+fn failure(finding: &Finding) -> String {
+    let Some(harm) = &finding.harm else {
+        return words::title(finding).into();
+    };
+    let ended_at = finding.ended_at.as_ref().and_then(|end| own(&end.stack));
+    let place = match harm.kind {
+        HarmKind::Assertion => None,
+        _ => finding.output.first().cloned().or(ended_at.map(reading::place)),
+    };
+    let place = place.map(|place| format!(" ({})", place.trim())).unwrap_or_default();
+    reading::printable(&format!("{}{place}", words::failure(harm)))
+}
