@@ -50,6 +50,10 @@ pub enum SiteKind {
     LoadResult = 16,
     /// Before a weak compare-exchange, which fails if the byte at the operand is set.
     WeakExchange = 17,
+    /// Before and behind inline assembly that could not be decoded, and so may synchronise in any way.
+    UnseenCode = 18,
+    /// Behind a plain access that the compiler cannot move, which therefore orders threads on x86-64.
+    MachineAccess = 19,
 }
 
 impl SiteKind {
@@ -75,6 +79,8 @@ impl SiteKind {
             Assembly,
             LoadResult,
             WeakExchange,
+            UnseenCode,
+            MachineAccess,
         ]
         .into_iter()
         .find(|k| *k as u8 == n)

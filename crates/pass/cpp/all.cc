@@ -9,6 +9,7 @@
 #include "plain_loops.cc"
 #include "rust_allocator.cc"
 #include "suspensions.cc"
+#include "sync_builtins.cc"
 #include "variable_lifetime.cc"
 // Last, since it calls the others.
 #include "registration.cc"

@@ -89,6 +89,7 @@ struct KeepBitcode : PassInfoMixin<KeepBitcode> {
       dh_keep_bitcode(wrap(&M));
     if (BitcodeOnly)
       return PreservedAnalyses::all();
+    fenceSyncBuiltins(M);
     for_each(M, reportRustBlocks);
     for_each(M, reportSuspensions);
     // A load that the optimiser hoists above its condition is a race that the program does not have. This

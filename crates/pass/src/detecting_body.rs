@@ -174,7 +174,11 @@ impl<'a> Detector<'a> {
         let pointer = statement.pointer;
         let writes = statement.kind.writes();
         match (statement.kind, statement.extent) {
-            (SiteKind::Fence, _) => self.call("dh_fence", C_CONVENTION, &[ir.ptr], &[desc]),
+            (SiteKind::Fence | SiteKind::UnseenCode, _) => self.call("dh_fence", C_CONVENTION, &[ir.ptr], &[desc]),
+            // Most programs have no assembly, and their volatile accesses should cost no call.
+            (SiteKind::MachineAccess, _) if statement.flags & deadheat_wire::object::FLAG_ASSEMBLY != 0 => {
+                self.call("dh_atomic", C_CONVENTION, &[ir.ptr, ir.ptr], &[pointer, desc]);
+            }
             (SiteKind::Free, Extent::None) => self.call("dh_free", C_CONVENTION, &[ir.ptr, ir.ptr], &[pointer, desc]),
             (SiteKind::LoadResult, _) => self.call("dh_loaded", C_CONVENTION, &[], &[]),
             (SiteKind::WeakExchange, _) => self.call("dh_weak_exchange", C_CONVENTION, &[ir.ptr], &[pointer]),

@@ -9,7 +9,7 @@ use crate::watched_functions::{self, Treatment};
 use crate::watched_statements::{self, Extent, Statement, Watched};
 use crate::{debug_location, inline_assembly, kept_bitcode, seen_functions, shim};
 use deadheat_model::SiteKind;
-use deadheat_wire::object::UNIT_OPAQUE_ASSEMBLY;
+use deadheat_wire::object::{UNIT_ASSEMBLY_ACCESSES, UNIT_OPAQUE_ASSEMBLY, UNIT_UNSEEN_ASSEMBLY};
 use llvm_sys::core::*;
 use llvm_sys::prelude::*;
 use llvm_sys::{LLVMAttributeFunctionIndex, LLVMLinkage};
@@ -33,8 +33,9 @@ pub unsafe extern "C" fn dh_instrument(module: LLVMModuleRef) {
         name: source_name(module),
         ..Unit::default()
     };
-    if inline_assembly::in_module(module) {
-        unit.flags |= UNIT_OPAQUE_ASSEMBLY;
+    let has_assembly = inline_assembly::has_accesses(&ir);
+    if has_assembly {
+        unit.flags |= UNIT_ASSEMBLY_ACCESSES;
     }
     // Detection runs in the program itself, never in its symbolic flavour.
     let symbolic = llvm!(shim::dh_symbolic()) != 0;
@@ -50,10 +51,8 @@ pub unsafe extern "C" fn dh_instrument(module: LLVMModuleRef) {
                 }
                 continue;
             }
-            Treatment::Naked => {
-                unit.naked += 1;
-                unit.flags |= UNIT_OPAQUE_ASSEMBLY;
-            }
+            // The linker finds its code, like that of assembly at file level.
+            Treatment::Naked => unit.naked += 1,
             Treatment::NoSanitize => {
                 unit.no_sanitize += 1;
                 if synchronises(function) {
@@ -61,10 +60,10 @@ pub unsafe extern "C" fn dh_instrument(module: LLVMModuleRef) {
                 }
             }
             Treatment::Both | Treatment::PlainOnly => {
-                let mut watched = watched_statements::find(&ir, function);
+                let mut watched = watched_statements::find(&ir, function, has_assembly);
                 unit.assembly += watched.assembly;
-                if watched.opaque_assembly {
-                    unit.flags |= UNIT_OPAQUE_ASSEMBLY;
+                if watched.unseen_assembly {
+                    unit.flags |= UNIT_UNSEEN_ASSEMBLY;
                 }
                 if watched.is_empty() {
                     continue;

@@ -15,7 +15,9 @@
 //! Architecture invariant: a module's output depends on the module alone (no addresses, no clocks, no
 //! environment), so builds are repeatable.
 
+mod assembly_effects;
 mod assembly_operands;
+mod assembly_syntax;
 mod concolic;
 mod covered_checks;
 mod cxx_locks;
@@ -29,6 +31,7 @@ mod ir;
 mod kept_bitcode;
 mod library_calls;
 mod lock_lifetime;
+mod machine_accesses;
 mod made_loads;
 mod mapped_name;
 mod plain_body;

@@ -42,7 +42,7 @@ impl<'a> PlainBody<'a> {
         let ir = self.ir;
         ir.position(statement.before, statement.owner);
         match (statement.kind, statement.extent) {
-            (SiteKind::Fence | SiteKind::Exit | SiteKind::LoadResult, _) => {
+            (SiteKind::Fence | SiteKind::Exit | SiteKind::LoadResult | SiteKind::UnseenCode, _) => {
                 self.write(statement, ".byte 0x0f,0x1f,0x44,0x00,0x00", "", &[], false)
             }
             (SiteKind::BackEdge, _) => self.write(statement, &byte_directive(&BACK_EDGE), "", &[], false),

@@ -5,7 +5,7 @@
 
 use crate::ir::{self, llvm};
 use crate::kept_bitcode::escaped;
-use crate::watched_functions;
+use crate::watched_functions::{self, Treatment};
 use deadheat_wire::object::SEEN;
 use llvm_sys::core::*;
 use llvm_sys::prelude::*;
@@ -14,7 +14,7 @@ use llvm_sys::prelude::*;
 pub fn write(module: LLVMModuleRef) {
     let mut names = Vec::new();
     for function in ir::functions(module) {
-        if watched_functions::is_defined(function) {
+        if watched_functions::is_defined(function) && watched_functions::treatment(function) != Treatment::Naked {
             names.extend(ir::name(function).bytes().chain([0]));
         }
     }

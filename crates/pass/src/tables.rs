@@ -153,7 +153,8 @@ impl Tables {
 
     fn push(&mut self, mut row: Row) -> u32 {
         row.ordinal = self.ordinal;
-        self.ordinal += 1;
+        // Without debug information, fingerprints depend on the ordinals of the other sites.
+        self.ordinal += u32::from(!matches!(row.kind, SiteKind::MachineAccess | SiteKind::UnseenCode));
         self.rows.push(row);
         self.len() - 1
     }

@@ -99,8 +99,8 @@ pub struct Watched {
     pub statements: Vec<Statement>,
     /// Inline assembly with memory operands.
     pub assembly: u32,
-    /// Some inline assembly may synchronise unseen.
-    pub opaque_assembly: bool,
+    /// Some inline assembly could not be decoded.
+    pub unseen_assembly: bool,
 }
 
 impl Watched {
@@ -110,8 +110,8 @@ impl Watched {
     }
 }
 
-/// Finds the watched statements of a function.
-pub fn find(ir: &Ir, function: Value) -> Watched {
+/// Finds the watched statements of a function. `has_assembly` says whether the module has accesses in assembly.
+pub fn find(ir: &Ir, function: Value, has_assembly: bool) -> Watched {
     let mut found = Watched::default();
     let back_edges = uncounted_back_edges(function);
     let mut own = HashMap::new();
@@ -150,6 +150,7 @@ pub fn find(ir: &Ir, function: Value) -> Watched {
     found
         .statements
         .retain(|s| s.kind != SiteKind::CompareExchangeResult || kept.contains(&s.owner));
+    crate::machine_accesses::add(ir, &mut found.statements, has_assembly);
     found
 }
 

@@ -87,15 +87,21 @@ pub fn fence(instruction: Value, order: MemoryOrder) -> Statement {
     }
 }
 
-/// The fence that inline assembly is, if it is one. `earlier` are the function's statements before it.
-pub fn fence_in_assembly(call: Value, text: &str, earlier: &[Statement]) -> Option<Statement> {
-    let mut words = text.split(|c: char| !c.is_ascii_alphanumeric());
-    if words.any(|word| matches!(word, "mfence" | "lock" | "cpuid")) {
-        return Some(fence(call, MemoryOrder::SequentiallyConsistent));
-    }
+/// The fence that empty assembly is, if it follows an SC read-modify-write. `earlier` are the statements before it.
+pub fn compiler_barrier(call: Value, earlier: &[Statement]) -> Option<Statement> {
     let last_atomic = earlier.iter().rfind(|statement| statement.kind.is_atomic());
     let follows_update = last_atomic.is_some_and(is_sc_update);
-    (text.trim().is_empty() && follows_update).then(|| fence(call, MemoryOrder::Relaxed))
+    follows_update.then(|| fence(call, MemoryOrder::Relaxed))
+}
+
+/// A new instruction right behind this one, for a site to stand before. A terminator is its own place.
+pub fn place_after(ir: &Ir, instruction: Value) -> Value {
+    let next = llvm!(LLVMGetNextInstruction(instruction));
+    if next.is_null() {
+        return instruction;
+    }
+    ir.position(next, instruction);
+    ir.ours(llvm!(LLVMBuildFreeze(ir.builder, ir.int(0), c"".as_ptr())))
 }
 
 /// Whether it is an SC read-modify-write. On a variable that no other thread can reach, that is meant as a fence.

@@ -2,7 +2,7 @@
 
 mod support;
 
-use deadheat_wire::object::UNIT_OPAQUE_ASSEMBLY;
+use deadheat_wire::object::{UNIT_ASSEMBLY_ACCESSES, UNIT_UNSEEN_ASSEMBLY};
 use support::{Language, build, expect};
 
 const ALL: [&str; 2] = ["-O0", "-O1"];
@@ -137,65 +137,96 @@ fn the_programs_own_function_of_that_name_is_no_library_function() {
     expect(&["-O0"], &["-fno-builtin"], source, &["2 Read 4"]);
 }
 
-#[test]
-fn inline_assembly() {
-    let source = "int x; void f(void) {\n__asm__ volatile(\"lock; incl %0\" : \"+m\"(x) : : \"memory\");\n}";
-    let built = build(Language::C, &["-O1"], source);
-    // The operand is both output and input: two operands of the assembly, one place.
-    let found = support::statements(&built);
-    assert!(
-        !found.is_empty() && found.iter().all(|s| s == "2 Assembly 4 SequentiallyConsistent"),
-        "{found:?}"
+/// The kinds and sizes of the sites of a function with this assembly statement, and its unit's flags.
+fn assembly(statement: &str, flags: &[&str]) -> (String, u32) {
+    let source = format!(
+        "int x; struct wide {{ char bytes[96]; }} wide;\n\
+         void f(long *p, long n, short s) {{ __asm__ volatile({statement}); }}"
     );
-    assert_eq!(built.unit().assembly, 1);
-    assert_ne!(built.unit().flags & UNIT_OPAQUE_ASSEMBLY, 0);
+    let built = build(Language::C, &[&["-O1"], flags].concat(), &source);
+    let sites = support::statements(&built).join(", ").replace(" SequentiallyConsistent", "");
+    (sites.replace(", 2 ", ", ").replacen("2 ", "", 1), built.unit().flags)
 }
 
 #[test]
-fn operands_of_assembly() {
+fn accesses_in_assembly_have_the_kind_and_size_of_their_instruction() {
+    for (statement, wanted) in [
+        (r#""movl %0, %%eax" : : "m"(x) : "eax""#, "AtomicLoad 4"),
+        (r#""movl $1, %0" : "=m"(x)"#, "AtomicStore 4"),
+        (r#""incl %0" : "+m"(x)"#, "Assembly 4"),
+        (r#""lock; orl $1, %0" : : "m"(x) : "memory""#, "Assembly 4, Fence"),
+        (r#""lock\n addw $1, %0" : "+m"(wide)"#, "Assembly 2, Fence"),
+        (r#""xchg %0, 8(%1,%2,8)" : "+r"(s) : "r"(p), "r"(n)"#, "Assembly 2, Fence"),
+        (r#""movzbl -1(%%rdi), %%eax" : : "D"(p) : "eax""#, "AtomicLoad 1"),
+        (r#""mov %k1, (%0)" : : "r"(p), "r"(n)"#, "AtomicStore 4"),
+        (r#""1: pause; cmpq $0, (%0); je 1b" : : "r"(p)"#, "AtomicLoad 8"),
+        (r#""movdqa (%0), %%xmm0" : : "r"(p) : "xmm0""#, "AtomicLoad 16"),
+        (r#""testq %1, %1; jz 1f; movl $0, %0; 1:" : "+m"(x) : "r"(n)"#, "AtomicStore 4 inexact"),
+        (r#"".intel_syntax noprefix\n lock not qword ptr [rdi + 8]\n.att_syntax" : : "D"(p)"#, "Assembly 8, Fence"),
+    ] {
+        assert_eq!(assembly(statement, &[]), (wanted.into(), UNIT_ASSEMBLY_ACCESSES), "{statement}");
+    }
+    let (sites, _) = assembly(r#""lock; cmpxchgl %%ecx, %0" : "+m"(x) : : "eax""#, &[]);
+    assert!(sites.starts_with("AtomicCompareExchange 4") && sites.contains("CompareExchangeResult"), "{sites}");
+    let both = r#""{movl $1, (%0)|mov dword ptr [%0], 1}" : : "r"(p)"#;
+    assert_eq!(assembly(both, &["-masm=intel"]).0, "AtomicStore 4");
+}
+
+#[test]
+fn assembly_without_shared_accesses_is_at_most_a_fence() {
     for (text, wanted) in [
-        (r#""movl %0, %%eax" : : "m"(x) : "eax""#, &["AtomicLoad"][..]),
-        (r#""movl $1, %0" : "=m"(x)"#, &["AtomicStore"]),
-        (r#""incl %0" : "+m"(x)"#, &["Assembly"]),
-        (r#""lock; orl $1, %0" : : "m"(x) : "memory""#, &["Assembly"]),
-        (r#""prefetcht0 %0" : : "m"(x)"#, &[]),
-        (r#""leaq %0, %%rax" : : "m"(x) : "rax""#, &[]),
-        (
-            r#""lock; cmpxchgl %%ecx, %0" : "+m"(x) : : "eax""#,
-            &["AtomicCompareExchange", "CompareExchangeResult"],
-        ),
+        ("", ""),
+        ("int $3", ""),
+        ("int3; ud2", ""),
+        ("rep; nop", ""),
+        (".byte 0x0f, 0x31", ""),
+        ("rolq $3, %%rdi; xchgq %%rbx, %%rbx # (a comment)", ""),
+        ("prefetcht0 (%1); leaq %0, %%rax", ""),
+        ("movq %%fs:0, %%rax", ""),
+        ("990: nop\\n.pushsection .note.probe, \\\"\\\", @note\\n.8byte 990b\\n.popsection", ""),
+        ("mfence", "Fence"),
+        ("sfence", "Fence Release"),
+        ("lock; addl $0, -4(%%rsp)", "Fence"),
     ] {
-        let source = format!("int x; void f(void) {{ __asm__ volatile({text}); }}");
-        let found = support::statements(&build(Language::C, &["-O1"], &source));
-        let kinds: Vec<&str> = found.iter().filter_map(|s| s.split(' ').nth(1)).collect();
-        assert_eq!(kinds, wanted, "{text}");
+        let statement = format!(r#""{text}" : "+m"(x) : "r"(p) : "memory""#);
+        assert_eq!(assembly(&statement, &[]), (wanted.into(), 0), "{text}");
     }
 }
 
 #[test]
-fn fences_and_hints_in_assembly_are_harmless() {
+fn other_assembly_is_unseen_code() {
     for text in [
-        "",
-        "pause",
-        "rep; nop",
-        "mfence",
-        "lock; addl $0,0(%%rsp)",
-        "lock addl $0, (%%rsp)",
+        "rep movsb",
+        "syscall",
+        "int $0x80",
+        "call *%0",
+        "jmp elsewhere",
+        ".byte 0xf0, 0xff, 0x07",
+        "movl $0, x(%%rip)",
+        "addq $8, %0; movl $0, (%0)",
+        "testq %1, %1; jz 1f; movl $0, (%1); 1:",
     ] {
-        let source =
-            format!("int x; void f(void) {{ x = 1; __asm__ volatile(\"{text}\" : \"+m\"(x) : : \"memory\"); }}");
-        let built = build(Language::C, &["-O1"], &source);
-        let is_fence = text == "mfence" || text.starts_with("lock");
-        let expected = ["1 Write 4", "1 Fence SequentiallyConsistent"];
-        assert_eq!(support::statements(&built), expected[..1 + usize::from(is_fence)], "{text}");
-        assert_eq!(built.unit().flags, 0, "{text}");
+        let statement = format!(r#""{text}" : "+r"(n) : "r"(p)"#);
+        let (sites, flags) = assembly(&statement, &[]);
+        assert!(sites.starts_with("UnseenCode") && flags == UNIT_UNSEEN_ASSEMBLY, "{text}: {sites}");
     }
-    for text in ["xchgl %%eax,%0", "rep movsb", "rep; stosq", "syscall"] {
-        let source =
-            format!("int x; void f(void) {{ x = 1; __asm__ volatile(\"{text} # %0\" : \"+m\"(x) : : \"memory\"); }}");
-        let source = source.replace("xchgl %%eax,%0 # %0", "xchgl %%eax,%0");
-        let built = build(Language::C, &["-O1"], &source);
-        assert_eq!(built.unit().flags, UNIT_OPAQUE_ASSEMBLY, "{text}");
+}
+
+#[test]
+fn only_sync_builtins_are_fences() {
+    for (call, is_fence) in [
+        ("__sync_fetch_and_add(p, n)", true),
+        ("__sync_sub_and_fetch(p, 1)", true),
+        ("__sync_bool_compare_and_swap(p, n, 1)", true),
+        ("__sync_val_compare_and_swap(p, n, 1)", true),
+        ("__atomic_fetch_add(p, n, __ATOMIC_SEQ_CST)", false),
+        ("__atomic_sub_fetch(p, 1, __ATOMIC_SEQ_CST)", false),
+        ("__atomic_exchange_n(p, 1, n)", false),
+        ("__atomic_compare_exchange_n(p, &n, 1, 0, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST)", false),
+    ] {
+        let source = format!("int f(int *p, int n) {{ int result = {call}; return result; }}");
+        let sites = support::statements(&build(Language::C, &["-O1"], &source));
+        assert_eq!(sites.iter().any(|site| site.contains("Fence")), is_fence, "{call}: {sites:?}");
     }
 }
 

@@ -11,6 +11,7 @@
 //! | `dh_variants` | [`VARIANT_SIZE`] | plain body and detecting body of a function |
 //! | `dh_units` | [`UNIT_SIZE`] | one row per translation unit: version, counts, source name |
 //! | `dh_meta` | – | strings, [`LOCATION_SIZE`] locations, groups |
+//! | `dh_unseen` | – | where uninstrumented code was linked in, see [`crate::unseen`] |
 //! | `.dh.bc` | – | the kept front-end bitcode, see [`BITCODE_MAGIC`] |
 
 use deadheat_model::{MemoryOrder, SiteKind};
@@ -77,10 +78,12 @@ pub const DESCRIPTOR_SIZE: u64 = 8;
 pub const FLAG_DYNAMIC: u8 = 1;
 /// Flag: the range is the C string at the operand, its terminator included.
 pub const FLAG_CSTRING: u8 = 2;
-/// Flag: a volatile access.
+/// Flag: a volatile access, or a plain one beside a compiler barrier.
 pub const FLAG_VOLATILE: u8 = 4;
 /// Flag: the store or load of a virtual-table pointer.
 pub const FLAG_VPTR: u8 = 8;
+/// Flag of an atomic access: inline assembly makes it. Of a `MachineAccess`: its unit has such assembly.
+pub const FLAG_ASSEMBLY: u8 = FLAG_VPTR;
 /// Flag: the storage unit of a bit-field.
 pub const FLAG_BITFIELD: u8 = 16;
 /// Flag of an atomic load or store, which is no bit-field: a `LoadResult` site follows it.
@@ -96,8 +99,12 @@ pub const FLAG_SENT: u8 = 64;
 /// Flag: the C library makes the access while it holds the lock of a stream.
 pub const FLAG_STREAM: u8 = 128;
 
-/// Unit flag: the unit has inline assembly that may synchronise unseen.
+/// Unit flag: the unit may synchronise unseen, and no site says when. Earlier releases set it for most inline assembly.
 pub const UNIT_OPAQUE_ASSEMBLY: u32 = 1;
+/// Unit flag: the unit has sites of the kind `UnseenCode`.
+pub const UNIT_UNSEEN_ASSEMBLY: u32 = 2;
+/// Unit flag: the unit has accesses in inline assembly.
+pub const UNIT_ASSEMBLY_ACCESSES: u32 = 4;
 
 /// A site descriptor, decoded from [`SITE_SIZE`] bytes; references stay self-relative offsets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,0 +1,33 @@
+//@ expect: none
+// A spin lock whose address is in a register. The `mov` that unlocks it is a release.
+#include <pthread.h>
+#include <sched.h>
+
+int word;
+int data;
+
+static int try_lock(void) {
+    int old = 1;
+    __asm__ volatile("xchgl %0, (%1)" : "+r"(old) : "r"(&word) : "memory");
+    return !old;
+}
+
+static void unlock(void) {
+    __asm__ volatile("movl $0, (%0)" : : "r"(&word) : "memory");
+}
+
+static void *add(void *unused) {
+    while (!try_lock())
+        sched_yield();
+    data++;
+    unlock();
+    return unused;
+}
+
+int main(void) {
+    pthread_t other;
+    pthread_create(&other, 0, add, 0);
+    add(0);
+    pthread_join(other, 0);
+    return data != 2;
+}

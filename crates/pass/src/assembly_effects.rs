@@ -1,0 +1,398 @@
+//! What a statement of inline assembly does to shared memory.
+//!
+//! An instruction touches memory only through a memory argument, or if it is one of a few, such as string instructions and
+//! calls. So unknown mnemonics on registers are harmless. An access is modelled if its address follows from the operands.
+//! Otherwise the statement is unseen code, which orders the thread that executes it.
+
+use crate::assembly_syntax::{Argument, Factor, Instruction, Register, Statement};
+use deadheat_model::MemoryOrder;
+
+const STACK_POINTER: Option<u8> = Some(4);
+/// The largest atomic access of x86-64.
+const MAX_MERGED: i64 = 16;
+
+/// Integer instructions, which AT&T syntax writes with a suffix for the size.
+const INTEGER: [&str; 32] = [
+    "mov", "movnti", "movbe", "add", "adc", "sub", "sbb", "and", "or", "xor", "inc", "dec", "not", "neg", "xchg",
+    "xadd", "cmpxchg", "cmp", "test", "bt", "bts", "btr", "btc", "mul", "imul", "div", "idiv", "bsf", "bsr", "popcnt",
+    "lzcnt", "tzcnt",
+];
+/// Moves of a whole vector register, without the `v` of their AVX forms.
+const VECTOR_MOVES: [&str; 7] = ["movdqa", "movdqu", "movaps", "movups", "movapd", "movupd", "movntdq"];
+const FIXED_SIZES: [(&str, u32); 9] = [
+    ("cmpxchg8b", 8),
+    ("cmpxchg16b", 16),
+    ("movd", 4),
+    ("ldmxcsr", 4),
+    ("stmxcsr", 4),
+    ("fldcw", 2),
+    ("fnstcw", 2),
+    ("fstcw", 2),
+    ("set", 1),
+];
+/// These only read their first argument.
+const READERS: [&str; 9] = ["cmp", "test", "bt", "mul", "imul", "div", "idiv", "ldmxcsr", "fldcw"];
+/// The starts of mnemonics that write their first argument without reading it.
+const WRITERS: [&str; 6] = ["mov", "vmov", "set", "stmxcsr", "fnst", "fst"];
+/// The starts of mnemonics that take an address and access nothing there.
+const HINTS: [&str; 7] = ["prefetch", "lea", "nop", "clflush", "clwb", "cldemote", "ud1"];
+/// The starts of mnemonics that run other code, or touch memory that no argument names.
+const IMPLICIT: [&str; 20] = [
+    "call",
+    "lcall",
+    "ljmp",
+    "ret",
+    "iret",
+    "sys",
+    "vmcall",
+    "encl",
+    "xlat",
+    "maskmov",
+    "vmaskmovdqu",
+    "movdir64b",
+    "enqcmd",
+    "clzero",
+    "xbegin",
+    "xend",
+    "xcrypt",
+    "xstore",
+    "xsha",
+    "montmul",
+];
+const STRINGS: [&str; 7] = ["movs", "stos", "lods", "scas", "cmps", "ins", "outs"];
+
+/// An operand of the statement, by the number of its constraint.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Operand {
+    /// For a memory operand: the number of the first one with the same address.
+    pub memory: Option<usize>,
+    /// It has a value when the statement begins.
+    pub is_input: bool,
+    pub is_output: bool,
+    /// Its value, if that is a constant integer.
+    pub constant: Option<i64>,
+    /// The size of its type.
+    pub size: u32,
+    /// The general-purpose register that its constraint names.
+    pub register: Option<u8>,
+}
+
+/// A summand of an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Term {
+    /// An operand's value or address, times a factor.
+    Scaled(usize, i64),
+    /// The offset of the word of this size that holds the bit whose number is the operand.
+    WordOfBit(usize, u32),
+}
+
+/// What an access does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    Load,
+    Store,
+    Update,
+    CompareExchange,
+}
+
+/// The accesses of a statement to one location.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Access {
+    pub terms: Vec<Term>,
+    pub displacement: i64,
+    pub size: u32,
+    pub action: Action,
+    /// No jump can skip it.
+    pub is_certain: bool,
+}
+
+/// What a statement does.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Effects {
+    pub accesses: Vec<Access>,
+    pub fence: Option<MemoryOrder>,
+    /// It may synchronise in a way that `accesses` and `fence` do not describe.
+    pub is_unseen: bool,
+}
+
+/// Decodes a parsed template. `is_macro` says whether the module defines a mnemonic as a macro.
+pub fn decode(statements: &[Statement], operands: &[Operand], is_macro: impl Fn(&str) -> bool) -> Effects {
+    let mut decoder = Decoder {
+        operands,
+        effects: Effects::default(),
+        has_loop: (0..statements.len()).any(|at| jump(statements, at) == Some(Jump::Backward)),
+        is_first: true,
+        may_be_skipped: false,
+    };
+    for (at, statement) in statements.iter().enumerate() {
+        match (statement, jump(statements, at)) {
+            (Statement::Label(_), _) => continue,
+            (_, Some(Jump::Backward)) => {}
+            (_, Some(Jump::Forward)) => decoder.may_be_skipped = true,
+            (Statement::Instruction(instruction), None) if !is_macro(&instruction.mnemonic) => decoder.add(instruction),
+            _ => (decoder.effects.is_unseen, decoder.may_be_skipped) = (true, true),
+        }
+        decoder.is_first = false;
+    }
+    // Other threads can run between the sites of two accesses, although the statement then makes both at once.
+    decoder.effects.is_unseen |= decoder.effects.accesses.len() > 1;
+    decoder.effects
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Jump {
+    Forward,
+    Backward,
+    Away,
+}
+
+fn jump(statements: &[Statement], at: usize) -> Option<Jump> {
+    let Statement::Instruction(Instruction { mnemonic, text, .. }) = &statements[at] else {
+        return None;
+    };
+    if !mnemonic.starts_with('j') && !mnemonic.starts_with("loop") {
+        return None;
+    }
+    let defines = |part: &[Statement], suffix| {
+        let is_target = |name: &String| name == text || text.strip_suffix(suffix) == Some(name);
+        part.iter()
+            .any(|s| matches!(s, Statement::Label(name) if is_target(name)))
+    };
+    Some(if defines(&statements[..at], 'b') {
+        Jump::Backward
+    } else if defines(&statements[at..], 'f') || text.ends_with(":l}") {
+        Jump::Forward
+    } else {
+        Jump::Away
+    })
+}
+
+struct Decoder<'a> {
+    operands: &'a [Operand],
+    effects: Effects,
+    has_loop: bool,
+    is_first: bool,
+    may_be_skipped: bool,
+}
+
+impl Decoder<'_> {
+    fn add(&mut self, instruction: &Instruction) {
+        let mnemonic = instruction.mnemonic.as_str();
+        let is_hint = HINTS.iter().any(|start| mnemonic.starts_with(start));
+        let is_memory = |(_, argument): &(usize, &Argument)| !is_hint && self.is_memory(argument);
+        let memory = instruction.arguments.iter().enumerate().find(is_memory);
+        let is_locked = instruction.is_locked || memory.is_some() && mnemonic.starts_with("xchg");
+        match mnemonic {
+            "sfence" => self.fence(MemoryOrder::Release),
+            "lfence" => self.fence(MemoryOrder::Acquire),
+            "mfence" | "cpuid" | "serialize" => self.fence(MemoryOrder::SequentiallyConsistent),
+            _ if is_locked => self.fence(MemoryOrder::SequentiallyConsistent),
+            _ => {}
+        }
+        if has_implicit_accesses(instruction) {
+            self.effects.is_unseen = true;
+        } else if let Some((position, argument)) = memory.filter(|(_, argument)| !is_private(argument)) {
+            match self.access(instruction, position, argument) {
+                Some(access) => self.merge(access),
+                None => self.effects.is_unseen = true,
+            }
+        }
+    }
+
+    fn fence(&mut self, order: MemoryOrder) {
+        let is_other = self.effects.fence.is_some_and(|known| known != order);
+        self.effects.fence = Some(if is_other {
+            MemoryOrder::SequentiallyConsistent
+        } else {
+            order
+        });
+    }
+
+    fn is_memory(&self, argument: &Argument) -> bool {
+        match argument {
+            Argument::Operand(_, Some('a' | 'c' | 'P')) => true,
+            Argument::Operand(number, _) => self.operands.get(*number).is_none_or(|o| o.memory.is_some()),
+            Argument::Register(_) | Argument::Immediate(_) => false,
+            _ => true,
+        }
+    }
+
+    /// The access of an instruction to its argument at `position`, if it can be described.
+    fn access(&self, instruction: &Instruction, position: usize, argument: &Argument) -> Option<Access> {
+        let (mut terms, mut displacement) = match *argument {
+            Argument::Operand(number, modifier) => {
+                let high_half = Factor::Number(if modifier == Some('H') { 8 } else { 0 });
+                self.address(&[vec![Factor::Operand(number)], vec![high_half]])?
+            }
+            Argument::Memory(ref products) => self.address(products)?,
+            _ => return None,
+        };
+        let declared = match terms[..] {
+            [Term::Scaled(number, 1)] => Some(self.operands[number]).filter(|operand| operand.memory.is_some()),
+            _ => None,
+        };
+        let (name, size) = self.name_and_size(instruction);
+        // The address of a memory operand is valid even if the instruction is skipped or unknown.
+        if terms.is_empty() || declared.is_none() && (self.may_be_skipped || size.is_none()) {
+            return None;
+        }
+        if matches!(name, "bt" | "bts" | "btr" | "btc") {
+            let size = size?;
+            match self.bit_number(instruction.arguments.get(1)?)? {
+                Ok(number) => displacement += number.div_euclid(i64::from(size) * 8) * i64::from(size),
+                Err(operand) => terms.push(Term::WordOfBit(operand, size)),
+            }
+        }
+        let action = match (name, declared.filter(|_| size.is_none())) {
+            _ if name.starts_with("cmpxchg") && !self.has_loop => Action::CompareExchange,
+            _ if instruction.is_locked || matches!(name, "xchg" | "xadd") => Action::Update,
+            (_, Some(operand)) if !operand.is_output => Action::Load,
+            (_, Some(operand)) if !operand.is_input => Action::Store,
+            _ if position > 0 || READERS.contains(&name) => Action::Load,
+            _ if WRITERS.iter().any(|start| name.starts_with(start)) => Action::Store,
+            _ => Action::Update,
+        };
+        Some(Access {
+            terms,
+            displacement,
+            // Whatever the instruction is, it accesses the first byte.
+            size: size.unwrap_or(1),
+            action,
+            is_certain: !self.may_be_skipped,
+        })
+    }
+
+    /// The number of a bit, or the operand that holds it. An immediate selects a bit of the addressed word.
+    fn bit_number(&self, argument: &Argument) -> Option<Result<i64, usize>> {
+        let number = match *argument {
+            Argument::Immediate(_) => return Some(Ok(0)),
+            Argument::Operand(number, _) => self.value(Factor::Operand(number))?,
+            Argument::Register(register) => self.value(Factor::Register(register))?,
+            _ => return None,
+        };
+        Some(self.operands[number].constant.ok_or(number))
+    }
+
+    fn address(&self, products: &[Vec<Factor>]) -> Option<(Vec<Term>, i64)> {
+        let (mut terms, mut displacement) = (Vec::new(), 0i64);
+        for product in products {
+            let (mut scale, mut variable) = (1i64, None);
+            for factor in product {
+                let constant = match *factor {
+                    Factor::Number(value) => Ok(value),
+                    other => self.value(other).map(|n| self.operands[n].constant.ok_or(n))?,
+                };
+                match constant {
+                    Ok(value) => scale = scale.checked_mul(value)?,
+                    Err(number) if variable.replace(number).is_none() => {}
+                    Err(_) => return None,
+                }
+            }
+            match variable {
+                Some(number) => terms.push(Term::Scaled(number, scale)),
+                None => displacement = displacement.checked_add(scale)?,
+            }
+        }
+        i32::try_from(displacement).is_ok().then_some((terms, displacement))
+    }
+
+    /// The operand that a factor names, if it still has the value with which the statement began.
+    fn value(&self, factor: Factor) -> Option<usize> {
+        let number = match factor {
+            Factor::Operand(number) => number,
+            Factor::Register(Register { number: Some(name), .. }) => {
+                let holds = |operand: &Operand| operand.is_input && operand.register == Some(name);
+                self.operands.iter().position(holds)?
+            }
+            _ => return None,
+        };
+        let operand = self.operands.get(number)?;
+        let is_overwritten = |o: &Operand| o.is_output && o.register.is_some() && o.register == operand.register;
+        let may_change = operand.is_output || self.operands.iter().any(is_overwritten);
+        let is_unchanged = !may_change || self.is_first && !self.has_loop;
+        operand.memory.or((operand.is_input && is_unchanged).then_some(number))
+    }
+
+    /// The mnemonic without its suffix, and the size of its memory argument if the instruction is known.
+    fn name_and_size<'i>(&self, instruction: &'i Instruction) -> (&'i str, Option<u32>) {
+        let mnemonic = instruction.mnemonic.as_str();
+        let register = || instruction.arguments.iter().find_map(|a| self.register_size(a));
+        let without_v = mnemonic.strip_prefix('v').unwrap_or(mnemonic);
+        let (stem, suffix) = mnemonic.split_at(mnemonic.len() - 1);
+        let is_named = |(name, _): &&(&str, u32)| *name == without_v || *name == "set" && mnemonic.starts_with(name);
+        if let Some((_, size)) = FIXED_SIZES.iter().find(is_named) {
+            (mnemonic, Some(*size))
+        } else if INTEGER.contains(&mnemonic) || VECTOR_MOVES.contains(&without_v) {
+            (mnemonic, instruction.size.or_else(register))
+        } else if INTEGER.contains(&stem) {
+            (stem, suffix_size(suffix))
+        } else if let Some(sizes) = mnemonic.strip_prefix("movz").or(mnemonic.strip_prefix("movs")) {
+            (mnemonic, instruction.size.or_else(|| suffix_size(sizes.get(..1)?)))
+        } else {
+            (mnemonic, None)
+        }
+    }
+
+    fn register_size(&self, argument: &Argument) -> Option<u32> {
+        match *argument {
+            Argument::Register(register) => Some(register.size),
+            Argument::Operand(number, modifier) if !self.is_memory(argument) => match modifier {
+                Some('b' | 'h') => Some(1),
+                Some('w') => Some(2),
+                Some('k') => Some(4),
+                Some('q') => Some(8),
+                Some('x') => Some(16),
+                Some('t') => Some(32),
+                Some('g') => Some(64),
+                _ => Some(self.operands[number].size),
+            },
+            _ => None,
+        }
+    }
+
+    /// Adds an access. Those to the same or adjacent bytes become one.
+    fn merge(&mut self, new: Access) {
+        let end = |access: &Access| access.displacement + i64::from(access.size);
+        for known in self.effects.accesses.iter_mut().filter(|a| a.terms == new.terms) {
+            let (start, stop) = (known.displacement.min(new.displacement), end(known).max(end(&new)));
+            if stop - start > MAX_MERGED.min(i64::from(known.size + new.size)) {
+                continue;
+            }
+            let is_covered = new.is_certain || stop - start == i64::from(known.size);
+            known.action = match (known.action, new.action) {
+                (Action::Load, Action::CompareExchange) => Action::CompareExchange,
+                (Action::Load, Action::Load) | (Action::Store, Action::Store) => known.action,
+                _ => Action::Update,
+            };
+            // A write that may be skipped must not prove a race.
+            known.is_certain &= is_covered && (new.is_certain || known.action != Action::Update);
+            (known.displacement, known.size) = (start, (stop - start) as u32);
+            return;
+        }
+        self.effects.accesses.push(new);
+    }
+}
+
+fn suffix_size(suffix: &str) -> Option<u32> {
+    ["b", "w", "l", "q"].iter().position(|s| *s == suffix).map(|n| 1 << n)
+}
+
+fn has_implicit_accesses(instruction: &Instruction) -> bool {
+    let (mnemonic, arguments) = (instruction.mnemonic.as_str(), &instruction.arguments);
+    let has_size = |name: &&str| matches!(mnemonic.strip_prefix(name), Some("" | "b" | "w" | "l" | "q"));
+    // With arguments, `movsd` and `cmpsd` are floating-point instructions.
+    let is_doubleword = |name: &&str| mnemonic.strip_prefix(name) == Some("d") && arguments.is_empty();
+    let is_interrupt = mnemonic == "int" && arguments[..] != [Argument::Immediate(Some(3))];
+    is_interrupt
+        || STRINGS.iter().any(|name| has_size(name) || is_doubleword(name))
+        || IMPLICIT.iter().any(|start| mnemonic.starts_with(start))
+}
+
+/// Whether the argument is memory at the thread's stack pointer or in its thread-local block.
+fn is_private(argument: &Argument) -> bool {
+    let is_stack = |factor: &Factor| matches!(factor, Factor::Register(register) if register.number == STACK_POINTER);
+    match argument {
+        Argument::Memory(products) => products.iter().flatten().any(is_stack),
+        other => *other == Argument::ThreadLocal,
+    }
+}
