@@ -107,6 +107,7 @@ fn module(dist: &Path) -> Outcome {
     clang.args(["-Wall", "-Wextra", "-Werror"]);
     clang
         .arg(format!("-DDEADHEAT_OBJECT_VERSION={}", deadheat_wire::object::VERSION))
+        .arg(format!("-DDEADHEAT_UNSEEN_SIZE={}", deadheat_wire::unseen::SIZE))
         .arg(layout::root().join("crates/runtime/module/module.c"))
         .arg("-o")
         .arg(&object);

@@ -5,7 +5,7 @@ pub mod context;
 pub mod embedded_suppressions;
 pub mod explored_input;
 pub mod hash;
-mod hidden_barriers;
+pub mod hidden_barriers;
 pub mod input;
 pub(crate) mod known_code;
 pub mod linked_files;

@@ -31,6 +31,11 @@ impl HappensBefore {
                 Some(older) => keep_for_fence(&mut self.threads[thread.index()].unfenced, &older, true),
                 None => self.read_edges(thread, &event),
             }
+            match &self.unseen {
+                Some(_) if event.effective_order().acquires() => self.acquire_unseen(thread),
+                Some(release) => keep_for_fence(&mut self.threads[thread.index()].unfenced, release, true),
+                None => {}
+            }
         }
         self.context(thread, true)
     }

@@ -83,6 +83,8 @@ pub struct HappensBefore {
     pub(crate) sections: Option<Sections>,
     /// Present if loads may be stale.
     pub(crate) histories: Option<Histories>,
+    /// What unseen code may have released, to any location.
+    pub(crate) unseen: Option<Release>,
 }
 
 impl HappensBefore {
@@ -102,6 +104,7 @@ impl HappensBefore {
             learned_late: 0,
             sections: None,
             histories: None,
+            unseen: None,
         };
         hb.ensure(ThreadId::MAIN);
         hb
@@ -174,6 +177,24 @@ impl HappensBefore {
         self.learn(thread, &all, None, true);
         for i in 0..self.threads.len() {
             self.advance(ThreadId(i as u32), true);
+        }
+    }
+
+    /// The thread executed code that may have acquired from and released to any location.
+    pub fn ran_unseen_code(&mut self, thread: ThreadId) {
+        self.acquire_all(thread);
+        let clocks = &self.threads[thread.index()].clocks;
+        self.unseen.get_or_insert_default().add(clocks, thread, true);
+        self.advance(thread, true);
+    }
+
+    /// The thread makes an acquire load of a location that unseen code may have written.
+    #[inline]
+    pub fn acquire_unseen(&mut self, thread: ThreadId) {
+        if let Some(release) = self.unseen.take() {
+            self.ensure(thread);
+            self.learn(thread, &release.clocks, release.owner, true);
+            self.unseen = Some(release);
         }
     }
 
@@ -383,6 +404,25 @@ impl Release {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unseen_code_orders_only_the_acquires_that_follow_it() {
+        use crate::{AtomicEvent, AtomicKind};
+        use deadheat_model::MemoryOrder::{Acquire, Relaxed};
+        let (a, b) = (ThreadId(1), ThreadId(2));
+        let load = |order| AtomicEvent { address: 64, size: 4, kind: AtomicKind::Load, order, before: Some(0) };
+        let mut hb = HappensBefore::new(Keep::Full);
+        hb.created(ThreadId::MAIN, a);
+        hb.created(ThreadId::MAIN, b);
+        let before = hb.full_epoch(a);
+        hb.ran_unseen_code(a);
+        hb.atomic(b, load(Relaxed));
+        assert!(!hb.fully_ordered(b, a, before));
+        hb.fence(b, Acquire);
+        assert!(hb.fully_ordered(b, a, before));
+        hb.atomic(b, load(Acquire));
+        assert!(!hb.fully_ordered(b, a, hb.full_epoch(a)));
+    }
 
     #[test]
     fn whoever_is_told_by_anybody_comes_after_all_that_was_done_and_nothing_that_follows() {

@@ -1,16 +1,16 @@
 //! Notices: facts that limit a result or help to read it. JSON has each as a sentence.
 
 mod inputs;
-mod shards;
 mod sanitizer;
+mod shards;
 mod store;
 mod suites;
 
 pub use inputs::{AimedWarnings, InputsNotice, Loss};
-pub use suites::SuiteNotice;
-pub use store::StoreNotice;
 pub use sanitizer::SanitizerNotice;
 pub use shards::{Mismatch, ShardNotice, Work};
+pub use store::StoreNotice;
+pub use suites::SuiteNotice;
 
 use crate::as_text::json_as_text;
 use crate::finding::{Frame, FreedBlock, Misuse, Place, Waiting, own};
@@ -184,8 +184,6 @@ pub enum Limit {
     DetectionNotRepeated,
     /// Some code is instrumented for ThreadSanitizer.
     SanitizerCode,
-    /// The program has weak atomics, and no stale read was tried.
-    NoStaleReads,
     /// A call that the scheduler does not model.
     NotModelled {
         /// Its name.
@@ -522,7 +520,7 @@ impl fmt::Display for Limit {
             ),
             Limit::UninstrumentedLibraries(libraries) => write!(
                 f,
-                "uninstrumented libraries ({}): races and synchronisation inside them are not seen; to check them, rebuild them with `deadheat build`",
+                "uninstrumented libraries ({}): races inside them are not detected; to check them, rebuild them with `deadheat build`",
                 libraries.join(", ")
             ),
             Limit::UnusableLibrary { library, why } => write!(f, "races inside {library} are not detected: {why}"),
@@ -533,10 +531,6 @@ impl fmt::Display for Limit {
             Limit::NotModelled { call, count } => write!(
                 f,
                 "`{call}` is not modelled (called {count} times): schedules around it are not controlled, so bugs that depend on it may be missed"
-            ),
-            Limit::NoStaleReads => f.write_str(
-                "atomic loads always read the newest value, because uninstrumented code, assembly, a client or another \
-                 process may act as a barrier; bugs that need a stale read are not found",
             ),
             Limit::NotIntercepted(call) => write!(f, "`{call}` does not reach deadheat's runtime, so the scheduler does not see it; check for another definition of it in the program or in LD_PRELOAD"),
             Limit::NotReplayable(reason) => write!(f, "runs may not repeat: {reason}"),

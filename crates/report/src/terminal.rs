@@ -19,7 +19,7 @@ use crate::format::Options;
 use crate::source::Sources;
 use crate::{reading, story, words};
 use aliases::Aliases;
-use deadheat_model::{FindingKind, Verdict};
+use deadheat_model::FindingKind;
 use details::Details;
 use std::fmt::Write;
 use style::{BOLD, colour, paint};
@@ -30,7 +30,7 @@ const MAX_MARKS: usize = 8;
 /// The findings that the options ask for.
 pub fn shown<'a>(report: &'a Report, options: &Options) -> Vec<&'a Finding> {
     let all = report.findings.iter();
-    all.filter(|f| f.verdict > Verdict::Suspected || options.suspected)
+    all.filter(|f| f.is_listed_by_default() || options.suspected)
         .collect()
 }
 

@@ -1,6 +1,7 @@
 //! What kept a race from being proven, and which kinds of search had to stay off.
 
 use crate::finding::Finding;
+use crate::reading::printable;
 use deadheat_model::Verdict;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -80,7 +81,7 @@ pub(crate) fn disabled_sentences(disabled: &[DisabledSearch]) -> String {
     ];
     let sentence = |(kind, name): (SearchKind, &str)| {
         let places = listed(disabled.iter().filter(|d| d.search == kind).map(|d| &d.place));
-        (!places.is_empty()).then(|| format!(" {name} were off because of {places}."))
+        (!places.is_empty()).then(|| format!(" {name} were off because of {}.", printable(&places)))
     };
     kinds.into_iter().filter_map(sentence).collect()
 }

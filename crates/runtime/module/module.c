@@ -25,6 +25,9 @@ __asm__(".pushsection .bss.dh_block,\"aw\",@nobits\n"
         ".balign 64\n"
         ".popsection\n");
 
+// Where uninstrumented code lies in the module. The driver fills it after linking (crates/wire/src/unseen.rs).
+__attribute__((section("dh_unseen"), visibility("hidden"))) const char dh_unseen_block[DEADHEAT_UNSEEN_SIZE] = {0};
+
 #define TABLE(name)                                                                                                    \
     extern const char __start_##name[] __attribute__((weak, visibility("hidden")));                                    \
     extern const char __stop_##name[] __attribute__((weak, visibility("hidden")))
@@ -39,7 +42,7 @@ extern const char __ehdr_start[] __attribute__((weak, visibility("hidden")));
 // Read by the runtime; the layout is shared with crates/runtime/src/site.
 struct dh_module {
     uint32_t version; // of the layouts in crates/wire/src/object.rs
-    uint32_t pad;
+    uint32_t has_unseen;
     const char *descs, *descs_end;
     const char *sites, *sites_end;
     const char *variants, *variants_end;
@@ -47,6 +50,7 @@ struct dh_module {
     uint32_t *ctx;
     int64_t *budget;
     const void *self;
+    const char *unseen;
 };
 
 static const struct dh_module module = {
@@ -62,6 +66,8 @@ static const struct dh_module module = {
     .ctx = dh_ctx,
     .budget = &dh_budget,
     .self = __ehdr_start,
+    .has_unseen = 1,
+    .unseen = dh_unseen_block,
 };
 
 extern void dh_register_module(const struct dh_module *) __attribute__((weak));

@@ -104,6 +104,9 @@ pub mod thread {
 pub mod token {
     pub(crate) use crate::sched::token::me_unsettled;
 }
+pub mod unseen {
+    pub(crate) use crate::detect::unseen::kernel_mask;
+}
 pub mod weak {
     pub(crate) use crate::detect::weak::barrier;
 }

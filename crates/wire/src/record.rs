@@ -551,6 +551,22 @@ pub enum Notice {
         /// Why, and what to do.
         why: String,
     },
+    /// A thread executed code that may synchronise unseen, in a run that proves unordered races.
+    EnteredUnseen(UnseenPlace),
+    /// From here on, the lack of an order proves nothing and no load is stale.
+    OrderUnknown {
+        /// The file or call that is the cause.
+        place: String,
+    },
+}
+
+/// Code whose synchronisation the runtime cannot see.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UnseenPlace {
+    /// A library, archive or object.
+    File(String),
+    /// A statement of inline assembly.
+    Assembly(SiteId),
 }
 
 /// How a process ended.

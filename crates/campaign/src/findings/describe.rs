@@ -394,7 +394,7 @@ pub fn evidence_name(evidence: Evidence) -> String {
 }
 
 /// A notice of the runtime as a notice of the report.
-pub fn notice(notice: &Notice) -> deadheat_report::Notice {
+pub fn notice(notice: &Notice) -> Option<deadheat_report::Notice> {
     let limit = match notice.clone() {
         Notice::NotModelled { call, count } => Limit::NotModelled { call, count },
         Notice::NotReplayable { reason } => Limit::NotReplayable(reason),
@@ -406,7 +406,9 @@ pub fn notice(notice: &Notice) -> deadheat_report::Notice {
         },
         Notice::Excused { count } => Limit::Exempted(count),
         Notice::Unwatched { library, why } => Limit::UnusableLibrary { library, why },
-        Notice::Text(text) => return deadheat_report::Notice::Text(text),
+        Notice::Text(text) => return Some(deadheat_report::Notice::Text(text)),
+        // A finding or the last line names these.
+        Notice::EnteredUnseen(_) | Notice::OrderUnknown { .. } => return None,
     };
-    limit.into()
+    Some(limit.into())
 }

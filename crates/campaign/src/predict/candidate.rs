@@ -10,7 +10,7 @@ use deadheat_confirm::Case;
 use deadheat_confirm::candidate::meetings;
 use deadheat_confirm::records::Of;
 use deadheat_model::{FindingKind, ObjectKind, SiteId};
-use deadheat_wire::object::FLAG_STREAM;
+use deadheat_wire::object::{FLAG_ASSEMBLY, FLAG_STREAM, FLAG_VOLATILE};
 use deadheat_wire::plan::{Scheduling, Side, Targets};
 use deadheat_wire::record::{Pair, Stack, Witness};
 use serde::{Deserialize, Serialize};
@@ -77,7 +77,8 @@ impl Candidates {
                 continue;
             };
             let known = named.get(&(a.min(b), a.max(b))).copied();
-            if known.is_some_and(|precise| precise || !pair.precise) || under_stream_locks(pair, sites) {
+            let is_harmless = || under_stream_locks(pair, sites) || is_atomic_on_machine(pair, sites);
+            if known.is_some_and(|precise| precise || !pair.precise) || is_harmless() {
                 continue;
             }
             named.insert((a.min(b), a.max(b)), pair.precise);
@@ -163,6 +164,15 @@ fn under_stream_locks(pair: &Pair, sites: &SiteIndex) -> bool {
     let holds = |w: &Witness| w.held.iter().any(|lock| lock.kind == ObjectKind::Stream);
     let (a, b) = (&pair.first, &pair.second);
     in_call(a) && (holds(b) || in_call(b)) || holds(a) && in_call(b)
+}
+
+/// Whether it pairs assembly with a volatile access to one word. The language has no rules for that, and x86-64 makes both atomic.
+fn is_atomic_on_machine(pair: &Pair, sites: &SiteIndex) -> bool {
+    let has = |w: &Witness, flag: u8| sites.site(w.access.site).is_some_and(|site| site.desc.flags & flag != 0);
+    let is_assembly = |w: &Witness| w.access.kind.is_atomic() && has(w, FLAG_ASSEMBLY);
+    let is_volatile = |w: &Witness| w.access.bytes.len <= 8 && has(w, FLAG_VOLATILE);
+    let (a, b) = (&pair.first, &pair.second);
+    is_assembly(a) && is_volatile(b) || is_assembly(b) && is_volatile(a)
 }
 
 /// The two statements of a pair, in order.

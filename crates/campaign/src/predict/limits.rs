@@ -71,6 +71,15 @@ impl Limits {
         self.outside > 0 || self.lost > 0 || !self.others.is_empty() || self.notices.iter().any(cuts)
     }
 
+    /// The calls and files after which a run could not prove unordered races or read stale values.
+    pub fn unknown_order(&self) -> Vec<String> {
+        let place = |notice: &Notice| match notice {
+            Notice::OrderUnknown { place } => Some(place.clone()),
+            _ => None,
+        };
+        self.notices.iter().filter_map(place).collect()
+    }
+
     /// All of them as notices of the report.
     pub fn told(&self) -> Vec<deadheat_report::Notice> {
         let outside = (self.outside > 0).then_some(Limit::NoShadow(self.outside));
@@ -78,7 +87,7 @@ impl Limits {
         let own = outside.into_iter().chain(lost).chain(self.others.iter().cloned());
         self.notices
             .iter()
-            .map(describe::notice)
+            .filter_map(describe::notice)
             .chain(own.map(Into::into))
             .collect()
     }

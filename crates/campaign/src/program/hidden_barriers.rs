@@ -26,13 +26,19 @@ pub fn are_in(path: &Path) -> bool {
             .section_index()
             .and_then(|index| elf.section_by_index(index).ok());
         let code = section.and_then(|section| section.data_range(symbol.address(), symbol.size()).ok()?);
-        code.is_none_or(|code| Decoder::new(64, code, DecoderOptions::NONE).into_iter().any(is_barrier))
+        code.is_none_or(|code| offsets(code).next().is_some())
     };
     let mut own = functions().filter(|s| runtime.is_none_or(|(first, last)| !(*first..=*last).contains(&s.address())));
     functions().next().is_none() || own.any(has_barrier)
 }
 
-fn is_barrier(instruction: Instruction) -> bool {
+/// Where machine code has a locked instruction, a fence or a system call.
+pub fn offsets(code: &[u8]) -> impl Iterator<Item = usize> {
+    let instructions = Decoder::new(64, code, DecoderOptions::NONE).into_iter();
+    instructions.filter(is_barrier).map(|barrier| barrier.ip() as usize)
+}
+
+fn is_barrier(instruction: &Instruction) -> bool {
     match instruction.mnemonic() {
         Mnemonic::Mfence | Mnemonic::Syscall => true,
         Mnemonic::Xchg => instruction.op_kinds().any(|kind| kind == OpKind::Memory),

@@ -4,6 +4,7 @@
 //! when the linker has said which files it read. A file whose block is missing or was not filled may hold anything.
 
 pub use deadheat_wire::object::{MAPPED_NAMES_VARIABLE, MAPPED_SECTION};
+pub use deadheat_wire::unseen::{Region, SECTION as REGIONS_SECTION, encode as encode_regions};
 use std::ops::Range;
 
 /// Name of the section.

@@ -26,8 +26,10 @@ struct File {
     unlisted: Option<String>,
     /// Sites that are calls, by index, ascending; such a module has no tables.
     calls: Vec<(u32, Site)>,
-    /// Whether some translation unit has inline assembly that may synchronise.
-    opaque_assembly: bool,
+    /// Whether the runtime knows where `foreign` lies.
+    is_located: bool,
+    /// The translation units that may synchronise where they have no site.
+    opaque_units: Vec<String>,
 }
 
 /// What a site is that stands for no access in the source.
@@ -82,8 +84,9 @@ fn read(path: &Path) -> File {
         unlisted: foreign(&elf).is_none().then(|| path.file_name().unwrap_or_default().to_string_lossy().into()),
         ..File::default()
     };
-    let units = file.tables().units();
-    file.opaque_assembly = units.iter().any(|u| u.flags & UNIT_OPAQUE_ASSEMBLY != 0);
+    let units = file.tables().units().into_iter();
+    file.opaque_units = units.filter(|u| u.flags & UNIT_OPAQUE_ASSEMBLY != 0).map(|u| u.name).collect();
+    file.is_located = deadheat_wire::unseen::decode(&section(deadheat_wire::unseen::SECTION).1).is_some();
     file
 }
 
@@ -329,7 +332,7 @@ impl SiteIndex {
     /// Whether code without sites in these files may synchronise unseen: inline assembly, or whole objects that
     /// were assembled or built with another compiler.
     pub fn opaque_code(&self) -> bool {
-        let assembly = self.files.iter().any(|f| f.opaque_assembly);
+        let assembly = self.files.iter().any(|f| !f.opaque_units.is_empty());
         assembly || self.foreign().chain(self.unlisted()).next().is_some() || self.has_calls()
     }
 
@@ -338,12 +341,34 @@ impl SiteIndex {
         self.has_weak_atomics
     }
 
-    /// Whether code may have barriers that the runtime does not see, so that a stale read might be one that they forbid.
-    pub fn hides_barriers(&self) -> bool {
-        let mut of_sanitizer = self.paths.iter().filter(|(_, calls)| *calls);
-        self.files.iter().any(|f| f.opaque_assembly)
-            || self.foreign().chain(self.unlisted()).next().is_some()
-            || of_sanitizer.any(|(path, _)| super::hidden_barriers::are_in(Path::new(path)))
+    /// The files whose synchronisation is unseen, and of which the runtime cannot tell when a thread enters them.
+    pub fn untracked_code(&self) -> Vec<String> {
+        self.untracked(|_| true)
+    }
+
+    /// Whether a run that leaves two accesses unordered proves their race.
+    pub fn unordered_proves(&self) -> bool {
+        self.untracked_code().is_empty()
+    }
+
+    /// The untracked files that may have barriers, so that a stale read might be one that they forbid.
+    pub fn hidden_barriers(&self) -> Vec<String> {
+        self.untracked(super::hidden_barriers::are_in)
+    }
+
+    /// `counts` decides for a file that is instrumented for ThreadSanitizer.
+    fn untracked(&self, counts: fn(&Path) -> bool) -> Vec<String> {
+        let mut places = Vec::new();
+        for (file, (path, _)) in self.files.iter().zip(&self.paths) {
+            places.extend(file.opaque_units.iter().chain(&file.unlisted).cloned());
+            places.extend(file.foreign.iter().filter(|_| !file.is_located).cloned());
+            let path = Path::new(path);
+            if !file.calls.is_empty() && counts(path) {
+                let name = path.file_name().unwrap_or_default().display();
+                places.push(format!("ThreadSanitizer's instrumentation in {name}"));
+            }
+        }
+        places
     }
 
     /// Whether some code is instrumented for ThreadSanitizer, which says nothing of its inline assembly.
@@ -360,12 +385,6 @@ impl SiteIndex {
     pub fn foreign(&self) -> impl Iterator<Item = &str> {
         self.files.iter().flat_map(|f| &f.foreign).map(String::as_str)
     }
-}
-
-/// Whether the evidence of a case holds: `unordered` proves nothing where code without sites may have
-/// synchronised unseen.
-pub fn unordered_proves(opaque_libraries: &[String], sites: &SiteIndex) -> bool {
-    opaque_libraries.is_empty() && !sites.opaque_code()
 }
 
 /// A function across inputs.

@@ -16,6 +16,7 @@ mod side_effects;
 mod stored;
 mod suppressed;
 mod suspects;
+mod unproven;
 mod weak;
 
 pub use crate::options::{Extent, Hunt, HuntError, Options};

@@ -361,7 +361,7 @@ fn take_in(one: &mut One, run: &Run, left_out: &LeftOut, module: u32) {
         same
     });
     for notice in &records.notices {
-        one.notices.push(crate::findings::describe::notice(notice).to_string());
+        one.notices.extend(crate::findings::describe::notice(notice).map(|notice| notice.to_string()));
     }
     one.measured = Some(measured);
 }

@@ -40,10 +40,11 @@ impl Stage {
         }
         let directory = self.scratch.run()?;
         // A debugger knows threads as the kernel does.
-        let plan = Plan {
+        let mut plan = Plan {
             exchanges: None,
             ..self.given(plan)
         };
+        plan.extension.second.is_debugged = plan.version == deadheat_wire::VERSION;
         self.files(&directory, Some(&plan))?;
         self.copy_files(&directory)?;
         let plan = released::decode_plan(&fs::read(directory.join("plan"))?);

@@ -8,7 +8,7 @@ use crate::run::records::Of;
 use crate::verdict::hang;
 use deadheat_model::{Harm, SiteId, ThreadId};
 use deadheat_wire::plan::{Mode, Plan, Policy, Scheduling, Side, Targets};
-use deadheat_wire::record::{Meeting, Unordered};
+use deadheat_wire::record::{Meeting, Notice, Unordered, UnseenPlace};
 use std::sync::Arc;
 
 /// How candidates are tried.
@@ -225,6 +225,8 @@ pub struct Case {
     pub hang_lasts: Option<bool>,
     /// Whether a target statement was executed in some try.
     pub reached: bool,
+    /// The unseen code that threads entered in its tries, and that may have ordered the pair.
+    pub unseen: Vec<UnseenPlace>,
     /// The execution that shows the pair.
     pub shown: Option<Shown>,
     /// The harm that is laid to the pair; `shown` is then an execution that ends in it.
@@ -259,6 +261,20 @@ impl Case {
         if !tells_nothing {
             let let_go = run.records.ended.as_ref().and_then(|ended| ended.let_go);
             self.last = let_go.filter(|thread| Some(*thread) != last);
+        }
+    }
+
+    /// Keeps the unseen code that a run entered.
+    pub(crate) fn note_unseen(&mut self, run: &Run) {
+        for notice in &run.records.notices {
+            let place = match notice {
+                Notice::EnteredUnseen(place) => place.clone(),
+                Notice::OrderUnknown { place } => UnseenPlace::File(place.clone()),
+                _ => continue,
+            };
+            if !self.unseen.contains(&place) {
+                self.unseen.push(place);
+            }
         }
     }
 

@@ -86,6 +86,7 @@ impl Judge<'_> {
             return Ok(());
         };
         let outcome = Outcome::of(&run);
+        case.note_unseen(&run);
         let ended = run.records.ended.as_ref();
         case.reached |= ended.is_none_or(|e| e.target_hits > 0) || !run.records.meetings.is_empty();
         if outcome.inconclusive() {

@@ -26,6 +26,7 @@ impl Judge<'_> {
             Err(RunError::NoRuntime(_)) => return Ok(()),
             other => other?,
         };
+        cases.iter_mut().for_each(|case| case.note_unseen(&run));
         let shows = |case: &Case, run: &Run| case.unordered(run).is_some();
         if Outcome::of(&run).inconclusive() || !cases.iter().any(|case| shows(case, &run)) {
             return Ok(());

@@ -3,6 +3,7 @@
 //! Only the linker knows what goes into a program. It writes the files that it read as a dependency file, as bfd, gold,
 //! lld and mold do; each is looked at ([`unseen_code`]), and what has code without sites is noted in the block that the
 //! driver had linked in ([`linked_files`]). If anything fails there the block stays as it was, which says so.
+//! Where that code lies is taken from the map of a second link, so that links without such code pay nothing for it.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{File, OpenOptions};
@@ -20,7 +21,9 @@ use super::installation::{self, Parts};
 use super::invoke::{memory_file, path_of};
 use super::link_record::{self, LinkRecord};
 use super::prefix_map;
-use super::{response_file, unseen_code};
+use super::response_file;
+use super::unseen_code::{self, Unseen};
+use super::unseen_regions::{self, Code};
 
 /// The variable that names the linker to call.
 pub const REAL: &str = "DEADHEAT_LINKER";
@@ -71,8 +74,13 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
     };
     if let Some(list) = read.filter(|_| status.success()) {
         let output = option(&words, "--output").unwrap_or("a.out".into());
+        let link = || {
+            let mut again = Command::new(&real);
+            again.args(arguments).env_remove(REAL);
+            again
+        };
         // A block that could not be written says that nothing is known.
-        let _ = std::fs::read(list).map(|list| note(Path::new(&output), &files(&list)));
+        let _ = std::fs::read(list).map(|list| note(Path::new(&output), &files(&list), &link));
     }
     ended(status)
 }
@@ -123,7 +131,7 @@ fn unescaped(name: &[u8]) -> Vec<u8> {
 }
 
 /// Notes in the linked file which of the files that were read have code without sites.
-fn note(output: &Path, files: &[PathBuf]) -> std::io::Result<()> {
+fn note(output: &Path, files: &[PathBuf], link: &dyn Fn() -> Command) -> std::io::Result<()> {
     let parts = Parts::under(&installation::directory());
     let own = [&parts.runtime, &parts.module].map(|part| part.canonicalize().ok());
     let mut file = OpenOptions::new().read(true).write(true).open(output)?;
@@ -131,26 +139,56 @@ fn note(output: &Path, files: &[PathBuf]) -> std::io::Result<()> {
         return Ok(());
     };
     let mut unseen = Vec::new();
+    let mut known = std::collections::HashSet::new();
     for path in files {
-        if !own.contains(&path.canonicalize().ok()) {
+        if known.insert(path) && !own.contains(&path.canonicalize().ok()) {
             unseen.extend(unseen_code::in_file(path));
         }
     }
+    let mut regions = locate(&unseen, output, link);
     let record = self::section(&file, link_record::SECTION).map(|(_, bytes)| link_record::parse(&bytes));
     let record = record.and_then(|records| records.into_iter().next_back());
-    let named: Vec<String> = unseen
-        .into_iter()
-        .map(|name| match &record {
-            Some(record) => as_written(&name, record).unwrap_or_else(|| prefix_map::as_recorded(name, record)),
-            None => name,
-        })
-        .collect();
+    let recorded = |name: String| match &record {
+        Some(record) => as_written(&name, record).unwrap_or_else(|| prefix_map::as_recorded(name, record)),
+        None => name,
+    };
+    let linked: Option<Vec<String>> = regions.as_ref().map(|all| all.iter().map(|r| r.name.clone()).collect());
+    for region in regions.iter_mut().flatten() {
+        region.name = recorded(std::mem::take(&mut region.name));
+    }
+    let located = regions.and_then(|regions| linked_files::encode_regions(&regions));
+    let located = located.zip(self::section(&file, linked_files::REGIONS_SECTION));
+    if let Some((block, (start, _))) = &located {
+        file.seek(SeekFrom::Start(*start))?;
+        file.write_all(block)?;
+    }
+    let is_linked = |object: &Unseen| linked.iter().any(|files| files.contains(&object.file));
+    let is_listed = |object: &&Unseen| located.is_none() || !object.is_modelled && is_linked(object);
+    let listed: Vec<&Unseen> = unseen.iter().filter(is_listed).collect();
+    let named: Vec<String> = unseen_code::names(&listed).into_iter().map(recorded).collect();
     let block = linked_files::filled(&named);
     for range in linked_files::unfilled(&section) {
         file.seek(SeekFrom::Start(start + range.start as u64))?;
         file.write_all(&block[..range.len()])?;
     }
     Ok(())
+}
+
+/// Where the unseen code lies in the output, if that can be found out.
+fn locate(unseen: &[Unseen], output: &Path, link: &dyn Fn() -> Command) -> Option<Vec<linked_files::Region>> {
+    if unseen.is_empty() {
+        return Some(Vec::new());
+    }
+    let scratch = tempfile::tempdir().ok()?;
+    let [copy, map, read] = ["copy", "map", "read"].map(|name| scratch.path().join(name));
+    let mut command = link();
+    command.arg("-o").arg(&copy).arg("-Map").arg(&map);
+    command.arg("--dependency-file").arg(read);
+    command.output().ok().filter(|output| output.status.success())?;
+    let [output, copy, map] = [output, &copy, &map].map(|path| std::fs::read(path).ok());
+    let (output, copy) = (output?, copy?);
+    let code = Code::of(&output).filter(|code| Code::of(&copy).is_some_and(|copy| code.has_layout_of(&copy)))?;
+    unseen_regions::locate(unseen, &String::from_utf8_lossy(&map?), &code)
 }
 
 /// Where a section lies in a file, and its bytes.

@@ -31,7 +31,10 @@ mod response_file;
 pub mod rust;
 mod sanitizers;
 mod target;
+mod link_map;
+mod test_frameworks;
 mod unseen_code;
+mod unseen_regions;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

@@ -15,7 +15,9 @@ use std::path::Path;
 use object::read::archive::ArchiveFile;
 use object::{Object, ObjectKind, ObjectSection, ObjectSymbol, ReadCache, ReadRef, SectionKind, SymbolKind};
 
+use super::link_map::InputSection;
 use super::link_record::{CALLS, is_rusts_own};
+use super::test_frameworks::Framework;
 
 /// Name of the section in which the pass names the functions that it has seen.
 const SEEN: &str = ".dh.seen";
@@ -51,48 +53,71 @@ fn is_toolchains(path: &Path) -> bool {
     known && (system.iter().any(|directory| place.starts_with(directory)) || has_start_files())
 }
 
-/// The parts of a file that have code without sites, named by file and member. A file that cannot be read is one.
-pub fn in_file(path: &Path) -> Vec<String> {
+/// An object with code that the pass has not seen.
+pub struct Unseen {
+    /// The file that the linker read.
+    pub file: String,
+    /// The object's name, if that file is an archive.
+    pub member: Option<String>,
+    /// That code by section; `None` if the object cannot be read.
+    pub sections: Option<Sections>,
+    /// It is part of a test framework, whose races are of no interest.
+    pub is_modelled: bool,
+}
+
+type Sections = Vec<(InputSection, Vec<Range<usize>>)>;
+
+impl Unseen {
+    fn unreadable(file: &str) -> Unseen {
+        Unseen {
+            file: file.into(),
+            member: None,
+            sections: None,
+            is_modelled: false,
+        }
+    }
+
+    fn name(&self) -> String {
+        match &self.member {
+            Some(member) => format!("{}({member})", self.file),
+            None => self.file.clone(),
+        }
+    }
+}
+
+/// The names of these objects for a report. Many members of an archive are named together.
+pub fn names(unseen: &[&Unseen]) -> Vec<String> {
+    let of_file = |objects: &[&Unseen]| match objects.len() {
+        count if count > NAMED => vec![format!("{} ({count} of its objects)", objects[0].file)],
+        _ => objects.iter().map(|object| object.name()).collect(),
+    };
+    unseen.chunk_by(|a, b| a.file == b.file).flat_map(of_file).collect()
+}
+
+/// The objects of a file that have code without sites. A file that cannot be read is one.
+pub fn in_file(path: &Path) -> Vec<Unseen> {
     if is_toolchains(path) {
         return Vec::new();
     }
-    let mut found = Vec::new();
     let name = path.to_string_lossy();
-    match File::open(path) {
-        Ok(file) => look(file, path, &name, &mut found),
-        Err(_) => found.push(name.into_owned()),
-    }
-    found
+    let found = File::open(path).ok().and_then(|file| look(file, path, &name));
+    found.unwrap_or_else(|| vec![Unseen::unreadable(&name)])
 }
 
-fn look(mut file: File, path: &Path, name: &str, found: &mut Vec<String>) {
+fn look(mut file: File, path: &Path, name: &str) -> Option<Vec<Unseen>> {
     let mut head = Vec::new();
-    let read = file.by_ref().take(8).read_to_end(&mut head);
+    file.by_ref().take(8).read_to_end(&mut head).ok()?;
     let data = ReadCache::new(file);
-    if read.is_err() {
-        found.push(name.to_owned());
-    } else if head.starts_with(b"!<arch>") || head.starts_with(b"!<thin>") {
-        let whole = in_archive(&data, path, name, found);
-        if whole.is_none() {
-            found.push(name.to_owned());
-        }
-    } else if head.starts_with(b"\x7fELF") {
-        match object::File::parse(&data) {
-            // What a library does is asked of it when it is loaded.
-            Ok(object) if object.kind() == ObjectKind::Dynamic => {}
-            Ok(object) => found.extend(has_unseen_code(&object, name).then(|| name.to_owned())),
-            Err(_) => found.push(name.to_owned()),
-        }
-    } else if head.starts_with(b"BC\xc0\xde") || head.starts_with(b"\xde\xc0\x17\x0b") {
-        // The linker made code of it, long after the pass.
-        found.push(name.to_owned());
+    if head.starts_with(b"!<arch>") || head.starts_with(b"!<thin>") {
+        in_archive(&data, path, name)
+    } else {
+        in_object(&data, &head, Unseen::unreadable(name), None).map(Vec::from_iter)
     }
-    // All else is text: linker scripts, lists of symbols.
 }
 
-/// None if the archive cannot be read to its end. Many members are named together.
-fn in_archive(data: &ReadCache<File>, path: &Path, name: &str, found: &mut Vec<String>) -> Option<()> {
-    let before = found.len();
+/// None if the archive cannot be read to its end.
+fn in_archive(data: &ReadCache<File>, path: &Path, name: &str) -> Option<Vec<Unseen>> {
+    let mut found = Vec::new();
     for member in ArchiveFile::parse(data).ok()?.members() {
         let member = member.ok()?;
         if member.is_thin() {
@@ -102,40 +127,58 @@ fn in_archive(data: &ReadCache<File>, path: &Path, name: &str, found: &mut Vec<S
         }
         let (start, size) = member.file_range();
         let bytes = data.range(start, size);
-        let head = bytes.read_bytes_at(0, size.min(4)).ok()?;
-        let unseen = match head {
-            b"\x7fELF" => object::File::parse(bytes).map_or(true, |object| has_unseen_code(&object, name)),
-            _ => head == b"BC\xc0\xde" || head == b"\xde\xc0\x17\x0b",
+        let unseen = Unseen {
+            member: Some(String::from_utf8_lossy(member.name()).into()),
+            ..Unseen::unreadable(name)
         };
-        if unseen {
-            found.push(format!("{name}({})", String::from_utf8_lossy(member.name())));
-        }
+        let head = bytes.read_bytes_at(0, size.min(4)).ok()?;
+        found.extend(in_object(bytes, head, unseen, Framework::of_archive(path))?);
     }
-    let count = found.len() - before;
-    if count > NAMED {
-        found.truncate(before);
-        found.push(format!("{name} ({count} of its objects)"));
-    }
-    Some(())
+    Some(found)
 }
 
-/// Whether an object has code that the pass has not seen.
-fn has_unseen_code<'data, R: ReadRef<'data>>(object: &object::File<'data, R>, name: &str) -> bool {
-    let is_code = |s: &object::Section<'data, '_, R>| s.kind() == SectionKind::Text && s.size() > 0;
-    let mut sections = object.sections().filter(is_code).peekable();
-    if sections.peek().is_none() || is_rusts_own(object, name) {
-        return false;
+/// Fills in the sections of `unseen`, and returns it if there are any. The outer `None` is for an unreadable object.
+fn in_object<'data>(
+    bytes: impl ReadRef<'data>,
+    head: &[u8],
+    unseen: Unseen,
+    framework: Option<Framework>,
+) -> Option<Option<Unseen>> {
+    if !head.starts_with(b"\x7fELF") {
+        // The linker makes code of bitcode, long after the pass. All else is text: linker scripts, lists of symbols.
+        let is_bitcode = head.starts_with(b"BC\xc0\xde") || head.starts_with(b"\xde\xc0\x17\x0b");
+        return Some(is_bitcode.then_some(unseen));
     }
-    let calls = |s: object::Symbol<'data, '_, R>| s.is_undefined() && s.name().is_ok_and(|n| n.starts_with(CALLS));
-    let Some(seen) = object.section_by_name(SEEN).and_then(|s| s.data().ok()) else {
-        // Calls of ThreadSanitizer's interface are sites, and are known as such by themselves.
-        return !object.symbols().any(calls);
-    };
-    let covered = covered(object, seen);
-    sections.any(|section| {
-        let ranges = covered.get(&section.index().0).cloned().unwrap_or_default();
-        section.data().map_or(true, |code| !fills(code, ranges))
-    })
+    let object = object::File::parse(bytes).ok()?;
+    let is_code = |s: &object::Section<'data, '_, _>| s.kind() == SectionKind::Text && s.size() > 0;
+    let code: Vec<_> = object.sections().filter(is_code).collect();
+    let seen = object.section_by_name(SEEN).and_then(|s| s.data().ok());
+    // Calls of ThreadSanitizer's interface are sites, and are known as such by themselves.
+    let is_call = |s: object::Symbol<'data, '_, _>| s.is_undefined() && s.name().is_ok_and(|n| n.starts_with(CALLS));
+    let has_calls = || seen.is_none() && object.symbols().any(is_call);
+    // What a library does is asked of it when it is loaded.
+    if object.kind() == ObjectKind::Dynamic || code.is_empty() || is_rusts_own(&object, &unseen.file) || has_calls() {
+        return Some(None);
+    }
+    let is_of = |framework: &Framework| object.symbols().any(|s| s.name().is_ok_and(|name| framework.owns(name)));
+    let framework = framework.filter(|framework| seen.is_none() && is_of(framework));
+    let mut covered = covered(&object, seen.unwrap_or_default());
+    let mut sections = Sections::new();
+    for section in code {
+        let (name, bytes) = (section.name().ok()?, section.data().ok()?);
+        let ranges = match framework {
+            // An inline function's section is named after it.
+            Some(framework) => framework.unseen_ranges(bytes, name.contains("._Z") && !framework.owns(name)),
+            None => uncovered(bytes, covered.remove(&section.index().0).unwrap_or_default()),
+        };
+        let (file, name, size) = (unseen.name(), name.into(), section.size());
+        sections.extend((!ranges.is_empty()).then_some((InputSection { file, name, size }, ranges)));
+    }
+    Some((!sections.is_empty()).then_some(Unseen {
+        sections: Some(sections),
+        is_modelled: framework.is_some(),
+        ..unseen
+    }))
 }
 
 /// By section, where functions lie that the pass has seen. There may be as many local functions of a name as it saw.
@@ -148,6 +191,12 @@ fn covered<'data, R: ReadRef<'data>>(
         *names.entry(name).or_default() += 1;
     }
     let mut covered: HashMap<usize, Vec<Range<usize>>> = HashMap::new();
+    // Constants among the code are never executed, and the program may read them.
+    for symbol in object.symbols().filter(|s| s.kind() == SymbolKind::Data) {
+        let range = symbol.address() as usize..symbol.address().saturating_add(symbol.size()) as usize;
+        let section = symbol.section_index().map(|section| covered.entry(section.0).or_default());
+        section.into_iter().for_each(|ranges| ranges.push(range.clone()));
+    }
     for symbol in object
         .symbols()
         .filter(|s| s.is_definition() && s.kind() == SymbolKind::Text)
@@ -166,21 +215,20 @@ fn covered<'data, R: ReadRef<'data>>(
     covered
 }
 
-/// Whether the ranges leave nothing of the code but padding.
-fn fills(code: &[u8], mut ranges: Vec<Range<usize>>) -> bool {
+/// The parts of the code that are neither in these ranges nor padding.
+fn uncovered(code: &[u8], mut ranges: Vec<Range<usize>>) -> Vec<Range<usize>> {
     ranges.sort_unstable_by_key(|range| range.start);
-    let mut at = 0;
-    for range in ranges {
-        if range.start > at && !code.get(at..range.start).is_some_and(is_padding) {
-            return false;
-        }
+    let (mut gaps, mut at) = (Vec::new(), 0);
+    for range in ranges.into_iter().chain(std::iter::once(code.len()..code.len())) {
+        let gap = at..range.start.min(code.len());
+        gaps.extend(code.get(gap.clone()).is_some_and(|bytes| !is_padding(bytes)).then_some(gap));
         at = at.max(range.end);
     }
-    code.get(at..).is_none_or(is_padding)
+    gaps
 }
 
 /// Whether this is what assemblers and linkers put between functions: zeros, breakpoints, and NOPs of any length.
-fn is_padding(mut code: &[u8]) -> bool {
+pub fn is_padding(mut code: &[u8]) -> bool {
     while let Some((&first, rest)) = code.split_first() {
         code = match first {
             0 | 0x90 | 0xcc | 0x66 | 0x2e => rest,
@@ -226,9 +274,9 @@ mod tests {
     #[test]
     fn functions_and_padding_fill_a_section() {
         let code = [0xc3, 0x90, 0x90, 0xf0, 0xff, 0x07, 0xc3, 0xcc];
-        assert!(fills(&code, vec![3..7, 0..1]));
-        assert!(!fills(&code, std::iter::once(0..1).collect()));
-        assert!(!fills(&code, std::iter::once(3..7).collect()));
-        assert!(!fills(&code, vec![]));
+        assert_eq!(uncovered(&code, vec![3..7, 0..1]), []);
+        assert!(uncovered(&code, std::iter::once(0..1).collect()).into_iter().eq(Some(1..8)));
+        assert!(uncovered(&code, std::iter::once(3..7).collect()).into_iter().eq(Some(0..3)));
+        assert!(uncovered(&code, vec![]).into_iter().eq(Some(0..8)));
     }
 }

@@ -78,6 +78,9 @@ pub fn evidence(finding: &Finding, verbose: bool) -> String {
         format!("{share} ({} of such runs, 95 % confidence)", interval.percent())
     });
     let Some(evidence) = finding.evidence else {
+        if let Some(why) = &finding.unproven {
+            return format!("not proven: {}", crate::reading::printable(&why.to_string()));
+        }
         return match (hits, finding.tries) {
             (0, 0) => "not tried".into(),
             (0, _) => format!("not reproduced in {tries}{statistics}"),

@@ -64,7 +64,9 @@ fn totals(out: &mut String, report: &Report, options: &Options) -> Result {
     };
     match report.count(Verdict::Suspected) - report.count(Verdict::Timing) {
         0 => write!(out, "{totals}"),
-        suspected if options.suspected => write!(out, "{totals}, {suspected} suspected"),
+        suspected if options.suspected || report.findings.iter().all(Finding::is_listed_by_default) => {
+            write!(out, "{totals}, {suspected} suspected")
+        }
         suspected => write!(out, "{totals}, {suspected} suspected (--suspected lists them)"),
     }
 }

@@ -41,6 +41,8 @@ pub struct Image {
     pub name: String,
     /// Where it was put.
     pub bias: u64,
+    /// Its executable segments.
+    pub code: Vec<Range<u64>>,
     /// Names it imports.
     pub imports: Vec<&'static str>,
     /// Of what it defines itself, the names that stand in the way of ours; of the executable alone.
@@ -90,7 +92,9 @@ unsafe extern "C" fn visit(info: *mut dl_phdr_info, _size: usize, images: *mut c
         let at = |h: &libc::Elf64_Phdr| (info.dlpi_addr + h.p_vaddr) as *const [u64; 2];
         let names = dynamic.map(|h| names(info.dlpi_addr, at(h), is_executable));
         let (imports, defines, versions) = names.unwrap_or_default();
+        let code = headers.iter().filter(|h| h.p_type == libc::PT_LOAD && h.p_flags & libc::PF_X != 0);
         images.push(Image {
+            code: code.map(|h| info.dlpi_addr + h.p_vaddr..info.dlpi_addr + h.p_vaddr + h.p_memsz).collect(),
             name,
             bias: info.dlpi_addr,
             imports,

@@ -8,7 +8,7 @@ use crate::base::frames;
 use crate::base::frames::Frame;
 use crate::base::held::Held;
 use crate::detect::check::{self, Use};
-use crate::detect::{functions, granules, lock_order, range, shadow, statements, weak};
+use crate::detect::{functions, granules, lock_order, range, shadow, statements, unseen, weak};
 use crate::direct::{event_trace, meeting, quarantine, targets, unordered};
 use crate::memory;
 use crate::memory::objects::Objects;
@@ -171,6 +171,7 @@ fn begin_detection(observer: &mut Observer, purpose: Purpose, keep: Keep) {
 
 /// The run ends: results are recorded now. Called once, by the holder, also from a crash.
 pub fn finish() {
+    unseen::suspend();
     match OBSERVER.get().purpose {
         Purpose::Schedule => {}
         Purpose::Granules => granules::finish(),
@@ -235,6 +236,7 @@ pub fn thread_created(parent: ThreadId, child: ThreadId) {
         clocks.created(parent, child);
         refresh(parent);
     }
+    unseen::thread_created(parent);
 }
 
 /// `t` starts to run user code. Called on that thread.
@@ -420,7 +422,7 @@ fn gone(addr: u64, len: u64, freed: bool) {
 /// `to` holds the token now.
 pub fn switched(to: ThreadId) {
     refill();
-    OBSERVER.get().running = to;
+    unseen::switched(core::mem::replace(&mut OBSERVER.get().running, to), to);
     functions::switched(to);
     refresh(to);
 }
@@ -596,7 +598,11 @@ pub fn unlisted_fence(t: ThreadId, order: MemoryOrder) {
 /// An atomic operation is made now (a compare-exchange: was made just before). `before` is the value
 /// that it finds.
 pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, success: bool) {
+    unseen::before_access(t);
     let Some(clocks) = clocks() else { return };
+    if site.flags & deadheat_wire::object::FLAG_ASSEMBLY != 0 {
+        crate::detect::machine_access::by_assembly(address, len);
+    }
     let kind = match site.kind {
         SiteKind::AtomicLoad => AtomicKind::Load,
         SiteKind::AtomicStore => AtomicKind::Store,

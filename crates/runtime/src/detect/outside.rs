@@ -45,14 +45,17 @@ pub fn active() -> bool {
     check::purpose() != Use::Nothing
 }
 
-/// Lets a check go on that faulted for want of a cell; whether it was one.
+/// Lets a check go on that faulted for want of a cell, or code that hit a trap; whether it was one.
 pub fn let_through(context: *mut ucontext_t) -> bool {
-    if !active() {
-        return false;
-    }
     // SAFETY: the kernel's context.
     let registers = unsafe { &mut (*context).uc_mcontext.gregs };
     let at = registers[libc::REG_RIP as usize] as u64;
+    if crate::detect::unseen::hit(at) {
+        return true;
+    }
+    if !active() {
+        return false;
+    }
     let code = memory::peek(at, 15);
     let Some(access) = decode(&code) else { return false };
     let value = |register: u8| registers[ORDER[register as usize] as usize] as u64;

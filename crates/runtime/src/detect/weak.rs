@@ -96,9 +96,9 @@ pub fn start(plan: &'static Weak) {
 
 static STOPPED: Held<bool> = Held::new(false);
 
-/// Code may synchronise unseen from now on, so no further load is stale.
-pub fn stop() {
-    *STOPPED.get() = true;
+/// Code may synchronise unseen from now on, so no further load is stale. Returns whether that is new.
+pub fn stop() -> bool {
+    !core::mem::replace(STOPPED.get(), true)
 }
 
 /// Something acts as a barrier for all threads: the kernel told something, a signal came, memory was protected.

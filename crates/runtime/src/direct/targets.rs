@@ -10,7 +10,7 @@
 
 use crate::base::frames::Frame;
 use crate::base::held::Held;
-use crate::detect::{observe, weak};
+use crate::detect::{machine_access, observe, unseen, weak};
 use crate::detect::spin::{Locals, Lost, Spin};
 use crate::direct::{meeting, quarantine, unordered};
 use crate::sched::{tls, token};
@@ -142,6 +142,8 @@ pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
             note_frame(frame);
             observe::fence(thread, site.order);
         }
+        SiteKind::UnseenCode => unseen::at_assembly(thread, site),
+        SiteKind::MachineAccess => machine_access::made(thread, site, address),
         kind if kind.is_access() => {
             let sure = extent(site, address, len);
             // An operation that perhaps is none orders all the same: too much of that costs finds, too little truth.
@@ -167,11 +169,10 @@ pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
                 site::hot::left(thread);
             } else if kind.is_atomic() {
                 atomic(thread, site, address, len, frame);
-                quarantine::accessed(
-                    &site.access(thread, address, len),
-                    frame,
-                    crate::memory::stack::bounds(frame.stack),
-                );
+                if sure > 0 {
+                    let bounds = crate::memory::stack::bounds(frame.stack);
+                    quarantine::accessed(&site.access(thread, address, len), frame, bounds);
+                }
             } else {
                 stop();
                 crate::direct::event_trace::watched_access(site, address, len);
@@ -389,6 +390,9 @@ unsafe extern "C" fn detecting_atomic(address: u64, desc: u64, registers: u64) {
         return;
     }
     if let Some(site) = site::of_desc(desc) {
+        if site.kind == SiteKind::MachineAccess {
+            return machine_access::made(token::current(), &site, address);
+        }
         let frame = crate::base::frames::frame!();
         Locals::note(frame.stack, 0, registers);
         before_atomic(&site, address, frame);
@@ -417,7 +421,10 @@ unsafe extern "C" fn dh_fence(desc: u64) {
         && let Some(site) = site::of_desc(desc)
     {
         note_frame(crate::base::frames::frame!());
-        observe::fence(token::current(), site.order);
+        match site.kind {
+            SiteKind::UnseenCode => unseen::at_assembly(token::current(), &site),
+            _ => observe::fence(token::current(), site.order),
+        }
     }
 }
 

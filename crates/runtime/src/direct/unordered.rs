@@ -13,7 +13,7 @@ use crate::memory::stacks;
 use crate::sched::token;
 use deadheat_detect::{AccessFlags, Exact, Lockset, TargetAccess};
 use deadheat_model::{Access, SiteId, SiteKind, ThreadId};
-use deadheat_wire::record::{Record, Unordered, Witness};
+use deadheat_wire::record::{Notice, Record, Unordered, Witness};
 use hashbrown::HashSet;
 
 /// What is kept of the moment of an access.
@@ -47,17 +47,20 @@ pub fn start() {
     HISTORY.get().detector = Some(Exact::new());
 }
 
-/// Switches it off: code that may synchronise unseen has come in.
-pub fn stop() {
+/// Switches it off, because of a file or call that may synchronise at times that the runtime cannot know.
+pub fn stop(place: &str) {
     HISTORY.get().detector = None;
-    crate::detect::weak::stop();
+    if crate::detect::weak::stop() {
+        crate::base::report::write(&Record::Notice(Notice::OrderUnknown { place: place.into() }));
+    }
+    crate::detect::unseen::end();
 }
 
 /// A thread gives libc or libstdc++ a function that any other may be made to run, and nobody sees when: it comes after
 /// what was done before, unless that is so anyway since nobody else is there yet.
-pub fn publishes_handler() {
+pub fn publishes_handler(call: &str) {
     if token::scheduler().threads.live.len() > 1 {
-        stop();
+        stop(call);
     }
 }
 
@@ -86,6 +89,9 @@ pub fn forget(start: u64, len: u64) {
 
 /// A thread makes a target access; `kind` is what it turned out to be.
 pub fn executed(place: &Place, kind: SiteKind) {
+    if !kind.is_atomic() {
+        crate::detect::unseen::before_access(place.access.thread);
+    }
     let History {
         detector,
         reported,

@@ -17,7 +17,7 @@ use libc::{aiocb, c_int, sigevent, timespec};
 /// An operation is begun.
 fn begins(call: &'static str) {
     not_modelled(call);
-    unordered::stop();
+    unordered::stop(call);
     unmodelled::takes_real_time();
 }
 

@@ -3,9 +3,11 @@
 
 use crate::base::held::Held;
 use crate::base::real::real;
+use crate::detect::{observe, unseen};
 use crate::os::ending;
-use crate::sched::switching;
+use crate::sched::{switching, token};
 use core::ffi::c_void;
+use deadheat_model::ObjectKind;
 use libc::{c_int, siginfo_t};
 
 /// The program's actions.
@@ -20,7 +22,7 @@ pub unsafe fn set(signal: c_int, new: *const libc::sigaction, old: *mut libc::si
     // SAFETY: the caller's actions.
     unsafe {
         let known = ACTIONS.get().get_mut(signal as usize);
-        let Some(known) = known.filter(|_| switching::exchanges()) else {
+        let Some(known) = known.filter(|_| switching::exchanges() || unseen::is_followed()) else {
             return set(signal, new, old);
         };
         let before = *known;
@@ -72,6 +74,11 @@ pub unsafe fn run(handler: usize, signal: c_int, info: *const siginfo_t, context
     // SAFETY: as demanded; a handler that takes only the signal does not look at the rest.
     unsafe {
         let bound = switching::begins(context);
+        // The kernel orders a handler after its installation, which any thread may have made.
+        if let Some(t) = token::me_unsettled() {
+            observe::told(t.id, ObjectKind::Descriptor, None);
+        }
+        unseen::suspend();
         let run: extern "C" fn(c_int, *const siginfo_t, *mut c_void) = core::mem::transmute(handler);
         run(signal, info, context);
         if bound {

@@ -39,15 +39,15 @@ interpose! {
     }
     // std::set_new_handler, std::set_terminate, std::set_unexpected.
     fn _ZSt15set_new_handlerPFvvE(_t; handler: *mut c_void) -> *mut c_void {
-        unordered::publishes_handler();
+        unordered::publishes_handler("std::set_new_handler");
         real!(_ZSt15set_new_handlerPFvvE: fn(*mut c_void) -> *mut c_void)(handler)
     }
     fn _ZSt13set_terminatePFvvE(_t; handler: *mut c_void) -> *mut c_void {
-        unordered::publishes_handler();
+        unordered::publishes_handler("std::set_terminate");
         real!(_ZSt13set_terminatePFvvE: fn(*mut c_void) -> *mut c_void)(handler)
     }
     fn _ZSt14set_unexpectedPFvvE(_t; handler: *mut c_void) -> *mut c_void {
-        unordered::publishes_handler();
+        unordered::publishes_handler("std::set_unexpected");
         real!(_ZSt14set_unexpectedPFvvE: fn(*mut c_void) -> *mut c_void)(handler)
     }
     // set_value_at_thread_exit: the library stores the state when the thread's destructors run. Its record
@@ -57,7 +57,7 @@ interpose! {
         let state = unsafe { *record.add(2) };
         observe::library_store(t.id, state + 16, STATUS_SIZE);
         // The library gives its share of the state up then, too, and destroys it if it is the last: unseen.
-        unordered::stop();
+        unordered::stop("a promise that is set at thread exit");
         real!(_ZNSt13__future_base13_State_baseV211_Make_ready6_M_setEv: fn(*mut u64) -> ())(record)
     }
 }

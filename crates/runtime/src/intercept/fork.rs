@@ -78,6 +78,7 @@ extern "C" fn in_child() {
     crate::base::processor::forked();
     OURS.store(false, Relaxed);
     if !settings::plan().is_some_and(|p| p.follow) {
+        crate::detect::unseen::end();
         token::stop();
         return;
     }

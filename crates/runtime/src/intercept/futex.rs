@@ -65,13 +65,19 @@ unsafe fn futex_wait(t: &mut Thread, call: &Call) -> c_int {
         return fail(libc::EINVAL);
     };
     if value != call.value {
-        return fail(libc::EAGAIN);
+        return refuse(t, call.address);
     }
     match wait(t, Wait::Futex(call.address, bits(call)), Operation::Continue, deadline) {
         Outcome::Ready => 0,
         Outcome::TimedOut => fail(libc::ETIMEDOUT),
         Outcome::Interrupted => fail(libc::EINTR),
     }
+}
+
+/// The word has another value than the caller expects. The kernel has read it between barriers, and the error says so.
+fn refuse(t: &Thread, address: u64) -> c_int {
+    observe::library_load(t.id, address, 4);
+    fail(libc::EAGAIN)
 }
 
 /// Wakes up to `count` waiters of an address whose bits meet `mask`.
@@ -164,7 +170,7 @@ unsafe fn futex(t: &mut Thread, call: &Call) -> Option<c_int> {
             point(release);
             // SAFETY: the caller's word.
             if command == libc::FUTEX_CMP_REQUEUE && unsafe { word(call.address) }.load(Relaxed) as u32 != call.third {
-                return Some(fail(libc::EAGAIN));
+                return Some(refuse(t, call.address));
             }
             futex_wake(call.address, call.value, ALL) + requeue(call.address, call.second, call.fourth as u32)
         }
@@ -201,7 +207,7 @@ unsafe fn futex(t: &mut Thread, call: &Call) -> Option<c_int> {
             point(release);
             // SAFETY: the caller's word.
             if unsafe { word(call.address) }.load(Relaxed) as u32 != call.third {
-                return Some(fail(libc::EAGAIN));
+                return Some(refuse(t, call.address));
             }
             // Each goes on to wait for the second word by itself.
             futex_wake(call.address, call.value.saturating_add(call.fourth as u32), ALL)
@@ -314,6 +320,7 @@ unsafe fn wait_for_one(t: &mut Thread, list: *const Waiter, count: usize, time: 
             .any(|w| unsafe { word(w.address) }.load(Relaxed) as u32 != w.value as u32)
     };
     if changed() {
+        list.iter().for_each(|w| observe::library_load(t.id, w.address, 4));
         return fail(libc::EAGAIN);
     }
     t.futexes.clear();

@@ -8,8 +8,7 @@ use crate::base::images::Visitor;
 use crate::base::real::real;
 use crate::base::sys::sys;
 use crate::base::{images, report};
-use crate::detect::observe;
-use crate::direct::unordered;
+use crate::detect::{observe, unseen};
 use crate::hooks::start;
 use crate::memory::unwind;
 use crate::sched::switching;
@@ -72,13 +71,22 @@ fn rescan() {
     start::libraries(&images);
     site::attach_all();
     unwind::modules_changed();
-    for library in crate::base::system_libraries::opaque(&images) {
+    let opaque = crate::base::system_libraries::opaque(&images);
+    unseen::add_libraries(&images, &opaque);
+    for library in opaque {
         let why = "it was not built with deadheat".into();
         report::write(&Record::Notice(Notice::Unwatched { library, why }));
-        unordered::stop();
         crate::os::inside::unseen_code();
     }
     token::progress();
+}
+
+/// The running thread creates a thread. If a library's constructor does so, that library is not known yet.
+pub fn creates_thread(t: &Thread) {
+    if OWNER.load(Relaxed) == t.id.0 {
+        let images = images::loaded();
+        unseen::add_libraries(&images, &crate::base::system_libraries::opaque(&images));
+    }
 }
 
 /// Forgets what was unloaded since `before`: its sites, and what is known of its memory, since another

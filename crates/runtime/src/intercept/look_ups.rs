@@ -45,7 +45,7 @@ unsafe extern "C" fn asked(handle: *mut c_void, name: *const c_char) -> usize {
             handle == libc::RTLD_NEXT || ours != 0 && real::look_up(handle, name) != ours
         };
         if core::str::from_utf8(text).is_ok_and(start::synchronises) && passes_us() {
-            unordered::stop();
+            unordered::stop(&alloc::format!("dlsym of {}", name.to_string_lossy()));
         }
     }
     real::dlsym()

@@ -26,7 +26,7 @@ static SHARED: Held<Vec<u64>> = Held::new(Vec::new());
 fn shares(what: u64) {
     let shared = SHARED.get();
     if shared.contains(&what) {
-        unordered::stop();
+        unordered::stop("a second shared mapping of the same memory");
     } else {
         shared.push(what);
     }
@@ -91,7 +91,7 @@ interpose! {
     }
     fn mremap(_t; old: *mut c_void, old_len: usize, len: usize, flags: c_int, fixed: *mut c_void) -> *mut c_void {
         if old_len == 0 {
-            unordered::stop();
+            unordered::stop("mremap with an old size of 0");
         }
         observe::unmapped(old as u64, old_len as u64);
         let address = c_result(sys!(libc::SYS_mremap, old, old_len, len, flags, fixed)) as *mut c_void;

@@ -110,7 +110,7 @@ impl Notification {
 
     /// Starts the thread, which takes no signals.
     fn begin(self: Arc<Self>, t: &mut Thread) {
-        crate::direct::unordered::stop();
+        crate::direct::unordered::stop("a SIGEV_THREAD notification");
         unmodelled::takes_real_time();
         let mask = core::mem::replace(&mut t.mask, u64::MAX);
         let mut thread = 0;

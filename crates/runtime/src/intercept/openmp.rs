@@ -28,7 +28,7 @@ static ATTACHED: Held<bool> = Held::new(false);
 /// The code at this address creates a thread. If that is a library which does not report to us, its order is unknown.
 pub fn creates_thread(caller: u64) {
     if !*ATTACHED.get() && crate::base::system_libraries::is_openmp(caller) {
-        unordered::stop();
+        unordered::stop("libomp without its tool interface");
     }
 }
 

@@ -30,7 +30,7 @@ pub fn kernel_handler(signal: c_int) -> Option<usize> {
 
 /// Handlers of crashes go straight to the kernel; ours stands in for the default.
 unsafe fn set_crash(signal: c_int, new: *const libc::sigaction, old: *mut libc::sigaction) -> c_int {
-    if signal == libc::SIGSEGV && outside::active() {
+    if signal == libc::SIGSEGV && (outside::active() || crate::detect::unseen::is_followed()) {
         // SAFETY: the caller's actions.
         unsafe { outside::set_handler(new, old) };
         return 0;
@@ -116,9 +116,6 @@ fn comes_itself(t: &mut Thread, target: &mut Thread) {
 interpose! {
     fn sigaction(_t; signal: c_int, new: *const libc::sigaction, old: *mut libc::sigaction) -> c_int {
         if signals::synchronous(signal) {
-            if !new.is_null() {
-                crate::direct::unordered::publishes_handler();
-            }
             return set_crash(signal, new, old);
         }
         let before = signals::handler(signal);

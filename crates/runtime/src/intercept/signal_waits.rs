@@ -106,7 +106,8 @@ interpose! {
         signals::collect();
         let mut held = 0u64;
         sys!(libc::SYS_rt_sigpending, &raw mut held, 8usize);
-        sys!(libc::SYS_rt_sigprocmask, libc::SIG_SETMASK, mask, 0usize, 8usize);
+        let mask = crate::detect::unseen::kernel_mask(*mask);
+        sys!(libc::SYS_rt_sigprocmask, libc::SIG_SETMASK, &raw const mask, 0usize, 8usize);
         // Those whose handlers are the kernel's to call have been handled by now.
         let result = if (t.pending | held) & !t.mask != 0 { fail(libc::EINTR) } else { pauses(t) };
         signals::deliver(t);

@@ -191,7 +191,7 @@ pub struct Functions([usize; 4]);
 interpose! {
     // Its functions are the program's own, and run under the lock that each call in libc takes, which is not seen.
     fn fopencookie(_t; cookie: *mut c_void, mode: *const c_char, functions: Functions) -> File {
-        crate::direct::unordered::stop();
+        crate::direct::unordered::stop("fopencookie");
         crate::base::real::real!(fopencookie: fn(*mut c_void, *const c_char, Functions) -> File)(cookie, mode, functions)
     }
     fn ftrylockfile(t; file: File) -> c_int {

@@ -90,7 +90,7 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
             libc::SYS_splice => read_write::splice(fd, b as *mut i64, c as c_int, d as *mut i64, e, f as u32),
             libc::SYS_io_uring_setup => {
                 // What completes there is read from memory that the kernel shares.
-                crate::direct::unordered::stop();
+                crate::direct::unordered::stop("io_uring_setup");
                 crate::os::inside::unseen_code();
                 super::not_modelled("io_uring_setup");
                 return None;

@@ -174,7 +174,7 @@ pub fn vanished(t: &mut Thread) {
     t.gone_word = core::ptr::null();
     // The kernel clears a word and wakes who waits there; the thread may have named one of its own.
     super::futex::wake_all();
-    crate::direct::unordered::stop();
+    crate::direct::unordered::stop("a thread that exits by a raw system call");
     mutex::abandon(t);
     if t.detached {
         forget(t);
@@ -250,6 +250,7 @@ pub unsafe fn create(
         // The thread's descriptor lies at the top of its stack.
         child.stack = ((*pthread).saturating_sub(size as u64), *pthread);
         super::openmp::creates_thread(t.frame.pc);
+        super::loader::creates_thread(t);
         observe::thread_created(t.id, child.id);
         lock_order::created(t.id, child.id);
         report::write(&Record::Thread(ThreadCreated {

@@ -40,7 +40,7 @@ pub unsafe fn timer(event: *const sigevent) {
     // SAFETY: as our caller promises.
     if unsafe { event.as_ref() }.is_some_and(|event| event.sigev_notify == SIGEV_THREAD) {
         MAY_WAKE.store(true, Relaxed);
-        crate::direct::unordered::stop();
+        crate::direct::unordered::stop("timer_create with SIGEV_THREAD");
     }
 }
 

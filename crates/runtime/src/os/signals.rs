@@ -413,12 +413,13 @@ pub fn set_mask(t: &mut Thread, mask: u64) -> u64 {
         switching::go_home(t);
     }
     t.mask = mask;
+    let mask = crate::hooks::unseen::kernel_mask(mask);
     // SAFETY: eight bytes of mask.
     unsafe {
         sys!(
             libc::SYS_rt_sigprocmask,
             libc::SIG_SETMASK,
-            &raw const t.mask,
+            &raw const mask,
             0usize,
             8usize
         )

@@ -160,11 +160,12 @@ fn take_control(plan: Plan) {
     if !seen {
         crate::os::inside::unseen_code();
     }
-    started(None, opaque);
+    started(None, opaque.clone());
     libraries(&images);
     self_check(&images);
     crate::intercept::new_delete::rebind();
     observe::start(plan);
+    crate::detect::unseen::add_libraries(&images, &opaque);
     site::attach_all();
     if seen
         && plan

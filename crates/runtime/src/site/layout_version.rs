@@ -45,9 +45,9 @@ pub fn object_to(at: u64, objection: &str) {
         refuse(&format!("{path}: {objection}: build it again, all of it"));
     }
     report::write(&Record::Notice(Notice::Unwatched {
-        library: path,
+        library: path.clone(),
         why: format!("{objection}; build it again, all of it"),
     }));
     // What it does may synchronise unseen.
-    crate::direct::unordered::stop();
+    crate::direct::unordered::stop(&path);
 }

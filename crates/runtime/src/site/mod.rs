@@ -16,6 +16,7 @@ mod near;
 mod patch;
 pub mod reached;
 pub mod stub;
+pub mod traps;
 
 pub use functions::FunctionSite;
 pub use group::parts as group;
@@ -28,7 +29,8 @@ use core::arch::{asm, global_asm};
 use core::ops::Range;
 use deadheat_model::{Access, ByteRange, MemoryOrder, SiteId, SiteKind, ThreadId};
 use deadheat_wire::channel::module_key;
-use deadheat_wire::object::{PATCH_SIZE, SITE_SIZE, SiteDesc, UNIT_OPAQUE_ASSEMBLY, UNIT_SIZE};
+use deadheat_wire::object::{PATCH_SIZE, SITE_SIZE, SiteDesc, UNIT_SIZE};
+use deadheat_wire::object::{UNIT_ASSEMBLY_ACCESSES, UNIT_OPAQUE_ASSEMBLY, UNIT_UNSEEN_ASSEMBLY};
 use deadheat_wire::plan::{Mode, Stop, Targets};
 use deadheat_wire::record::{self, Notice, Record};
 
@@ -36,7 +38,8 @@ use deadheat_wire::record::{self, Notice, Record};
 #[repr(C)]
 pub struct ModuleTables {
     version: u32,
-    pad: u32,
+    /// Whether `unseen` is there. Modules of earlier releases end before it.
+    has_unseen: u32,
     descs: [u64; 2],
     sites: [u64; 2],
     variants: [u64; 2],
@@ -44,6 +47,7 @@ pub struct ModuleTables {
     context: *mut u32,
     budget: *mut i64,
     own: u64,
+    unseen: *const [u8; deadheat_wire::unseen::SIZE],
 }
 
 /// A site that is switched on, or about to be.
@@ -113,6 +117,8 @@ pub struct Module {
     stubs: Vec<*mut Site>,
     /// Whether its sites are calls ([`crate::site::call_sites`]).
     calls: bool,
+    /// Whether its sites of the kind `MachineAccess` are on.
+    has_machine_accesses: bool,
 }
 
 struct Registry {
@@ -120,12 +126,15 @@ struct Registry {
     /// Program's back edges so far, as far as the budgets were read.
     back_edges: u64,
     budget: i64,
+    /// Some module has accesses in inline assembly.
+    has_assembly_accesses: bool,
 }
 
 static REGISTRY: Held<Registry> = Held::new(Registry {
     modules: Vec::new(),
     back_edges: 0,
     budget: i64::MAX,
+    has_assembly_accesses: false,
 });
 
 /// Announces a module's tables.
@@ -147,15 +156,15 @@ global_asm!(
     ".balign 8",
     ".weak __start_dh_descs, __stop_dh_descs, __start_dh_sites, __stop_dh_sites",
     ".weak __start_dh_variants, __stop_dh_variants, __start_dh_units, __stop_dh_units",
-    ".weak dh_ctx, dh_budget, __ehdr_start",
+    ".weak dh_ctx, dh_budget, __ehdr_start, dh_unseen_block",
     ".hidden __start_dh_descs, __stop_dh_descs, __start_dh_sites, __stop_dh_sites",
     ".hidden __start_dh_variants, __stop_dh_variants, __start_dh_units, __stop_dh_units",
-    ".hidden dh_ctx, dh_budget, __ehdr_start",
+    ".hidden dh_ctx, dh_budget, __ehdr_start, dh_unseen_block",
     "dh_executable:",
-    ".long {version}, 0",
+    ".long {version}, 1",
     ".quad __start_dh_descs, __stop_dh_descs, __start_dh_sites, __stop_dh_sites",
     ".quad __start_dh_variants, __stop_dh_variants, __start_dh_units, __stop_dh_units",
-    ".quad dh_ctx, dh_budget, __ehdr_start",
+    ".quad dh_ctx, dh_budget, __ehdr_start, dh_unseen_block",
     ".popsection",
     version = const deadheat_wire::object::VERSION,
 );
@@ -179,10 +188,19 @@ fn register(tables: &ModuleTables) {
     if registry.modules.iter().any(|m| m.own == tables.own && !m.calls) {
         return;
     }
-    if opaque(range(tables.units)) {
+    let flags = unit_flags(range(tables.units));
+    if flags & (UNIT_OPAQUE_ASSEMBLY | UNIT_UNSEEN_ASSEMBLY) != 0 {
         crate::sched::switching::stop();
     }
+    registry.has_assembly_accesses |= flags & UNIT_ASSEMBLY_ACCESSES != 0;
     if let Some(module) = Module::named(tables.own, false) {
+        if tables.has_unseen != 0 && !tables.unseen.is_null() && crate::detect::unseen::sets_traps() {
+            // SAFETY: the module's block.
+            for region in deadheat_wire::unseen::decode(unsafe { &*tables.unseen }).unwrap_or_default() {
+                let loaded = region.ranges.iter().map(|r| r.start + module.bias..r.end + module.bias);
+                crate::detect::unseen::add(traps::Region::new(region.name, loaded));
+            }
+        }
         registry.modules.push(Module {
             descs: range(tables.descs),
             sites: range(tables.sites),
@@ -194,16 +212,35 @@ fn register(tables: &ModuleTables) {
     }
 }
 
-/// Whether one of these units has assembly that nobody looked into.
-fn opaque(units: Range<u64>) -> bool {
+/// The flags that some of these units has.
+fn unit_flags(units: Range<u64>) -> u32 {
     if units.is_empty() {
-        return false;
+        return 0;
     }
     // SAFETY: rows of the module's table.
     let rows = unsafe { core::slice::from_raw_parts(units.start as *const u8, (units.end - units.start) as usize) };
     let flags = |row: &[u8]| row.last_chunk().map_or(0, |flags| u32::from_le_bytes(*flags));
-    rows.chunks_exact(UNIT_SIZE)
-        .any(|row| flags(row) & UNIT_OPAQUE_ASSEMBLY != 0)
+    rows.chunks_exact(UNIT_SIZE).fold(0, |all, row| all | flags(row))
+}
+
+/// Whether some module has accesses in inline assembly.
+pub fn has_assembly_accesses() -> bool {
+    REGISTRY.get().has_assembly_accesses
+}
+
+/// Switches on the sites of the kind `MachineAccess`, once assembly or unseen code can be the other side of their order.
+pub fn watch_machine_accesses() {
+    let is_due = |module: &Module| !module.has_machine_accesses && !module.calls;
+    let is_directed = matches!(crate::base::settings::mode(), Some(Mode::Confirm(_)));
+    if !is_directed || !crate::detect::unseen::is_followed() || !REGISTRY.get().modules.iter().any(is_due) {
+        return;
+    }
+    crate::detect::unseen::while_lifted(|| {
+        for module in REGISTRY.get().modules.iter_mut().filter(|module| is_due(module)) {
+            module.has_machine_accesses = true;
+            report_failures(&patch::sites(module, |_, kind| (kind == SiteKind::MachineAccess).then_some(false)));
+        }
+    });
 }
 
 /// Registers the file that holds the address `own` as a module whose sites are calls; its number. `budget` is the word
@@ -245,6 +282,9 @@ pub fn attach_all() {
             attach(module, mode);
         }
     }
+    if registry.has_assembly_accesses || registry.modules.iter().any(|module| module.has_machine_accesses) {
+        watch_machine_accesses();
+    }
 }
 
 /// Forgets the modules that lie in one of these ranges, which were unloaded. If one is loaded again it has its number again.
@@ -256,6 +296,7 @@ pub fn detach(gone: &[Range<u64>]) {
         }
         stays
     });
+    traps::forget(gone);
     crate::site::call_sites::forget(gone);
     crate::detect::functions::forget(gone);
 }
@@ -369,6 +410,7 @@ fn synchronises(kind: SiteKind) -> bool {
             kind,
             SiteKind::Fence | SiteKind::BackEdge | SiteKind::CompareExchangeResult
         )
+        || kind == SiteKind::UnseenCode && crate::detect::unseen::is_followed()
         || matches!(kind, SiteKind::LoadResult | SiteKind::WeakExchange) && crate::detect::weak::is_planned()
 }
 
@@ -398,6 +440,7 @@ impl Module {
             nops: Vec::new(),
             stubs: Vec::new(),
             calls,
+            has_machine_accesses: false,
         })
     }
 

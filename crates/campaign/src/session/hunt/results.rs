@@ -100,7 +100,10 @@ impl Work<'_> {
             found.push(self.cycle(&mut names, cycle, case));
         }
         for (candidate, case) in candidates.iter().zip(cases) {
-            let finding = names.race(candidate, case);
+            let finding = Finding {
+                unproven: self.unproven(candidate, case, phase),
+                ..names.race(candidate, case)
+            };
             let execution = case.shown.as_ref().map(|s| self.execution(s));
             found.push((finding, execution));
         }
@@ -165,7 +168,7 @@ impl Work<'_> {
         }));
         let shared = self.unreset_file().map(|file| Notice::SharedFile(file.into()));
         self.notices.extend(shared);
-        let mut stats = self.stats(&judged, phase);
+        let mut stats = self.stats(&judged, &findings, phase);
         if let Some(records) = self.stage.first_stopped.get().filter(|_| stats.inconclusive > 0 || !stats.remaining.is_empty())
             && let Some(snapshot) = &records.snapshot
         {
@@ -349,7 +352,7 @@ impl Work<'_> {
         }
     }
 
-    fn stats(&self, judged: &Judged, phase: &PhaseOne) -> Stats {
+    fn stats(&self, judged: &Judged, findings: &[Finding], phase: &PhaseOne) -> Stats {
         let Judged { cases, rings, .. } = judged;
         let cases = || cases.iter().chain(&judged.suspects.cases);
         let settled =
@@ -399,7 +402,11 @@ impl Work<'_> {
         };
         // `detect` and `confirm` do only a part of a hunt, so they give no verdict.
         if self.options.extent == Extent::Hunt {
-            stats.conclude(self.remaining(&stats, judged, phase));
+            let mut remaining = self.remaining(&stats, judged, phase);
+            let count = findings.iter().filter(|finding| finding.unproven.is_some()).count() as u32;
+            remaining.extend((count > 0).then_some(Remaining::UnprovenRaces { count }));
+            stats.conclude(remaining);
+            stats.disabled = self.disabled_searches(phase);
         }
         stats
     }

@@ -8,7 +8,6 @@ use crate::predict::candidate::Candidate;
 use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
 use crate::program::input::Input;
-use crate::program::site_index::unordered_proves;
 use crate::store::{Store, StoreError, Stored, Tried};
 use deadheat_confirm::Case;
 use deadheat_confirm::candidate::Settled;
@@ -120,7 +119,7 @@ impl Work<'_> {
             return case.clone();
         }
         let mut targets = candidate.targets.clone();
-        targets.unordered = unordered_proves(&self.baseline.opaque_libraries, &phase.sites);
+        targets.unordered = phase.sites.unordered_proves();
         let mut case = Case::new(targets);
         // That schedule shows the pair as unordered, which is no proof beside opaque code.
         if candidate.precise && case.targets.unordered {
@@ -134,7 +133,8 @@ impl Work<'_> {
         // What was settled may be so without the oracle.
         if let Some(t) = known.filter(|t| t.tries > 0 && self.options.oracle.is_empty()) {
             let done = t.is_done(self.judge.rules.tries);
-            if (t.settled || done) && t.hits > 0 && !self.stored_as_real(&print) {
+            // The store does not say why the tries of an unordered race failed.
+            if (t.settled || done) && (t.hits > 0 || candidate.precise) && !self.stored_as_real(&print) {
                 return case;
             }
             (case.tries, case.met, case.hits) = (t.tries, t.met, t.hits);

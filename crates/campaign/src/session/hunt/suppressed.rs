@@ -8,7 +8,6 @@ use crate::findings::describe::Names;
 use crate::predict::candidate::Candidate;
 use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
-use crate::program::site_index::unordered_proves;
 use crate::prove::confirmation;
 use deadheat_confirm::Case;
 use deadheat_confirm::deadlock::CycleCase;
@@ -125,7 +124,7 @@ impl Work<'_> {
         let (candidates, rules): (Vec<Candidate>, Vec<String>) = all.into_iter().take(MAX_TRIED).unzip();
         let case = |candidate: &Candidate| {
             let mut case = Case::new(candidate.targets.clone());
-            case.targets.unordered = unordered_proves(&self.baseline.opaque_libraries, &phase.sites);
+            case.targets.unordered = phase.sites.unordered_proves();
             case
         };
         let mut cases: Vec<Case> = candidates.iter().map(case).collect();

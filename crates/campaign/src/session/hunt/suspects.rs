@@ -11,7 +11,6 @@ use crate::predict::candidate::Candidate;
 use crate::predict::cause::Order;
 use crate::predict::phase_one::PhaseOne;
 use crate::program::site_index::SiteIndex;
-use crate::program::site_index::unordered_proves;
 use crate::program::statement::Statement;
 use crate::prove::confirmation;
 use deadheat_confirm::Case;
@@ -205,7 +204,7 @@ impl Work<'_> {
     pub(super) fn suspects(&mut self, candidates: &[Candidate], phase: &PhaseOne) -> Suspects {
         let mut warnings = self.options.warnings.to_vec();
         warnings.retain(|w| !self.suppresses(w));
-        let unordered = unordered_proves(&self.baseline.opaque_libraries, &phase.sites);
+        let unordered = phase.sites.unordered_proves();
         Suspects::of(&warnings, &phase.sites, candidates, unordered)
     }
 

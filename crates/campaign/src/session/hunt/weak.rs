@@ -6,7 +6,6 @@ use crate::findings::describe::Names;
 use crate::predict::candidate::Candidate;
 use crate::predict::phase_one::PhaseOne;
 use crate::program::context::Context;
-use crate::program::site_index::unordered_proves;
 use crate::search::exploration::USUAL_BUDGET;
 use crate::search::weak::WeakSearch;
 use deadheat_confirm::Case;
@@ -14,7 +13,6 @@ use deadheat_confirm::candidate::BadRun;
 use deadheat_model::weak::MemoryModel;
 use deadheat_report::Trouble;
 use deadheat_report::finding::Frame;
-use deadheat_report::notice::Limit;
 use deadheat_wire::weak::AtomicOperation;
 use std::collections::HashSet;
 use std::time::Instant;
@@ -43,9 +41,6 @@ impl Work<'_> {
     pub(super) fn search_weak(&mut self, trials: &mut Trials, bad: &mut Vec<BadRun>, phase: &PhaseOne) {
         let is_harmed = self.is_harmed(&trials.cases);
         if bad.is_empty() && !is_harmed && self.weak.bad.is_none() && self.wants_weak(phase) {
-            if self.may_hide_barriers(phase) {
-                return self.notices.push(Limit::NoStaleReads.into());
-            }
             let all = trials.candidates.iter().zip(&trials.cases);
             let proven = all.filter(|(_, case)| case.shown.is_some());
             let known = proven.map(|(candidate, _)| candidate.fingerprint()).collect();
@@ -67,21 +62,15 @@ impl Work<'_> {
         }
     }
 
-    fn wants_weak(&self, phase: &PhaseOne) -> bool {
+    pub(super) fn wants_weak(&self, phase: &PhaseOne) -> bool {
         let is_asked = self.options.memory_model != MemoryModel::Sc && self.options.extent == Extent::Hunt;
         let can_differ = self.baseline.always_fails().is_none() && !self.baseline.has_one_schedule();
         is_asked && can_differ && phase.sites.has_weak_atomics()
     }
 
-    fn may_hide_barriers(&self, phase: &PhaseOne) -> bool {
-        let ended = self.baseline.run.records.ended.as_ref();
-        let has_peers = ended.is_some_and(|ended| ended.others) || self.stage.has_client();
-        has_peers || !self.baseline.opaque_libraries.is_empty() || phase.sites.hides_barriers()
-    }
-
     /// Makes as many runs as the hunt's other runs allow by now. The races that are `known` need no proof.
     fn run_weak(&mut self, phase: &PhaseOne, mut known: HashSet<String>, cases: &[Case], until: Option<Instant>) {
-        if !self.wants_weak(phase) || self.may_hide_barriers(phase) {
+        if !self.wants_weak(phase) || !self.without_stale_reads(phase).is_empty() {
             return;
         }
         let others = self.stage.runs().saturating_sub(self.weak.runs.into());
@@ -98,7 +87,7 @@ impl Work<'_> {
             edge_tests: &self.search.edge_tests,
             model: self.options.memory_model,
             known,
-            proves_races: unordered_proves(&self.baseline.opaque_libraries, &phase.sites),
+            proves_races: phase.sites.unordered_proves(),
         };
         self.progress.phase("reading stale values", self.stage.runs());
         let (runs, jobs, stop, before) = (self.walks(runs), self.jobs(), self.until(until), self.weak.races.len());

@@ -235,7 +235,7 @@ unsafe extern "C" fn dependences(own: Data<'_>, list: *const Dependence, count: 
             SOURCE => Edge::Iterations(own.region).release(t),
             SINK => Edge::Iterations(own.region).acquire(t),
             IN..=INOUTSET => own.dependences.push((dependence.variable, dependence.kind != IN)),
-            _ => unordered::stop(),
+            _ => unordered::stop("an unknown kind of OpenMP dependence"),
         }
     }
 }
@@ -252,7 +252,7 @@ extern "C" fn task_schedule(prior: Data<'_>, status: c_int, next: Data<'_>) {
             await_dependences(t, prior);
             STATE.get().tasks.remove(&prior);
         }
-        _ => unordered::stop(),
+        _ => unordered::stop("an unknown OpenMP task state"),
     }
     if next != 0 {
         task(next).implicit = implicit;
@@ -327,7 +327,7 @@ extern "C" fn mutex_released(_: c_int, lock: u64) {
     } else if let Some(holder) = state.holders.remove(&lock) {
         release_lock(holder, lock);
         if holder != t.id {
-            unordered::stop();
+            unordered::stop("an OpenMP lock that another thread unlocks");
         }
     }
 }

@@ -1,0 +1,84 @@
+//! Finds input sections in a linker's map, as bfd, gold, lld and mold write it.
+
+use std::collections::HashMap;
+
+/// An input section as a map names it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct InputSection {
+    /// The object, or `archive(member)`.
+    pub file: String,
+    pub name: String,
+    pub size: u64,
+}
+
+/// The addresses of the input sections that were not discarded.
+pub fn parse(map: &str) -> HashMap<InputSection, Vec<u64>> {
+    let mut addresses: HashMap<InputSection, Vec<u64>> = HashMap::new();
+    let mut previous = "";
+    for line in map.lines() {
+        let found = of_lld(line).or_else(|| of_bfd(previous, line));
+        if let Some((section, address @ 1..)) = found {
+            addresses.entry(section).or_default().push(address);
+        }
+        previous = line;
+    }
+    addresses
+}
+
+/// Splits off the first word.
+fn word(text: &str) -> Option<(&str, &str)> {
+    let (word, rest) = text.trim_start().split_once(' ')?;
+    Some((word, rest.trim_start()))
+}
+
+fn hexadecimal(word: &str) -> Option<u64> {
+    u64::from_str_radix(word.strip_prefix("0x").unwrap_or(word), 16).ok()
+}
+
+/// lld writes `ADDRESS ADDRESS SIZE ALIGNMENT FILE:(SECTION)`. mold writes `0xADDRESS SIZE ALIGNMENT`, with a decimal size.
+fn of_lld(line: &str) -> Option<(InputSection, u64)> {
+    let (line, name) = line.strip_suffix(')')?.rsplit_once(":(")?;
+    let (address, rest) = word(line)?;
+    let (second, rest) = word(rest)?;
+    let (size, rest) = match address.starts_with("0x") {
+        true => (second.parse().ok()?, rest),
+        false => word(rest).and_then(|(size, rest)| Some((hexadecimal(size)?, rest)))?,
+    };
+    let (file, name) = (word(rest)?.1.into(), name.into());
+    Some((InputSection { file, name, size }, hexadecimal(address)?))
+}
+
+/// bfd and gold write ` SECTION 0xADDRESS 0xSIZE FILE`. A long name has the line before to itself.
+fn of_bfd(previous: &str, line: &str) -> Option<(InputSection, u64)> {
+    let (name, rest) = match word(line)? {
+        (first, _) if first.starts_with("0x") => (previous.trim(), line),
+        named => named,
+    };
+    let (address, rest) = word(rest)?;
+    let (size, file) = word(rest)?;
+    let (address, size) = (address.strip_prefix("0x")?, size.strip_prefix("0x")?);
+    let (file, name, size) = (file.into(), name.into(), hexadecimal(size)?);
+    Some((InputSection { file, name, size }, hexadecimal(address)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_linker_gives_the_same_address() {
+        let section = InputSection {
+            file: "my lib.a(flag.o)".into(),
+            name: ".text.publish".into(),
+            size: 26,
+        };
+        for map in [
+            " .text.publish  0x0000000000001140       0x1a my lib.a(flag.o)\n        0x0000000000001140   publish",
+            " .text.publish\n   0x0000000000000000 0x1a my lib.a(flag.o)\n .text.publish\n   0x1140 0x1a my lib.a(flag.o)",
+            "            1140             1140       1a    16         my lib.a(flag.o):(.text.publish)",
+            "            0x1140         26    16         my lib.a(flag.o):(.text.publish)",
+        ] {
+            assert_eq!(parse(map), HashMap::from([(section.clone(), vec![0x1140])]), "{map}");
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! Where the uninstrumented code of a link's inputs lies in its output.
+
+use super::link_map::{self, InputSection};
+use super::unseen_code::{self, Unseen};
+use deadheat_campaign::linked_files::Region;
+use object::{Object, ObjectSection, SectionKind};
+use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
+
+/// The executable sections of a linked file, with their addresses.
+pub struct Code<'a>(Vec<(u64, &'a [u8])>);
+
+impl<'a> Code<'a> {
+    /// Reads them from the file's bytes.
+    pub fn of(file: &'a [u8]) -> Option<Code<'a>> {
+        let object = object::File::parse(file).ok()?;
+        let code = object.sections().filter(|s| s.kind() == SectionKind::Text);
+        let sections: Option<_> = code.map(|s| Some((s.address(), s.data().ok()?))).collect();
+        sections.map(Code)
+    }
+
+    /// Whether the sections of both have the same addresses and sizes.
+    pub fn has_layout_of(&self, other: &Code<'_>) -> bool {
+        let extent = |(address, bytes): &(u64, &[u8])| (*address, bytes.len());
+        self.0.iter().map(extent).eq(other.0.iter().map(extent))
+    }
+
+    fn bytes(&self, range: Range<u64>) -> Option<&'a [u8]> {
+        let within = |(address, bytes): &(u64, &'a [u8])| {
+            bytes.get(range.start.checked_sub(*address)? as usize..range.end.checked_sub(*address)? as usize)
+        };
+        self.0.iter().find_map(within)
+    }
+}
+
+/// One region for each input file that has unseen code in the output, or `None` if the map does not say where that is.
+pub fn locate(unseen: &[Unseen], map: &str, code: &Code<'_>) -> Option<Vec<Region>> {
+    let sections = link_map::parse(map);
+    // Linkers differ in how they write a directory, and a thin archive's member.
+    let key = |section: &InputSection| {
+        let object = section.file.rsplit(['/', '(']).next().unwrap_or_default();
+        (
+            object.trim_end_matches(')').to_owned(),
+            section.name.clone(),
+            section.size,
+        )
+    };
+    let mut by_name: HashMap<_, Vec<(&str, &[u64])>> = HashMap::new();
+    for (section, addresses) in &sections {
+        by_name
+            .entry(key(section))
+            .or_default()
+            .push((&section.file, addresses));
+    }
+    // A map in an unknown format must not be taken for one in which all the code was discarded.
+    sections.keys().find(|section| section.name.starts_with(".text"))?;
+    let mut by_file: BTreeMap<&str, Vec<Range<u64>>> = BTreeMap::new();
+    for object in unseen {
+        for (section, ranges) in object.sections.as_ref()? {
+            let mut found = by_name.get(&key(section)).cloned().unwrap_or_default();
+            if found.iter().any(|(file, _)| *file == section.file) {
+                found.retain(|(file, _)| *file == section.file);
+            }
+            // An archive's member that nothing uses is in no map, but may have the name of another file.
+            found.retain(|(file, _)| is_same_container(file, &section.file));
+            for address in found.into_iter().flat_map(|(_, addresses)| addresses) {
+                let placed = ranges.iter().map(|r| address + r.start as u64..address + r.end as u64);
+                by_file.entry(&object.file).or_default().extend(placed);
+            }
+        }
+    }
+    let region = |(name, ranges): (&str, Vec<Range<u64>>)| {
+        let is_code = ranges.iter().all(|range| code.bytes(range.clone()).is_some());
+        is_code.then(|| Region {
+            name: name.into(),
+            ranges: joined(ranges, code),
+        })
+    };
+    let regions = by_file.into_iter().filter(|(_, ranges)| !ranges.is_empty());
+    regions.map(region).collect()
+}
+
+/// Whether a file in a map can be the wanted one: a member only of an archive with the same name.
+fn is_same_container(in_map: &str, wanted: &str) -> bool {
+    let archive = |file: &str| {
+        let archive = file.strip_suffix(')')?.rsplit_once('(')?.0;
+        archive.rsplit('/').next().map(str::to_owned)
+    };
+    archive(wanted).is_none_or(|wanted| archive(in_map) == Some(wanted))
+}
+
+/// Sorts ranges, and joins those that overlap or have only padding between them.
+fn joined(mut ranges: Vec<Range<u64>>, code: &Code<'_>) -> Vec<Range<u64>> {
+    ranges.sort_unstable_by_key(|range| range.start);
+    ranges.dedup_by(|next, last| {
+        let is_joined = next.start <= last.end || code.bytes(last.end..next.start).is_some_and(unseen_code::is_padding);
+        if is_joined {
+            last.end = last.end.max(next.end);
+        }
+        is_joined
+    });
+    ranges
+}

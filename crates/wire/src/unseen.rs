@@ -1,0 +1,88 @@
+//! Where uninstrumented code lies in a linked file.
+//!
+//! Each linked module has a block of zeros, which the driver fills after linking. The runtime reads it to notice when a
+//! thread enters that code. A block that was not filled says nothing.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::ops::Range;
+use serde::{Deserialize, Serialize};
+
+/// Name of the block's section.
+pub const SECTION: &str = "dh_unseen";
+/// Size of the block.
+pub const SIZE: usize = 8192;
+/// The first byte of a filled block.
+const FILLED: u8 = 1;
+
+/// The uninstrumented code of one object or archive.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Region {
+    /// The name of that file.
+    pub name: String,
+    /// Addresses in the linked file, ascending and disjoint.
+    pub ranges: Vec<Range<u64>>,
+}
+
+/// A region with each range as its distance from the previous one and its length.
+#[derive(Serialize, Deserialize)]
+struct Packed(String, Vec<(u64, u64)>);
+
+/// The start of a filled block, or `None` if the regions do not fit.
+pub fn encode(regions: &[Region]) -> Option<Vec<u8>> {
+    let pack = |region: &Region| {
+        let mut end = 0;
+        let mut relative = |range: &Range<u64>| {
+            let gap = range.start.checked_sub(core::mem::replace(&mut end, range.end))?;
+            Some((gap, range.end - range.start))
+        };
+        let ranges: Option<_> = region.ranges.iter().map(&mut relative).collect();
+        Some(Packed(region.name.clone(), ranges?))
+    };
+    let packed: Vec<Packed> = regions.iter().map(pack).collect::<Option<_>>()?;
+    let bytes = postcard::to_allocvec(&(FILLED, packed)).ok()?;
+    (bytes.len() <= SIZE).then_some(bytes)
+}
+
+/// The regions of a block, or `None` if it was not filled.
+pub fn decode(block: &[u8]) -> Option<Vec<Region>> {
+    let packed: Vec<Packed> = postcard::from_bytes(block.strip_prefix(&[FILLED])?).ok()?;
+    let unpack = |Packed(name, ranges): Packed| {
+        let mut end = 0u64;
+        let mut absolute = |(gap, len): (u64, u64)| {
+            let start = end.checked_add(gap)?;
+            end = start.checked_add(len)?;
+            Some(start..end)
+        };
+        let ranges = ranges.into_iter().map(&mut absolute).collect::<Option<_>>()?;
+        Some(Region { name, ranges })
+    };
+    packed.into_iter().map(unpack).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::vec;
+
+    fn region(ranges: Vec<Range<u64>>) -> Region {
+        let name = "libflag.a".into();
+        Region { name, ranges }
+    }
+
+    #[test]
+    fn a_filled_block_gives_its_regions() {
+        for regions in [vec![], vec![region(vec![0x1000..0x1001, 0x1040..0x9000]); 2]] {
+            let mut block = encode(&regions).unwrap();
+            block.resize(SIZE, 0);
+            assert_eq!(decode(&block), Some(regions));
+        }
+        assert_eq!(decode(&[0; SIZE]), None);
+    }
+
+    #[test]
+    fn too_many_ranges_do_not_fit() {
+        let ranges = (0..SIZE as u64).map(|n| 2 * n..2 * n + 1).collect();
+        assert_eq!(encode(&[region(ranges)]), None);
+    }
+}
