@@ -5,6 +5,7 @@
 //! not counted. `cargo xtask bench select` compares detection over many inputs with and without a selection,
 //! `cargo xtask bench explore` the exploration of inputs with AFL++.
 
+mod differential;
 mod explore;
 mod kernel;
 mod measure;
@@ -126,6 +127,11 @@ pub fn run(arguments: &[String]) -> Outcome {
         && name == verdict::NAME
     {
         return verdict::run(arguments);
+    }
+    if let [name, arguments @ ..] = arguments
+        && name == differential::NAME
+    {
+        return differential::run(arguments);
     }
     if let [flag, program] = arguments
         && flag == starts::FLAG

@@ -67,7 +67,8 @@ const COMMANDS: &[Command] = &[
         "bench",
         "[--runs N] [--kernels A,B]: measures the modes against native and ThreadSanitizer; \
          `bench select`: detection over many inputs with a selection against all; \
-         `bench verdict`: whole hunts of real programs against ThreadSanitizer",
+         `bench verdict`: whole hunts of real programs against ThreadSanitizer; \
+         `bench differential`: mutants that ThreadSanitizer reports must be proven",
         bench::run,
     ),
     (

@@ -5,9 +5,9 @@
 //! chosen installation, so a change to the runtime costs one link.
 
 mod build;
-mod cpu_time;
+pub mod cpu_time;
 mod expectation;
-mod link;
+pub mod link;
 mod real_programs;
 mod small_programs;
 mod subjects;
@@ -26,7 +26,7 @@ const USAGE: &str = "usage: cargo xtask bench verdict [NAME...] [--dist DIR] [--
 NAME is a subject, `unmodified` or `injected`; with --programs, a part of a file name";
 
 /// The result of a step; the error is printed as it is.
-type Fallible<T> = Result<T, Box<dyn std::error::Error>>;
+pub type Fallible<T> = Result<T, Box<dyn std::error::Error>>;
 
 struct Options {
     names: Vec<String>,
@@ -126,7 +126,7 @@ fn real_tables(options: &Options) -> Fallible<usize> {
 }
 
 /// Replaces a directory by an empty one.
-fn empty_directory(path: &Path) -> Fallible<()> {
+pub fn empty_directory(path: &Path) -> Fallible<()> {
     if path.exists() {
         std::fs::remove_dir_all(path)?;
     }
@@ -143,7 +143,7 @@ fn yes_or_no(holds: bool) -> &'static str {
 }
 
 /// The upper median; none of no values.
-fn median(mut values: Vec<f64>) -> Option<f64> {
+pub fn median(mut values: Vec<f64>) -> Option<f64> {
     values.sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied()
 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The packages that are not installed.
-pub fn lacking(packages: &[&'static str]) -> Vec<&'static str> {
+pub fn lacking<'a>(packages: &[&'a str]) -> Vec<&'a str> {
     let installed = |package: &str| {
         Command::new("dpkg-query")
             .args(["-W", "-f", "${db:Status-Status}", package])
