@@ -3,8 +3,8 @@
 #include <pthread.h>
 #include <unistd.h>
 
-static int answer = 42;
-static int *_Atomic result;
+int answer = 42;
+int *_Atomic result;
 
 static void *work(void *unused) {
     result = &answer;

@@ -27,8 +27,8 @@ int main(void) {
     assert(atomic_load(&done));
     pthread_join(worker, NULL);
     pthread_create(&worker, NULL, publish, NULL);
-    usleep(1000);
-    if (atomic_load_explicit(&ready, memory_order_relaxed))
-        assert(atomic_load_explicit(&data, memory_order_relaxed));
+    while (!atomic_load_explicit(&ready, memory_order_relaxed))
+        sched_yield();
+    assert(atomic_load_explicit(&data, memory_order_relaxed));
     pthread_join(worker, NULL);
 }

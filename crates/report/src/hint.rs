@@ -13,7 +13,9 @@ use std::collections::BTreeSet;
 pub fn all(finding: &Finding, others: &[&Finding]) -> Vec<String> {
     if let Some(ms) = finding.needs_stall_ms {
         let remedy = "wait for the event instead of a time, or allow more time";
-        return vec![format!("this failed only when threads stalled for {ms} ms, as they may on a busy machine; {remedy}")];
+        return vec![format!(
+            "this failed only when threads stalled for {ms} ms, as they may on a busy machine; {remedy}"
+        )];
     }
     if let Some(weak) = &finding.weak_memory {
         return weak.remedies();
@@ -238,7 +240,9 @@ fn misused(kind: MisuseKind) -> Option<&'static str> {
             "join or detach each thread exactly once"
         }
         EndHolding | ExitHolding => "unlock it on every path out of the thread",
-        LockHeld => "make the lock exclude other threads; annotate locking after the real operation, and unlocking before it",
+        LockHeld => {
+            "make the lock exclude other threads; annotate locking after the real operation, and unlocking before it"
+        }
         UnlockWrongMode => "unlock it in the mode in which it was locked",
         HeldInWrongContext => "unlock it before this call",
         UseUninitialised => "initialise it before any thread can use it",

@@ -89,7 +89,9 @@ fn without_stall(stage: &Stage, plan: &Plan, runs: &[Run]) -> Result<Option<Plan
     let Some(failed) = runs.first().filter(|run| is_stalled_failure(run)) else {
         return Ok(None);
     };
-    let mut limited = plan.clone().with_stall_limit(plans::stall_limit(TOLERATED_NS, &[failed]));
+    let mut limited = plan
+        .clone()
+        .with_stall_limit(plans::stall_limit(TOLERATED_NS, &[failed]));
     limited.quantum = SHORT_SLICE;
     if Outcome::of(&stage.run(&limited)?) != Outcome::Exit(0) {
         return Ok(None);

@@ -17,7 +17,9 @@ pub(crate) fn baseline() -> Plan {
 pub(crate) fn stall_limit(ns: u64, runs: &[&Run]) -> StallLimit {
     const FACTOR: u64 = 16;
     const LEAST_STEPS: u64 = 1 << 12;
-    let ends = runs.iter().flat_map(|run| run.records.ended.iter().chain(&run.records.children));
+    let ends = runs
+        .iter()
+        .flat_map(|run| run.records.ended.iter().chain(&run.records.children));
     let steps = ends.map(|end| end.steps).max().unwrap_or(0);
     let fast_steps = steps.max(LEAST_STEPS).saturating_mul(FACTOR);
     StallLimit { ns, fast_steps }

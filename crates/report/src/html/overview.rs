@@ -82,7 +82,9 @@ impl<'a> Overview<'a> {
     fn totals(&self) -> Vec<(Verdict, usize)> {
         let verdicts = [Verdict::Harmful, Verdict::Real, Verdict::Timing, Verdict::Suspected];
         let [harmful, real, timing, all] = verdicts.map(|verdict| self.report.count(verdict));
-        let totals = verdicts.into_iter().zip([harmful, real - harmful, timing - real, all - timing]);
+        let totals = verdicts
+            .into_iter()
+            .zip([harmful, real - harmful, timing - real, all - timing]);
         totals.filter(|(_, count)| *count > 0).collect()
     }
 

@@ -47,8 +47,8 @@ pub fn write(out: &mut String, groups: &[Group<'_>], options: &Options) -> Resul
     }
     let replay = format!("deadheat replay {}{}", options.store, reading::printable(&first.id));
     match options.unstored {
-        true => writeln!(out, "  --verbose shows their traces\n"),
-        false => writeln!(out, "  --verbose shows their traces; again: {}\n", paint(BOLD, replay)),
+        true => writeln!(out, "  --verbose shows them in full\n"),
+        false => writeln!(out, "  --verbose shows them in full; again: {}\n", paint(BOLD, replay)),
     }
 }
 
@@ -58,9 +58,16 @@ fn failure(finding: &Finding) -> String {
         return words::title(finding).into();
     };
     let ended_at = finding.ended_at.as_ref().and_then(|end| own(&end.stack));
+    // Unless a test framework marks its message, the output is the last lines of a log.
+    let names_failure = |line: &&String| {
+        ["panicked", "fail", "error"]
+            .iter()
+            .any(|w| line.to_lowercase().contains(w))
+    };
+    let message = finding.output.iter().find(names_failure);
     let place = match harm.kind {
         HarmKind::Assertion => None,
-        _ => finding.output.first().cloned().or(ended_at.map(reading::place)),
+        _ => message.cloned().or(ended_at.map(reading::place)),
     };
     let place = place.map(|place| format!(" ({})", place.trim())).unwrap_or_default();
     reading::printable(&format!("{}{place}", words::failure(harm)))

@@ -24,7 +24,10 @@ impl Work<'_> {
             }
         }
         // Detecting bodies have frames and addresses of their own: what they come to under `fifo` too is no schedule's doing.
-        let ordinary = phase.ordinary.as_ref().filter(|ending| !is_stalled_failure(&ending.run));
+        let ordinary = phase
+            .ordinary
+            .as_ref()
+            .filter(|ending| !is_stalled_failure(&ending.run));
         let anyway = ordinary.map(|ending| &ending.outcome);
         let schedules =
             |ending: &&Ending| anyway.is_none_or(|end| *end == Outcome::Deadlock || !end.alike(&ending.outcome));
