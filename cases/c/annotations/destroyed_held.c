@@ -1,13 +1,13 @@
-//@ expect: none
-// An annotated lock is destroyed by its holder, and another one made in its place: the thread does not end holding that.
+//@ expect: misuse
+// An annotated lock is destroyed by its holder. The thread does not end holding the one that is made in its place.
 #include <deadheat.h>
 #include <pthread.h>
 
 int lock[16];
 
 static void *renew(void *arg) {
-    DEADHEAT_LOCK_TAKEN(lock, 1);
-    DEADHEAT_LOCK_DESTROYED(lock);
+    DEADHEAT_LOCK_TAKEN(lock, 1); // RACE!(a)
+    DEADHEAT_LOCK_DESTROYED(lock); // RACE!(a)
     lock[0] = 1;
     DEADHEAT_LOCK_CREATED(lock);
     return arg;

@@ -1,5 +1,5 @@
 //@ expect: none
-// A lock in functions that are not to be watched: what it orders is not seen, so nothing is called unordered.
+// The atomics of exempt functions still order the accesses of others.
 #include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
@@ -21,7 +21,7 @@ static void *adds(void *p)
 {
     while (taken())
         sched_yield();
-    data++; // MAY(hunt:a) the lock is not seen
+    data++;
     give();
     return p;
 }

@@ -109,7 +109,7 @@ impl Options {
 
     /// These options with the suppressions that a program carries, and a notice if it has some that cannot be used.
     pub fn with_suppressions_of(&self, program: &Program) -> Result<(Options, Option<Notice>), HuntError> {
-        let (embedded, notice) = embedded_suppressions::read(&program.file);
+        let (embedded, notice) = embedded_suppressions::read(program)?;
         let mut options = self.clone();
         Arc::make_mut(&mut options.suppressions).extend(&embedded);
         Ok((options, notice))
@@ -182,6 +182,9 @@ pub enum HuntError {
     /// The program's file.
     #[error("the program cannot be read: {0}")]
     Read(#[from] std::io::Error),
+    /// The options of a ThreadSanitizer build.
+    #[error(transparent)]
+    TsanOptions(#[from] embedded_suppressions::TsanOptionsError),
     /// The program does not end.
     #[error(
         "the program did not end within {0:.0?} in its baseline run; give it arguments with which it ends, a client if it serves (--with CMD), or a longer limit: --timeout DURATION"

@@ -3,6 +3,7 @@
 pub mod call_sites;
 pub mod context;
 pub mod embedded_suppressions;
+pub mod exemptions;
 pub mod explored_input;
 pub mod hash;
 pub mod hidden_barriers;

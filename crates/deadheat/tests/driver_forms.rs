@@ -446,7 +446,7 @@ fn code_instrumented_for_thread_sanitizer_links_with_the_runtime() {
 #[test]
 fn what_cannot_work_is_refused_with_a_way_out() {
     let place = Place::new();
-    for flag in ["-fsanitize=thread", "-fsanitize=address", "-static", "-m32"] {
+    for flag in ["-fsanitize=address", "-static", "-m32"] {
         let said = place.fails(&format!("$CC {flag} main.c add.c -o x"));
         assert!(said.starts_with("deadheat: error: ") && said.contains(flag), "{said}");
         assert!(!place.path("x").exists());

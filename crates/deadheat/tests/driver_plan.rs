@@ -39,7 +39,8 @@ fn split(text: &str) -> (String, String) {
 
 const CODE: &str = "-fPIE -D__DEADHEAT__=1 -idirafter/dh/include -g -fno-omit-frame-pointer -mno-omit-leaf-frame-pointer -fpass-plugin=/dh/libdeadheat_pass.so \
      -Xclang -load -Xclang /dh/libdeadheat_pass.so -Xclang -mllvm -Xclang -deadheat-no-debug-values \
-     -Xclang -fexperimental-assignment-tracking=disabled -mllvm -enable-shrink-wrap=false";
+     -Xclang -fexperimental-assignment-tracking=disabled -mllvm -enable-shrink-wrap=false \
+     -Xclang -fexperimental-sanitize-metadata=atomics";
 /// Where `deadheat.h` is.
 const HEADER: &str = "-D__DEADHEAT__=1 -idirafter/dh/include";
 const PROGRAM: &str = "-pie -Wl,--dynamic-list=/dh/deadheat_rt.list /dh/deadheat_rt.o /dh/deadheat_module.o \
@@ -242,7 +243,7 @@ fn emitted_ir_is_clangs_own() {
 fn sanitizers_are_told_apart() {
     for name in [
         "address",
-        "thread",
+        "thread,address",
         "memory",
         "leak",
         "hwaddress",

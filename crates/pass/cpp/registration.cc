@@ -83,6 +83,8 @@ bool mayRun(StringRef Pass, Any) { return Pass != "ArgumentPromotionPass" && Pas
 // Both must run on optnone functions and at -O0: hence isRequired.
 struct KeepBitcode : PassInfoMixin<KeepBitcode> {
   PreservedAnalyses run(Module &M, ModuleAnalysisManager &) {
+    if (!BitcodeOnly)
+      expandSanitizerCalls(M);
     if (dh_symbolic())
       dh_concolic(wrap(&M));
     else
@@ -90,12 +92,16 @@ struct KeepBitcode : PassInfoMixin<KeepBitcode> {
     if (BitcodeOnly)
       return PreservedAnalyses::all();
     fenceSyncBuiltins(M);
+    markExemptFunctions(M);
     for_each(M, reportRustBlocks);
     for_each(M, reportSuspensions);
     // A load that the optimiser hoists above its condition is a race that the program does not have. This
-    // attribute is how LLVM is told not to invent memory accesses; it is taken off again below.
+    // attribute is how LLVM is told not to invent memory accesses; it is taken off again below. Exempt functions
+    // do not get it, which also keeps the inliner from mixing their code with that of others.
     for (Function &F : M)
-      if (!F.isDeclaration())
+      if (F.hasFnAttribute(Exempt))
+        F.removeFnAttr(Attribute::SanitizeThread);
+      else if (!F.isDeclaration())
         F.addFnAttr(Attribute::SanitizeThread);
     markLoads(M);
     if (NoDebugValues)
@@ -136,6 +142,8 @@ static void registerPasses(PassBuilder &PB) {
   if (auto *Callbacks = PB.getPassInstrumentationCallbacks()) {
     Callbacks->registerAfterPassCallback(markMasked);
     Callbacks->registerShouldRunOptionalPassCallback(mayRun);
+    if (!BitcodeOnly)
+      Callbacks->registerBeforeNonSkippedPassCallback(disarmSanitizerPass);
   }
   PB.registerPipelineStartEPCallback([](ModulePassManager &MPM, OptimizationLevel) { MPM.addPass(KeepBitcode()); });
   PB.registerOptimizerLastEPCallback(

@@ -53,14 +53,9 @@ pub unsafe extern "C" fn dh_instrument(module: LLVMModuleRef) {
             }
             // The linker finds its code, like that of assembly at file level.
             Treatment::Naked => unit.naked += 1,
-            Treatment::NoSanitize => {
-                unit.no_sanitize += 1;
-                if synchronises(function) {
-                    unit.flags |= UNIT_OPAQUE_ASSEMBLY;
-                }
-            }
             Treatment::Both | Treatment::PlainOnly => {
                 let mut watched = watched_statements::find(&ir, function, has_assembly);
+                unit.no_sanitize += u32::from(crate::exemptions::apply(function, &mut watched));
                 unit.assembly += watched.assembly;
                 if watched.unseen_assembly {
                     unit.flags |= UNIT_UNSEEN_ASSEMBLY;
@@ -83,6 +78,7 @@ pub unsafe extern "C" fn dh_instrument(module: LLVMModuleRef) {
     }
     tables.write(&ir, &unit);
     seen_functions::write(module);
+    crate::exemptions::mark_module(module);
     kept_bitcode::write(module);
 }
 

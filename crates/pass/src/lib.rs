@@ -24,6 +24,7 @@ mod cxx_locks;
 mod debug_location;
 mod descriptors;
 mod detecting_body;
+mod exemptions;
 mod filled_buffers;
 mod inline_assembly;
 mod instrument;

@@ -28,6 +28,8 @@ struct Row {
     location: Option<u32>,
     ordinal: u32,
     group: Option<u32>,
+    /// The name of the library function that makes the access.
+    call: Option<u32>,
 }
 
 /// The tables as they grow.
@@ -92,6 +94,7 @@ impl Tables {
             Extent::None => (0, 0),
         };
         let location = self.location(debug_location::node(statement.owner));
+        let call = crate::exemptions::library_function(statement).map(|name| self.string(&name));
         self.push(Row {
             kind: statement.kind,
             flags: statement.flags | more_flags,
@@ -102,6 +105,7 @@ impl Tables {
             location,
             ordinal: 0,
             group: None,
+            call,
         })
     }
 
@@ -119,6 +123,7 @@ impl Tables {
             location,
             ordinal: 0,
             group: None,
+            call: None,
         })
     }
 
@@ -183,6 +188,7 @@ impl Tables {
             location,
             ordinal: 0,
             group: Some(self.groups.len() as u32 - 1),
+            call: None,
         };
         let index = self.push(row);
         self.known_groups.insert((entries.to_vec(), inexact), index);
@@ -369,7 +375,10 @@ impl Tables {
                 (Some(group), Some(distance), Some((_, offsets))) => {
                     distance.plus(ir, i64::from(offsets[group as usize]) - at - 20)
                 }
-                _ => ir.int32(0),
+                _ => match row.call {
+                    Some(name) => to_meta.plus(ir, i64::from(name) - at - 20),
+                    None => ir.int32(0),
+                },
             });
         }
         llvm!({

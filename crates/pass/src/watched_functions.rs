@@ -14,9 +14,6 @@ pub enum Treatment {
     PlainOnly,
     /// `naked`: nothing can be inserted.
     Naked,
-    /// The program asked to leave it alone (`disable_sanitizer_instrumentation`; of
-    /// `no_sanitize("thread")` the front end leaves no trace unless that sanitizer is on).
-    NoSanitize,
     /// No code of this module's own.
     Nothing,
 }
@@ -48,8 +45,6 @@ pub fn treatment(function: Value) -> Treatment {
         Treatment::Nothing
     } else if has_attribute(function, "naked") {
         Treatment::Naked
-    } else if has_attribute(function, "disable_sanitizer_instrumentation") {
-        Treatment::NoSanitize
     } else if has_attribute(function, "presplitcoroutine") {
         Treatment::Nothing
     } else if llvm!(LLVMHasPrologueData(function) != 0 || shim::dh_is_ifunc_resolver(function) != 0) {

@@ -7,6 +7,9 @@
 mod ignorelist;
 mod names;
 mod template;
+mod tsan_options;
+
+pub use tsan_options::TsanOptions;
 
 use crate::finding::Finding;
 use crate::notice::Notice;
@@ -41,6 +44,8 @@ enum Type {
     IgnoredFunction,
     /// `src:` of an ignorelist.
     IgnoredSource,
+    /// An option of `TSAN_OPTIONS` that turns a kind of report off.
+    Option,
 }
 
 /// The types of a suppression file, in the order in which an error lists them.
@@ -131,7 +136,20 @@ impl Suppressions {
         Ok(Suppressions::of(name, rules(name, text)?, true))
     }
 
-    /// The races that a `-fsanitize-ignorelist` file hides from ThreadSanitizer.
+    /// The findings whose reports ThreadSanitizer's options turn off.
+    pub fn of_options(options: &TsanOptions) -> Suppressions {
+        let off = names::REPORT_OPTIONS.into_iter().filter(|name| options.is_off(name));
+        let rules = off.map(|name| Rule {
+            of: Type::Option,
+            template: format!("^{name}$"),
+            text: format!("{name}=0"),
+            line: 0,
+            is_exception: false,
+        });
+        Suppressions::of(Path::new("ThreadSanitizer's options"), rules.collect(), true)
+    }
+
+    /// The races that a `-fsanitize-ignorelist` file hides, for objects of earlier releases, which only recorded the file.
     pub fn of_ignorelist(text: &str) -> Suppressions {
         Suppressions::of(Path::new("-fsanitize-ignorelist"), ignorelist::rules(text), true)
     }
@@ -287,9 +305,15 @@ fn rule(text: &str, line: usize) -> Result<Rule, String> {
         let known = TYPES.map(|(name, _)| name).join(", ");
         return Err(format!("unknown type `{}`; types are {known}", quoted(name)));
     };
-    if template.is_empty() && comment.is_some() {
+    if template.is_empty() {
         return Err(format!(
-            "`{name}:` has no template before its comment; `{name}:*` matches everything"
+            "`{name}:` has no template, so it would hide everything; name a function, variable or file, or write `{name}:*`"
+        ));
+    }
+    if template::matches_all_by_accident(template) {
+        return Err(format!(
+            "`{name}:{}` would hide everything; name a function, variable or file, or write `{name}:*`",
+            quoted(template)
         ));
     }
     Ok(Rule {
@@ -317,12 +341,22 @@ mod tests {
     }
 
     #[test]
+    fn a_wildcard_hides_everything_on_purpose() {
+        assert_eq!(parse("race:*\nmutex:^*$\nrace:/usr/*\n").unwrap().len(), 3);
+    }
+
+    #[test]
     fn an_error_names_its_line() {
         let too_many = "race:f\n".repeat(MAX_RULES + 5);
         for (text, start) in [
             ("race:f\nleak:g\n", "t.supp:2: unknown type `leak`"),
             ("f\n", "t.supp:1: `f` is no suppression"),
             ("race: # later\n", "t.supp:1: `race:` has no template"),
+            ("race:f\r\n\r\nrace:\r\n", "t.supp:3: `race:` has no template"),
+            ("called_from_lib: \t", "t.supp:1: `called_from_lib:` has no template"),
+            ("deadlock:^", "t.supp:1: `deadlock:^` would hide everything"),
+            ("race:*$_0*", "t.supp:1: `race:*$_0*` would hide everything"),
+            ("race:/*", "t.supp:1: `race:/*` would hide everything"),
             (&too_many, "t.supp:100001: more than the limit"),
         ] {
             let error = parse(text).unwrap_err();

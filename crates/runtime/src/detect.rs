@@ -1,5 +1,6 @@
 //! Detection: shadow memory, happens-before, lock order and misuse.
 
+pub mod annotated_locks;
 pub mod annotations;
 pub mod check;
 pub mod coverage;

@@ -27,8 +27,8 @@ pub fn sites(name: &str) -> Option<(SiteDesc, Option<SiteDesc>)> {
         "func_entry" => return one(SiteKind::Entry, 0, 0),
         "vptr_read" => return one(SiteKind::Read, FLAG_VPTR, 8),
         "vptr_update" => return one(SiteKind::Write, FLAG_VPTR, 8),
-        "read_range" | "external_read" => return one(SiteKind::Read, FLAG_DYNAMIC, 0),
-        "write_range" | "memset" | "external_write" => return one(SiteKind::Write, FLAG_DYNAMIC, 0),
+        "read_range" | "read_range_pc" | "external_read" => return one(SiteKind::Read, FLAG_DYNAMIC, 0),
+        "write_range" | "write_range_pc" | "memset" | "external_write" => return one(SiteKind::Write, FLAG_DYNAMIC, 0),
         "memcpy" | "memmove" => {
             let read = describe(SiteKind::Read, FLAG_DYNAMIC, 0);
             return Some((describe(SiteKind::Write, FLAG_DYNAMIC, 0), Some(read)));

@@ -34,6 +34,8 @@ pub const META: &str = "dh_meta";
 pub const BITCODE: &str = ".dh.bc";
 /// Section that marks an object as compiled with `-ffile-prefix-map`; not loaded.
 pub const MAPPED_SECTION: &str = ".dh.mapped";
+/// Section that marks a file as built with `-fsanitize=thread`; not loaded.
+pub const SANITIZE_THREAD: &str = ".dh.tsan";
 /// Environment variable from the driver to the pass: lines of a source's name, a tab, and its mapped name.
 pub const MAPPED_NAMES_VARIABLE: &str = "DEADHEAT_MAPPED_NAMES";
 /// Name of the section of the names of all functions that the pass has looked at, each ended by NUL. It stays in
@@ -46,7 +48,8 @@ pub const BITCODE_MAGIC: [u8; 8] = *b"DHBC\x01\0\0\0";
 /// `kind u8, flags u8, order u8 (failure order in the high nibble), align_log2 u8, size u32,
 /// function i32 → string, location i32 → location, ordinal u32, extra i32`.
 ///
-/// `extra` points to a group (in `dh_meta`) when the kind is `Group`; else 0.
+/// `extra` points to a group (in `dh_meta`) when the kind is `Group`. Otherwise it is 0, or points to the name of the
+/// library function that makes the access.
 pub const SITE_SIZE: usize = 24;
 /// What stands at the site of a back edge: NOPs of eight and six bytes, room for a subtraction and a jump, so that a
 /// loop that goes round takes no jump more.
@@ -127,7 +130,7 @@ pub struct SiteDesc {
     pub location: i32,
     /// The site's ordinal within its function.
     pub ordinal: u32,
-    /// Distance from offset 20 of the row to the group.
+    /// Distance from offset 20 of the row to the group, or to the library function's name.
     pub extra: i32,
 }
 

@@ -52,6 +52,8 @@ pub struct Site {
     pub function: String,
     /// Source location, if the unit was compiled with debug information.
     pub location: Option<Location>,
+    /// Symbol of the library function that makes the access for its caller.
+    pub call: Option<String>,
 }
 
 /// A translation unit.
@@ -69,7 +71,7 @@ pub struct Unit {
     pub assembly: u32,
     /// Functions left alone as `naked`.
     pub naked: u32,
-    /// Functions left alone as `no_sanitize`.
+    /// Functions with accesses that `no_sanitize` or an ignorelist exempts.
     pub no_sanitize: u32,
     /// `UNIT_*`.
     pub flags: u32,
@@ -122,7 +124,9 @@ impl Tables<'_> {
         let row = self.descs.address.checked_add((at + SITE_SIZE) as u64)? - SITE_SIZE as u64;
         let function = target(row + 8, desc.function).and_then(|a| self.meta.string(a));
         let location = target(row + 12, desc.location).and_then(|a| self.location(a, DEEPEST));
+        let call = target(row + 20, desc.extra).filter(|_| desc.kind.is_access());
         Some(Site {
+            call: call.and_then(|a| self.meta.string(a)),
             desc,
             function: function.unwrap_or_default(),
             location,

@@ -113,6 +113,7 @@ impl Described<'_> {
             Some(f) => (&f.file, f.line, f.column, &f.function),
             None => (&statement.file, statement.line, statement.column, &statement.function),
         };
+        let site = self.sites.site(w.access.site);
         Access {
             role: role.into(),
             file: self.sites.within(file).into(),
@@ -123,7 +124,7 @@ impl Described<'_> {
             kind: w.access.access_kind(),
             atomic: w.access.kind.is_atomic(),
             sync_object: self.sites.is_on_sync_object(w.access.site),
-            call: None,
+            call: site.and_then(|site| site.call).map(|name| deadheat_report::symbol::demangle(&name)),
             size: w.access.bytes.len,
             thread: self.standing(w.access.thread, &stack),
             stack,

@@ -79,6 +79,7 @@ fn named(names: &mut Symboliser, address: u64, desc: SiteDesc) -> Site {
         desc,
         function: frames.last().map(|f| f.function.clone()).unwrap_or_default(),
         location: location.filter(|l| l.line > 0),
+        call: None,
     }
 }
 

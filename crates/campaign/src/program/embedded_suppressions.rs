@@ -1,35 +1,92 @@
-//! The suppressions that a program carries: `__tsan_default_suppressions`, and the ignorelists of its compilation.
+//! The suppressions that a program brings: `__tsan_default_suppressions` and, in a build with `-fsanitize=thread`, those
+//! of `__tsan_default_options` and of `TSAN_OPTIONS` in its environment.
 //!
-//! The function is not called. Its code is searched for the address of the constant string that it returns.
+//! The functions are not called. Their code is searched for the address of the constant string that they return.
 
-use deadheat_confirm::PerFile;
+use deadheat_confirm::{PerFile, Program};
+use deadheat_report::suppression::TsanOptions;
 use deadheat_report::{Notice, Suppressions};
 use object::{Object, ObjectSection, ObjectSymbol, ReadCache, ReadRef, SectionKind};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// Starts a string in [`IGNORELIST_SECTION`] whose rest is an ignorelist.
-pub const IGNORELIST_PREFIX: &str = "deadheat-ignorelist:";
-/// The section in which clang records a string of the driver's choice.
+pub use deadheat_wire::object::SANITIZE_THREAD;
+
+/// Objects of earlier releases have their ignorelists in this section, each as a string with this prefix.
 const IGNORELIST_SECTION: &str = ".GCC.command.line";
-const FUNCTION: &str = "__tsan_default_suppressions";
+const IGNORELIST_PREFIX: &str = "deadheat-ignorelist:";
+const DEFAULT_SUPPRESSIONS: &str = "__tsan_default_suppressions";
+const DEFAULT_OPTIONS: &str = "__tsan_default_options";
+const VARIABLE: &str = "TSAN_OPTIONS";
 /// A function that only returns a constant is no longer than this, with its frame and its site.
 const MAX_FUNCTION_BYTES: u64 = 96;
 
-/// The suppressions of an executable, and a notice if it has some that cannot be used.
-pub fn read(program: &Path) -> (Suppressions, Option<Notice>) {
-    static READ: PerFile<(Suppressions, Option<Notice>)> = PerFile::new();
-    READ.get(program, || parse(program))
+/// What an executable contains.
+#[derive(Clone, Default)]
+struct Embedded {
+    suppressions: Suppressions,
+    /// Its default options, if it was built with `-fsanitize=thread`.
+    options: Option<String>,
+    /// Why some of it cannot be used.
+    problems: Vec<String>,
 }
 
-fn parse(program: &Path) -> (Suppressions, Option<Notice>) {
-    let mut all = Suppressions::default();
-    let Ok(cache) = std::fs::File::open(program).map(ReadCache::new) else {
-        return (all, None);
-    };
-    let Ok(elf) = object::File::parse(&cache) else {
-        return (all, None);
-    };
+/// ThreadSanitizer's options, or the file that they name, cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("{origin}: {problem}")]
+pub struct TsanOptionsError {
+    origin: &'static str,
+    problem: String,
+}
+
+/// The suppressions of a program, and a notice if it has some that cannot be used.
+pub fn read(program: &Program) -> Result<(Suppressions, Option<Notice>), TsanOptionsError> {
+    static READ: PerFile<Embedded> = PerFile::new();
+    let mut embedded = READ.get(&program.file, || parse(&program.file).unwrap_or_default());
+    if let Some(defaults) = &embedded.options {
+        embedded.suppressions.extend(&of_options(program, defaults)?);
+    }
+    let problems = Some(embedded.problems.join("; ")).filter(|text| !text.is_empty());
+    Ok((embedded.suppressions, problems.map(Notice::DefaultSuppressionsUnusable)))
+}
+
+fn of_options(program: &Program, defaults: &str) -> Result<Suppressions, TsanOptionsError> {
+    // The tests of a suite mostly name the same file.
+    static FILES: PerFile<Suppressions> = PerFile::new();
+    let variable = program.environment.iter().rfind(|(name, _)| name == VARIABLE);
+    let variable = variable.map(|(_, value)| value.to_string_lossy()).unwrap_or_default();
+    let mut options = TsanOptions::default();
+    let mut named_by = DEFAULT_OPTIONS;
+    for (origin, text) in [(DEFAULT_OPTIONS, defaults), (VARIABLE, &variable)] {
+        let before = options.value("suppressions").map(str::to_owned);
+        let read = options.read(text, &program.directory);
+        read.map_err(|problem| TsanOptionsError { origin, problem })?;
+        if options.value("suppressions") != before.as_deref() {
+            named_by = origin;
+        }
+    }
+    let mut all = Suppressions::of_options(&options);
+    if let Some(name) = options.value("suppressions").filter(|name| !name.is_empty()) {
+        // As in ThreadSanitizer, a relative name that is not in the working directory is looked for beside the executable.
+        let (here, beside) = (program.directory.join(name), program.file.with_file_name("").join(name));
+        let file = if !here.exists() && beside.exists() {
+            beside
+        } else {
+            here
+        };
+        let read = FILES.try_get(&file, || Suppressions::read(&file));
+        all.extend(&read.map_err(|error| TsanOptionsError {
+            origin: named_by,
+            problem: error.to_string(),
+        })?);
+    }
+    Ok(all)
+}
+
+fn parse(program: &Path) -> Option<Embedded> {
+    let cache = ReadCache::new(std::fs::File::open(program).ok()?);
+    let elf = object::File::parse(&cache).ok()?;
+    let mut embedded = Embedded::default();
     let recorded = elf
         .section_by_name(IGNORELIST_SECTION)
         .and_then(|section| section.data().ok());
@@ -38,31 +95,37 @@ fn parse(program: &Path) -> (Suppressions, Option<Notice>) {
         .filter_map(|text| text.strip_prefix(IGNORELIST_PREFIX.as_bytes()))
         .collect();
     for list in lists {
-        all.extend(&Suppressions::of_ignorelist(&String::from_utf8_lossy(list)));
+        let list = Suppressions::of_ignorelist(&String::from_utf8_lossy(list));
+        embedded.suppressions.extend(&list);
     }
+    let own = result_of(&elf, DEFAULT_SUPPRESSIONS);
+    match own.and_then(|text| Suppressions::of_program(&text).map_err(|error| error.to_string())) {
+        Ok(own) => embedded.suppressions.extend(&own),
+        Err(why) => embedded.problems.push(why),
+    }
+    if elf.section_by_name(SANITIZE_THREAD).is_some() {
+        let defaults = result_of(&elf, DEFAULT_OPTIONS).map_err(|why| embedded.problems.push(why));
+        embedded.options = Some(defaults.unwrap_or_default());
+    }
+    Some(embedded)
+}
+
+/// The string that a function returns; empty if the executable has no such function.
+fn result_of<'d, R: ReadRef<'d>>(elf: &object::File<'d, R>, name: &str) -> Result<String, String> {
     // Each symbol's name costs a read of the file, so the string tables are searched first.
     let has_name = |table: &str| {
         let names = elf.section_by_name(table).and_then(|section| section.data().ok());
-        names.is_some_and(|names| memchr::memmem::find(names, FUNCTION.as_bytes()).is_some())
+        names.is_some_and(|names| memchr::memmem::find(names, name.as_bytes()).is_some())
     };
     if !has_name(".strtab") && !has_name(".dynstr") {
-        return (all, None);
+        return Ok(String::new());
     }
     let mut symbols = elf.symbols().chain(elf.dynamic_symbols());
-    let Some(function) = symbols.find(|symbol| symbol.is_definition() && symbol.name() == Ok(FUNCTION)) else {
-        return (all, None);
+    let Some(function) = symbols.find(|symbol| symbol.is_definition() && symbol.name() == Ok(name)) else {
+        return Ok(String::new());
     };
-    let parsed = match returned_string(&elf, function.address(), function.size()) {
-        Some(text) => Suppressions::of_program(&text).map_err(|error| error.to_string()),
-        None => Err(format!("{FUNCTION} does not return one constant string")),
-    };
-    match parsed {
-        Ok(own) => {
-            all.extend(&own);
-            (all, None)
-        }
-        Err(why) => (all, Some(Notice::DefaultSuppressionsUnusable(why))),
-    }
+    returned_string(elf, function.address(), function.size())
+        .ok_or_else(|| format!("{name} does not return one constant string"))
 }
 
 /// The string whose address a short function loads, if there is exactly one.

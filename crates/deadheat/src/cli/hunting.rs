@@ -233,7 +233,10 @@ impl Refusal {
 
 impl From<HuntError> for Refusal {
     fn from(error: HuntError) -> Refusal {
-        Refusal::Failed(error.to_string())
+        match error {
+            HuntError::TsanOptions(_) => Refusal::Usage(error.to_string()),
+            _ => Refusal::Failed(error.to_string()),
+        }
     }
 }
 

@@ -204,7 +204,8 @@ fn link_command(
         Language::C
     };
     let words: Vec<OsString> = record.arguments.iter().map(OsString::from).collect();
-    let line = CommandLine::parse(language, &words);
+    let mut line = CommandLine::parse(language, &words);
+    super::thread_sanitizer::remove(&mut line);
     let mut command = Command::new(installation::clang()?);
     // A program that was copied elsewhere still links, unless it named libraries by relative paths.
     if Path::new(&record.directory).is_dir() {

@@ -6,7 +6,6 @@
 //! proper is told by `-Xclang`, gcc's by a specs file. gcc calls the C library's `memcpy` and its like where clang calls
 //! `__tsan_memcpy`; a header of ours gives these names to gcc, too.
 
-use super::command_line::Argument;
 use super::installation::{self, Parts};
 use super::{DriverError, Language};
 use std::ffi::{OsStr, OsString};
@@ -93,13 +92,4 @@ impl Frontend {
             ))
         })
     }
-}
-
-/// Whether the argument is what links ThreadSanitizer's own runtime: the option, where nothing else of its list is
-/// lost with it, and the library.
-pub fn asks_for_libtsan(argument: &Argument) -> bool {
-    matches!(
-        argument.option(),
-        Some("-fsanitize=thread" | "-static-libtsan" | "-shared-libtsan" | "-ltsan")
-    )
 }

@@ -1,51 +1,48 @@
-//! `-fsanitize-ignorelist`: the lists are recorded in the object, and a hunt suppresses the races that they name.
-//!
-//! The code stays instrumented, so its atomics and locks still order the rest of the program.
+//! `-fsanitize-ignorelist`: the lists of a command line, in the encoding that clang reads.
 
-use super::DriverError;
-use super::command_line::CommandLine;
-use deadheat_campaign::program::embedded_suppressions::IGNORELIST_PREFIX;
+use super::command_line::{Argument, CommandLine};
+use super::{DriverError, cache};
 use deadheat_campaign::report::text_file;
-use std::ffi::OsString;
 use std::path::Path;
 
-/// Linux limits one argument to 128 KiB.
-const MAX_BYTES: usize = 120 << 10;
+const OPTION: &str = "-fsanitize-ignorelist=";
 
-/// The arguments that make clang record the command line's ignorelists; none if it names none.
-pub fn arguments(line: &CommandLine) -> Result<Vec<OsString>, DriverError> {
+fn file_of(option: &str) -> Option<&str> {
+    option
+        .strip_prefix(OPTION)
+        .or_else(|| option.strip_prefix("-fsanitize-blacklist="))
+}
+
+/// The lists that are in force.
+pub fn files(line: &CommandLine) -> Vec<&str> {
     let mut files = Vec::new();
     for option in line.options() {
-        match option.split_once('=') {
-            Some(("-fsanitize-ignorelist" | "-fsanitize-blacklist", file)) => files.push(file),
-            None if matches!(option, "-fno-sanitize-ignorelist" | "-fno-sanitize-blacklist") => files.clear(),
-            _ => {}
+        if matches!(option, "-fno-sanitize-ignorelist" | "-fno-sanitize-blacklist") {
+            files.clear();
         }
+        files.extend(file_of(option));
     }
-    if files.is_empty() {
-        return Ok(Vec::new());
-    }
-    let mut recorded = String::from(IGNORELIST_PREFIX);
-    for file in files {
-        let text = text_file::read(Path::new(file), text_file::LIST_LIMIT);
-        let text = text.map_err(|error| DriverError::Refused(format!("ignorelist {error}")))?;
-        // Each file starts in the section for all sanitizers.
-        recorded += "[*]\n";
-        for entry in text
-            .lines()
-            .map(str::trim)
-            .filter(|entry| !entry.is_empty() && !entry.starts_with('#'))
-        {
-            recorded.extend([entry, "\n"]);
+    files
+}
+
+/// Replaces each list that has a byte order mark or another encoding than UTF-8 by a converted copy in the cache.
+pub fn convert(line: &mut CommandLine) -> Result<(), DriverError> {
+    let refused = |error: String| DriverError::Refused(format!("ignorelist {error}"));
+    for file in files(line).into_iter().map(str::to_owned).collect::<Vec<_>>() {
+        let text = text_file::read(Path::new(&file), text_file::LIST_LIMIT).map_err(|e| refused(e.to_string()))?;
+        if std::fs::read_to_string(&file).is_ok_and(|raw| raw.replace("\r\n", "\n") == text) {
+            continue;
         }
-        if recorded.len() > MAX_BYTES {
-            return Err(DriverError::Refused(format!(
-                "ignorelist {file}: the entries exceed the limit of {} KiB; give them to the hunt with --suppressions",
-                MAX_BYTES >> 10
-            )));
+        let copy = cache::entry("ignorelists", &text, |entry| std::fs::write(entry.join("list"), &text));
+        let copy = copy.map_err(|error| refused(format!("{file}: {error}")))?.join("list");
+        for argument in &mut line.arguments {
+            if argument.option().and_then(file_of) == Some(&file) {
+                *argument = Argument::Option(format!("{OPTION}{}", copy.display()).into());
+            }
         }
+        // Editing the original must still rebuild the object.
+        let dependency = Argument::WithValue("-Xclang".into(), format!("-fdepfile-entry={file}").into());
+        line.arguments.insert(0, dependency);
     }
-    Ok(["-Xclang", "-record-command-line", "-Xclang", &recorded]
-        .map(OsString::from)
-        .into())
+    Ok(())
 }

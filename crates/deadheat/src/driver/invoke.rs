@@ -23,7 +23,7 @@ use super::link_record::LinkRecord;
 use super::linker;
 use super::log::{self, Entry};
 use super::plan::{self, Output, Plan};
-use super::{DriverError, Language, prefix_map, response_file};
+use super::{DriverError, Language, ignorelist, prefix_map, response_file, thread_sanitizer};
 
 const TUNABLES: &str = "GLIBC_TUNABLES";
 /// Huge pages and larger free lists save clang a tenth of its time on instrumented code.
@@ -60,7 +60,9 @@ pub fn run(language: Language, arguments: &[OsString]) -> Result<Infallible, Dri
     } else if only_bitcode {
         Ok(plan::bitcode_only(&line, &parts, probe))
     } else {
-        plan::plan(&line, &parts, probe)
+        let has_lists = needs_parts && !frontend.is_gcc();
+        let converted = has_lists.then(|| ignorelist::convert(&mut line)).transpose();
+        converted.and_then(|_| plan::plan(&line, &parts, probe))
     };
     let mut plan = match planned {
         Ok(plan) => plan,
@@ -160,7 +162,7 @@ fn record(line: &CommandLine, words: &[OsString], plan: &Plan, directory: &Path)
     }
     let mut record = LinkRecord::describe(line, words, directory);
     prefix_map::make_relative(&mut record);
-    memory_file("deadheat-link", &record.to_object()?)
+    memory_file("deadheat-link", &record.to_object(thread_sanitizer::is_asked_for(line))?)
 }
 
 /// Has clang call us in the place of the linker, where something is linked for good; returns the linker.

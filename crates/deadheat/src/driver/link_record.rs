@@ -10,6 +10,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use deadheat_campaign::linked_files;
+use deadheat_campaign::program::embedded_suppressions::SANITIZE_THREAD;
 use object::read::archive::ArchiveFile;
 use object::{
     FileFlags, Object, ObjectSection, ObjectSymbol, ReadCache, ReadRef, SectionFlags, SectionKind, SymbolKind,
@@ -97,7 +98,8 @@ impl LinkRecord {
     }
 
     /// A relocatable object that holds nothing but this record, and room for what the linker will have read.
-    pub fn to_object(&self) -> Option<Vec<u8>> {
+    /// `for_thread_sanitizer` marks the linked file as a ThreadSanitizer build.
+    pub fn to_object(&self, for_thread_sanitizer: bool) -> Option<Vec<u8>> {
         let json = serde_json::to_vec(self).ok()?;
         let mut data = MAGIC.to_vec();
         data.extend((json.len() as u64).to_le_bytes());
@@ -115,7 +117,9 @@ impl LinkRecord {
         };
         let read = (linked_files::SECTION, linked_files::empty());
         // Without .note.GNU-stack the linker would make the program's stack executable.
-        for (name, data) in [(SECTION, data), read, (".note.GNU-stack", Vec::new())] {
+        let sections = [(SECTION, data), read, (".note.GNU-stack", Vec::new())];
+        let mark = for_thread_sanitizer.then(|| (SANITIZE_THREAD, vec![1]));
+        for (name, data) in sections.into_iter().chain(mark) {
             let id = file.add_section(Vec::new(), name.as_bytes().to_vec(), SectionKind::Other);
             let section = file.section_mut(id);
             section.flags = SectionFlags::Elf {
@@ -325,7 +329,7 @@ mod tests {
     fn records_survive_concatenation() {
         let mut section = Vec::new();
         for output in ["one", "two"] {
-            let object = record(output).to_object().unwrap();
+            let object = record(output).to_object(false).unwrap();
             let file = object::File::parse(&*object).unwrap();
             section.extend(file.section_by_name(SECTION).unwrap().data().unwrap());
         }

@@ -33,6 +33,7 @@ mod sanitizers;
 mod target;
 mod link_map;
 mod test_frameworks;
+mod thread_sanitizer;
 mod unseen_code;
 mod unseen_regions;
 

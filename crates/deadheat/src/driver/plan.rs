@@ -12,10 +12,10 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use super::command_line::{Argument, CommandLine, Content, Input, Stage};
-use super::frontend::{Frontend, asks_for_libtsan};
+use super::frontend::Frontend;
 use super::gcc_only::is_gcc_only;
 use super::installation::Parts;
-use super::{DriverError, Language, sanitizers, target};
+use super::{DriverError, Language, sanitizers, target, thread_sanitizer};
 
 /// What to run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,7 +70,11 @@ pub fn plan(line: &CommandLine, parts: &Parts, probe: bool) -> Result<Plan, Driv
     plan.links = (line.stage == Stage::Link).then(|| output(line));
     let keep_positions = leaves_positions_alone(line, plan.links);
     plan.instruments = instruments(line, &mut plan.notes);
-    plan.theirs = words(line, |argument| {
+    let mut rest = line.clone();
+    let replaced = thread_sanitizer::remove(&mut rest).into_iter();
+    plan.notes
+        .extend(replaced.map(|option| format!("{option}: deadheat takes ThreadSanitizer's place")));
+    plan.theirs = words(&rest, |argument| {
         keep(line, argument, keep_positions, probe, parts, &mut plan.notes)
     });
     if plan.links == Some(Output::Executable) && !probe && line.options().any(is_lto) {
@@ -88,8 +92,12 @@ pub fn plan(line: &CommandLine, parts: &Parts, probe: bool) -> Result<Plan, Driv
         drop_version_scripts(&mut plan);
     }
     add_for_code(line, parts, keep_positions, probe, &mut plan);
-    if plan.instruments && !plan.gcc {
-        plan.ours.extend(super::ignorelist::arguments(line)?);
+    plan.ours
+        .extend(thread_sanitizer::compiler_options(line, plan.instruments));
+    if plan.links == Some(Output::SharedLibrary) {
+        let end = plan.theirs.iter().position(|word| word == "--");
+        let end = end.unwrap_or(plan.theirs.len());
+        plan.theirs.splice(end..end, thread_sanitizer::library_option(line));
     }
     add_for_link(parts, &mut plan);
     Ok(plan)
@@ -163,22 +171,13 @@ fn refuse(line: &CommandLine) -> Result<(), DriverError> {
             "{machine}: deadheat supports x86-64 Linux programs only; build this part with clang"
         ));
     }
-    let mut sanitizers = sanitizers::in_the_way(line);
-    if takes_libtsans_place(line) {
-        sanitizers.retain(|name| name != "thread");
-    }
+    let sanitizers = sanitizers::in_the_way(line);
     if !sanitizers.is_empty() {
         return refused(format!(
             "-fsanitize={} cannot be combined with deadheat: both would intercept the same memory and thread \
              calls. Leave it out of CFLAGS, CXXFLAGS and LDFLAGS (or switch it off in configure), and keep a second \
-             build with clang for it; -fsanitize=undefined may stay{}",
+             build with clang for it; -fsanitize=thread and -fsanitize=undefined may stay",
             sanitizers.join(","),
-            if sanitizers == ["thread"] {
-                ". Or have the compiler's own instrumentation used, with deadheat's runtime instead of libtsan: \
-                 --frontend=clang or --frontend=gcc"
-            } else {
-                ""
-            }
         ));
     }
     let fixed = line
@@ -191,12 +190,6 @@ fn refuse(line: &CommandLine) -> Result<(), DriverError> {
         ));
     }
     Ok(())
-}
-
-/// Whether the runtime stands in for that of ThreadSanitizer: the code is compiled for it, or was and is linked here.
-fn takes_libtsans_place(line: &CommandLine) -> bool {
-    let compiles = line.has_content(Content::Source) || line.has_content(Content::Ir);
-    line.frontend != Frontend::Pass || line.stage == Stage::Link && !compiles
 }
 
 /// What the link makes.
@@ -283,8 +276,6 @@ fn keep(
         "code is position-independent"
     } else if !probe && !line.frontend.is_gcc() && is_gcc_only(option) {
         "only gcc knows it"
-    } else if asks_for_libtsan(argument) && takes_libtsans_place(line) {
-        "deadheat's runtime stands in for it"
     } else {
         return true;
     };
@@ -389,10 +380,11 @@ fn add_for_code(line: &CommandLine, parts: &Parts, keep_positions: bool, probe: 
         let mut plugin = OsString::from("-fpass-plugin=");
         plugin.push(&parts.pass);
         plan.ours.push(plugin);
+        // The plugin's options are read before pass plugins are loaded.
+        plan.ours.extend(["-Xclang", "-load", "-Xclang"].map(OsString::from));
+        plan.ours.push(parts.pass.clone().into());
         if debug_level(line).is_none() {
             // Reports need less than a debugger does.
-            plan.ours.extend(["-Xclang", "-load", "-Xclang"].map(OsString::from));
-            plan.ours.push(parts.pass.clone().into());
             // The assembler would get a plain `-mllvm` too, and does not load the plugin.
             plan.ours
                 .extend(["-Xclang", "-mllvm", "-Xclang", "-deadheat-no-debug-values"].map(OsString::from));

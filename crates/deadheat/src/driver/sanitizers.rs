@@ -4,7 +4,7 @@ use super::command_line::CommandLine;
 
 /// Each of these keeps its own shadow of memory, or puts itself in the place of malloc or of the thread
 /// calls, or needs whole-program optimisation. What is not named here (`undefined` and its parts, coverage)
-/// only adds checks and goes along.
+/// only adds checks and goes along, and deadheat takes the place of `thread`.
 const CANNOT_BE_COMBINED: &[&str] = &[
     "address",
     "alloc-token",
@@ -26,12 +26,22 @@ const CANNOT_BE_COMBINED: &[&str] = &[
     "safe-stack",
     "scudo",
     "shadow-call-stack",
-    "thread",
     "type",
 ];
 
 /// The sanitizers in force that deadheat cannot be combined with, in the order given.
 pub fn in_the_way(line: &CommandLine) -> Vec<String> {
+    let mut names = in_force(line);
+    names.retain(|name| CANNOT_BE_COMBINED.contains(&name.as_str()) || name.starts_with("cfi"));
+    names
+}
+
+/// Whether `-fsanitize=thread` is in force.
+pub fn has_thread(line: &CommandLine) -> bool {
+    in_force(line).iter().any(|name| name == "thread")
+}
+
+fn in_force(line: &CommandLine) -> Vec<String> {
     let mut active: Vec<String> = Vec::new();
     for option in line.options() {
         let on = option.strip_prefix("-fsanitize=");
@@ -45,6 +55,5 @@ pub fn in_the_way(line: &CommandLine) -> Vec<String> {
             active.retain(|a| a != name && name != "all");
         }
     }
-    active.retain(|name| CANNOT_BE_COMBINED.contains(&name.as_str()) || name.starts_with("cfi"));
     active
 }

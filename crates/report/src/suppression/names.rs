@@ -25,13 +25,8 @@ pub(super) fn of(finding: &Finding, sources: &mut Sources) -> Names {
         anywhere.extend(frame_names(created));
         anywhere.push("pthread_create".into());
     }
-    let modules = stacks
-        .iter()
-        .filter_map(|stack| stack.iter().find(|f| !f.module.is_empty()));
-    all.push((
-        &[Type::CalledFromLibrary],
-        modules.map(|frame| frame.module.clone()).collect(),
-    ));
+    all.push((&[Type::CalledFromLibrary], calling_modules(finding, sources)));
+    all.push((&[Type::Option], report_options(finding)));
     let decisive = frame_names(finding.swapped_stacks().into_iter().flatten());
     // ThreadSanitizer's rules for races are those for uses after free, too.
     if finding.kind == FindingKind::DataRace || finding.freed.is_some() {
@@ -82,6 +77,50 @@ pub(super) fn of(finding: &Finding, sources: &mut Sources) -> Names {
     all
 }
 
+/// The modules whose calls of library functions take part in a finding. A module's own accesses do not count.
+fn calling_modules(finding: &Finding, sources: &mut Sources) -> Vec<String> {
+    let is_call = |access: &&Access| {
+        let is_string_function = |name: &String| name.starts_with("mem") || name.starts_with("str");
+        access.call.is_some()
+            || access.sync_object
+            || access.kind == AccessKind::Free
+            || called_at(access, sources).iter().any(is_string_function)
+    };
+    let accesses = finding.accesses.iter().filter(is_call).map(|access| &access.stack);
+    let misuse = finding.misuse.iter().flat_map(|misuse| [&misuse.stack, &misuse.taken]);
+    let waiting = finding.threads.iter().map(|thread| &thread.stack);
+    let freed = finding.freed.iter().flat_map(|block| &block.freed);
+    let stacks = accesses.chain(misuse).chain(waiting).chain(freed.map(|at| &at.stack));
+    let callers = stacks.filter_map(|stack| stack.iter().find(|frame| !frame.module.is_empty()));
+    callers.map(|frame| frame.module.clone()).collect()
+}
+
+/// ThreadSanitizer's options that turn reports off.
+pub(super) const REPORT_OPTIONS: [&str; 4] = [
+    "report_bugs",
+    "report_atomic_races",
+    "report_destroy_locked",
+    "report_mutex_bugs",
+];
+
+/// The options that turn the report of this finding off.
+fn report_options(finding: &Finding) -> Vec<String> {
+    let [bugs, atomic_races, destroy_locked, mutex_bugs] = REPORT_OPTIONS;
+    let is_race = finding.kind == FindingKind::DataRace;
+    let has = |property: fn(&Access) -> bool| finding.accesses.iter().any(property);
+    let options: &[&str] = match finding.misuse.as_ref().map(|misuse| misuse.kind) {
+        _ if is_race && has(|access| access.atomic) && !has(|access| access.kind == AccessKind::Free) => {
+            &[bugs, atomic_races]
+        }
+        _ if is_race || finding.freed.is_some() => &[bugs],
+        Some(MisuseKind::DestroyHeld) => &[bugs, destroy_locked],
+        Some(kind) if type_of(kind) == [Type::Mutex] => &[bugs, mutex_bugs],
+        Some(_) => &[bugs],
+        None => &[],
+    };
+    options.iter().map(|name| name.to_string()).collect()
+}
+
 /// Demanglers differ in whether they write `> >` or `>>`.
 pub(super) fn normalised(name: &str) -> String {
     name.replace("> >", ">>").replace("> >", ">>")
@@ -103,7 +142,8 @@ fn frame_names<'a>(frames: impl IntoIterator<Item = &'a Frame>) -> Vec<String> {
 
 const DEALLOCATORS: [&str; 3] = ["free", "operator delete(void*)", "operator delete[](void*)"];
 
-/// The library function that makes an access on behalf of its caller. The site is at the call, so the source names it.
+/// The library function that makes an access on behalf of its caller. Where the compiler did not record it, the source
+/// at the call names it.
 fn called_at(access: &Access, sources: &mut Sources) -> Vec<String> {
     let mut names = Vec::new();
     if access.kind == AccessKind::Free {
@@ -126,7 +166,7 @@ fn called_at(access: &Access, sources: &mut Sources) -> Vec<String> {
                 .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_');
         is_function.then(|| name.to_string())
     };
-    if let Some(name) = callee() {
+    if let Some(name) = access.call.clone().or_else(&mut callee) {
         names.extend([format!("__tsan_{name}"), format!("__interceptor_{name}"), name]);
     }
     names
@@ -181,10 +221,24 @@ fn misused_calls(misuse: &Misuse) -> Vec<String> {
         HandlerAllocates => vec!["malloc".into(), "free".into()],
         StackOfHeld | EndHolding | ExitHolding | ThreadLeak | HandlerSpoilsErrno => Vec::new(),
     };
+    if object == "read-write lock" {
+        names.extend(annotations(misuse.kind).iter().map(|name| name.to_string()));
+    }
     if !misuse.taken.is_empty() {
         names.extend(calls(object, &TAKING));
     }
     names
+}
+
+/// The annotations whose calls can be this misuse of an annotated lock.
+fn annotations(kind: MisuseKind) -> &'static [&'static str] {
+    use MisuseKind::*;
+    match kind {
+        LockHeld => &["AnnotateRWLockAcquired", "__tsan_mutex_post_lock"],
+        UnlockByAnother | UnlockUnlocked | UnlockWrongMode => &["AnnotateRWLockReleased", "__tsan_mutex_pre_unlock"],
+        DestroyHeld => &["AnnotateRWLockDestroy", "__tsan_mutex_destroy"],
+        _ => &[],
+    }
 }
 
 fn type_of(kind: MisuseKind) -> &'static [Type] {

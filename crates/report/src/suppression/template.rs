@@ -40,6 +40,19 @@ impl Index {
     }
 }
 
+/// Whether a template matches every finding although it does not say so with a plain `*`.
+pub(super) fn matches_all_by_accident(template: &str) -> bool {
+    let body = template.strip_prefix('^').unwrap_or(template);
+    // Nothing after a `$` is compared, as in `*$_0`, which is meant for a lambda.
+    let (compared, ignored) = body.split_once('$').unwrap_or((body, ""));
+    match compared.trim_matches('*') {
+        "" => body.is_empty() || !compared.is_empty() && !ignored.is_empty(),
+        // Every module's path starts with it. It is what remains of `${DIRECTORY}/*` if the variable is not set.
+        "/" => !body.ends_with("/$"),
+        _ => false,
+    }
+}
+
 /// Whether a template matches a name.
 pub(super) fn matches(template: &str, name: &str) -> bool {
     if name.is_empty() {

@@ -46,6 +46,7 @@ pub fn benign(start: u64, len: u64) {
 /// The memory is another object's from now on.
 #[inline(always)]
 pub fn forgotten(start: u64, len: u64) {
+    super::annotated_locks::forget(start, len);
     let all = ANNOTATIONS.get();
     if !all.benign.is_empty() {
         let end = start.saturating_add(len);

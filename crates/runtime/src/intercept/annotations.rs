@@ -6,25 +6,20 @@
 //! looked at between `pre` and `post`, as in ThreadSanitizer. `Annotate…` calls that only tools of the past used do nothing.
 
 use crate::base::frames::frame;
-use crate::base::hash::FixedState;
-use crate::base::held::Held;
+use crate::detect::annotated_locks::{self as locks, Actor};
 use crate::detect::{annotations, observe};
 use crate::sched::thread::Thread;
 use crate::sched::token::{self, point};
 use core::ffi::{c_char, c_int, c_void};
-use deadheat_model::{LockMode, ObjectKind, Operation, ThreadId};
-use hashbrown::HashMap;
+use deadheat_model::{LockMode, ObjectKind, Operation};
 
-/// The kind of all that is annotated as a lock, and of edges.
-const LOCK: ObjectKind = ObjectKind::RwLock;
+/// The kind of annotated edges.
 const EDGE: ObjectKind = ObjectKind::Atomic;
 /// Flags of `__tsan_mutex_*` (`sanitizer/tsan_interface.h`).
 const READ_LOCK: u32 = 1 << 3;
 const TRY_LOCK_FAILED: u32 = 1 << 5;
+const RECURSIVE_LOCK: u32 = 1 << 6;
 const RECURSIVE_UNLOCK: u32 = 1 << 7;
-
-/// How often a thread has taken a lock that it holds.
-static DEPTHS: Held<HashMap<(ThreadId, u64), u32, FixedState>> = Held::new(HashMap::with_hasher(FixedState));
 
 /// `annotate! { fn NAME(thread; arguments…) -> type { … } }`: nothing, or 0, in a plain run.
 macro_rules! annotate {
@@ -62,40 +57,8 @@ fn acquire(t: &Thread, a: u64) {
     observe::acquire_edge(t.id, EDGE, a);
 }
 
-fn taken(t: &mut Thread, a: u64, mode: LockMode) {
-    let depth = DEPTHS.get().entry((t.id, a)).or_insert(0);
-    *depth += 1;
-    if *depth == 1 {
-        token::acquired(t, LOCK, a, mode);
-    }
-}
-
-/// The lock was given back once, or as often as it was taken; says how often that was.
-fn given(t: &mut Thread, a: u64, all: bool) -> u32 {
-    let Some(depth) = DEPTHS.get().get_mut(&(t.id, a)) else {
-        return 0;
-    };
-    let times = if all { *depth } else { 1 };
-    *depth -= times;
-    if *depth == 0 {
-        DEPTHS.get().remove(&(t.id, a));
-        point(Operation::Release(LOCK, observe::object(a)));
-        token::released(t, LOCK, a);
-    }
-    times
-}
-
-/// The lock's life ends: whoever held it holds nothing, not even a new lock at its address.
-fn destroyed(a: u64) {
-    DEPTHS.get().retain(|&(thread, lock), _| {
-        if lock == a
-            && let Some(holder) = token::thread(thread)
-        {
-            token::released(holder, LOCK, a);
-        }
-        lock != a
-    });
-    observe::destroyed(a, 1);
+fn actor(t: &Thread) -> Actor {
+    super::fibers::entered(t.id).map_or(Actor::Thread(t.id), Actor::Fiber)
 }
 
 fn mode(shared: bool) -> LockMode {
@@ -116,36 +79,40 @@ annotate! {
         acquire(t, edge(a));
     }
     fn AnnotateRWLockCreate(t; file: *const c_char, line: c_int, a: *const c_void) {
-        observe::destroyed(a as u64, 1);
+        locks::created(a as u64, 0);
     }
-    fn AnnotateRWLockCreateStatic(t; file: *const c_char, line: c_int, a: *const c_void) {}
+    fn AnnotateRWLockCreateStatic(t; file: *const c_char, line: c_int, a: *const c_void) {
+        locks::is_static(a as u64);
+    }
     fn AnnotateRWLockDestroy(t; file: *const c_char, line: c_int, a: *const c_void) {
-        destroyed(a as u64);
+        locks::destroys(t, a as u64, 0);
     }
     fn AnnotateRWLockAcquired(t; file: *const c_char, line: c_int, a: *const c_void, exclusive: isize) {
-        taken(t, a as u64, mode(exclusive == 0));
+        locks::locked(t, actor(t), a as u64, mode(exclusive == 0), 0, 1);
     }
     fn AnnotateRWLockReleased(t; file: *const c_char, line: c_int, a: *const c_void, exclusive: isize) {
-        given(t, a as u64, false);
+        locks::unlocks(t, actor(t), a as u64, mode(exclusive == 0), false);
     }
     fn __tsan_mutex_create(t; a: *const c_void, flags: u32) {
-        observe::destroyed(a as u64, 1);
+        locks::created(a as u64, flags);
     }
     fn __tsan_mutex_destroy(t; a: *const c_void, flags: u32) {
-        destroyed(a as u64);
+        locks::destroys(t, a as u64, flags);
     }
     fn __tsan_mutex_pre_lock(t; a: *const c_void, flags: u32) {
-        point(Operation::Acquire(LOCK, observe::object(a as u64)));
+        point(Operation::Acquire(locks::KIND, observe::object(a as u64)));
         annotations::ignore(1, 1);
     }
     fn __tsan_mutex_post_lock(t; a: *const c_void, flags: u32, recursion: c_int) {
         annotations::ignore(-1, -1);
         if flags & TRY_LOCK_FAILED == 0 {
-            taken(t, a as u64, mode(flags & READ_LOCK != 0));
+            let times = if flags & RECURSIVE_LOCK != 0 { recursion.max(1) } else { 1 };
+            locks::locked(t, actor(t), a as u64, mode(flags & READ_LOCK != 0), flags, times as u32);
         }
     }
     fn __tsan_mutex_pre_unlock(t; a: *const c_void, flags: u32) -> c_int {
-        let times = given(t, a as u64, flags & RECURSIVE_UNLOCK != 0);
+        let all = flags & RECURSIVE_UNLOCK != 0;
+        let times = locks::unlocks(t, actor(t), a as u64, mode(flags & READ_LOCK != 0), all);
         annotations::ignore(1, 1);
         times as c_int
     }
@@ -163,6 +130,18 @@ annotate! {
     }
     fn __tsan_mutex_post_divert(t; a: *const c_void, flags: u32) {
         annotations::ignore(1, 1);
+    }
+    fn __tsan_check_no_mutexes_held(t;) {
+        locks::must_hold_none(t);
+    }
+    fn WTFAnnotateHappensBefore(t; file: *const c_char, line: c_int, a: *const c_void) {
+        release(t, edge(a));
+    }
+    fn WTFAnnotateHappensAfter(t; file: *const c_char, line: c_int, a: *const c_void) {
+        acquire(t, edge(a));
+    }
+    fn WTFAnnotateBenignRaceSized(t; file: *const c_char, line: c_int, a: *const c_void, size: usize, why: *const c_char) {
+        annotations::benign(a as u64, size as u64);
     }
     fn AnnotateBenignRace(t; file: *const c_char, line: c_int, a: *const c_void, why: *const c_char) {
         annotations::benign(a as u64, 1);
@@ -196,6 +175,8 @@ nothing! {
     AnnotateExpectRace
     AnnotateFlushExpectedRaces
     AnnotateFlushState
+    AnnotateMemoryIsInitialized
+    AnnotateMemoryIsUninitialized
     AnnotateMutexIsNotPHB
     AnnotateMutexIsUsedAsCondVar
     AnnotateNewMemory

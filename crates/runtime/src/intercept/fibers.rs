@@ -24,8 +24,13 @@ static NEXT: AtomicU64 = AtomicU64::new(FIRST);
 /// The fiber that a thread is in, if it is not its own.
 static CURRENT: Held<HashMap<ThreadId, u64, FixedState>> = Held::new(HashMap::with_hasher(FixedState));
 
+/// The fiber that a thread is in, unless it is on its own stack.
+pub fn entered(thread: ThreadId) -> Option<u64> {
+    CURRENT.get().get(&thread).copied()
+}
+
 fn current(thread: ThreadId) -> u64 {
-    CURRENT.get().get(&thread).copied().unwrap_or_else(thread_pointer)
+    entered(thread).unwrap_or_else(thread_pointer)
 }
 
 #[unsafe(no_mangle)]

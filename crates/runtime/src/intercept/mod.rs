@@ -57,6 +57,7 @@ mod poll;
 mod read_write;
 mod rust_allocator;
 mod sanitizer_calls;
+mod sanitizer_queries;
 mod segments;
 mod signal_calls;
 mod signal_waits;

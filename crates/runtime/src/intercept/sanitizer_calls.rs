@@ -151,6 +151,9 @@ macro_rules! ranges {
 ranges! {
     __tsan_read_range(Read);
     __tsan_write_range(Write);
+    // Their third argument, a code address, is not used.
+    __tsan_read_range_pc(Read);
+    __tsan_write_range_pc(Write);
 }
 
 /// `unaligned! { LOAD STORE: TYPE; … }`: accesses that a program has the sanitizer make for it

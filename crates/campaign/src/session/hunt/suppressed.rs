@@ -8,6 +8,7 @@ use crate::findings::describe::Names;
 use crate::predict::candidate::Candidate;
 use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
+use crate::program::exemptions;
 use crate::prove::confirmation;
 use deadheat_confirm::Case;
 use deadheat_confirm::deadlock::CycleCase;
@@ -105,8 +106,10 @@ impl Work<'_> {
     }
 
     /// Takes out the findings that are suppressed, since a run may show other stacks than were predicted, and the failures
-    /// that a suppressed race causes.
+    /// that a suppressed race causes. Notes the functions that the compiler exempted.
     pub(super) fn suppress_found(&mut self, found: &mut Vec<Found>, names: &mut Names<'_>, phase: &PhaseOne) {
+        self.notices
+            .extend(exemptions::notice(&self.baseline.run.records.modules));
         if self.options.suppressions.is_empty() {
             return;
         }

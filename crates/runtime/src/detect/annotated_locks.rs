@@ -1,0 +1,168 @@
+//! Locks that only annotations describe (`__tsan_mutex_*`, `AnnotateRWLock*`): who holds them, and their misuse.
+//!
+//! The rules are ThreadSanitizer's (`tsan_rtl_mutex.cpp`). Only the writer counts as the owner, so nothing that readers
+//! do among themselves is a misuse. A lock is reported once, since its record is wrong from then on.
+
+use crate::base::held::Held;
+use crate::detect::misuse::{self, Other};
+use crate::detect::observe;
+use crate::sched::thread::Thread;
+use crate::sched::token::{self, point};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use deadheat_model::{LockMode, MisuseKind, ObjectKind, Operation, ThreadId};
+
+/// The kind of every annotated lock.
+pub const KIND: ObjectKind = ObjectKind::RwLock;
+/// Flag of a lock that is initialised statically and never really destroyed (`sanitizer/tsan_interface.h`).
+const LINKER_INIT: u32 = 1;
+/// Flag of a lock that is known not to be static.
+const NOT_STATIC: u32 = 1 << 8;
+
+/// Who locks. A fiber may continue in another thread.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Actor {
+    Thread(ThreadId),
+    Fiber(u64),
+}
+
+struct Holder {
+    actor: Actor,
+    thread: ThreadId,
+    depth: u32,
+}
+
+#[derive(Default)]
+struct Lock {
+    flags: u32,
+    /// The writer, and how often it has locked.
+    owner: Option<(Actor, u32)>,
+    holders: Vec<Holder>,
+    is_reported: bool,
+}
+
+static LOCKS: Held<BTreeMap<u64, Lock>> = Held::new(BTreeMap::new());
+
+impl Lock {
+    fn report(&mut self, t: &Thread, kind: MisuseKind, address: u64) {
+        if core::mem::replace(&mut self.is_reported, true) {
+            return;
+        }
+        let is_owner = |holder: &&Holder| self.owner.is_some_and(|(actor, _)| actor == holder.actor);
+        let owner = self.holders.iter().find(is_owner);
+        let other = owner.and_then(|holder| holding(token::thread(holder.thread)?, KIND, address));
+        misuse::tell(t, kind, &[(KIND, address)], other, true);
+    }
+}
+
+/// A thread with the place where it locked a lock that it holds.
+fn holding(t: &Thread, kind: ObjectKind, address: u64) -> Option<Other> {
+    let spot = t.locks.iter().rfind(|held| (held.0, held.1) == (kind, address))?.3;
+    let at = [spot.call, spot.caller].into_iter().filter(|pc| *pc != 0).collect();
+    Some(Other { thread: t.id, at })
+}
+
+/// The program asserts that `t` holds no lock of any kind.
+pub fn must_hold_none(t: &Thread) {
+    use ObjectKind::{Mutex, RwLock, SpinLock};
+    let held = t.locks.iter().find(|held| matches!(held.0, Mutex | RwLock | SpinLock));
+    if let Some(&(kind, address, ..)) = held {
+        let own = holding(t, kind, address);
+        misuse::tell(t, MisuseKind::HeldInWrongContext, &[(kind, address)], own, true);
+    }
+}
+
+/// A lock's life begins.
+pub fn created(address: u64, flags: u32) {
+    if flags & LINKER_INIT != 0 {
+        return is_static(address);
+    }
+    end(address);
+    LOCKS.get().entry(address).or_default().flags = flags;
+}
+
+/// A lock is initialised statically, so it may be in use before its constructor runs.
+pub fn is_static(address: u64) {
+    LOCKS.get().entry(address).or_default().flags |= LINKER_INIT;
+}
+
+/// `t` has locked it, `times` times at once.
+pub fn locked(t: &mut Thread, actor: Actor, address: u64, mode: LockMode, flags: u32, times: u32) {
+    let lock = LOCKS.get().entry(address).or_default();
+    lock.flags |= flags & (LINKER_INIT | NOT_STATIC);
+    match (&mut lock.owner, mode) {
+        (None, LockMode::Write) => lock.owner = Some((actor, times)),
+        (None, _) => {}
+        (Some((owner, depth)), LockMode::Write) if *owner == actor => *depth = depth.saturating_add(times),
+        (Some(_), _) => lock.report(t, MisuseKind::LockHeld, address),
+    }
+    if let Some(holder) = lock.holders.iter_mut().find(|holder| holder.actor == actor) {
+        holder.depth = holder.depth.saturating_add(times);
+        return;
+    }
+    lock.holders.push(Holder {
+        actor,
+        thread: t.id,
+        depth: times,
+    });
+    token::acquired(t, KIND, address, mode);
+}
+
+/// `t` is about to unlock it, once or, with `all`, as often as it has locked it. Returns how often that is.
+pub fn unlocks(t: &mut Thread, actor: Actor, address: u64, mode: LockMode, all: bool) -> u32 {
+    let lock = LOCKS.get().entry(address).or_default();
+    let mut times = 1;
+    match (lock.owner, mode) {
+        (Some((owner, depth)), LockMode::Write) if owner == actor => {
+            times = if all { depth } else { 1 };
+            lock.owner = (depth > times).then(|| (owner, depth - times));
+        }
+        (Some(_), LockMode::Write) => lock.report(t, MisuseKind::UnlockByAnother, address),
+        (None, LockMode::Write) if lock.holders.is_empty() => lock.report(t, MisuseKind::UnlockUnlocked, address),
+        (None, LockMode::Write) | (Some(_), _) => lock.report(t, MisuseKind::UnlockWrongMode, address),
+        (None, _) => {}
+    }
+    let Some(at) = lock.holders.iter().position(|holder| holder.actor == actor) else {
+        return 0;
+    };
+    let holder = &mut lock.holders[at];
+    holder.depth = holder.depth.saturating_sub(times);
+    if holder.depth == 0 {
+        lock.holders.remove(at);
+        point(Operation::Release(KIND, observe::object(address)));
+        token::released(t, KIND, address);
+    }
+    times
+}
+
+/// `t` destroys it.
+pub fn destroys(t: &Thread, address: u64, flags: u32) {
+    let lock = LOCKS.get().entry(address).or_default();
+    // Other threads may still use a static lock while its destructor runs at exit.
+    if (flags | lock.flags) & LINKER_INIT != 0 || flags & !lock.flags & NOT_STATIC != 0 {
+        return;
+    }
+    if lock.owner.is_some() {
+        lock.report(t, MisuseKind::DestroyHeld, address);
+    }
+    end(address);
+}
+
+/// Whoever held the lock does not hold a new one at its address.
+fn end(address: u64) {
+    let holders = LOCKS.get().remove(&address).unwrap_or_default().holders;
+    for holder in holders.iter().filter_map(|holder| token::thread(holder.thread)) {
+        token::released(holder, KIND, address);
+    }
+    observe::destroyed(address, 1);
+}
+
+/// The memory belongs to other objects from now on.
+#[inline(always)]
+pub fn forget(start: u64, len: u64) {
+    let locks = LOCKS.get();
+    if !locks.is_empty() {
+        let within = start..start.saturating_add(len);
+        locks.extract_if(within, |_, _| true).for_each(drop);
+    }
+}
