@@ -1,7 +1,7 @@
 //! JUnit XML. A suite has one test case per test; a single hunt has one per finding.
 //!
 //! Findings are failures, with the readable report as their body. A test that fails by itself, or that an error kept from
-//! being hunted, is an error. An incomplete test is skipped, since it has not passed.
+//! being hunted, is an error. An incomplete test or hunt is skipped, since it has not passed.
 
 use crate::cause::Group;
 use crate::completeness::Remaining;
@@ -45,8 +45,7 @@ pub fn text(report: &Report, options: &Options) -> String {
         let cases = suites.entry(&report.program.file).or_default();
         cases.extend(bugs.iter().map(|bug| of_bug(bug, options)));
         cases.extend(without_findings(report));
-    } else if (report.stats.remaining.iter()).any(|left| matches!(left, Remaining::MissingShards { .. })) {
-        // Their tests are unknown, so one error stands for all.
+    } else if has_unnamed_gaps(report) {
         suites.entry("deadheat").or_default().extend(without_findings(report));
     }
     let notices = report.notices.iter().map(ToString::to_string);
@@ -63,7 +62,26 @@ pub fn text(report: &Report, options: &Options) -> String {
         }
         junit.add_test_suite(suite);
     }
-    junit.to_string().unwrap_or_default()
+    with_xml_characters(&junit.to_string().unwrap_or_default())
+}
+
+/// XML 1.0 has no way to write some characters, not even by a reference, so they are spelled as in Rust.
+fn with_xml_characters(xml: &str) -> String {
+    let mut valid = String::with_capacity(xml.len());
+    for character in xml.chars() {
+        match character {
+            '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'.. => valid.push(character),
+            _ => valid.extend(character.escape_unicode()),
+        }
+    }
+    valid
+}
+
+/// Whether a suite is incomplete in a way that none of its tests shows. The tests of a missing shard are unknown.
+fn has_unnamed_gaps(report: &Report) -> bool {
+    let remaining = &report.stats.remaining;
+    remaining.iter().any(|left| matches!(left, Remaining::MissingShards { .. }))
+        || !remaining.is_empty() && report.tests.iter().all(|test| test.remaining.is_empty())
 }
 
 fn bugs<'a>(report: &'a Report, options: &Options) -> Vec<Bug<'a>> {
@@ -108,10 +126,12 @@ fn of_test(test: &TestResult, bugs: &[Bug<'_>]) -> TestCase {
     let message = words.collect::<Vec<_>>().join(": ");
     let status = match test.status {
         _ if !own.is_empty() => failure(&own),
-        TestStatus::Clean | TestStatus::SingleThreaded => TestCaseStatus::success(),
+        TestStatus::Clean | TestStatus::SingleThreaded if test.remaining.is_empty() && !test.earlier_build => {
+            TestCaseStatus::success()
+        }
         TestStatus::FailedByItself | TestStatus::Findings => error(message.clone(), &test.output),
         TestStatus::Incomplete if test.remaining.contains(&Remaining::Error) => error(message.clone(), ""),
-        TestStatus::Incomplete | TestStatus::Skipped => skipped(message.clone()),
+        _ => skipped(message.clone()),
     };
     let mut case = TestCase::new(test.name.as_str(), status);
     case.set_classname(test.group.as_str());
@@ -135,7 +155,7 @@ fn of_bug(bug: &Bug<'_>, options: &Options) -> TestCase {
     case
 }
 
-/// The case that stands for a hunt that failed or found nothing.
+/// The case that stands for a hunt that failed, is incomplete or found nothing.
 fn without_findings(report: &Report) -> Option<TestCase> {
     if report.stats.remaining.iter().any(Remaining::is_error) {
         let why = report.stats.stopped.as_ref().map(ToString::to_string);
@@ -144,6 +164,16 @@ fn without_findings(report: &Report) -> Option<TestCase> {
             "deadheat",
             error(why, ""),
         ));
+    }
+    let stats = &report.stats;
+    if !stats.remaining.is_empty() {
+        let why = verdict::short(false, &stats.remaining);
+        return Some(TestCase::new("deadheat", skipped(why)));
+    }
+    // A report from the store has the runs of a hunt, but neither its schedules nor its verdict.
+    if !stats.complete && stats.runs > 0 && stats.schedules == 0 && report.findings.is_empty() {
+        let why = "nothing found, but it is not known whether the search was complete";
+        return Some(TestCase::new("deadheat", skipped(why.into())));
     }
     report
         .findings

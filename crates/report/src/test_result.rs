@@ -47,6 +47,9 @@ pub struct TestResult {
     /// The end of its output, if it fails by itself.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub output: String,
+    /// Its executable was rebuilt after this result was stored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub earlier_build: bool,
 }
 
 /// The outcome of a test.
@@ -229,10 +232,17 @@ impl TestResult {
         self.findings = ids;
     }
 
-    /// The reason, or else what is left of its hunt.
+    /// Its reason, what else is left of its hunt, and whether the result is out of date.
     pub fn explanation(&self) -> Option<String> {
-        let left = || (!self.remaining.is_empty()).then(|| format!("left: {}", verdict::left(&self.remaining)));
-        self.reason.as_ref().map(Reason::to_string).or_else(left)
+        let mut left = self.remaining.clone();
+        left.retain(|left| !((self.reason.is_some() || self.earlier_build) && repeats_the_reason(left)));
+        let parts = [
+            self.reason.as_ref().map(Reason::to_string),
+            (!left.is_empty()).then(|| format!("left: {}", verdict::left(&left))),
+            self.earlier_build.then(|| "result of an earlier build".into()),
+        ];
+        let parts: Vec<String> = parts.into_iter().flatten().collect();
+        (!parts.is_empty()).then(|| parts.join("; "))
     }
 
     /// Its line in the text report, with colours.
@@ -250,6 +260,20 @@ impl TestResult {
         }
         line
     }
+}
+
+/// Whether this only counts a test whose reason says more.
+fn repeats_the_reason(left: &Remaining) -> bool {
+    matches!(
+        left,
+        Remaining::FailingTests { .. }
+            | Remaining::UninstrumentedTests { .. }
+            | Remaining::TestsNotExecuted { .. }
+            | Remaining::UnfinishedTests { .. }
+            | Remaining::InputsNotHunted { .. }
+            | Remaining::NotQuiet { quiet: 0 }
+            | Remaining::Error
+    )
 }
 
 /// The tests of a text report and their totals. With `all` unset, only the tests that need attention get a line.

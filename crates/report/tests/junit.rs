@@ -1,0 +1,88 @@
+//! JUnit is valid XML, and passes only what was checked completely.
+
+#[allow(dead_code)]
+mod sample;
+
+use deadheat_report::finding::Stats;
+use deadheat_report::format::{Options, write};
+use deadheat_report::test_result::{Reason, TestResult, TestStatus};
+use deadheat_report::{Format, Notice, Remaining, Report};
+
+fn junit(report: &Report) -> String {
+    write(report, Format::Junit, &Options::default())
+}
+
+fn hunt(remaining: Vec<Remaining>) -> Report {
+    let mut stats = Stats {
+        runs: 9,
+        schedules: 3,
+        ..Stats::default()
+    };
+    stats.conclude(remaining);
+    Report {
+        findings: Vec::new(),
+        stats,
+        ..sample::report()
+    }
+}
+
+fn suite(test: TestResult) -> Report {
+    Report {
+        tests: vec![test.clone()],
+        ..hunt(test.remaining)
+    }
+}
+
+#[test]
+fn only_a_complete_hunt_passes() {
+    assert!(!junit(&hunt(Vec::new())).contains("<skipped"));
+    let incomplete = junit(&hunt(vec![Remaining::UntestedEdges { count: 2 }]));
+    assert!(incomplete.contains("<skipped message=\"incomplete: 2 edges not tested\""));
+    assert_eq!(incomplete.matches("<testcase ").count(), 1);
+    let mut stored = hunt(Vec::new());
+    (stored.stats.complete, stored.stats.schedules) = (false, 0);
+    assert!(junit(&stored).contains("<skipped"));
+}
+
+#[test]
+fn a_result_of_an_earlier_build_is_no_pass() {
+    let text = junit(&suite(TestResult {
+        status: TestStatus::Clean,
+        earlier_build: true,
+        ..TestResult::default()
+    }));
+    assert!(text.contains("<skipped message=\"clean: result of an earlier build\""));
+}
+
+#[test]
+fn a_reason_does_not_hide_why_a_test_is_incomplete() {
+    let test = TestResult {
+        reason: Some(Reason::FailsUnderControl),
+        remaining: vec![
+            Remaining::UnprovenRaces { count: 1 },
+            Remaining::FailingTests { count: 1 },
+        ],
+        ..TestResult::default()
+    };
+    let why = "no cause was found; left: 1 unordered race not proven";
+    assert!(test.line().ends_with(&format!("{why})")), "{}", test.line());
+    assert!(junit(&suite(test)).contains(why));
+}
+
+#[test]
+fn no_field_holds_a_character_that_xml_forbids() {
+    let forbidden = |c: &char| *c < ' ' && !"\t\n\r".contains(*c) || matches!(c, '\u{fffe}' | '\u{ffff}');
+    let text: String = ('\0'..='\u{ffff}').rev().filter(forbidden).collect();
+    let mut report = suite(TestResult {
+        name: text.clone(),
+        group: text.clone(),
+        status: TestStatus::FailedByItself,
+        reason: Some(Reason::Text(text.clone())),
+        output: text.clone(),
+        ..TestResult::default()
+    });
+    report.notices.push(Notice::Text(text));
+    let xml = junit(&report);
+    assert_eq!(xml.chars().find(forbidden), None);
+    assert!(xml.contains("name=\"\\u{ffff}\\u{fffe}"), "{xml}");
+}
