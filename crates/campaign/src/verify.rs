@@ -204,7 +204,7 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
     let (begun, finding) = (Instant::now(), &target.entries[0]);
     let by_failure_only = target.entries.iter().all(needs_failure_search);
     let by_oracle = finding.harm.as_ref().is_some_and(|harm| harm.kind == HarmKind::Check);
-    if by_failure_only && by_oracle && options.oracle.is_empty() {
+    if by_failure_only && by_oracle && options.oracle.is_empty() && target.input.rejecting_rules().is_none() {
         return Err(VerifyError::NoOracle(finding.id.clone()));
     }
     let mut program = target.input.program();

@@ -152,6 +152,11 @@ impl Baseline {
         self.all().filter(|o| o.inconclusive() && **o != asleep).count()
     }
 
+    /// Whether a test harness judges the runs. Its verdict is the test's own, and counts as an exit status does.
+    fn has_harness(&self) -> bool {
+        self.run.judgement.is_some()
+    }
+
     fn all(&self) -> impl Iterator<Item = &Outcome> {
         self.fifo.iter().chain([&self.native])
     }
@@ -184,6 +189,7 @@ impl Baseline {
     pub fn always_fails(&self) -> Option<&Outcome> {
         let first = self.fifo.first().filter(|o| o.as_harm().is_some())?;
         let told = match first {
+            Outcome::Check(_) if self.has_harness() => self.same_files,
             Outcome::Client(_) | Outcome::Check(_) | Outcome::Deadlock | Outcome::Hang => false,
             Outcome::Exit(_) => self.same_files,
             _ => true,
@@ -214,7 +220,7 @@ impl Baseline {
     /// oracle has against a run only if they do. An oracle, or a client, may mind what differs from run to run (a time
     /// that the program prints): what it has against the run without deadheat it has against any.
     pub fn harm(&self, outcome: &Outcome) -> Option<Harm> {
-        let judged = matches!(outcome, Outcome::Client(_) | Outcome::Check(_));
+        let judged = matches!(outcome, Outcome::Client(_) | Outcome::Check(_)) && !self.has_harness();
         let native = judged.then_some(&self.native);
         if self.ordinary().chain(native).any(|o| o.alike(outcome)) {
             return None;
@@ -296,6 +302,7 @@ mod tests {
             trace: None,
             client: None,
             objection: None,
+            judgement: None,
             records: Records::default(),
             end: End::Exit(0),
             stdout: output.clone(),

@@ -9,6 +9,7 @@ pub mod shown;
 
 use crate::outcome::freed_use::FreedUsePlace;
 use crate::run::client::ClientEnd;
+use crate::run::harness::Judgement;
 use crate::run::{End, Run, StopReason};
 use deadheat_model::{Harm, HarmKind};
 use deadheat_wire::record::EndKind;
@@ -19,7 +20,7 @@ const PANICKED: i32 = 101;
 /// Outcome of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Ended with a status.
+    /// Ended with a status. A test that its harness passes or skips counts as status 0, however it ended.
     Exit(i32),
     /// Ended by a signal other than SIGABRT.
     Signal {
@@ -53,7 +54,7 @@ pub enum Outcome {
     Hang,
     /// The program ended well, its client did not; with what it said.
     Client(String),
-    /// It ended with a status, and an oracle has this against it.
+    /// It ended with a status, and an oracle or the test's harness has this against it.
     Check(String),
     /// The run was stopped: nothing can be said.
     Inconclusive(StopReason),
@@ -93,6 +94,9 @@ impl Outcome {
             Some(EndKind::Exit(_)) if run.records.ended_early => return Outcome::Exit(0),
             _ => {}
         }
+        if run.is_excused() {
+            return run.objection.clone().map_or(Outcome::Exit(0), Outcome::Check);
+        }
         let stderr = run.stderr.text();
         if let Some(line) = stderr.lines().find(|l| sanitizer(l)) {
             return Outcome::Sanitizer(line.trim().to_string());
@@ -111,7 +115,10 @@ impl Outcome {
                 .map_or(Outcome::Exit(PANICKED), Outcome::Panic),
             End::Exit(status) => match run.client.as_ref().and_then(failure) {
                 Some(told) if status == 0 => Outcome::Client(told),
-                _ => run.objection.clone().map_or(Outcome::Exit(status), Outcome::Check),
+                _ => match &run.judgement {
+                    Some(Judgement::Rejected(rejection)) => Outcome::Check(rejection.to_string()),
+                    _ => run.objection.clone().map_or(Outcome::Exit(status), Outcome::Check),
+                },
             },
             End::Signal(libc::SIGABRT) => {
                 if let Some(told) = panic(&stderr) {
@@ -290,6 +297,7 @@ mod tests {
             trace: None,
             client: None,
             objection: None,
+            judgement: None,
             records: Records::default(),
             end,
             stdout: Output::default(),

@@ -2,15 +2,16 @@
 
 pub(crate) mod asleep;
 pub mod client;
+pub mod harness;
 pub mod isolation;
 pub(crate) mod launch;
 pub mod mapped;
 pub(crate) mod network;
 pub mod oracle;
 pub(crate) mod output;
+pub mod per_file;
 pub(crate) mod plans;
 pub(crate) mod processes;
-pub mod per_file;
 pub mod program;
 pub mod records;
 pub(crate) mod scratch;
@@ -20,6 +21,7 @@ pub(crate) mod watch;
 pub(crate) mod working_copy;
 
 use crate::run::client::ClientEnd;
+use crate::run::harness::Judgement;
 use crate::run::output::Output;
 use crate::run::records::Records;
 use std::io;
@@ -115,6 +117,15 @@ pub struct Run {
     pub client: Option<ClientEnd>,
     /// What an oracle has against it.
     pub objection: Option<String>,
+    /// What the test's harness says, if it has rules that could decide against the exit status.
+    pub judgement: Option<Judgement>,
+}
+
+impl Run {
+    /// Whether it did not exit with status 0, and the test's harness passes or skips it all the same.
+    pub fn is_excused(&self) -> bool {
+        self.end != End::Exit(0) && matches!(self.judgement, Some(Judgement::Passed | Judgement::Skipped))
+    }
 }
 
 /// How a process ended, as its parent saw it.

@@ -6,6 +6,7 @@
 
 mod checkpoints;
 mod debugger;
+mod judging;
 mod place;
 mod serving;
 mod shared_files;
@@ -25,9 +26,10 @@ use crate::outcome::misuse::Sightings;
 use crate::outcome::ordinary_ends::OrdinaryEnds;
 use crate::run::asleep::Sleep;
 use crate::run::client::{Client, Peer, Place};
+use crate::run::harness::Harness;
 use crate::run::isolation::Isolation;
 use crate::run::network;
-use crate::run::oracle::{self, Checked, Oracle};
+use crate::run::oracle::Oracle;
 use crate::run::output::{Growing, Output};
 use crate::run::program::Program;
 use crate::run::records::Records;
@@ -86,6 +88,8 @@ pub struct Stage {
     pub program: Program,
     /// How runs are kept apart.
     pub isolation: Isolation,
+    /// The rules of the program's test harness, if it has any.
+    pub harness: Option<Harness>,
     options: StageOptions,
     limit_ms: AtomicU64,
     runs: AtomicU64,
@@ -161,6 +165,7 @@ impl Stage {
     ) -> Result<Stage, StageError> {
         Ok(Stage {
             stdin: scratch.input(&program.stdin).map_err(StageError::Scratch)?,
+            harness: Harness::of(&program.environment),
             program,
             isolation,
             options,
@@ -460,6 +465,7 @@ impl Stage {
         let trace = plan
             .and_then(|p| p.symbolic.as_ref())
             .and_then(|_| traced::read(&place.directory).ok());
+        let judgement = self.judgement(end, &stdout, &stderr).filter(|_| !records.ended_early);
         let stdout = stdout.finish();
         let judged = match records.ended_early {
             true => Ok(None),
@@ -481,43 +487,8 @@ impl Stage {
             elapsed,
             client: None,
             objection,
+            judgement,
         })
-    }
-
-    /// What the oracles have against a run that ended with a status; an error if a check was stopped.
-    fn objection(
-        &self,
-        end: End,
-        stdout: &Output,
-        place: &Prepared,
-    ) -> Result<Result<Option<String>, StopReason>, RunError> {
-        let End::Exit(status) = end else {
-            return Ok(Ok(None));
-        };
-        if self.options.oracle.same_output {
-            let expected = self.expected.get_or_init(|| (end, stdout.clone()));
-            if let Some(told) = oracle::difference(expected, end, stdout) {
-                return Ok(Ok(Some(told)));
-            }
-        }
-        let Some(command) = &self.options.oracle.check else {
-            return Ok(Ok(None));
-        };
-        let run = Checked {
-            status,
-            output: &place.directory.join("stdout"),
-            said: &place.directory.join("checked"),
-            directory: &place.work,
-            environment: &place.environment,
-        };
-        let begun = Instant::now();
-        let stop = || self.stopped() || begun.elapsed() > self.limit();
-        let checked = oracle::check(command, &run, &stop).map_err(RunError::Check)?;
-        Ok(checked.ok_or(if self.interrupted() {
-            StopReason::Interrupted
-        } else {
-            StopReason::TimeLimit
-        }))
     }
 }
 

@@ -30,7 +30,7 @@ impl Bug<'_> {
     fn fails(&self, options: &Options) -> bool {
         let main = self.main();
         let counts = |Threshold(least, confident)| main.verdict >= least || confident && main.confident;
-        main.verdict > Verdict::Suspected || options.fail_on.is_some_and(counts)
+        main.verdict >= Verdict::Real || options.fail_on.is_some_and(counts)
     }
 }
 
@@ -39,7 +39,9 @@ pub fn text(report: &Report, options: &Options) -> String {
     let bugs = bugs(report, options);
     let mut suites: BTreeMap<&str, Vec<TestCase>> = BTreeMap::new();
     for test in &report.tests {
-        suites.entry(&test.group).or_default().push(of_test(test, &bugs));
+        let least = options.fail_on.map_or(Verdict::Real, |threshold| threshold.0);
+        let case = of_test(&test.clone().failing_on(least), &bugs);
+        suites.entry(&test.group).or_default().push(case);
     }
     if report.tests.is_empty() {
         let cases = suites.entry(&report.program.file).or_default();

@@ -37,6 +37,9 @@ pub struct TestResult {
     pub reason: Option<Reason>,
     /// Ids of its real findings, one for each cause.
     pub findings: Vec<String>,
+    /// Ids of its findings with the verdict `timing`. They are among `findings` only if `--fail-on` counts them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub timing: Vec<String>,
     /// Runs of the test.
     pub runs: u64,
     /// Wall-clock seconds.
@@ -78,8 +81,8 @@ pub enum Reason {
     Fails(Harm),
     /// It is expected to fail, and passes.
     UnexpectedPass,
-    /// Its output matches a pattern for failure, or none for success.
-    WrongOutput,
+    /// Its harness rejects its output, for this reason.
+    WrongOutput(String),
     /// It exceeds its own timeout.
     TimedOut(Duration),
     /// Its first run was stopped after this time.
@@ -92,6 +95,10 @@ pub enum Reason {
     Disabled,
     /// It reported that it skips itself.
     SkipsItself,
+    /// It reported that it skips itself, but it also started threads.
+    SkipsInPart,
+    /// Its command runs no test case of its framework.
+    NoTestCase,
     /// `deadheat.toml` skips it.
     Configured,
     /// It is an uninstrumented setup or cleanup command.
@@ -122,7 +129,7 @@ impl fmt::Display for Reason {
             Reason::Fails(harm) if harm.kind == crate::HarmKind::ExitStatus => f.write_str(&harm.detail),
             Reason::Fails(harm) => write!(f, "{}: {}", words::harm(harm.kind), harm.detail),
             Reason::UnexpectedPass => f.write_str("it is expected to fail, but passes"),
-            Reason::WrongOutput => f.write_str("its output does not meet its pass or fail pattern"),
+            Reason::WrongOutput(why) => f.write_str(why),
             Reason::TimedOut(limit) => write!(f, "it exceeds its timeout of {limit:.1?}"),
             Reason::Stopped(limit) => write!(
                 f,
@@ -134,6 +141,8 @@ impl fmt::Display for Reason {
             }
             Reason::Disabled => f.write_str("disabled"),
             Reason::SkipsItself => f.write_str("the test skips itself"),
+            Reason::SkipsInPart => f.write_str("the test skips itself in part; the part that runs was hunted"),
+            Reason::NoTestCase => f.write_str("its command selects no test case"),
             Reason::Configured => f.write_str("skipped by the configuration file"),
             Reason::Fixture => f.write_str("an uninstrumented fixture command; it is only run"),
             Reason::SetupFailed(name) => write!(f, "its fixture setup `{name}` failed"),
@@ -190,25 +199,25 @@ impl TestStatus {
 impl Report {
     /// Gives each test the ids of the findings that name it, once findings are merged and the baseline is applied.
     pub fn link_tests(&mut self) {
+        let (mut real, mut timing) = (self.ids_by_test(Verdict::Real), self.ids_by_test(Verdict::Timing));
+        for test in &mut self.tests {
+            test.set_findings(real.remove(&test.name).unwrap_or_default());
+            test.timing = timing.remove(&test.name).unwrap_or_default();
+            test.timing.retain(|id| !test.findings.contains(id));
+        }
+    }
+
+    /// For each test, the ids of the causes that it shows with at least this verdict.
+    fn ids_by_test(&self, least: Verdict) -> HashMap<String, Vec<String>> {
         let mut ids: HashMap<String, Vec<String>> = HashMap::new();
-        for group in self
-            .groups()
-            .iter()
-            .filter(|group| group.main().verdict > Verdict::Suspected)
-        {
-            let tests: BTreeSet<&String> = group
-                .entries
-                .iter()
-                .filter(|entry| entry.verdict > Verdict::Suspected)
-                .flat_map(|entry| &entry.tests)
-                .collect();
+        for group in self.groups() {
+            let entries = group.entries.iter().filter(|entry| entry.verdict >= least);
+            let tests: BTreeSet<&String> = entries.flat_map(|entry| &entry.tests).collect();
             for test in tests {
                 ids.entry(test.clone()).or_default().push(group.main().id.clone());
             }
         }
-        for test in &mut self.tests {
-            test.set_findings(ids.remove(&test.name).unwrap_or_default());
-        }
+        ids
     }
 }
 
@@ -232,11 +241,25 @@ impl TestResult {
         self.findings = ids;
     }
 
-    /// Its reason, what else is left of its hunt, and whether the result is out of date.
+    /// The result as `--fail-on` with this verdict sees it.
+    pub fn failing_on(mut self, least: Verdict) -> TestResult {
+        let mut counted = self.timing.clone();
+        counted.retain(|id| least <= Verdict::Timing && !self.findings.contains(id));
+        if !counted.is_empty() {
+            let ids = [std::mem::take(&mut self.findings), counted].concat();
+            self.set_findings(ids);
+        }
+        self
+    }
+
+    /// Its timing findings, its reason, what else is left of its hunt, and whether the result is out of date.
     pub fn explanation(&self) -> Option<String> {
         let mut left = self.remaining.clone();
         left.retain(|left| !((self.reason.is_some() || self.earlier_build) && repeats_the_reason(left)));
+        let mut timing = self.timing.clone();
+        timing.retain(|id| !self.findings.contains(id));
         let parts = [
+            (!timing.is_empty()).then(|| format!("timing: {}", timing.join(", "))),
             self.reason.as_ref().map(Reason::to_string),
             (!left.is_empty()).then(|| format!("left: {}", verdict::left(&left))),
             self.earlier_build.then(|| "result of an earlier build".into()),

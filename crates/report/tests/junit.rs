@@ -3,6 +3,8 @@
 #[allow(dead_code)]
 mod sample;
 
+use deadheat_model::Verdict;
+use deadheat_report::exit::Threshold;
 use deadheat_report::finding::Stats;
 use deadheat_report::format::{Options, write};
 use deadheat_report::test_result::{Reason, TestResult, TestStatus};
@@ -85,4 +87,32 @@ fn no_field_holds_a_character_that_xml_forbids() {
     let xml = junit(&report);
     assert_eq!(xml.chars().find(forbidden), None);
     assert!(xml.contains("name=\"\\u{ffff}\\u{fffe}"), "{xml}");
+}
+
+#[test]
+fn a_timing_finding_fails_its_test_only_on_request() {
+    let mut report = suite(TestResult {
+        name: "sleeps".into(),
+        status: TestStatus::Clean,
+        ..TestResult::default()
+    });
+    let mut finding = sample::report().findings.remove(0);
+    (finding.verdict, finding.tests) = (Verdict::Timing, vec!["sleeps".into()]);
+    let id = finding.id.clone();
+    report.findings.push(finding);
+    report.link_tests();
+    let test = &report.tests[0];
+    assert!(test.status == TestStatus::Clean && test.line().ends_with(&format!("(timing: {id})")));
+    for (least, fails) in [
+        (Verdict::Real, false),
+        (Verdict::Timing, true),
+        (Verdict::Suspected, true),
+    ] {
+        let options = Options {
+            fail_on: Some(Threshold(least, false)),
+            ..Options::default()
+        };
+        assert_eq!(write(&report, Format::Junit, &options).contains("<failure"), fails);
+        assert_eq!(test.clone().failing_on(least).status == TestStatus::Findings, fails);
+    }
 }

@@ -170,7 +170,7 @@ impl Signature {
             met: !records.meetings.is_empty(),
             unordered: is_exact && !records.unordered.is_empty(),
             misused: is_exact && !records.misuses.is_empty(),
-            output: by_oracle.then(|| Fnv::default().bytes(&run.stdout.kept).number()),
+            output: (by_oracle && run.judgement.is_none()).then(|| Fnv::default().bytes(&run.stdout.kept).number()),
         }
     }
 }

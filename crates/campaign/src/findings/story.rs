@@ -44,7 +44,10 @@ impl Matter {
                     matter.objects.insert((kind, object));
                     // Such a lock is taken by atomic operations on its word.
                     if matches!(kind, ObjectKind::Futex | ObjectKind::LockWord) {
-                        matter.bytes.push(ByteRange { start: object.address, len: 1 });
+                        matter.bytes.push(ByteRange {
+                            start: object.address,
+                            len: 1,
+                        });
                     }
                 }
                 WaitReason::Join(thread) => {
@@ -68,7 +71,8 @@ impl Matter {
 
     fn has(&self, step: &Step) -> bool {
         let is_word = |address: u64| self.bytes.iter().any(|bytes| bytes.start == address);
-        step.object.is_some_and(|o| self.objects.contains(&o) || o.0 == ObjectKind::Futex && is_word(o.1.address))
+        step.object
+            .is_some_and(|o| self.objects.contains(&o) || o.0 == ObjectKind::Futex && is_word(o.1.address))
             || step
                 .access
                 .is_some_and(|a| self.bytes.iter().any(|b| b.overlaps(a.bytes)))
@@ -80,6 +84,11 @@ fn end_of(thread: ThreadId) -> ObjectId {
         address: thread.0.into(),
         generation: 0,
     }
+}
+
+/// Whether a test harness judged this run, so that another one may pass with any exit status.
+fn is_judged_by_harness(run: &deadheat_confirm::Run) -> bool {
+    matches!(run.judgement, Some(deadheat_confirm::harness::Judgement::Rejected(_)))
 }
 
 /// The story of a shown execution, if it is minimised.
@@ -121,7 +130,10 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
         .map(|(swap, (first, second))| finding::Swap {
             first: first as u32 + 1,
             second: second as u32 + 1,
-            outcome: ending(&swap.outcome),
+            outcome: match swap.outcome {
+                deadheat_confirm::Outcome::Exit(0) if is_judged_by_harness(&shown.run) => "the test passes".into(),
+                _ => ending(&swap.outcome),
+            },
             first_stack: teller.stack(&story.steps[swap.first]),
             second_stack: teller.stack(&story.steps[swap.second]),
             previous_stack: previous_use(&story.steps, swap.second).map_or_else(Vec::new, |step| teller.stack(step)),
@@ -288,7 +300,11 @@ impl Plot {
 
     fn push(&mut self, step: usize, part: Part) {
         self.of_step.insert(step, self.events.len());
-        self.events.push(Told { step, part, piece: None });
+        self.events.push(Told {
+            step,
+            part,
+            piece: None,
+        });
     }
 }
 

@@ -134,17 +134,17 @@ fn order(m: &Meeting, run: &Run, role: &dyn Fn(&Witness) -> String) -> Order {
     let size = first.access.bytes.len.min(second.access.bytes.len);
     let same_start = first.access.bytes.start == second.access.bytes.start;
     let outcome = Outcome::of(run);
+    let end = match outcome {
+        Outcome::Exit(0) if run.is_excused() => "the test does not fail".into(),
+        _ => ending(&outcome),
+    };
     Order {
         fails: !matches!(outcome, Outcome::Exit(_)) && !outcome.inconclusive() && !outcome.was_asked_for(),
         torn: m.torn,
         first: role(first),
         before: value(&first.before, size).filter(|_| same_start),
         after: value(&m.after, size).filter(|_| same_start),
-        outcome: if m.torn {
-            format!("{}{}", words::TORN, ending(&outcome))
-        } else {
-            ending(&outcome)
-        },
+        outcome: if m.torn { format!("{}{end}", words::TORN) } else { end },
     }
 }
 

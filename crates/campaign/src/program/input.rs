@@ -2,10 +2,10 @@
 
 use crate::program::hash::Fnv;
 use crate::program::output_files;
-use deadheat_confirm::{Chosen, Client, PerFile, Program, StageOptions};
+use deadheat_confirm::{Chosen, Client, Harness, PerFile, Program, StageOptions, harness};
 use serde::{Deserialize, Serialize};
-use std::io::BufRead;
 use std::ffi::{OsStr, OsString};
+use std::io::BufRead;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
 
@@ -62,16 +62,25 @@ impl Input {
         self
     }
 
-    /// Whether this input has a hash, with all of its files or with some of them left out as outputs.
+    /// Whether this input has a hash, with all of its files or with some of them left out as outputs, and under the rules
+    /// of any test harness.
     pub fn may_have_hash(&self, hash: u64) -> bool {
         let count = self.contents.len();
         let without = |is_output: &dyn Fn(usize) -> bool| {
             let kept = self.contents.iter().enumerate().filter(|(n, _)| !is_output(*n));
             self.hash_with(&kept.map(|(_, file)| *file).collect::<Vec<_>>())
         };
-        self.hash() == hash
-            || (0..count).any(|a| (a..count).any(|b| without(&|n| n == a || n == b) == hash))
-            || count <= MAX_COMBINED && (0..1u32 << count).any(|set| without(&|n| set >> n & 1 == 1) == hash)
+        let is_it = |own: u64| own >> RULE_BITS == hash >> RULE_BITS;
+        is_it(self.hash())
+            || (0..count).any(|a| (a..count).any(|b| is_it(without(&|n| n == a || n == b))))
+            || count <= MAX_COMBINED && (0..1u32 << count).any(|set| is_it(without(&|n| set >> n & 1 == 1)))
+    }
+
+    /// The rules of the test's harness as they are stored, if they can fail a run that exits with status 0.
+    pub fn rejecting_rules(&self) -> Option<&[u8]> {
+        let mut variables = self.environment.iter();
+        let (_, rules) = variables.find(|(name, _)| name == harness::VARIABLE.as_bytes())?;
+        Harness::parse(rules)?.can_reject().then_some(rules)
     }
 
     /// Whether another input is this one, but for what the files hold that the arguments name.
@@ -113,6 +122,10 @@ const LARGEST: u64 = 64 << 20;
 
 /// Of up to this many files, any may be outputs when a token is checked; of more, any two.
 const MAX_COMBINED: usize = 12;
+
+/// A harness's rules change only this many low bits of an input's hash. Results under other rules are kept apart, and a
+/// token still fits the bare command, since the rules do not change a run.
+const RULE_BITS: u32 = 24;
 
 /// The files that the arguments name, large ones apart.
 fn named_files(program: &Program) -> Vec<PathBuf> {
@@ -203,7 +216,8 @@ impl Input {
         if !self.chosen.is_empty() {
             hash.bytes(&postcard::to_allocvec(&self.chosen).unwrap_or_default());
         }
-        hash.number()
+        let rules = self.rejecting_rules().map(|rules| Fnv::default().bytes(rules).number());
+        hash.number() ^ rules.map_or(0, |rules| rules % (1 << RULE_BITS))
     }
 }
 

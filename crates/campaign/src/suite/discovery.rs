@@ -9,13 +9,16 @@ mod doctest;
 mod framework;
 mod gtest;
 mod meson;
+mod wildcard;
+
+pub use framework::{Executed, Framework};
 
 use crate::program::input::hash_file;
 use crate::suite::test_case::{Test, file_name};
 use deadheat_confirm::{Program, ProgramError, program};
 use deadheat_report::Notice;
 use deadheat_report::test_result::Reason;
-use framework::{Cases, Framework};
+use framework::Cases;
 use std::collections::{BTreeSet, HashMap};
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt;
@@ -70,6 +73,14 @@ pub struct Discovered {
     pub notices: Vec<Notice>,
 }
 
+/// Who made a command.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    BuildSystem,
+    Cargo,
+    User,
+}
+
 /// Collects the tests of several build directories and executables.
 #[derive(Debug, Default)]
 pub struct Discovery {
@@ -95,50 +106,67 @@ impl Discovery {
             if command.obstacle.is_none() {
                 resolve(&mut command);
             }
-            self.add(command, false);
+            self.add(command, Origin::BuildSystem);
         }
         Ok(())
     }
 
     /// Adds the tests of an executable.
     pub fn add_executable(&mut self, program: Program) {
-        self.add(Test::new(file_name(&program), program), false);
+        self.add(Test::new(file_name(&program), program), Origin::User);
     }
 
     /// Adds the tests of an executable that cargo built for this target.
     pub fn add_cargo_target(&mut self, target: String, program: Program) {
         let mut command = Test::new(&target, program);
         command.group = target;
-        self.add(command, true);
+        self.add(command, Origin::Cargo);
+    }
+
+    /// Adds a notice about how the tests were found.
+    pub fn note(&mut self, notice: Notice) {
+        self.found.notices.push(notice);
     }
 
     /// The tests, each with a name and a stored input of its own.
     pub fn finish(mut self) -> Discovered {
         make_names_unique(&mut self.found.tests);
         make_inputs_unique(&mut self.found.tests);
+        for test in &mut self.found.tests {
+            test.expected.attach(&mut test.program.environment);
+        }
         self.found
     }
 
-    fn add(&mut self, mut command: Test, is_of_cargo: bool) {
+    fn add(&mut self, mut command: Test, origin: Origin) {
         let mut framework = None;
         if command.obstacle.is_none() {
             let known = self.executables.entry(command.program.file.clone());
             match known.or_insert_with(|| examine(&command.program)) {
-                Ok(found) => framework = found.or(is_of_cargo.then_some(Framework::CustomRustHarness)),
+                Ok(found) => framework = found.or((origin == Origin::Cargo).then_some(Framework::CustomRustHarness)),
                 Err(reason) => command.obstacle = Some(reason.clone()),
             }
         }
+        command.framework = framework;
         let may_split = !command.relations.has_effect() && !command.expected.is_of_whole_command();
         let Some(framework) = framework.filter(|_| may_split) else {
             return self.found.tests.push(command);
         };
         framework.prepare(&mut command);
         match framework.cases(&command.program) {
+            // A cargo target without tests is usual, but a test of a build system must not vanish.
+            Cases::Several(cases) if cases.is_empty() && origin == Origin::BuildSystem => {
+                framework.expect_one_case(&mut command);
+                self.found.tests.push(command);
+            }
             Cases::Several(cases) => self.found.tests.extend(cases.into_iter().map(|case| {
                 let mut test = command.clone();
                 framework.expect_one_case(&mut test);
                 test.group = std::mem::replace(&mut test.name, case.name);
                 test.program.args = case.arguments;
+                for (name, value) in &case.variables {
+                    set_variable(&mut test.program, name, value);
+                }
                 test.obstacle = case.is_disabled.then_some(Reason::Disabled);
                 test
             })),
@@ -147,7 +175,9 @@ impl Discovery {
                 self.found.tests.push(command);
             }
             Cases::Unknown => {
-                if framework != Framework::CustomRustHarness {
+                if framework == Framework::CustomRustHarness {
+                    command.framework = None;
+                } else {
                     self.found.notices.push(Notice::TestsNotListed(command.name.clone()));
                 }
                 self.found.tests.push(command);

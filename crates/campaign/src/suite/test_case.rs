@@ -1,6 +1,7 @@
 //! One test of a suite, as its build system and its test framework describe it.
 
-use deadheat_confirm::{Outcome, Program};
+use crate::suite::discovery::Framework;
+use deadheat_confirm::{Harness, Program};
 use deadheat_report::test_result::Reason;
 use regex_lite::Regex;
 use std::time::Duration;
@@ -19,7 +20,9 @@ pub struct Test {
     /// The limit that the build system sets for a native run.
     pub timeout: Option<Duration>,
     /// How a run is judged.
-    pub expected: Expected,
+    pub expected: Harness,
+    /// The test framework of its executable, if that is known.
+    pub framework: Option<Framework>,
     /// No other test may run at the same time.
     pub serial: bool,
     /// Resources that no other test may use at the same time.
@@ -59,80 +62,6 @@ impl Relations {
     }
 }
 
-/// The rules by which a run passes. By default it must exit with status 0.
-#[derive(Clone, Debug, Default)]
-pub struct Expected {
-    /// The test must fail.
-    pub failure: Option<ExpectedFailure>,
-    /// The exit status by which it skips itself.
-    pub skip_status: Option<i32>,
-    /// Output by which it skips itself.
-    pub skip_output: Vec<Regex>,
-    /// If there are any, one must match the output, and the exit status is ignored.
-    pub pass_output: Vec<Regex>,
-    /// None may match the output.
-    pub fail_output: Vec<Regex>,
-}
-
-/// Which failures satisfy a test that must fail.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ExpectedFailure {
-    /// CTest's `WILL_FAIL`: a crash does not count.
-    Exit,
-    /// Meson's `should_fail`: a crash counts too, and the status of a hard error does not.
-    ExitOrCrash,
-}
-
-/// Meson's exit status for an error in a test's setup.
-const HARD_ERROR: i32 = 99;
-
-/// What one run says about a test.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Judgement {
-    /// It passed.
-    Passed,
-    /// It skipped itself.
-    Skipped,
-    /// It failed.
-    Failed(Reason),
-}
-
-impl Expected {
-    /// Whether the rules apply to the whole command only, so that it cannot be split into test cases.
-    pub fn is_of_whole_command(&self) -> bool {
-        self.failure.is_some() || !self.pass_output.is_empty()
-    }
-
-    /// Judges a run that ended, from its outcome and all of its output.
-    pub fn judge(&self, outcome: &Outcome, output: &str) -> Judgement {
-        let matches = |patterns: &[Regex]| patterns.iter().any(|pattern| pattern.is_match(output));
-        let failure = || outcome.as_harm().map(Reason::Fails);
-        let Outcome::Exit(status) = *outcome else {
-            let is_stuck = matches!(outcome, Outcome::Deadlock | Outcome::Hang);
-            return match failure() {
-                Some(reason) if is_stuck || self.failure != Some(ExpectedFailure::ExitOrCrash) => {
-                    Judgement::Failed(reason)
-                }
-                _ => Judgement::Passed,
-            };
-        };
-        if self.skip_status == Some(status) || matches(&self.skip_output) {
-            return Judgement::Skipped;
-        }
-        let reason = match self.pass_output.is_empty() {
-            true => failure(),
-            false => (!matches(&self.pass_output)).then_some(Reason::WrongOutput),
-        };
-        let reason = reason.or_else(|| matches(&self.fail_output).then_some(Reason::WrongOutput));
-        match (reason, self.failure) {
-            (Some(reason), Some(ExpectedFailure::ExitOrCrash)) if status == HARD_ERROR => Judgement::Failed(reason),
-            (Some(reason), None) => Judgement::Failed(reason),
-            (None, Some(_)) => Judgement::Failed(Reason::UnexpectedPass),
-            (Some(_), Some(_)) | (None, None) => Judgement::Passed,
-        }
-    }
-}
-
 impl Test {
     /// A test without special rules. Its group is the file name of its executable.
     pub fn new(name: impl Into<String>, program: Program) -> Test {
@@ -142,7 +71,8 @@ impl Test {
             program,
             labels: Vec::new(),
             timeout: None,
-            expected: Expected::default(),
+            expected: Harness::default(),
+            framework: None,
             serial: false,
             locks: Vec::new(),
             relations: Relations::default(),
@@ -168,42 +98,4 @@ impl Test {
 pub fn file_name(program: &Program) -> String {
     let name = program.file.file_name().unwrap_or_default();
     name.to_string_lossy().into_owned()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn passes(expected: &Expected, outcome: Outcome, output: &str) -> bool {
-        expected.judge(&outcome, output) == Judgement::Passed
-    }
-
-    #[test]
-    fn an_expected_failure_follows_its_build_systems_rules() {
-        let with = |failure| Expected {
-            failure: Some(failure),
-            skip_status: Some(77),
-            ..Expected::default()
-        };
-        let (ctest, meson) = (with(ExpectedFailure::Exit), with(ExpectedFailure::ExitOrCrash));
-        assert!(passes(&ctest, Outcome::Exit(1), "") && passes(&meson, Outcome::Exit(1), ""));
-        assert!(!passes(&ctest, Outcome::Abort, "") && passes(&meson, Outcome::Abort, ""));
-        assert!(passes(&ctest, Outcome::Exit(99), "") && !passes(&meson, Outcome::Exit(99), ""));
-        assert!(!passes(&meson, Outcome::Deadlock, ""));
-        assert_eq!(meson.judge(&Outcome::Exit(77), ""), Judgement::Skipped);
-        let unexpected = Judgement::Failed(Reason::UnexpectedPass);
-        assert_eq!(ctest.judge(&Outcome::Exit(0), ""), unexpected);
-    }
-
-    #[test]
-    fn a_pass_pattern_replaces_the_exit_status() {
-        let expected = Expected {
-            pass_output: vec![Regex::new("all ok").unwrap()],
-            fail_output: vec![Regex::new("leak").unwrap()],
-            ..Expected::default()
-        };
-        assert!(passes(&expected, Outcome::Exit(3), "all ok"));
-        assert!(!passes(&expected, Outcome::Exit(0), "done"));
-        assert!(!passes(&expected, Outcome::Exit(0), "all ok, one leak"));
-    }
 }

@@ -175,6 +175,7 @@ mod tests {
             trace: None,
             client: None,
             objection: None,
+            judgement: None,
         }
     }
 

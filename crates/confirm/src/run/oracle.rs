@@ -66,7 +66,7 @@ pub(crate) fn difference(expected: &(End, Output), end: End, output: &Output) ->
 }
 
 /// A line, cut to what fits a report.
-fn short(line: &str) -> String {
+pub(crate) fn short(line: &str) -> String {
     const MOST: usize = 80;
     match line.char_indices().nth(MOST) {
         Some((end, _)) => format!("{}…", &line[..end]),

@@ -53,8 +53,16 @@ impl Growing {
         }
     }
 
+    /// Everything that was written, unless there is so much that the middle may have been given back.
+    pub(crate) fn whole(&self) -> Option<Vec<u8>> {
+        let size = self.file.metadata().ok()?.len();
+        let mut bytes = (size <= HEAD + STEP + TAIL).then(|| vec![0; size as usize])?;
+        self.file.read_exact_at(&mut bytes, 0).ok()?;
+        Some(bytes)
+    }
+
     /// What was written, once the program has ended.
-    pub(crate) fn finish(self) -> Output {
+    pub(crate) fn finish(&self) -> Output {
         let size = self.file.metadata().map_or(0, |m| m.len());
         let read = |from: u64, len: u64| {
             let mut bytes = vec![0; len as usize];

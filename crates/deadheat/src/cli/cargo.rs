@@ -141,7 +141,10 @@ pub(super) fn build_tests(
     cargo: &Cargo,
     arguments: Vec<OsString>,
 ) -> Result<ControlFlow<ExitCode, Vec<OsString>>, DriverError> {
-    let mut ours: Vec<OsString> = vec!["--no-fail-fast".into()];
+    let mut ours: Vec<OsString> = Vec::new();
+    if !names(before_dashes(&arguments), "--no-fail-fast") {
+        ours.push("--no-fail-fast".into());
+    }
     if !chooses_tests(&arguments) {
         let mut build = arguments.clone();
         if !names(before_dashes(&build), "--no-run") {

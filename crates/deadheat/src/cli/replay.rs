@@ -196,13 +196,16 @@ fn run(
     } else {
         arguments.id.as_str()
     };
-    anstream::eprintln!("deadheat: {name}: {}", ending(&Outcome::of(shown)));
+    match Outcome::of(shown) {
+        Outcome::Exit(0) if shown.is_excused() => anstream::eprintln!("deadheat: {name}: the test does not fail"),
+        outcome => anstream::eprintln!("deadheat: {name}: {}", ending(&outcome)),
+    }
     for seen in stage.freed_uses.told() {
         let told = deadheat_campaign::confirm::freed_use::told(&seen.freed_use);
         anstream::eprintln!("deadheat: {name}: as in ordinary runs, {told}");
     }
     let harm = finding.and_then(|f| f.harm.as_ref());
-    if harm.is_some_and(|harm| harm.kind == HarmKind::Check) {
+    if harm.is_some_and(|harm| harm.kind == HarmKind::Check) && shown.judgement.is_none() {
         anstream::eprintln!(
             "deadheat: {name}: this run's output is what the hunt rejected; a replay does not check it again"
         );

@@ -1,5 +1,6 @@
 //! `deadheat test` and `cargo deadheat test`: finds the tests of a suite, hunts in each, and writes one report.
 
+mod cargo_runner;
 pub mod cargo_targets;
 
 use super::arguments::{Completeness, Output, Runs};
@@ -292,7 +293,9 @@ impl TestOptions {
             super::scan::add_warnings(&mut suite, &options)?;
         }
         let on_stdout = self.output.format == Format::Human && self.output.output.is_none();
+        let counted = |test: &TestResult| test.clone().failing_on(self.output.fail_on.0);
         let print = |test: &TestResult| {
+            let test = counted(test);
             // A closed pipe must not end the suite.
             let _ = match on_stdout {
                 true => writeln!(anstream::stdout(), "{}", test.line()),
@@ -302,6 +305,7 @@ impl TestOptions {
         };
         let mut hunt = Session::start(&options).run_tests(suite, &print)?;
         share.map_or(Ok(()), |share| share.finish(&mut hunt))?;
+        hunt.report.tests = hunt.report.tests.iter().map(counted).collect();
         if on_stdout && !hunt.report.tests.is_empty() {
             let _ = writeln!(anstream::stdout());
         }

@@ -9,7 +9,10 @@ fn assert_split(test: &str, flags: &[&str], selection: &str) {
     project.must(dist().join("bin/deadheat-c++"), &compile);
     let report = project.test(&["cases", BUDGET]);
     assert_eq!(report.with("findings"), "counts, in parallel [1]", "{report:#?}");
-    assert_eq!(report.with("single-threaded"), "#1 a\\b|counts|~Queue()");
+    assert_eq!(
+        report.with("single-threaded"),
+        "#1 a\\b|*parallel [1]|- \"café\"|counts|counts? in parallel [1]|exclude:counts|~Queue()"
+    );
     assert_eq!(report.with("failed-by-itself"), "-1 fails");
     assert!(project.0.join(".deadheat").is_dir());
     let selected = project.test(&["cases", BUDGET, "--", selection]);

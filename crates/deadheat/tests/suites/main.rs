@@ -1,7 +1,10 @@
 //! `deadheat test` on the projects in `inputs`. The ignored tests compile a lot; `make test-full` runs them.
 
+mod cargo;
 mod configuration;
+mod executed;
 mod frameworks;
+mod harness;
 #[path = "../programs/mod.rs"]
 mod programs;
 mod project;

@@ -114,6 +114,11 @@ impl Report {
         findings.filter(|finding| finding["verdict"] != "suspected")
     }
 
+    /// Its real findings, as JSON text.
+    pub fn real_text(&self) -> String {
+        self.real().map(Value::to_string).collect()
+    }
+
     pub fn causes(&self) -> BTreeSet<&str> {
         self.real().map(|finding| finding["cause"].as_str().unwrap()).collect()
     }

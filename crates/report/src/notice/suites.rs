@@ -5,11 +5,20 @@ use std::fmt;
 
 /// A notice about the tests of a suite and their harness.
 #[derive(Clone, Debug, PartialEq)]
-pub enum SuiteNotice {}
+pub enum SuiteNotice {
+    /// cargo's runner, with this command, may do more than the hunts can keep.
+    CargoRunner(String),
+}
 
 impl fmt::Display for SuiteNotice {
-    fn fmt(&self, _: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match *self {}
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            SuiteNotice::CargoRunner(runner) => write!(
+                f,
+                "the tests get the environment, directory and arguments that cargo's runner `{runner}` passes on, but do \
+                 not run inside it; if they need more of it, run deadheat itself inside it"
+            ),
+        }
     }
 }
 

@@ -4,11 +4,13 @@ use super::first_run::{FirstRun, Next};
 use crate::options::{Extent, Hunt, HuntError, Options};
 use crate::session::collector::Collector;
 use crate::session::hunt::hunt_one;
+use crate::suite::discovery::Executed;
 use crate::suite::test_case::Test;
 use deadheat_model::{FindingKind, Verdict};
 use deadheat_report::notice::BaselineNotice;
 use deadheat_report::test_result::{Reason, TestResult, TestStatus};
 use deadheat_report::{Notice, Remaining, cause};
+use std::ops::RangeInclusive;
 use std::time::Instant;
 
 /// A hunt needs time for at least this many runs to get as far as detection.
@@ -110,10 +112,12 @@ impl Examination {
                 self.result.threaded = first.threaded;
                 match (&first.next, &first.failure) {
                     (Next::Hunt, _) => self.first = Some(first),
-                    (Next::Skipped, _) => self.leave_out(Reason::SkipsItself),
                     (Next::Stopped(limit), _) => self.leave_out(Reason::Stopped(*limit)),
                     (_, Some(reason)) => self.fail(reason.clone(), first.output),
-                    (_, None) => self.conclude(TestStatus::SingleThreaded, Vec::new()),
+                    (_, None) => {
+                        self.conclude(TestStatus::SingleThreaded, Vec::new());
+                        self.note_executed(first.executed);
+                    }
                 }
             }
         }
@@ -141,6 +145,23 @@ impl Examination {
         (self.result.status, self.result.remaining) = (status, remaining);
         (self.result.reason, self.lacks_detection) = (None, false);
         self.result.output.clear();
+    }
+
+    /// Corrects the result of a test that did not run its test cases to their end.
+    fn note_executed(&mut self, executed: Executed) {
+        let result = &mut self.result;
+        match executed {
+            Executed::Cases => {}
+            Executed::Skipped if result.status == TestStatus::SingleThreaded => self.leave_out(Reason::SkipsItself),
+            Executed::Skipped => drop(result.reason.get_or_insert(Reason::SkipsInPart)),
+            Executed::Nothing => {
+                if result.status != TestStatus::Findings {
+                    result.status = TestStatus::Incomplete;
+                }
+                result.reason = Some(Reason::NoTestCase);
+                result.remaining.push(Remaining::TestsNotExecuted { count: 1 });
+            }
+        }
     }
 
     /// Hunts in the test, or only detects, as the options say. If that gets nowhere, an earlier result stands.
@@ -174,18 +195,21 @@ impl Examination {
         let extent = &options.extent;
         drop_own_crash(&mut hunt);
         let report = &mut hunt.report;
-        let real = || report.findings.iter().filter(|f| f.verdict > Verdict::Suspected);
+        let real = || report.findings.iter().filter(|f| f.verdict >= Verdict::Real);
         let is_explained = real().any(|finding| finding.harm.is_some());
         let has_findings = real().next().is_some();
         let new = match &options.baseline {
             Some(baseline) => baseline.new_entries(&report.findings),
             None => report.findings.iter().collect(),
         };
-        let mains = cause::grouped(new).into_iter().map(|group| group.main());
-        let ids = mains
-            .filter(|main| main.verdict > Verdict::Suspected)
-            .map(|main| main.id.clone())
-            .collect();
+        let groups = cause::grouped(new);
+        let ids = |verdicts: RangeInclusive<Verdict>| {
+            let mains = groups.iter().map(|group| group.main());
+            let mains = mains.filter(|main| verdicts.contains(&main.verdict));
+            mains.map(|main| main.id.clone()).collect()
+        };
+        self.result.timing = ids(Verdict::Timing..=Verdict::Timing);
+        let ids = ids(Verdict::Real..=Verdict::Harmful);
         let mut remaining = report.stats.remaining.clone();
         if *extent == Extent::Detect {
             remaining.push(Remaining::NotQuiet { quiet: 0 });
@@ -198,6 +222,7 @@ impl Examination {
         };
         self.conclude(status, remaining);
         self.result.reason = (*extent == Extent::Detect).then_some(Reason::DetectionOnly);
+        self.note_executed(first.executed);
         let is_own = |notice: &mut Notice| matches!(notice, Notice::Baseline(_) | Notice::MinimisationCut);
         self.result.notices = report.notices.extract_if(.., is_own).filter(is_worth_noting).collect();
         self.result

@@ -5,9 +5,11 @@
 
 use super::priority::Pairs;
 use crate::options::{HuntError, Options, PreviousRun};
-use crate::suite::test_case::{Judgement, Test};
+use crate::suite::discovery::Executed;
+use crate::suite::test_case::Test;
 use deadheat_confirm::candidate::Rules;
-use deadheat_confirm::{Baseline, Oracle, Outcome, Run, Stage, StageOptions};
+use deadheat_confirm::harness::{Judgement, Printed, Rejection};
+use deadheat_confirm::{Baseline, End, Oracle, Outcome, Run, Stage, StageOptions};
 use deadheat_report::test_result::Reason;
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::{Mode, Plan, Policy};
@@ -26,10 +28,8 @@ const OUTPUT_COLUMNS: usize = 200;
 pub(super) enum Next {
     /// The test is to be hunted.
     Hunt,
-    /// It passed, with one thread.
+    /// It did not fail, and had one thread.
     SingleThreaded,
-    /// It skipped itself.
-    Skipped,
     /// It fails, and no schedule can change that.
     Failed,
     /// It was stopped after this time.
@@ -40,6 +40,8 @@ pub(super) enum Next {
 pub(super) struct FirstRun {
     pub next: Next,
     pub threaded: bool,
+    /// A test that skips itself or selects no test case is still hunted if it has started a thread.
+    pub executed: Executed,
     /// Why the test failed, if it did.
     pub failure: Option<Reason>,
     /// The end of its output, if it failed.
@@ -71,6 +73,7 @@ impl FirstRun {
         let mut first = FirstRun {
             next: Next::Hunt,
             threaded: run.records.started_threads() > usize::from(test.has_harness_thread),
+            executed: Executed::Cases,
             failure: None,
             output: String::new(),
             passes_natively: false,
@@ -98,15 +101,16 @@ impl FirstRun {
             first.next = if may_time_out { Next::Hunt } else { Next::Stopped(limit) };
         } else if !run.records.has_stalled() && !run.records.ended_early {
             let output = output_of(&run);
-            match test.expected.judge(&outcome, &output) {
-                Judgement::Skipped => first.next = Next::Skipped,
-                Judgement::Passed if has_one_schedule => first.next = Next::SingleThreaded,
-                Judgement::Passed => {}
-                Judgement::Failed(reason) => {
+            first.executed = executed(test, &run, &outcome, &output);
+            // Catch2 fails if its command selects nothing.
+            match failure(&run, &outcome).filter(|_| first.executed != Executed::Nothing) {
+                None if has_one_schedule => first.next = Next::SingleThreaded,
+                None => {}
+                Some(reason) => {
                     (first.failure, first.output) = (Some(reason), tail(&output));
                     // The hunt reports threads that are stuck, and a native run of them might never end.
                     if is_stuck_alone || !matches!(outcome, Outcome::Deadlock | Outcome::Hang) {
-                        first.passes_natively = passes_natively(test, &stage)?;
+                        first.passes_natively = passes_natively(&stage)?;
                         if has_one_schedule && !first.passes_natively {
                             first.next = Next::Failed;
                         }
@@ -148,10 +152,46 @@ fn plan(options: &Options, measures_pairs: bool) -> Plan {
     }
 }
 
-fn passes_natively(test: &Test, stage: &Stage) -> Result<bool, HuntError> {
+fn passes_natively(stage: &Stage) -> Result<bool, HuntError> {
     let run = stage.run_natively()?;
-    let outcome = Outcome::of(&run);
-    Ok(!outcome.inconclusive() && test.expected.judge(&outcome, &output_of(&run)) == Judgement::Passed)
+    Ok(Outcome::of(&run) == Outcome::Exit(0) && run.judgement != Some(Judgement::Skipped))
+}
+
+/// Why a run fails, if it does.
+fn failure(run: &Run, outcome: &Outcome) -> Option<Reason> {
+    match (outcome, &run.judgement) {
+        (Outcome::Check(_), Some(Judgement::Rejected(rejection))) => Some(reason_of(rejection)),
+        _ => outcome.as_harm().map(Reason::Fails),
+    }
+}
+
+pub(super) fn reason_of(rejection: &Rejection) -> Reason {
+    match rejection {
+        Rejection::UnexpectedPass => Reason::UnexpectedPass,
+        rejection => Reason::WrongOutput(rejection.to_string()),
+    }
+}
+
+/// What a run executed, by the word of the test's harness and of its framework.
+fn executed(test: &Test, run: &Run, outcome: &Outcome, output: &str) -> Executed {
+    if !matches!((run.end, outcome), (End::Exit(_), Outcome::Exit(_) | Outcome::Check(_))) {
+        return Executed::Cases;
+    }
+    let printed = Printed {
+        stdout: &run.stdout.kept,
+        stderr: &run.stderr.kept,
+        is_whole: run.stdout.cut + run.stderr.cut == 0,
+    };
+    let judgement = (run.judgement.clone()).unwrap_or_else(|| test.expected.judge(run.end, printed));
+    match (
+        test.framework
+            .map(|framework| framework.executed(&test.program, output)),
+        judgement,
+    ) {
+        (Some(Executed::Nothing), _) => Executed::Nothing,
+        (Some(Executed::Skipped), Judgement::Passed) | (_, Judgement::Skipped) => Executed::Skipped,
+        _ => Executed::Cases,
+    }
 }
 
 fn output_of(run: &Run) -> String {

@@ -3,7 +3,8 @@
 use super::first_run;
 use crate::program::input::shell_word;
 use crate::suite::native;
-use crate::suite::test_case::{Judgement, Test};
+use crate::suite::test_case::Test;
+use deadheat_confirm::harness::{self, Judgement, Printed};
 use deadheat_confirm::{End, Outcome};
 use deadheat_report::test_result::Reason;
 use std::ffi::OsStr;
@@ -21,17 +22,21 @@ pub(super) fn apply(test: &Test, must_stop: &dyn Fn() -> bool) -> Result<(), Fai
     let (begun, timeout) = (Instant::now(), test.timeout.unwrap_or(DEFAULT_TIMEOUT));
     let finished = native::run(&test.program, &|| must_stop() || begun.elapsed() > timeout);
     let finished = finished.map_err(|error| (Reason::Text(format!("it cannot be started: {error}")), String::new()))?;
-    let output = finished.stdout + &finished.stderr;
-    let judgement = match finished.end {
-        End::Exit(status) => test.expected.judge(&Outcome::Exit(status), &output),
-        End::Signal(signal) => test.expected.judge(&Outcome::Signal { signal, address: None }, &output),
-        End::Stopped(_) if must_stop() => Judgement::Failed(Reason::NotStarted),
-        End::Stopped(_) => Judgement::Failed(Reason::TimedOut(timeout)),
+    let printed = Printed {
+        stdout: finished.stdout.as_bytes(),
+        stderr: finished.stderr.as_bytes(),
+        is_whole: true,
     };
-    match judgement {
-        Judgement::Failed(reason) => Err((reason, first_run::tail(&output))),
-        Judgement::Passed | Judgement::Skipped => Ok(()),
-    }
+    let reason = match (finished.end, test.expected.judge(finished.end, printed)) {
+        (End::Stopped(_), _) if must_stop() => Some(Reason::NotStarted),
+        (End::Stopped(_), _) => Some(Reason::TimedOut(timeout)),
+        (_, Judgement::Passed | Judgement::Skipped) => None,
+        (_, Judgement::Rejected(rejection)) => Some(first_run::reason_of(&rejection)),
+        (End::Exit(status), _) => Outcome::Exit(status).as_harm().map(Reason::Fails),
+        (End::Signal(signal), _) => Outcome::Signal { signal, address: None }.as_harm().map(Reason::Fails),
+    };
+    let output = finished.stdout + &finished.stderr;
+    reason.map_or(Ok(()), |reason| Err((reason, first_run::tail(&output))))
 }
 
 /// A shell command that sets up a test's fixtures again. A replay needs it once the suite has cleaned them up.
@@ -48,7 +53,7 @@ pub(super) fn replay_setup(test: &Test, setups: &[&Test]) -> Option<String> {
         let own = program
             .environment
             .iter()
-            .filter(|v| !test.program.environment.contains(v));
+            .filter(|v| v.0 != harness::VARIABLE && !test.program.environment.contains(v));
         words.extend(own.map(|(name, value)| format!("{}={}", word(name), word(value))));
         words.push(word(program.file.as_ref()));
         words.extend(program.args.iter().map(|argument| word(argument)));

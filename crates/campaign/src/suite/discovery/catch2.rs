@@ -1,6 +1,6 @@
 //! The test cases of a Catch2 executable, version 2 or 3.
 
-use super::framework::{Case, Cases};
+use super::framework::{Case, Cases, Executed, number_after};
 use crate::suite::native;
 use deadheat_confirm::Program;
 use std::collections::BTreeSet;
@@ -18,6 +18,14 @@ const VALUED: &str = "-o --out -r --reporter -n --name -x --abortx -w --warn -d 
                       --verbosity --order --rng-seed --use-colour --colour-mode --benchmark-samples \
                       --benchmark-resamples --benchmark-warmup-time";
 
+/// Arguments with which it runs no test.
+pub(super) const QUERIES: &[&str] = &[
+    "--list-tests",
+    "--list-tags",
+    "--list-test-names-only",
+    "--list-reporters",
+];
+
 pub(super) fn cases(program: &Program, arguments: &[&str], version: Version) -> Cases {
     let Some((options, specs)) = split(arguments) else {
         return Cases::Unknown;
@@ -25,37 +33,104 @@ pub(super) fn cases(program: &Program, arguments: &[&str], version: Version) -> 
     if matches!(specs[..], [spec] if names_one_case(spec)) {
         return Cases::One;
     }
-    // The options are left out, because a reporter would change the listing.
-    let lister = Program {
-        args: specs.iter().map(Into::into).collect(),
-        ..program.clone()
-    };
-    let listing = match version {
-        // Version 2 exits with the number of tests.
-        Version::Two => native::list(&lister, &["--list-test-names-only"]),
-        Version::Three => {
-            native::list(&lister, &["--list-tests", "--verbosity", "quiet"]).filter(|(status, _)| *status == 0)
-        }
-    };
-    let Some((_, listing)) = listing else {
+    let Some(names) = names(program, &specs, version) else {
         return Cases::Unknown;
     };
+    // The program may have ignored the request.
+    if names.is_empty() && specs.is_empty() {
+        return Cases::Unknown;
+    }
     // Without this, version 2 passes if the name matches nothing.
     let strict: &[&str] = if version == Version::Two {
         &["--warn", "NoTests"]
     } else {
         &[]
     };
-    // Sorted, because recent versions list in random order.
-    let names: BTreeSet<&str> = listing.lines().filter(|line| !line.is_empty()).map(unquoted).collect();
-    Cases::listed(names.into_iter().map(|name| {
+    Cases::listed(names.iter().map(|name| {
         let shared = options.iter().chain(strict).map(Into::into);
         Case {
-            name: name.into(),
-            arguments: [escaped(name).into()].into_iter().chain(shared).collect(),
+            name: name.clone(),
+            arguments: selection(name, &names)
+                .into_iter()
+                .map(Into::into)
+                .chain(shared)
+                .collect(),
+            variables: Vec::new(),
             is_disabled: false,
         }
     }))
+}
+
+/// The number of test cases that a command would run.
+pub(super) fn selected(program: &Program, arguments: &[&str], version: Version) -> Option<usize> {
+    let (_, specs) = split(arguments).filter(|(_, specs)| !specs.is_empty())?;
+    Some(list(program, &specs, version)?.len())
+}
+
+/// What the console and compact reporters say about a run.
+pub(super) fn executed(output: &str) -> Option<Executed> {
+    let totals = output.lines().rfind(|line| line.starts_with("test cases: "));
+    let skipped = |totals: &str| Some(format!("{0} | {0} skipped", number_after(totals, "test cases:")?));
+    if totals.is_some_and(|totals| skipped(totals).is_some_and(|all| totals.trim_end().ends_with(&all))) {
+        Some(Executed::Skipped)
+    } else if totals.is_some() || output.contains("All tests passed (") {
+        Some(Executed::Cases)
+    } else {
+        output.contains("No tests ran").then_some(Executed::Nothing)
+    }
+}
+
+/// The names of the test cases that match. They are sorted, because recent versions list in random order. None if some
+/// cannot be selected, because a name has a line break.
+fn names(program: &Program, specs: &[&str], version: Version) -> Option<BTreeSet<String>> {
+    let (status, text) = listing(program, specs, version)?;
+    let mut lines = lines(&text);
+    let count = match version {
+        // It exits with the number of test cases, up to 255, unless `main` drops that.
+        Version::Two => usize::try_from(status).ok().filter(|count| (1..255).contains(count)),
+        Version::Three => {
+            let xml = native::list(&with_specs(program, specs), &["--list-tests", "--reporter", "xml"]);
+            xml.map(|(_, xml)| xml.matches("<TestCase>").count())
+                .filter(|count| *count > 0)
+        }
+    };
+    if let Some(count) = count.filter(|count| *count != lines.len()) {
+        // The program may print lines of its own. They are in every listing, also in one that matches nothing.
+        let own = list(program, &["deadheat: no such test case"], version)?;
+        lines.retain(|line| !own.contains(line));
+        // Older releases of version 2 exit with the number modulo 256.
+        if lines.len() != count && (version == Version::Three || lines.len() % 256 != count) {
+            return None;
+        }
+    }
+    Some(lines.into_iter().collect())
+}
+
+fn list(program: &Program, specs: &[&str], version: Version) -> Option<Vec<String>> {
+    listing(program, specs, version).map(|(_, text)| lines(&text))
+}
+
+fn lines(listing: &str) -> Vec<String> {
+    let names = listing.lines().filter(|line| !line.is_empty());
+    names.map(|line| unquoted(line).to_owned()).collect()
+}
+
+fn listing(program: &Program, specs: &[&str], version: Version) -> Option<(i32, String)> {
+    let lister = with_specs(program, specs);
+    match version {
+        Version::Two => native::list(&lister, &["--list-test-names-only"]),
+        Version::Three => {
+            native::list(&lister, &["--list-tests", "--verbosity", "quiet"]).filter(|(status, _)| *status == 0)
+        }
+    }
+}
+
+/// The options are left out, because a reporter would change the listing.
+fn with_specs(program: &Program, specs: &[&str]) -> Program {
+    Program {
+        args: specs.iter().map(Into::into).collect(),
+        ..program.clone()
+    }
 }
 
 /// The options and the test specs of a command line. None if an option is unknown: it may take a value or select tests.
@@ -96,14 +171,57 @@ fn unquoted(line: &str) -> &str {
     inner.filter(|name| name.starts_with('#')).unwrap_or(line)
 }
 
-/// The test spec that matches this name.
-fn escaped(name: &str) -> String {
+/// The test specs that select one of these names. Names that differ only in case or in outer blanks are selected
+/// together.
+fn selection(name: &str, all: &BTreeSet<String>) -> Vec<String> {
+    let own = pattern(name);
+    let mut specs = vec![escaped(&own)];
+    if own.starts_with('*') || own.ends_with('*') {
+        let others = all
+            .iter()
+            .filter(|other| matches(&own, other))
+            .map(|other| pattern(other));
+        let exclusions = others.filter(|other| !matches(other, name));
+        specs.extend(exclusions.map(|other| format!("~{}", escaped(&other))));
+    }
+    specs
+}
+
+/// The name, with a wildcard for a part that no test spec can spell.
+fn pattern(name: &str) -> String {
+    const NOT_UTF8: char = char::REPLACEMENT_CHARACTER;
+    let name = name.trim_ascii();
+    let name = name
+        .split_once(NOT_UTF8)
+        .map_or(name.into(), |(start, _)| format!("{start}*"));
+    match name.strip_prefix("exclude:") {
+        Some(rest) => format!("*xclude:{rest}"),
+        None => name,
+    }
+}
+
+/// A star is a wildcard at either end of a pattern, and cannot be escaped there. Case does not count.
+fn matches(pattern: &str, name: &str) -> bool {
+    let (pattern, name) = (pattern.to_ascii_lowercase(), name.trim_ascii().to_ascii_lowercase());
+    match pattern.strip_prefix('*') {
+        Some(end) => end
+            .strip_suffix('*')
+            .map_or(name.ends_with(end), |part| name.contains(part)),
+        None => pattern
+            .strip_suffix('*')
+            .map_or(name == pattern, |start| name.starts_with(start)),
+    }
+}
+
+/// The test spec of a pattern.
+fn escaped(pattern: &str) -> String {
     let mut spec = String::new();
-    for (at, character) in name.char_indices() {
-        if "\\,[]".contains(character) || at == 0 && "~\"-".contains(character) {
-            spec.push('\\');
-        }
-        spec.push(character);
+    // The parser has not begun a name until it has read a character that is not escaped.
+    let mut is_at_start = true;
+    for character in pattern.chars() {
+        let is_special = "\\,[]".contains(character) || is_at_start && "~\"- ".contains(character);
+        spec.extend(is_special.then_some('\\').into_iter().chain([character]));
+        is_at_start &= is_special;
     }
     spec
 }
@@ -120,6 +238,14 @@ mod tests {
             (vec!["-r", "xml", "--order=rand", "-s"], vec!["[fast]"])
         );
         assert_eq!(split(&["--height", "3"]), None);
+    }
+
+    #[test]
+    fn a_star_in_a_name_selects_no_other_case() {
+        let all = BTreeSet::from(["*ptr", "smart ptr", "exclude:x", "- a"].map(String::from));
+        assert_eq!(selection("*ptr", &all), ["*ptr", "~smart ptr"]);
+        assert_eq!(selection("exclude:x", &all), ["*xclude:x"]);
+        assert_eq!(selection("- a", &all), [r"\-\ a"]);
     }
 
     #[test]

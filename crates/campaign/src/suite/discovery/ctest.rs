@@ -1,9 +1,9 @@
 //! The commands of a CMake build directory, with their CTest properties.
 
 use crate::suite::inputs::ctest;
-use crate::suite::test_case::{Expected, ExpectedFailure, Relations, Test};
+use crate::suite::test_case::{Relations, Test};
+use deadheat_confirm::harness::{ExpectedFailure, Harness, Pattern};
 use deadheat_report::test_result::Reason;
-use regex_lite::Regex;
 use serde_json::Value;
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -22,7 +22,7 @@ pub(super) fn commands(directory: &Path, configuration: Option<&str>) -> Result<
     let listed = ctest::tests(&ctest::show(directory, configuration)?)?;
     let depended_on: HashSet<&str> = listed.iter().flat_map(|test| test.texts("DEPENDS")).collect();
     let test = |listed: &ctest::Test| {
-        let mut test = command(listed, directory);
+        let mut test = command(listed, directory, configuration);
         let scoped = |name: &str| format!("{}:{name}", directory.display());
         let names = |property| listed.texts(property).into_iter().map(scoped).collect();
         test.relations = Relations {
@@ -37,12 +37,16 @@ pub(super) fn commands(directory: &Path, configuration: Option<&str>) -> Result<
     Ok(listed.iter().map(test).collect())
 }
 
-fn command(listed: &ctest::Test, directory: &Path) -> Test {
+fn command(listed: &ctest::Test, directory: &Path, configuration: Option<&str>) -> Test {
     let is_set = |property| listed.property(property).and_then(Value::as_bool) == Some(true);
     let texts = |property| listed.texts(property).into_iter().map(String::from).collect();
-    let patterns = |property| listed.texts(property).into_iter().filter_map(pattern).collect();
+    let patterns = |property| listed.texts(property).into_iter().map(Pattern::from).collect();
     let number = |property| listed.property(property).and_then(Value::as_f64);
-    let bare = super::command(&listed.command, directory.into());
+    let mut bare = super::command(&listed.command, directory.into());
+    super::set_variable(&mut bare, "CTEST_INTERACTIVE_DEBUG_MODE", "1");
+    if let Some(configuration) = configuration {
+        super::set_variable(&mut bare, "CMAKE_CONFIG_TYPE", configuration);
+    }
     let (program, error) = match listed.apply(directory, &bare) {
         Ok(program) => (program, None),
         Err(why) => (bare, Some(Reason::Text(why))),
@@ -52,32 +56,17 @@ fn command(listed: &ctest::Test, directory: &Path) -> Test {
     Test {
         labels: texts("LABELS"),
         timeout: timeout.filter(|timeout| !timeout.is_zero()),
-        expected: Expected {
+        expected: Harness {
             failure: is_set("WILL_FAIL").then_some(ExpectedFailure::Exit),
             skip_status: number("SKIP_RETURN_CODE").map(|status| status as i32),
             skip_output: patterns("SKIP_REGULAR_EXPRESSION"),
             pass_output: patterns("PASS_REGULAR_EXPRESSION"),
             fail_output: patterns("FAIL_REGULAR_EXPRESSION"),
+            tap: None,
         },
         serial: is_set("RUN_SERIAL"),
         locks: texts("RESOURCE_LOCK"),
         obstacle: is_set("DISABLED").then_some(Reason::Disabled).or(missing).or(error),
         ..Test::new(&listed.name, program)
     }
-}
-
-/// In CMake's regular expressions a dot matches a newline, and braces are ordinary characters.
-fn pattern(text: &str) -> Option<Regex> {
-    let mut translated = String::from("(?s)");
-    let mut characters = text.chars();
-    while let Some(character) = characters.next() {
-        match character {
-            '\\' => translated += &regex_lite::escape(&characters.next().unwrap_or('\\').to_string()),
-            '{' | '}' => translated.extend(['\\', character]),
-            _ => translated.push(character),
-        }
-    }
-    Regex::new(&translated)
-        .or_else(|_| Regex::new(&regex_lite::escape(text)))
-        .ok()
 }

@@ -1,9 +1,24 @@
 //! The test cases of a doctest executable.
 
-use super::framework::{Case, Cases};
+use super::framework::{Case, Cases, Executed, number_after};
+use super::wildcard;
 use crate::suite::native;
 use deadheat_confirm::Program;
 use std::collections::HashSet;
+use std::ffi::OsString;
+
+/// Arguments with which it runs no test.
+pub(super) const QUERIES: &[&str] = &[
+    "--list-test-cases",
+    "--dt-list-test-cases",
+    "-ltc",
+    "--list-test-suites",
+    "-lts",
+    "--count",
+    "--no-run",
+    "--dt-no-run",
+    "-nr",
+];
 
 /// The value of an argument, if it is one of these options. Each option has many spellings.
 fn value<'a>(argument: &'a str, options: &[&str]) -> Option<&'a str> {
@@ -24,44 +39,80 @@ pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
     {
         return Cases::Unknown;
     }
-    let list = |more: &[&str]| {
-        let mut lister = program.clone();
-        let redirects = |word: &str| value(word, &["reporters", "r", "out", "o"]).is_some();
-        lister.args.retain(|word| !word.to_str().is_some_and(redirects));
-        let listing = native::list(&lister, &[&["--dt-list-test-cases"], more].concat());
-        listing.filter(|(status, _)| *status == 0).map(|(_, text)| parse(&text))
-    };
-    let (Some(enabled), Some(all)) = (list(&[]), list(&["--dt-no-skip"])) else {
+    let (Some(enabled), Some(all)) = (list(program, &[]), list(program, &["--dt-no-skip"])) else {
         return Cases::Unknown;
     };
-    let enabled: HashSet<String> = enabled.into_iter().collect();
+    let is_enabled: HashSet<&String> = enabled.iter().collect();
     let shared = arguments.iter().filter(|word| filter(word).is_none());
+    let by_name = |name: &String| {
+        // Commas can be escaped only in recent versions.
+        let pattern = wildcard::pattern(name, ",\\");
+        let matches_other = || (enabled.iter()).any(|other| other != name && wildcard::matches(&pattern, other));
+        // An empty filter would select every test case.
+        let is_exact = !name.is_empty() && (wildcard::is_literal(&pattern) || !matches_other());
+        let own = [format!("--dt-test-case={pattern}"), "--dt-case-sensitive=true".into()];
+        let words = shared.clone().map(Into::into).chain(own.map(Into::into));
+        (words.collect::<Vec<OsString>>(), is_exact)
+    };
+    // doctest numbers the test cases that pass its filters, from 1.
+    let by_number = |name: &String| {
+        let mut numbers = (1..).zip(&enabled).filter(|(_, other)| *other == name);
+        let (first, _) = numbers.next()?;
+        let last = numbers.last().map_or(first, |(last, _)| last);
+        let range = [format!("--dt-first={first}"), format!("--dt-last={last}")];
+        Some(arguments.iter().map(Into::into).chain(range.map(Into::into)).collect())
+    };
     // Test cases of one name in different suites are selected together.
     let mut seen = HashSet::new();
-    Cases::listed(all.into_iter().filter(|name| seen.insert(name.clone())).map(|name| {
-        // Wildcards cannot be escaped, and commas only in recent versions. `?` matches each of them.
-        let selection = format!("--dt-test-case={}", name.replace(['*', ',', '\\'], "?"));
-        let own = [selection.into(), "--dt-case-sensitive=true".into()];
-        Case {
-            arguments: shared.clone().map(Into::into).chain(own).collect(),
-            is_disabled: !enabled.contains(&name),
-            name,
-        }
+    Cases::listed(all.iter().filter(|name| seen.insert(*name)).map(|name| Case {
+        name: name.clone(),
+        arguments: match by_name(name) {
+            (arguments, true) => arguments,
+            (arguments, false) => by_number(name).unwrap_or(arguments),
+        },
+        variables: Vec::new(),
+        is_disabled: !is_enabled.contains(name),
     }))
 }
 
-/// The names stand between two rules of `=`.
-fn parse(listing: &str) -> Vec<String> {
+/// The number of test cases that a command would run.
+pub(super) fn selected(program: &Program) -> Option<usize> {
+    number_after(&listing(program, &[])?, LISTED_COUNT)
+}
+
+/// What the console reporter says about a run.
+pub(super) fn executed(output: &str) -> Option<Executed> {
+    number_after(output, "[doctest] test cases:").map(Executed::of_count)
+}
+
+const LISTED_COUNT: &str = "passing the current filters:";
+
+fn listing(program: &Program, more: &[&str]) -> Option<String> {
+    let mut lister = program.clone();
+    let changes_output = |word: &str| {
+        let name = word.trim_start_matches('-').trim_start_matches("dt-").split('=').next();
+        word.starts_with('-') && matches!(name, Some("reporters" | "r" | "out" | "o" | "quiet" | "q"))
+    };
+    lister.args.retain(|word| !word.to_str().is_some_and(changes_output));
+    let (status, text) = native::list(&lister, &[&["--dt-list-test-cases"], more].concat())?;
+    (status == 0).then_some(text)
+}
+
+fn list(program: &Program, more: &[&str]) -> Option<Vec<String>> {
+    parse(&listing(program, more)?)
+}
+
+/// The names stand between two rules of `=`. None if the lines are not as many as the test cases, because a name has a
+/// line break.
+fn parse(listing: &str) -> Option<Vec<String>> {
     let is_rule = |line: &&str| line.len() > 70 && line.bytes().all(|byte| byte == b'=');
     let lines = listing
-        .lines()
+        .split('\n')
         .skip_while(|line| !line.contains("listing all test case names"));
-    let names = lines.skip(2).take_while(|line| !is_rule(line));
-    // An empty filter would select every test case.
-    let names: Vec<String> = names.map(String::from).collect();
-    if names.iter().any(String::is_empty) {
-        Vec::new()
-    } else {
-        names
-    }
+    let names: Vec<String> = lines
+        .skip(2)
+        .take_while(|line| !is_rule(line))
+        .map(String::from)
+        .collect();
+    (number_after(listing, LISTED_COUNT)? == names.len()).then_some(names)
 }

@@ -4,27 +4,32 @@
 //! know.
 
 use super::{catch2, doctest, gtest};
-use crate::suite::inputs::libtest::Choice;
+use crate::suite::inputs::libtest::{self, Choice};
 use crate::suite::test_case::Test;
 use deadheat_confirm::Program;
 use object::{Object, ObjectSection};
-use regex_lite::Regex;
 use std::ffi::OsString;
 use std::path::Path;
 
+/// A test framework.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Framework {
+pub enum Framework {
+    /// GoogleTest.
     GoogleTest,
+    /// Catch2, version 2.
     Catch2V2,
+    /// Catch2, version 3.
     Catch2V3,
+    /// doctest.
     Doctest,
+    /// Rust's own.
     Libtest,
     /// A cargo target with `harness = false`, which may imitate libtest.
     CustomRustHarness,
 }
 
 /// Texts of a framework that is linked statically, and symbols of one that is a shared library. The first match counts.
-const MARKERS: [(&str, Framework); 8] = [
+const MARKERS: [(&str, Framework); 9] = [
     ("gtest_list_tests", Framework::GoogleTest),
     ("_ZN7testing8internal23MakeAndRegisterTestInfo", Framework::GoogleTest),
     ("--list-test-names-only", Framework::Catch2V2),
@@ -33,12 +38,13 @@ const MARKERS: [(&str, Framework); 8] = [
     ("dt-list-test-cases", Framework::Doctest),
     ("_ZN7doctest6detail7regTest", Framework::Doctest),
     ("__RUST_TEST_INVOKE", Framework::Libtest),
+    ("/libtest-mimic-", Framework::CustomRustHarness),
 ];
 
 /// The test cases that a command runs.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Cases {
-    /// Its arguments already select exactly one.
+    /// Its arguments already select one at most.
     One,
     /// These.
     Several(Vec<Case>),
@@ -51,15 +57,48 @@ pub(super) struct Case {
     pub name: String,
     /// The arguments with which it runs alone.
     pub arguments: Vec<OsString>,
+    /// The environment variables that it needs for that.
+    pub variables: Vec<(&'static str, String)>,
     pub is_disabled: bool,
 }
 
+/// What a run did with the test cases that its command selects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Executed {
+    /// It ran at least one, or nothing says otherwise.
+    Cases,
+    /// Each of them skipped itself, at its start or later.
+    Skipped,
+    /// The command selects none.
+    Nothing,
+}
+
+impl Executed {
+    pub(super) fn of_count(cases: usize) -> Executed {
+        if cases == 0 { Executed::Nothing } else { Executed::Cases }
+    }
+}
+
+/// The largest number that follows a label in a text. A test may itself run the framework, or be repeated.
+pub(super) fn number_after(text: &str, label: &str) -> Option<usize> {
+    let number = |rest: &str| rest.split_whitespace().next()?.parse().ok();
+    text.split(label).skip(1).filter_map(number).max()
+}
+
+/// The text without the escape sequences that set colours.
+fn without_colours(text: &str) -> String {
+    let mut parts = text.split("\x1b[");
+    let first = parts.next().unwrap_or_default();
+    let rest = parts.map(|part| part.split_once('m').map_or(part, |(_, text)| text));
+    [first].into_iter().chain(rest).collect()
+}
+
 impl Cases {
-    /// An empty list is not trusted: the program may have ignored the request.
+    /// A command that selects nothing stays a test, so that its result can say so.
     pub fn listed(cases: impl IntoIterator<Item = Case>) -> Cases {
         let cases: Vec<Case> = cases.into_iter().collect();
         if cases.is_empty() {
-            Cases::Unknown
+            Cases::One
         } else {
             Cases::Several(cases)
         }
@@ -67,7 +106,7 @@ impl Cases {
 }
 
 impl Framework {
-    pub fn of(file: &Path) -> Option<Framework> {
+    pub(super) fn of(file: &Path) -> Option<Framework> {
         let bytes = deadheat_confirm::run::mapped::map(file).ok()?;
         let elf = object::File::parse(&*bytes).ok()?;
         let section = |name| Some(String::from_utf8_lossy(elf.section_by_name(name)?.data().ok()?));
@@ -79,7 +118,7 @@ impl Framework {
     }
 
     /// Removes sharding from the environment: with it, most commands of one test case would run nothing and pass.
-    pub fn prepare(self, command: &mut Test) {
+    pub(super) fn prepare(self, command: &mut Test) {
         let sharding = [
             "GTEST_TOTAL_SHARDS",
             "GTEST_SHARD_INDEX",
@@ -91,20 +130,59 @@ impl Framework {
     }
 
     /// Adds what is known of a command that runs exactly one test case.
-    pub fn expect_one_case(self, test: &mut Test) {
+    pub(super) fn expect_one_case(self, test: &mut Test) {
         // libtest starts a thread for each test, also with `--test-threads=1`.
         test.has_harness_thread = self == Framework::Libtest;
-        let skipped = match self {
-            Framework::GoogleTest => r"(?m)^\[  SKIPPED \] 1 test, listed below",
-            Framework::Catch2V3 => r"(?m)^test cases: +1 \| +1 skipped$",
-            _ => return,
-        };
-        test.expected.skip_output.extend(Regex::new(skipped));
+        // It exits with status 4 if its only test case skips itself, and that is no failure.
+        if self == Framework::Catch2V3 {
+            test.expected.skip_output.push(r"test cases: +1 \| +1 skipped".into());
+        }
     }
 
-    pub fn cases(self, program: &Program) -> Cases {
-        let arguments: Option<Vec<&str>> = program.args.iter().map(|argument| argument.to_str()).collect();
-        match (self, arguments) {
+    /// What a run of this command executed. The framework's summary in the output says so. If another reporter has
+    /// replaced that, the program is asked to list what the command selects.
+    pub fn executed(self, program: &Program, output: &str) -> Executed {
+        let output = without_colours(output);
+        let summary = match self {
+            Framework::GoogleTest => gtest::executed(&output),
+            Framework::Catch2V2 | Framework::Catch2V3 => catch2::executed(&output),
+            Framework::Doctest => doctest::executed(&output),
+            Framework::Libtest | Framework::CustomRustHarness => libtest_executed(&output),
+        };
+        let listed = || match self.is_query(program) {
+            true => Some(Executed::Nothing),
+            false => self.selected(program).map(Executed::of_count),
+        };
+        summary.or_else(listed).unwrap_or(Executed::Cases)
+    }
+
+    /// Whether the command only asks for a list or for help.
+    fn is_query(self, program: &Program) -> bool {
+        let queries = match self {
+            Framework::GoogleTest => gtest::QUERIES,
+            Framework::Catch2V2 | Framework::Catch2V3 => catch2::QUERIES,
+            Framework::Doctest => doctest::QUERIES,
+            Framework::Libtest | Framework::CustomRustHarness => &["--list"],
+        };
+        let mut queries = queries.iter().chain(&["--help"]);
+        queries.any(|query| program.args.iter().any(|word| word == query))
+    }
+
+    fn selected(self, program: &Program) -> Option<usize> {
+        match self {
+            Framework::GoogleTest => gtest::selected(program),
+            Framework::Catch2V2 => catch2::selected(program, &words(program)?, catch2::Version::Two),
+            Framework::Catch2V3 => catch2::selected(program, &words(program)?, catch2::Version::Three),
+            Framework::Doctest => doctest::selected(program),
+            Framework::Libtest | Framework::CustomRustHarness => Some(Choice::of(&program.args).tests(program)?.len()),
+        }
+    }
+
+    pub(super) fn cases(self, program: &Program) -> Cases {
+        if self.is_query(program) {
+            return Cases::One;
+        }
+        match (self, words(program)) {
             (Framework::Libtest | Framework::CustomRustHarness, _) => self.rust_cases(program),
             (_, None) => Cases::Unknown,
             (Framework::GoogleTest, Some(arguments)) => gtest::cases(program, &arguments),
@@ -124,11 +202,91 @@ impl Framework {
         let Some(tests) = choice.tests(program) else {
             return Cases::Unknown;
         };
-        let case = |(name, is_disabled): (String, bool)| Case {
-            arguments: choice.of_one(&name),
-            name,
-            is_disabled,
+        let case = |test: libtest::Listed| Case {
+            arguments: choice.of_one(&test.filter),
+            name: test.name,
+            variables: Vec::new(),
+            is_disabled: test.is_ignored,
         };
         Cases::Several(tests.into_iter().map(case).collect())
+    }
+}
+
+/// The arguments, if all are UTF-8.
+fn words(program: &Program) -> Option<Vec<&str>> {
+    program.args.iter().map(|argument| argument.to_str()).collect()
+}
+
+/// Reads a line such as `test result: ok. 0 passed; 0 failed; 1 ignored; 0 measured; 7 filtered out`.
+fn libtest_executed(output: &str) -> Option<Executed> {
+    let (_, summary) = output.rsplit_once("test result: ")?;
+    let counts = summary.lines().next()?.split_once(". ")?.1;
+    let has = |kind| {
+        counts
+            .split("; ")
+            .any(|count| count.ends_with(kind) && !count.starts_with("0 "))
+    };
+    Some(if has("passed") || has("failed") || has("measured") {
+        Executed::Cases
+    } else if has("ignored") {
+        Executed::Skipped
+    } else {
+        Executed::Nothing
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Executed::{Cases, Nothing, Skipped};
+    use super::Framework::*;
+    use super::*;
+
+    #[test]
+    fn each_frameworks_summary_is_read() {
+        let program = Program::find("false".as_ref(), Vec::new()).unwrap();
+        for (framework, output, expected) in [
+            (
+                GoogleTest,
+                "\x1b[0;32m[==========] \x1b[m0 tests from 0 test suites ran.",
+                Nothing,
+            ),
+            (
+                GoogleTest,
+                "[==========] 1 test from 1 test suite ran.\n[  SKIPPED ] 1 test.",
+                Skipped,
+            ),
+            (
+                GoogleTest,
+                "[==========] 2 tests from 1 test suite ran.\n[  SKIPPED ] 1 test,",
+                Cases,
+            ),
+            (
+                GoogleTest,
+                "[==========] Running 1 test from\nGlobal test environment tear-down",
+                Skipped,
+            ),
+            (Catch2V2, "No test cases matched 'a'\nNo tests ran", Nothing),
+            (Catch2V3, "test cases: 1 | 1 skipped\nassertions: - none -", Skipped),
+            (Catch2V3, "test cases: 2 | 1 passed | 1 skipped", Cases),
+            (
+                Doctest,
+                "[doctest] test cases:  0 | 0 passed | 0 failed | 2 skipped",
+                Nothing,
+            ),
+            (
+                Libtest,
+                "test result: ok. 0 passed; 0 failed; 0 ignored; 0 measured; 7 filtered out",
+                Nothing,
+            ),
+            (
+                Libtest,
+                "test result: ok. 0 passed; 0 failed; 1 ignored; 0 measured",
+                Skipped,
+            ),
+            (Libtest, "test result: FAILED. 0 passed; 10 failed; 1 ignored", Cases),
+            (Doctest, "output of another reporter", Cases),
+        ] {
+            assert_eq!(framework.executed(&program, output), expected, "{output}");
+        }
     }
 }

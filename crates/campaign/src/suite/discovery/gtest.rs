@@ -1,55 +1,208 @@
 //! The test cases of a GoogleTest executable.
 
-use super::framework::{Case, Cases};
+use super::framework::{Case, Cases, Executed};
+use super::wildcard;
 use crate::suite::native;
 use deadheat_confirm::Program;
+use serde::Deserialize;
+use std::collections::HashSet;
 
 const FILTER: &str = "--gtest_filter=";
+/// Arguments with which it runs no test.
+pub(super) const QUERIES: &[&str] = &["--gtest_list_tests"];
+
+#[derive(Debug, PartialEq, Eq)]
+struct Listed {
+    name: String,
+    is_disabled: bool,
+}
+
+impl Listed {
+    fn new(suite: &str, test: &str) -> Listed {
+        let mut parts = suite.split('/').chain(test.split('/'));
+        Listed {
+            name: format!("{suite}.{test}"),
+            is_disabled: parts.any(|part| part.starts_with("DISABLED_")),
+        }
+    }
+}
 
 pub(super) fn cases(program: &Program, arguments: &[&str]) -> Cases {
     let filter = arguments.iter().rev().find_map(|word| word.strip_prefix(FILTER));
     if filter.is_some_and(|filter| !filter.is_empty() && !filter.contains(['*', '?', ':', '-'])) {
         return Cases::One;
     }
-    let Some((0, listing)) = native::list(program, &["--gtest_list_tests"]) else {
+    let Some(listed) = list(program, &[]) else {
         return Cases::Unknown;
     };
-    let runs_disabled = arguments.contains(&"--gtest_also_run_disabled_tests");
+    // A wildcard may also match tests that the command's own filter leaves out.
+    let needs_wildcards = listed.iter().any(|test| !wildcard::is_literal(&pattern(&test.name)));
+    let all = needs_wildcards.then(|| list(program, &["--gtest_filter=*"])).flatten();
     let shared = arguments.iter().filter(|word| !word.starts_with(FILTER));
-    Cases::listed(parse(&listing).into_iter().map(|name| {
-        let selection = format!("{FILTER}{name}");
+    // Tests of one name are selected together.
+    let mut seen = HashSet::new();
+    Cases::listed(listed.iter().filter(|test| seen.insert(&test.name)).map(|test| {
+        let (filter, shard) = selection(&test.name, all.as_deref().unwrap_or_default());
+        let filter = format!("{FILTER}{filter}");
+        let variables = |(index, total): (usize, usize)| {
+            [
+                ("GTEST_SHARD_INDEX", index.to_string()),
+                ("GTEST_TOTAL_SHARDS", total.to_string()),
+            ]
+        };
         Case {
-            arguments: shared.clone().map(Into::into).chain([selection.into()]).collect(),
-            is_disabled: !runs_disabled && name.split(['.', '/']).any(|part| part.starts_with("DISABLED_")),
-            name,
+            name: test.name.clone(),
+            arguments: shared.clone().map(Into::into).chain([filter.into()]).collect(),
+            variables: shard.into_iter().flat_map(variables).collect(),
+            is_disabled: test.is_disabled,
         }
     }))
 }
 
-/// A listing has a line `Suite.` for each suite and an indented line for each of its tests. Both may end in a comment.
-fn parse(listing: &str) -> Vec<String> {
-    let (mut names, mut suite) = (Vec::new(), None);
-    for line in listing.lines() {
-        let text = line.split("  # ").next().unwrap_or_default().trim_end();
-        let is_name = |text: &&str| !text.is_empty() && !text.contains(' ');
-        match (text.strip_prefix("  ").filter(is_name), suite) {
-            (Some(test), Some(suite)) => names.push(format!("{suite}{test}")),
-            _ if is_name(&text) && text.ends_with('.') => suite = Some(text),
-            _ => {}
+/// In a filter, a colon separates patterns and the first dash starts those to leave out.
+fn pattern(name: &str) -> String {
+    wildcard::pattern(name, ":-")
+}
+
+/// The filter that selects one test among all. If no filter can, also its shard: its index among the selected tests,
+/// and their number.
+fn selection(name: &str, all: &[Listed]) -> (String, Option<(usize, usize)>) {
+    let mut filter = pattern(name);
+    if wildcard::is_literal(&filter) {
+        return (filter, None);
+    }
+    let runnable = all.iter().filter(|test| !test.is_disabled).map(|test| &*test.name);
+    let mut selected: Vec<&str> = runnable.filter(|other| wildcard::matches(&filter, other)).collect();
+    let mut exclusions: Vec<String> = selected.iter().map(|other| wildcard::pattern(other, ":")).collect();
+    exclusions.retain(|exclusion| !wildcard::matches(exclusion, name));
+    selected.retain(|other| !exclusions.iter().any(|exclusion| wildcard::matches(exclusion, other)));
+    if !exclusions.is_empty() {
+        filter = format!("{filter}-{}", exclusions.join(":"));
+    }
+    let own: Vec<usize> = (0..selected.len()).filter(|at| selected[*at] == name).collect();
+    match own[..] {
+        [index] if selected.len() > 1 => (filter, Some((index, selected.len()))),
+        _ => (filter, None),
+    }
+}
+
+/// The number of tests that a command would run.
+pub(super) fn selected(program: &Program) -> Option<usize> {
+    Some(list(program, &[])?.iter().filter(|test| !test.is_disabled).count())
+}
+
+/// What the default printer says about a run.
+pub(super) fn executed(output: &str) -> Option<Executed> {
+    let summaries = output.split("[==========] ").skip(1);
+    let count = |summary: &str| summary.trim_start_matches("Running ").split(' ').next()?.parse().ok();
+    let selected: usize = summaries.filter_map(count).max()?;
+    // A global environment that skips runs no test, though all count as passed.
+    let started_none = output.contains("Global test environment tear-down") && !output.contains("[ RUN      ]");
+    Some(if selected == 0 {
+        Executed::Nothing
+    } else if started_none || output.contains(&format!("[  SKIPPED ] {selected} test")) {
+        Executed::Skipped
+    } else {
+        Executed::Cases
+    })
+}
+
+/// The tests that the command's filter matches, in the order in which shards count them.
+fn list(program: &Program, more: &[&str]) -> Option<Vec<Listed>> {
+    let file = tempfile::Builder::new().suffix(".json").tempfile().ok()?;
+    let output = format!("--gtest_output=json:{}", file.path().display());
+    let (0, text) = native::list(program, &[&["--gtest_list_tests", &output], more].concat())? else {
+        return None;
+    };
+    // Only the file has every name exactly, but old versions write none.
+    let json = std::fs::read(file.path()).ok().and_then(|json| parse_json(&json));
+    let mut listed = json.or_else(|| Some(parse_text(&text)).filter(|listed| !listed.is_empty()))?;
+    if runs_disabled(program) {
+        listed.iter_mut().for_each(|test| test.is_disabled = false);
+    }
+    Some(listed)
+}
+
+fn runs_disabled(program: &Program) -> bool {
+    let mut arguments = program.args.iter().rev().filter_map(|word| word.to_str());
+    match arguments.find_map(|word| word.strip_prefix("--gtest_also_run_disabled_tests")) {
+        Some(value) => !value.trim_start_matches('=').starts_with(['0', 'f', 'F']),
+        None => {
+            (program.environment.iter()).any(|(name, value)| name == "GTEST_ALSO_RUN_DISABLED_TESTS" && value != "0")
         }
     }
-    names
+}
+
+fn parse_json(json: &[u8]) -> Option<Vec<Listed>> {
+    #[derive(Deserialize)]
+    struct Listing {
+        testsuites: Vec<Node>,
+    }
+    #[derive(Deserialize)]
+    struct Node {
+        name: String,
+        #[serde(default)]
+        testsuite: Vec<Node>,
+    }
+    let listing: Listing = serde_json::from_str(&String::from_utf8_lossy(json)).ok()?;
+    // Some versions escape each byte of a UTF-8 sequence as if it were a character.
+    let escapes_bytes = json.is_ascii();
+    let decoded = |name: &str| match escapes_bytes {
+        true => String::from_utf8_lossy(&name.chars().map(|byte| byte as u8).collect::<Vec<_>>()).into_owned(),
+        false => name.to_owned(),
+    };
+    let mut listed = Vec::new();
+    for suite in &listing.testsuites {
+        let tests = suite.testsuite.iter();
+        listed.extend(tests.map(|test| Listed::new(&decoded(&suite.name), &decoded(&test.name))));
+    }
+    Some(listed)
+}
+
+/// A listing has a line `Suite.` for each suite and an indented line for each of its tests. Both may end in a comment.
+fn parse_text(listing: &str) -> Vec<Listed> {
+    let (mut listed, mut suite) = (Vec::new(), None);
+    for line in listing.lines() {
+        let text = line.split("  # ").next().unwrap_or_default();
+        match (text.strip_prefix("  "), suite) {
+            (Some(test), Some(suite)) => listed.push(Listed::new(suite, test)),
+            _ => suite = text.strip_suffix('.').or(suite),
+        }
+    }
+    listed
 }
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    fn names(listed: Vec<Listed>) -> Vec<String> {
+        listed.into_iter().map(|test| test.name).collect()
+    }
+
     #[test]
     fn comments_and_other_output_are_ignored() {
-        let listing = "Running main() from gtest_main.cc\n  loaded\nCache.\n  Hit\nSome/Sizes.\n  Fill/0  # GetParam() = 1\n\
+        let listing = "Running main() from gtest_main.cc\n  loaded\nCache.\n  a hit\nSome/Sizes.\n  Fill/0  # GetParam() = 1\n\
                        Typed/0.  # TypeParam = unsigned int\n  Works\nAll done.\n";
         assert_eq!(
-            super::parse(listing),
-            ["Cache.Hit", "Some/Sizes.Fill/0", "Typed/0.Works"]
+            names(parse_text(listing)),
+            ["Cache.a hit", "Some/Sizes.Fill/0", "Typed/0.Works"]
         );
+    }
+
+    #[test]
+    fn both_spellings_of_utf8_in_json_are_read() {
+        for name in ["é", "\\u00C3\\u00A9"] {
+            let json = format!(r#"{{"testsuites":[{{"name":"S","testsuite":[{{"name":"{name}"}}]}}]}}"#);
+            assert_eq!(names(parse_json(json.as_bytes()).unwrap()), ["S.é"]);
+        }
+    }
+
+    #[test]
+    fn similar_names_are_excluded_or_sharded() {
+        let all = ["a_b", "a:b", "a-b", "a?b"].map(|name| Listed::new("S", name));
+        assert_eq!(selection("S.a_b", &all), ("S.a_b".into(), None));
+        assert_eq!(selection("S.a:b", &all[..3]), ("S.a?b-S.a_b:S.a-b".into(), None));
+        assert_eq!(selection("S.a-b", &all), ("S.a?b-S.a_b".into(), Some((1, 3))));
     }
 }

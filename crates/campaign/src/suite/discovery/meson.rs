@@ -1,11 +1,13 @@
 //! The commands of a Meson build directory.
 //!
-//! Meson's introspection file lacks `should_fail`, and drops the old value of a variable that a test appends to. Only
-//! its private test data has these, so Meson itself is asked to read that.
+//! Meson's introspection file lacks `should_fail` and the default test setup, and drops the old value of a variable
+//! that a test appends to. Only its private data has these, so Meson itself is asked to read that.
 
-use crate::suite::test_case::{Expected, ExpectedFailure, Test};
+use crate::suite::test_case::Test;
+use deadheat_confirm::Program;
+use deadheat_confirm::harness::{ExpectedFailure, Harness, Tap};
 use deadheat_report::Notice;
-use regex_lite::Regex;
+use deadheat_report::test_result::Reason;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,14 +19,39 @@ pub(super) const TESTS: &str = "meson-info/intro-tests.json";
 /// The exit status by which a test skips itself.
 const SKIPPED: i32 = 77;
 
+/// What `meson test` sets unless the test or the user has. Meson draws the byte for `MALLOC_PERTURB_` at random, but runs
+/// must repeat.
+const DEFAULT_VARIABLES: [(&str, &str); 2] = [("MALLOC_PERTURB_", "165"), ("MESON_TEST_ITERATION", "1")];
+
+/// Meson runs this with `exec` inside a function, where a comprehension cannot see the script's variables.
 const READ_PRIVATE_DATA: &str = "
 import json, os, pickle
+from mesonbuild import mtest
+build = pickle.load(open('meson-private/build.dat', 'rb'))
+default = build.test_setup_default_name or ''
+try:
+    any_order = mtest.TAPParser.Error not in map(type, mtest.TAPParser().parse(iter(['ok 2', 'ok 1'])))
+except (AttributeError, TypeError):
+    any_order = False
 details = []
 for test in pickle.load(open('meson-private/meson_test_setup.dat', 'rb')):
-    own = test.env.get_env({})
-    full = test.env.get_env(dict(os.environ))
+    setup = build.test_setups.get(default if ':' in default else test.project_name + ':' + default)
+    env = dict(os.environ)
+    own = {}
+    for changes in ([setup.env] if setup else []) + [test.env]:
+        env = changes.get_env(env)
+        own.update(changes.get_env({}))
+    changed = list(own) + list(set(os.environ) - set(env))
     fails = getattr(test, 'should_fail', False) or getattr(test, 'expected_fail', False)
-    details.append({'should_fail': bool(fails), 'env': dict(zip(own, map(full.get, own)))})
+    suites = getattr(setup, 'exclude_suites', None)
+    excluded = suites and mtest.TestHarness.test_in_suites(test, suites)
+    details.append({
+        'should_fail': bool(fails),
+        'env': dict(zip(changed, map(env.get, changed))),
+        'timeout_multiplier': setup.timeout_multiplier if setup else None,
+        'is_excluded': bool(excluded),
+        'tap': {'any_order': any_order},
+    })
 print(json.dumps(details))
 ";
 
@@ -44,7 +71,12 @@ struct Listed {
 #[derive(Default, Deserialize)]
 struct Details {
     should_fail: bool,
-    env: BTreeMap<String, String>,
+    /// A variable without a value is removed.
+    env: BTreeMap<String, Option<String>>,
+    timeout_multiplier: Option<f64>,
+    /// The default test setup leaves out its suite.
+    is_excluded: bool,
+    tap: Tap,
 }
 
 pub(super) fn sources(directory: &Path) -> Option<PathBuf> {
@@ -74,13 +106,10 @@ fn details(directory: &Path) -> Option<Vec<Details>> {
 
 fn command(listed: Listed, details: Details, directory: &Path) -> Test {
     let mut program = super::command(&listed.cmd, listed.workdir.unwrap_or_else(|| directory.into()));
-    for (name, value) in listed.env.iter().chain(&details.env) {
-        super::set_variable(&mut program, name, value);
-    }
-    let timeout = listed
-        .timeout
-        .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    let tap_failure = Regex::new(r"(?m)^(not ok[^#\n]*$|Bail out!)").ok();
+    set_environment(&mut program, &listed.env, &details.env);
+    let seconds = listed.timeout.filter(|seconds| *seconds > 0.0);
+    let seconds = seconds.map(|seconds| seconds * details.timeout_multiplier.unwrap_or(1.0));
+    let timeout = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
     // A suite is listed as `project:suite`; `meson test --suite` accepts the short name too.
     let short = listed
         .suite
@@ -89,13 +118,32 @@ fn command(listed: Listed, details: Details, directory: &Path) -> Test {
     Test {
         labels: listed.suite.iter().cloned().chain(short).collect(),
         timeout: timeout.filter(|timeout| !timeout.is_zero()),
-        expected: Expected {
+        expected: Harness {
             failure: details.should_fail.then_some(ExpectedFailure::ExitOrCrash),
             skip_status: Some(SKIPPED),
-            fail_output: Vec::from_iter(tap_failure.filter(|_| listed.protocol == "tap")),
-            ..Expected::default()
+            tap: (listed.protocol == "tap").then_some(details.tap),
+            ..Harness::default()
         },
         serial: !listed.is_parallel,
+        obstacle: details.is_excluded.then_some(Reason::Disabled),
         ..Test::new(listed.name, program)
+    }
+}
+
+fn set_environment(program: &mut Program, listed: &BTreeMap<String, String>, exact: &BTreeMap<String, Option<String>>) {
+    for (name, value) in listed {
+        super::set_variable(program, name, value);
+    }
+    for (name, value) in exact {
+        match value {
+            Some(value) => super::set_variable(program, name, value),
+            None => program.environment.retain(|(known, _)| known != name.as_str()),
+        }
+    }
+    for (name, value) in DEFAULT_VARIABLES {
+        let mut variables = program.environment.iter();
+        if !variables.any(|(known, value)| known == name && !value.is_empty()) {
+            super::set_variable(program, name, value);
+        }
     }
 }

@@ -166,9 +166,12 @@ impl Test {
         let working = self.property("WORKING_DIRECTORY").and_then(|v| v.as_str());
         input.directory = directory.join(working.map_or(PathBuf::new(), PathBuf::from));
         for setting in self.texts("ENVIRONMENT") {
-            let (name, value) = setting.split_once('=').unwrap_or((setting, ""));
-            change(&mut input, name, |_| Some(value.into()));
+            match setting.split_once('=') {
+                Some((name, value)) => change(&mut input, name, |_| Some(value.into())),
+                None => change(&mut input, setting, |_| None),
+            }
         }
+        let unmodified = input.environment.clone();
         for modification in self.texts("ENVIRONMENT_MODIFICATION") {
             let malformed = || {
                 format!(
@@ -187,7 +190,7 @@ impl Test {
                 "set" => change(&mut input, name, |_| Some(value.into())),
                 "unset" => change(&mut input, name, |_| None),
                 "reset" => {
-                    let before = program.environment.iter().find(|(n, _)| n == name);
+                    let before = unmodified.iter().find(|(n, _)| n == name);
                     let before = before.map(|(_, v)| v.to_string_lossy().into_owned());
                     change(&mut input, name, |_| before);
                 }

@@ -5,13 +5,16 @@
 use super::{InputsError, List};
 use crate::suite::native;
 use deadheat_confirm::Program;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::ffi::OsString;
 
 /// The tests that the program's arguments choose, ignored ones only if they ask for them.
 pub fn read(program: &Program) -> Result<List, InputsError> {
     let choice = Choice::of(&program.args);
-    let enabled = |tests: Vec<(String, bool)>| tests.into_iter().filter(|test| !test.1).map(|test| test.0).collect();
+    let enabled = |tests: Vec<Listed>| {
+        let tests = tests.into_iter().filter(|test| !test.is_ignored);
+        tests.map(|test| test.filter).collect()
+    };
     let tests = choice
         .tests(program)
         .map(enabled)
@@ -25,6 +28,17 @@ pub fn read(program: &Program) -> Result<List, InputsError> {
         programs: tests.iter().map(one).collect(),
         notices: Vec::new(),
     })
+}
+
+/// A test in a program's list.
+#[derive(Debug)]
+pub struct Listed {
+    /// Its name in the list.
+    pub name: String,
+    /// The text that selects it with `--exact`.
+    pub filter: String,
+    /// Whether it runs only if ignored tests are asked for.
+    pub is_ignored: bool,
 }
 
 /// Which tests the arguments choose, and what is passed on to each.
@@ -49,6 +63,7 @@ impl Choice {
                 "--skip" => choice
                     .filters
                     .extend([Some(word), words.next()].into_iter().flatten().cloned()),
+                "--" => choice.filters.extend([word].into_iter().chain(words.by_ref()).cloned()),
                 "--exact" => choice.filters.push(word.clone()),
                 "--ignored" | "--include-ignored" => {
                     choice.ignored = true;
@@ -63,14 +78,22 @@ impl Choice {
         choice
     }
 
-    /// Names of the chosen tests, each with whether it is ignored; none if the program does not answer as libtest does.
-    pub fn tests(&self, program: &Program) -> Option<Vec<(String, bool)>> {
+    /// The chosen tests; none if the program does not answer as libtest does.
+    pub fn tests(&self, program: &Program) -> Option<Vec<Listed>> {
         let all = listed(program, &self.filters, &[])?;
         let ignored = (!self.ignored).then(|| listed(program, &self.filters, &["--ignored"]));
         let ignored: HashSet<String> = ignored.flatten().into_iter().flatten().collect();
+        // libtest-mimic lists a test as `[KIND] NAME`, and some of its versions match only the name.
+        let mut matches_with_kind: HashMap<String, bool> = HashMap::new();
         let marked = |name: String| {
-            let is_ignored = ignored.contains(&name);
-            (name, is_ignored)
+            let is_found = || listed(program, &[(&name).into()], &["--exact"]).is_none_or(|found| !found.is_empty());
+            let parts = name.split_once("] ").filter(|_| name.starts_with('['));
+            let bare = parts.filter(|(kind, _)| !*matches_with_kind.entry((*kind).into()).or_insert_with(is_found));
+            Listed {
+                filter: bare.map_or(&*name, |(_, bare)| bare).into(),
+                is_ignored: ignored.contains(&name),
+                name,
+            }
         };
         Some(all.into_iter().map(marked).collect())
     }
@@ -82,17 +105,23 @@ impl Choice {
             words.push("--include-ignored".into());
         }
         words.extend(self.passed.iter().cloned());
+        if test.starts_with('-') {
+            let name = words.remove(1);
+            words.extend(["--".into(), name]);
+        }
         words
     }
 }
 
 /// Asks a test program for its tests.
 fn listed(program: &Program, filters: &[OsString], more: &[&str]) -> Option<Vec<String>> {
+    // Filters come last, since `--` may be among them.
+    let options = ["--list", "--format", "terse"].iter().chain(more).map(OsString::from);
     let program = Program {
-        args: filters.to_vec(),
+        args: options.chain(filters.iter().cloned()).collect(),
         ..program.clone()
     };
-    let (status, listing) = native::list(&program, &[&["--list", "--format", "terse"], more].concat())?;
+    let (status, listing) = native::list(&program, &[])?;
     parse(&listing).filter(|_| status == 0)
 }
 

@@ -3,12 +3,14 @@
 //! Only cargo knows the directory, environment and arguments of each, so `cargo test` is run with a runner that records
 //! its command and starts nothing.
 
+use super::cargo_runner::Runner;
 use crate::cli::cargo::{build_tests, finished, of_cargo};
 use crate::cli::hunting::Refusal;
 use crate::driver::DriverError;
 use crate::driver::rust::cargo::{Cargo, before_dashes, names, runner};
 use clap::Args;
 use deadheat_campaign::confirm::Program;
+use deadheat_campaign::report::notice::SuiteNotice;
 use deadheat_campaign::suite::discovery::Discovery;
 use serde::{Deserialize, Serialize};
 use std::error::Error;
@@ -148,9 +150,24 @@ fn list(arguments: &[OsString], discovery: &mut Discovery) -> Result<ControlFlow
     if status != ExitCode::SUCCESS || names(before_dashes(arguments), "--no-run") {
         return Ok(ControlFlow::Break(of_cargo(status)));
     }
-    for line in std::fs::read_to_string(log.path())?.lines() {
+    let configured = Runner::configured(&cargo, &for_tests)?;
+    for (package, mut program) in take_recorded(log.path())? {
+        if let Some(runner) = &configured {
+            program = as_started_by(runner, program, &words, log.path())?;
+        }
+        discovery.add_cargo_target(target_name(&package, &program.file), program);
+    }
+    if let Some(runner) = configured.filter(|runner| !runner.is_env()) {
+        discovery.note(SuiteNotice::CargoRunner(runner.command()).into());
+    }
+    Ok(ControlFlow::Continue(cargo.store()))
+}
+
+/// Empties the log, and returns its commands with their packages.
+fn take_recorded(log: &Path) -> Result<Vec<(String, Program)>, Box<dyn Error>> {
+    let mut commands = Vec::new();
+    for line in std::fs::read_to_string(log)?.lines() {
         let recorded: Recorded = serde_json::from_str(line)?;
-        let target = target_name(&recorded.package, recorded.file.as_ref());
         let program = Program {
             file: recorded.file.clone().into(),
             name: recorded.file,
@@ -160,9 +177,33 @@ fn list(arguments: &[OsString], discovery: &mut Discovery) -> Result<ControlFlow
             stdin: Vec::new(),
             chosen: Default::default(),
         };
-        discovery.add_cargo_target(target, program);
+        commands.push((recorded.package, program));
     }
-    Ok(ControlFlow::Continue(cargo.store()))
+    std::fs::write(log, "")?;
+    Ok(commands)
+}
+
+/// The command that the user's runner makes of cargo's.
+fn as_started_by(runner: &Runner, test: Program, recorder: &[OsString], log: &Path) -> Result<Program, Box<dyn Error>> {
+    let refusal = |why: String| {
+        let (runner, variable) = (runner.command(), "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER");
+        format!("cargo's runner `{runner}` {why}. To test without it, set {variable}=env")
+    };
+    let started = runner.start(&test, recorder);
+    started.map_err(|error| refusal(format!("cannot be started: {error}")))?;
+    let first = take_recorded(log)?.into_iter().next();
+    let (_, mut program) = first.ok_or_else(|| refusal(format!("did not start {}", test.file.display())))?;
+    // The stand-in is a shell script, and a shell may drop a variable such as `CARGO_BIN_EXE_my-tool`.
+    let is_dropped = |name: &OsString| {
+        name.as_encoded_bytes().contains(&b'-') && program.environment.iter().all(|(kept, _)| kept != name)
+    };
+    let dropped: Vec<_> = test
+        .environment
+        .into_iter()
+        .filter(|(name, _)| is_dropped(name))
+        .collect();
+    program.environment.extend(dropped);
+    Ok(program)
 }
 
 /// `PACKAGE` for a package's own crate and `PACKAGE::TARGET` for its other targets, as in cargo-nextest.

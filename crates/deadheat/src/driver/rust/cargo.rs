@@ -40,6 +40,11 @@ impl Cargo {
         Ok(Cargo { program, target })
     }
 
+    /// The directory of the instrumented build.
+    pub fn target(&self) -> &Path {
+        &self.target
+    }
+
     /// Where findings of this workspace are kept.
     pub fn store(&self) -> PathBuf {
         self.target.join("store")
@@ -57,10 +62,12 @@ impl Cargo {
         if !names(before_dashes(arguments), "--target") {
             command.args(["--target", TARGET]);
         }
+        let (own, programs) = arguments.split_at(before_dashes(arguments).len());
+        command.args(own);
         if let Some(runner) = runner {
-            command.arg("--config").arg(runner_setting(runner));
+            self.set_runner(&mut command, own, runner);
         }
-        command.args(arguments);
+        command.args(programs);
         command.env("CARGO_TARGET_DIR", &self.target);
         command.env("RUSTC_WRAPPER", own_name("deadheat-rustc")?);
         command.env_remove("RUSTC_WORKSPACE_WRAPPER");
@@ -69,6 +76,21 @@ impl Cargo {
             command.env(variable, own_name(driver)?);
         }
         Ok(command)
+    }
+
+    /// Replaces any runner of the user's. Cargo refuses to replace a string by a list, and splits a string at blanks. So
+    /// in that case the words travel in variables, which `env` puts together again.
+    fn set_runner(&self, command: &mut Command, arguments: &[OsString], runner: &[OsString]) {
+        let list = runner_setting(runner);
+        let probe = metadata(&self.program, arguments).arg("--config").arg(&list).output();
+        if probe.is_ok_and(|probe| probe.status.success()) {
+            command.arg("--config").arg(list);
+            return;
+        }
+        let variables: Vec<String> = (0..runner.len()).map(|n| format!("DEADHEAT_RUNNER_{n}")).collect();
+        let words: Vec<String> = variables.iter().map(|name| format!("\"${{{name}}}\"")).collect();
+        command.envs(variables.iter().zip(runner)).arg("--config");
+        command.arg(format!("target.{TARGET}.runner='env -S{}'", words.join(r"\_")));
     }
 }
 
@@ -93,8 +115,8 @@ pub fn names(arguments: &[OsString], option: &str) -> bool {
     })
 }
 
-/// Where deadheat builds in this workspace.
-fn target_directory(cargo: &Path, arguments: &[OsString]) -> Result<PathBuf, DriverError> {
+/// `cargo metadata` for the workspace and the configuration that the arguments name.
+fn metadata(cargo: &Path, arguments: &[OsString]) -> Command {
     let mut command = Command::new(cargo);
     command.args(["metadata", "--no-deps", "--format-version", "1"]);
     for option in ["--manifest-path", "--config"] {
@@ -102,7 +124,12 @@ fn target_directory(cargo: &Path, arguments: &[OsString]) -> Result<PathBuf, Dri
             command.arg(option).arg(value);
         }
     }
-    let output = command.output().map_err(|source| DriverError::Start {
+    command
+}
+
+/// Where deadheat builds in this workspace.
+fn target_directory(cargo: &Path, arguments: &[OsString]) -> Result<PathBuf, DriverError> {
+    let output = metadata(cargo, arguments).output().map_err(|source| DriverError::Start {
         program: cargo.to_owned(),
         source,
     })?;

@@ -19,3 +19,8 @@ TEST_CASE("counts") { CHECK(counter == 0); }
 TEST_CASE("#1 a\\b") { CHECK(counter == 0); }
 TEST_CASE("~Queue()") { CHECK(counter == 0); }
 TEST_CASE("-1 fails") { CHECK(counter == 1); }
+// As patterns, these would also select the racy test case.
+TEST_CASE("counts? in parallel [1]") { CHECK(counter == 0); }
+TEST_CASE("*parallel [1]") { CHECK(counter == 0); }
+TEST_CASE("exclude:counts") { CHECK(counter == 0); }
+TEST_CASE("- \"caf\xc3\xa9\"") { CHECK(counter == 0); }

@@ -1,0 +1,245 @@
+//! The rules by which CTest or Meson judges a run of a test.
+//!
+//! The rules travel in a variable of the test's environment. So they reach every stage, and are stored, verified and
+//! bundled with the rest of the input.
+
+mod pattern;
+mod tap;
+
+pub use pattern::Pattern;
+pub use tap::{Error as TapError, Tap};
+
+use crate::run::End;
+use crate::run::oracle::short;
+use serde::{Deserialize, Serialize};
+use std::ffi::OsString;
+use std::fmt;
+
+/// The environment variable that holds the rules, as JSON.
+pub const VARIABLE: &str = "DEADHEAT_TEST_RULES";
+
+/// Meson's exit status for an error in a test's setup.
+const HARD_ERROR: i32 = 99;
+
+/// The rules by which a run passes. By default it must exit with status 0.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Harness {
+    /// The test must fail.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure: Option<ExpectedFailure>,
+    /// The exit status by which it skips itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skip_status: Option<i32>,
+    /// Output by which it skips itself.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub skip_output: Vec<Pattern>,
+    /// If there are any, one must match the output, and the exit status is ignored.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pass_output: Vec<Pattern>,
+    /// None may match the output.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub fail_output: Vec<Pattern>,
+    /// Its standard output is in the Test Anything Protocol.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tap: Option<Tap>,
+}
+
+/// Which failures satisfy a test that must fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ExpectedFailure {
+    /// CTest's `WILL_FAIL`: a crash does not count.
+    Exit,
+    /// Meson's `should_fail`: a crash counts too, and the status of a hard error does not.
+    ExitOrCrash,
+}
+
+/// What the harness says about one run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Judgement {
+    /// It passed.
+    Passed,
+    /// It skipped itself.
+    Skipped,
+    /// It failed by its exit status or by a signal.
+    Failed,
+    /// It failed, although its exit status does not say so.
+    Rejected(Rejection),
+}
+
+/// Why a run failed, apart from its exit status.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Rejection {
+    /// It is expected to fail, and passes.
+    UnexpectedPass,
+    /// Its output matches none of these patterns.
+    MissingOutput(Vec<Pattern>),
+    /// Its output matches this pattern.
+    ForbiddenOutput(Pattern),
+    /// This line of TAP is a failed test point.
+    TestPoint(String),
+    /// Its TAP is not valid, or ends the test run.
+    Protocol(TapError),
+}
+
+impl fmt::Display for Rejection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let quoted = |pattern: &Pattern| format!("`{}`", short(&pattern.source().replace('\n', "\\n")));
+        match self {
+            Rejection::UnexpectedPass => f.write_str("the test is expected to fail, but passes"),
+            Rejection::MissingOutput(patterns) => {
+                let patterns = patterns.iter().map(quoted).collect::<Vec<_>>().join(" or ");
+                write!(f, "the output does not match PASS_REGULAR_EXPRESSION {patterns}")
+            }
+            Rejection::ForbiddenOutput(pattern) => {
+                write!(f, "the output matches FAIL_REGULAR_EXPRESSION {}", quoted(pattern))
+            }
+            Rejection::TestPoint(line) => write!(f, "the test prints `{}`", short(line)),
+            Rejection::Protocol(error) => error.fmt(f),
+        }
+    }
+}
+
+/// What a run printed.
+#[derive(Clone, Copy, Debug)]
+pub struct Printed<'a> {
+    /// Its standard output.
+    pub stdout: &'a [u8],
+    /// Its standard error.
+    pub stderr: &'a [u8],
+    /// False if the middle of a huge output is lost. Then no run fails for what it did not print.
+    pub is_whole: bool,
+}
+
+impl Harness {
+    /// The rules in an environment, if it has any.
+    pub fn of(environment: &[(OsString, OsString)]) -> Option<Harness> {
+        let (_, value) = environment.iter().find(|(name, _)| name == VARIABLE)?;
+        Harness::parse(value.as_encoded_bytes())
+    }
+
+    /// The rules in a value of [`VARIABLE`].
+    pub fn parse(value: &[u8]) -> Option<Harness> {
+        serde_json::from_slice(value).ok()
+    }
+
+    /// Puts the rules into an environment, unless they are the default.
+    pub fn attach(&self, environment: &mut Vec<(OsString, OsString)>) {
+        environment.retain(|(name, _)| name != VARIABLE);
+        if *self != Harness::default() {
+            environment.push((VARIABLE.into(), serde_json::to_string(self).unwrap_or_default().into()));
+        }
+    }
+
+    /// Whether a run that exits with status 0 can fail.
+    pub fn can_reject(&self) -> bool {
+        self.is_of_whole_command() || !self.fail_output.is_empty() || self.tap.is_some()
+    }
+
+    /// Whether the rules apply to the whole command only, so that it cannot be split into test cases.
+    pub fn is_of_whole_command(&self) -> bool {
+        self.failure.is_some() || !self.pass_output.is_empty()
+    }
+
+    /// Judges a run that ended by itself.
+    pub fn judge(&self, end: End, printed: Printed<'_>) -> Judgement {
+        let judgement = match (end, self.tap) {
+            (End::Exit(0), Some(tap)) => tap.judge(printed),
+            (End::Exit(status), None) => self.judge_exit(status, printed),
+            _ => Judgement::Failed,
+        };
+        let Some(expected) = self.failure else { return judgement };
+        let is_error = match expected {
+            ExpectedFailure::Exit => !matches!(end, End::Exit(_)),
+            ExpectedFailure::ExitOrCrash => end == End::Exit(HARD_ERROR) || self.tap.is_some() && end != End::Exit(0),
+        };
+        match judgement {
+            Judgement::Passed => Judgement::Rejected(Rejection::UnexpectedPass),
+            Judgement::Skipped | Judgement::Rejected(Rejection::Protocol(_)) => judgement,
+            _ if is_error => judgement,
+            _ => Judgement::Passed,
+        }
+    }
+
+    fn judge_exit(&self, status: i32, printed: Printed<'_>) -> Judgement {
+        let texts = std::cell::LazyCell::new(|| pattern::texts(printed));
+        let matches = |pattern: &&Pattern| texts.iter().any(|text| pattern.is_match(text));
+        let needs_output = !self.pass_output.is_empty();
+        if self.skip_status == Some(status) || self.skip_output.iter().any(|pattern| matches(&pattern)) {
+            Judgement::Skipped
+        } else if status != 0 && !needs_output {
+            Judgement::Failed
+        } else if let Some(pattern) = self.fail_output.iter().find(matches) {
+            Judgement::Rejected(Rejection::ForbiddenOutput(pattern.clone()))
+        } else if needs_output && printed.is_whole && !self.pass_output.iter().any(|pattern| matches(&pattern)) {
+            Judgement::Rejected(Rejection::MissingOutput(self.pass_output.clone()))
+        } else {
+            Judgement::Passed
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    pub(super) fn printed(stdout: &str) -> Printed<'_> {
+        Printed {
+            stdout: stdout.as_bytes(),
+            stderr: b"",
+            is_whole: true,
+        }
+    }
+
+    fn passes(harness: &Harness, end: End, output: &str) -> bool {
+        harness.judge(end, printed(output)) == Judgement::Passed
+    }
+
+    #[test]
+    fn an_expected_failure_follows_its_build_systems_rules() {
+        let with = |failure| Harness {
+            failure: Some(failure),
+            skip_status: Some(77),
+            ..Harness::default()
+        };
+        let (ctest, meson) = (with(ExpectedFailure::Exit), with(ExpectedFailure::ExitOrCrash));
+        let abort = End::Signal(libc::SIGABRT);
+        assert!(passes(&ctest, End::Exit(1), "") && passes(&meson, End::Exit(1), ""));
+        assert!(!passes(&ctest, abort, "") && passes(&meson, abort, ""));
+        assert!(passes(&ctest, End::Exit(99), "") && !passes(&meson, End::Exit(99), ""));
+        assert_eq!(meson.judge(End::Exit(77), printed("")), Judgement::Skipped);
+        let unexpected = Judgement::Rejected(Rejection::UnexpectedPass);
+        assert_eq!(ctest.judge(End::Exit(0), printed("")), unexpected);
+        let tap = Harness {
+            tap: Some(Tap::default()),
+            ..meson
+        };
+        assert!(passes(&tap, End::Exit(0), "not ok") && !passes(&tap, End::Exit(1), "not ok"));
+        assert!(!passes(&tap, End::Exit(0), "ok") && !passes(&tap, End::Exit(0), "1..2\nnot ok"));
+    }
+
+    #[test]
+    fn a_pass_pattern_replaces_the_exit_status() {
+        let harness = Harness {
+            pass_output: vec!["all ok".into()],
+            fail_output: vec!["leak".into()],
+            ..Harness::default()
+        };
+        assert!(passes(&harness, End::Exit(3), "all ok"));
+        assert!(!passes(&harness, End::Signal(libc::SIGSEGV), "all ok"));
+        assert!(!passes(&harness, End::Exit(0), "done"));
+        assert!(!passes(&harness, End::Exit(0), "all ok, one leak"));
+    }
+
+    /// Stores and bundles hold this text.
+    #[test]
+    fn the_stored_form_is_stable() {
+        let text = r#"{"failure":"exit-or-crash","skip_status":77,"skip_output":["a"],"pass_output":["b"],"fail_output":["c"],"tap":{"any_order":true}}"#;
+        let mut environment = Vec::new();
+        Harness::parse(text.as_bytes()).unwrap().attach(&mut environment);
+        assert_eq!(environment, [("DEADHEAT_TEST_RULES".into(), text.into())]);
+        Harness::default().attach(&mut environment);
+        assert_eq!(Harness::of(&environment), None);
+    }
+}

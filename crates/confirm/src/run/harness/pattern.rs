@@ -1,0 +1,152 @@
+//! CMake's regular expressions, as CTest matches them against a test's output.
+//!
+//! They match bytes. `^` and `$` are the ends of the whole output, and a dot matches a newline. A backslash makes the
+//! next character literal, except in brackets, where it is ordinary. There are no counted repetitions and no named
+//! classes. An invalid expression matches nothing.
+
+use super::Printed;
+use regex_lite::Regex;
+use serde::{Deserialize, Serialize};
+use std::sync::OnceLock;
+
+/// A regular expression in CMake's syntax.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Pattern {
+    source: String,
+    #[serde(skip)]
+    compiled: OnceLock<Option<Regex>>,
+}
+
+impl From<&str> for Pattern {
+    fn from(source: &str) -> Pattern {
+        Pattern {
+            source: source.into(),
+            compiled: OnceLock::new(),
+        }
+    }
+}
+
+impl PartialEq for Pattern {
+    fn eq(&self, other: &Pattern) -> bool {
+        self.source == other.source
+    }
+}
+
+impl Eq for Pattern {}
+
+impl Pattern {
+    /// As the user wrote it.
+    pub fn source(&self) -> &str {
+        &self.source
+    }
+
+    /// Whether it matches one of the [`texts`].
+    pub(super) fn is_match(&self, text: &str) -> bool {
+        // A plain search is far faster in a long output.
+        if self.source.is_ascii() && !self.source.contains(|c| "^$.[()|*+?\\".contains(c)) {
+            return text.contains(&self.source);
+        }
+        let compile = || Regex::new(&translated(self.source.as_bytes())?).ok();
+        let regex = self.compiled.get_or_init(compile).as_ref();
+        regex.is_some_and(|regex| regex.is_match(text))
+    }
+}
+
+/// The output as CTest would read it, with one character for each byte. CTest reads both streams from one pipe. Their
+/// interleaving is not recorded here, so there is a text for each of the two orders.
+pub(super) fn texts(printed: Printed<'_>) -> Vec<String> {
+    let text = |first: &[u8], second: &[u8]| {
+        let text: String = first.iter().chain(second).map(|byte| char::from(*byte)).collect();
+        // CTest splits the output into lines, and ends each with a newline.
+        let mut text = text.replace('\0', "\n").replace("\r\n", "\n");
+        if !text.is_empty() && !text.ends_with('\n') {
+            text.push('\n');
+        }
+        text
+    };
+    let mut texts = vec![text(printed.stdout, printed.stderr)];
+    if !printed.stdout.is_empty() && !printed.stderr.is_empty() {
+        texts.push(text(printed.stderr, printed.stdout));
+    }
+    texts
+}
+
+/// The same expression in the syntax of `regex-lite`; none if it is invalid.
+fn translated(mut source: &[u8]) -> Option<String> {
+    let mut regex = String::from("(?s)");
+    let mut has_operand = false;
+    while let Some(&byte) = source.split_off_first() {
+        match byte {
+            b'*' | b'+' | b'?' if !has_operand => return None,
+            b'*' | b'+' | b'?' | b'(' | b')' | b'|' | b'^' | b'$' | b'.' => regex.push(byte.into()),
+            b'\\' => regex += &literal(*source.split_off_first()?),
+            b'[' => regex += &class(&mut source)?,
+            _ => regex += &literal(byte),
+        }
+        has_operand = !b"*+?(|".contains(&byte);
+    }
+    Some(regex)
+}
+
+/// Translates the brackets whose contents begin `source`, and consumes them.
+fn class(source: &mut &[u8]) -> Option<String> {
+    let is_negated = source.first() == Some(&b'^');
+    let rest = &source[usize::from(is_negated)..];
+    // The first member may be a closing bracket.
+    let end = 1 + rest.get(1..)?.iter().position(|byte| *byte == b']')?;
+    let members = &rest[..end];
+    *source = &rest[end + 1..];
+    let mut regex = String::from(if is_negated { "[^" } else { "[" });
+    for (at, &member) in members.iter().enumerate() {
+        regex += &match members.get(at + 1) {
+            Some(&last) if member == b'-' && at > 0 => format!("{}-{}", literal(members[at - 1]), literal(last)),
+            _ => literal(member),
+        };
+    }
+    Some(regex + "]")
+}
+
+fn literal(byte: u8) -> String {
+    format!("\\x{byte:02x}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::printed;
+    use super::*;
+
+    #[test]
+    fn the_syntax_is_that_of_cmake() {
+        for (pattern, output, expected) in [
+            ("a.b", "a\nb", true),
+            ("^b", "a\nb", false),
+            ("a$", "a", false),
+            ("^a\n$", "a\r\n", true),
+            ("^a\n$", "a", true),
+            ("^$", "", true),
+            (r"\d", "1", false),
+            (r"\d\.", "d.", true),
+            ("a{2}", "aa", false),
+            ("a{2}.", "a{2}!", true),
+            (r"^[\d]", "\\", true),
+            ("[[:digit:]]", "1", false),
+            ("[[:digit:]]", "d]", true),
+            ("[]x]", "]", true),
+            ("^[^]x]", "]", false),
+            ("^[a-c-]+\n", "b-", true),
+            ("^[a-c]", "-", false),
+            ("[a&&b]", "&", true),
+            ("^..\n$", "é", true),
+            ("é+", "é", true),
+            ("(ok|fine) [0-9]+", "fine 12", true),
+            ("*** failed", "*** failed", false),
+            ("(?i)a", "a", false),
+            ("a*?", "a", false),
+            ("(a", "(a", false),
+        ] {
+            let found = Pattern::from(pattern).is_match(&texts(printed(output))[0]);
+            assert_eq!(found, expected, "{pattern:?} in {output:?}");
+        }
+    }
+}

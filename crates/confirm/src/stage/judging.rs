@@ -1,0 +1,67 @@
+//! What a test's harness and the user's oracles say about a run that has ended.
+
+use super::Stage;
+use super::place::Prepared;
+use crate::run::harness::{Judgement, Printed};
+use crate::run::oracle::{self, Checked};
+use crate::run::output::{Growing, Output};
+use crate::run::{End, RunError, StopReason};
+use std::time::Instant;
+
+impl Stage {
+    /// See [`Run::judgement`](crate::run::Run::judgement).
+    pub(super) fn judgement(&self, end: End, stdout: &Growing, stderr: &Growing) -> Option<Judgement> {
+        let harness = self.harness.as_ref()?;
+        if matches!(end, End::Stopped(_)) || end == End::Exit(0) && !harness.can_reject() {
+            return None;
+        }
+        let read = |output: &Growing| {
+            output
+                .whole()
+                .map_or_else(|| (output.finish().kept, false), |all| (all, true))
+        };
+        let ((stdout, has_stdout), (stderr, has_stderr)) = (read(stdout), read(stderr));
+        let printed = Printed {
+            stdout: &stdout,
+            stderr: &stderr,
+            is_whole: has_stdout && has_stderr,
+        };
+        Some(harness.judge(end, printed))
+    }
+
+    /// What the oracles have against a run that ended with a status; an error if a check was stopped.
+    pub(super) fn objection(
+        &self,
+        end: End,
+        stdout: &Output,
+        place: &Prepared,
+    ) -> Result<Result<Option<String>, StopReason>, RunError> {
+        let End::Exit(status) = end else {
+            return Ok(Ok(None));
+        };
+        if self.options.oracle.same_output {
+            let expected = self.expected.get_or_init(|| (end, stdout.clone()));
+            if let Some(told) = oracle::difference(expected, end, stdout) {
+                return Ok(Ok(Some(told)));
+            }
+        }
+        let Some(command) = &self.options.oracle.check else {
+            return Ok(Ok(None));
+        };
+        let run = Checked {
+            status,
+            output: &place.directory.join("stdout"),
+            said: &place.directory.join("checked"),
+            directory: &place.work,
+            environment: &place.environment,
+        };
+        let begun = Instant::now();
+        let stop = || self.stopped() || begun.elapsed() > self.limit();
+        let checked = oracle::check(command, &run, &stop).map_err(RunError::Check)?;
+        Ok(checked.ok_or(if self.interrupted() {
+            StopReason::Interrupted
+        } else {
+            StopReason::TimeLimit
+        }))
+    }
+}
