@@ -293,7 +293,8 @@ impl State {
             _ => {}
         }
         let is_dummy = is_locked && clocks.is_scratch(thread, event.address) && self.is_variable(thread, event.address);
-        is_dummy || site.kind == SiteKind::Assembly
+        // ThreadSanitizer's calls do not tell a `__sync` builtin, which is a fence, from an `__atomic` one.
+        is_dummy || site.kind == SiteKind::Assembly || is_locked && crate::site::has_calls()
     }
 
     /// Whether it is a static variable, or a local or thread-local one of this thread. A word on the heap is no dummy.
