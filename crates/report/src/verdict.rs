@@ -28,13 +28,20 @@ pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> 
         }
     }
     // A scan and a stored report can be incomplete too, and have no figures of a search.
-    let is_missing = |left: &Remaining| matches!(left, Remaining::MissingShards { .. } | Remaining::FilesNotScanned);
+    let is_missing = |left: &Remaining| {
+        matches!(
+            left,
+            Remaining::MissingShards { .. } | Remaining::FilesNotScanned | Remaining::UnfinishedTests { .. }
+        )
+    };
     let coverage = match stats.schedules == 0 && stats.remaining.iter().all(is_missing) {
         true => String::new(),
         false => format!(": {}", coverage(stats, verbose)),
     };
     let (left, advice) = (left(&stats.remaining), advice.join("; "));
-    Some(format!("incomplete{coverage}. Left: {left}. To go on: {advice}.{disabled}"))
+    Some(format!(
+        "incomplete{coverage}. Left: {left}. To go on: {advice}.{disabled}"
+    ))
 }
 
 /// The verdict without coverage and advice, for one row of a list of programs or tests.
@@ -128,7 +135,9 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::MissingShards { count: n } => count(n.into(), "missing shard"),
         Remaining::FailingTests { count: n } => count(n.into(), "failing test"),
         Remaining::UninstrumentedTests { count: n } => count(n.into(), "uninstrumented test"),
-        Remaining::TestsNotExecuted { count: n } => format!("{} without an executed test case", count(n.into(), "test")),
+        Remaining::TestsNotExecuted { count: n } => {
+            format!("{} without an executed test case", count(n.into(), "test"))
+        }
         Remaining::UnfinishedTests { count: n } => count(n.into(), "unfinished test"),
         Remaining::UnprovenRaces { count: n } => format!("{} not proven", count(n.into(), "unordered race")),
         Remaining::UncontrolledExec => "what the program does after exec".into(),

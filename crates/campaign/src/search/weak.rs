@@ -58,7 +58,7 @@ pub struct WeakFindings {
     pub is_cut: bool,
     /// A failure.
     pub bad: Option<BadRun>,
-    /// Proven races.
+    /// The races that stale reads left unordered. Those that are not proven have no `shown`.
     pub races: Vec<(Candidate, Case)>,
     /// How many of the first runs use `tso`, once that is decided.
     tso_runs: Option<u32>,
@@ -129,9 +129,13 @@ impl WeakSearch<'_> {
                     continue;
                 }
                 examined.add(&run.records);
-                for candidate in self.new_races(&detection).into_iter().take(MAX_RACES - attempts) {
+                for candidate in self.new_races(&detection) {
+                    let case = match attempts < MAX_RACES {
+                        true => self.prove(&candidate, &detection)?,
+                        false => Case::new(candidate.targets.clone()),
+                    };
                     attempts += 1;
-                    found.races.extend(self.prove(candidate, &detection)?);
+                    found.races.push((candidate, case));
                 }
             }
             if stop() {
@@ -279,18 +283,19 @@ impl WeakSearch<'_> {
             .collect()
     }
 
-    fn prove(&self, candidate: Candidate, detection: &Detection) -> Result<Option<(Candidate, Case)>, RunError> {
+    fn prove(&self, candidate: &Candidate, detection: &Detection) -> Result<Case, RunError> {
         let mut case = Case::new(candidate.targets.clone());
-        let shown = match self.proves_races {
+        case.shown = match self.proves_races {
             true => self.unordered(&case, detection)?,
             false => self.meeting(&case, detection)?,
         };
-        if shown.is_none() {
-            return Ok(None);
+        if case.shown.is_none() {
+            let plan = self.watching(detection, case.targets.clone());
+            case.note_unseen(&self.judge.stage.run(&plan)?);
         }
-        (case.tries, case.hits, case.reached, case.settled) = (1, 1, true, Some(Settled::Tried));
-        case.shown = shown;
-        Ok(Some((candidate, case)))
+        (case.tries, case.hits) = (1, case.shown.is_some().into());
+        (case.reached, case.settled) = (true, Some(Settled::Tried));
+        Ok(case)
     }
 
     /// The detection run again, with the fewest stale reads that leave the accesses unordered.

@@ -265,7 +265,7 @@ impl Case {
     }
 
     /// Keeps the unseen code that a run entered.
-    pub(crate) fn note_unseen(&mut self, run: &Run) {
+    pub fn note_unseen(&mut self, run: &Run) {
         for notice in &run.records.notices {
             let place = match notice {
                 Notice::EnteredUnseen(place) => place.clone(),

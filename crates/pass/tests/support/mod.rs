@@ -218,7 +218,8 @@ pub fn describe(site: &Site) -> String {
     ];
     for (flag, name) in flags {
         let has_result = flag == FLAG_HAS_RESULT && site.desc.kind.is_atomic();
-        if site.desc.flags & flag != 0 && !has_result && !site.desc.is_on_sync_object() {
+        let is_assembly = flag == FLAG_ASSEMBLY && site.desc.kind.is_atomic();
+        if site.desc.flags & flag != 0 && !has_result && !is_assembly && !site.desc.is_on_sync_object() {
             text += &format!(" {name}");
         }
     }
@@ -231,9 +232,9 @@ pub fn describe(site: &Site) -> String {
     text
 }
 
-/// The statements of a source, but for entries, exits and groups.
+/// The statements of a source, but for entries, exits, groups and the second sites of volatile accesses.
 pub fn statements(built: &Built) -> Vec<String> {
-    let quiet = [SiteKind::Entry, SiteKind::Exit, SiteKind::Group];
+    let quiet = [SiteKind::Entry, SiteKind::Exit, SiteKind::Group, SiteKind::MachineAccess];
     built
         .sites()
         .iter()

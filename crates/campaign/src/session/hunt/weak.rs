@@ -53,7 +53,9 @@ impl Work<'_> {
             let print = candidate.fingerprint();
             match trials.candidates.iter().position(|known| known.fingerprint() == print) {
                 Some(index) if trials.cases[index].shown.is_some() => {}
-                Some(index) => trials.cases[index] = case,
+                Some(index) if case.shown.is_some() => trials.cases[index] = case,
+                Some(index) if trials.candidates[index].precise => {}
+                Some(index) => (trials.candidates[index], trials.cases[index]) = (candidate, case),
                 None => {
                     trials.candidates.push(candidate);
                     trials.cases.push(case);
