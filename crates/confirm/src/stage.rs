@@ -305,7 +305,9 @@ impl Stage {
             self.freed_uses.leave_out(&mut run.records);
         }
         self.check_shared_files(&run)?;
-        self.ends.note(Outcome::of(&run));
+        // A timing assumption is no first failure, which would postpone the search for others.
+        let is_stalled = crate::outcome::ends::stalled::is_stalled_failure(&run);
+        self.ends.note(if is_stalled { Outcome::Exit(0) } else { Outcome::of(&run) });
         Ok(run)
     }
 

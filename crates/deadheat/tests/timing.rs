@@ -49,6 +49,9 @@ fn an_assumption_is_listed_briefly_and_fails_only_on_request() {
         page.contains(">1 timing<") && page.contains("stalled for 50 ms"),
         "{page}"
     );
+
+    place.write("deadheat.toml", "fail-on = \"timing\"\n");
+    assert_eq!((hunt(&place, &[]).0, hunt(&place, &["--fail-on", "real"]).0), (1, 0));
 }
 
 #[test]

@@ -599,7 +599,7 @@ pub struct Ended {
     /// Signals and broadcasts of condition variables: they wake whoever waits at that moment, and nobody who comes
     /// later.
     pub wakes: u64,
-    /// Virtual nanoseconds that the policy let pass, to end a sleep or a timed wait, while other threads could have run.
+    /// Virtual nanoseconds that passed while a thread could have run.
     pub hurried_ns: u64,
     /// Whether it started other processes, or became another program.
     pub others: bool,

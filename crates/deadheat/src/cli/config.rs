@@ -66,6 +66,8 @@ pub struct Config {
     pub total_budget: Option<Duration>,
     jobs: Option<u32>,
     require_complete: bool,
+    /// The weakest verdict that fails the run.
+    pub fail_on: Option<deadheat_campaign::report::exit::Threshold>,
     skip: Vec<Regex>,
     overrides: Vec<Override>,
 }

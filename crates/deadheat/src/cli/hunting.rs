@@ -46,6 +46,7 @@ pub fn hunt(mut hunt: Hunt, has_budget: bool, notices: Vec<Notice>) -> ExitCode 
     match hunt.configured.load(&[], hunt.output.quiet) {
         Ok(config) => {
             config.complete(&mut hunt.runs, &mut hunt.completeness);
+            hunt.output.fail_by_default_on(config.fail_on);
             hunt.budget = config.defaults.budget.filter(|_| !has_budget).unwrap_or(hunt.budget);
         }
         Err(refusal) => return refusal.exit(),

@@ -224,6 +224,7 @@ impl TestOptions {
         let config = self.configured.load(&homes, self.output.quiet)?;
         let command_line = Scope::of_command_line(self.budget, &self.runs);
         config.complete(&mut self.runs, &mut self.completeness);
+        self.output.fail_by_default_on(config.fail_on);
         let total = self
             .total_budget
             .or(config.total_budget.filter(|_| self.runs.runs.is_none()));

@@ -70,6 +70,8 @@ unsafe fn futex_wait(t: &mut Thread, call: &Call) -> c_int {
     match wait(t, Wait::Futex(call.address, bits(call)), Operation::Continue, deadline) {
         Outcome::Ready => 0,
         Outcome::TimedOut => fail(libc::ETIMEDOUT),
+        // SAFETY: the same arguments. The kernel restarts only a wait without a timeout.
+        Outcome::Interrupted if time.is_null() && crate::os::signals::restarts(t) => unsafe { futex_wait(t, call) },
         Outcome::Interrupted => fail(libc::EINTR),
     }
 }
@@ -335,6 +337,8 @@ unsafe fn wait_for_one(t: &mut Thread, list: *const Waiter, count: usize, time: 
             at as c_int
         }
         Outcome::TimedOut => fail(libc::ETIMEDOUT),
+        // SAFETY: the same arguments; the timeout is absolute.
+        Outcome::Interrupted if crate::os::signals::restarts(t) => unsafe { wait_for_one(t, list.as_ptr(), count, time, id) },
         Outcome::Interrupted => fail(libc::EINTR),
     }
 }

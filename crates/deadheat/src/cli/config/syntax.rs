@@ -10,7 +10,14 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 const SCOPE_KEYS: [&str; 4] = ["budget", "timeout", "suppressions", "baseline"];
-const TOP_KEYS: [&str; 5] = ["total-budget", "jobs", "require-complete", "skip", "override"];
+const TOP_KEYS: [&str; 6] = [
+    "total-budget",
+    "jobs",
+    "require-complete",
+    "fail-on",
+    "skip",
+    "override",
+];
 const OVERRIDE_KEYS: [&str; 3] = ["filter", "label", "skip"];
 /// A known key is suggested from this Jaro similarity on, as in clap.
 const SIMILAR: f64 = 0.7;
@@ -39,6 +46,10 @@ pub fn parse(text: &str, directory: &Path) -> Result<Config, Error> {
             "total-budget" => config.total_budget = Some(parser.duration(value)?),
             "jobs" => config.jobs = Some(parser.jobs(value)?),
             "require-complete" => config.require_complete = parser.boolean(value)?,
+            "fail-on" => {
+                let name = parser.string(value, "a verdict in quotes, such as \"timing\"")?;
+                config.fail_on = Some(name.parse().map_err(|why: String| parser.error(value.span(), why))?);
+            }
             "skip" => {
                 let patterns = parser.array(value, "a list of regular expressions, such as [\"^Slow\"]")?;
                 config.skip = patterns
