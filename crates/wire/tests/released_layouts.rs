@@ -1,6 +1,6 @@
 //! Plans and records of released layouts keep their bytes and their meaning.
 //!
-//! Each line of `layout_23.txt` is `KIND HEX VALUE`: bytes written by the types of that release, and the value's `Debug`
+//! Each line of `layout_N.txt` is `KIND HEX VALUE`: bytes written by the types of that release, and the value's `Debug`
 //! text. Together the lines cover every field and every enum variant that a plan or a record could contain. If a test here
 //! fails, a field or variant was added in the middle, removed, reordered or retyped. Undo that and append a variant
 //! instead. Never change the bytes; change the text only to follow a rename.
@@ -8,9 +8,12 @@
 use deadheat_wire::plan::{MAGIC, Plan, PlanError};
 use deadheat_wire::{VERSION, channel, released};
 
+/// The samples of each released layout, the oldest first.
+const LAYOUTS: [&str; 2] = [include_str!("layout_23.txt"), include_str!("layout_24.txt")];
+
 /// The bytes and `Debug` text of all samples of one kind.
 fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
-    let lines = include_str!("layout_23.txt").lines();
+    let lines = LAYOUTS.into_iter().flat_map(str::lines);
     let samples: Vec<_> = lines
         .filter_map(|line| line.strip_prefix(kind)?.trim_start().split_once(' '))
         .map(|(hex, text)| {
@@ -22,18 +25,32 @@ fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
     samples
 }
 
+/// The `Debug` text of the fields that a plan had in its own layout.
+fn released_text(plan: &Plan) -> String {
+    let text = format!("{plan:?}");
+    let (first_fields, _) = text.split_once(", extension: ").expect("an extension");
+    let extension = &plan.extension;
+    if plan.version == 23 {
+        assert_eq!(*extension, Default::default());
+        return format!("{first_fields} }}");
+    }
+    format!(
+        "{first_fields}, extension: Extension {{ ending: {:?}, reuses_blocks: {:?}, weak: {:?} }} }}",
+        extension.ending, extension.reuses_blocks, extension.weak
+    )
+}
+
 #[test]
-fn every_plan_of_layout_23_decodes_and_encodes_as_before() {
+fn every_released_plan_decodes_and_encodes_as_before() {
     for (bytes, text) in samples("plan") {
         let plan = released::decode_plan(&bytes).unwrap_or_else(|error| panic!("{error}: {text}"));
-        let later_fields = format!(", extension: {:?}", deadheat_wire::extension::Extension::default());
-        assert_eq!(format!("{plan:?}").replace(&later_fields, ""), text);
+        assert_eq!(released_text(&plan), text);
         assert_eq!(plan.encode(), bytes, "{text}");
     }
 }
 
 #[test]
-fn every_record_of_layout_23_is_read_from_a_record_file() {
+fn every_released_record_is_read_from_a_record_file() {
     for (frame, text) in samples("record") {
         // The header as layout 23 has it, deliberately without the constants of `channel`.
         let mut file = b"DHREC\x01\0\0".to_vec();
@@ -57,15 +74,18 @@ fn the_record_file_header_keeps_its_offsets() {
     assert_eq!(words, [16, 24, 32, 44, 48, 52]);
     let words = [OWN_NETWORK_AT, UNBORN_AT, TIME_AT, ADOPTED_AT, PARENT_AT, ARRIVED_AT];
     assert_eq!(words, [56, 60, 64, 72, 76, 80]);
+    assert_eq!((SHARED_FILES_AT, SHARES_ALL, SHARES_ALL_BUT_OVERLAYS), (84, 1, 2));
     let tables = [FAMILY_AT, PROCESSES, PROCESS_SIZE, MODULES_AT, MODULES];
     assert_eq!(tables, [1024, 96, 32, 4096, 512]);
     assert_eq!([NO_PEER, PEER_AWAITED, PEER_ENDED], [0, 1, u32::MAX]);
 }
 
 #[test]
-fn the_current_runtime_refuses_layout_23() {
-    let (bytes, _) = &samples("plan")[0];
-    assert_eq!(Plan::decode(bytes), Err(PlanError::Version(23)));
+fn the_current_runtime_refuses_released_layouts() {
+    for (bytes, _) in samples("plan") {
+        let version = released::decode_plan(&bytes).unwrap().version;
+        assert_eq!(Plan::decode(&bytes), Err(PlanError::Version(version)));
+    }
 }
 
 #[test]

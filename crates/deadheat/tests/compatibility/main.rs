@@ -10,3 +10,4 @@ mod programs;
 mod release;
 mod replay;
 mod store;
+mod suite;

@@ -9,6 +9,7 @@ fn values(command: &str, placeholder: &str) -> &'static [&'static str] {
     match (placeholder, command) {
         ("<FORMAT>", "table") => &["human", "json", "markdown"],
         ("<FORMAT>", "select") => &["human", "json", "html"],
+        ("<FORMAT>", "verify") => &["human", "json"],
         ("<FORMAT>", _) => &["human", "json", "sarif", "junit", "html"],
         ("<DURATION>", _) => &["500ms", "1.5s", ".5s", "2 s", "2m", "2min", "1h"],
         ("<VERDICT>", _) => &["suspected", "real", "harmful"],
@@ -19,7 +20,12 @@ fn values(command: &str, placeholder: &str) -> &'static [&'static str] {
         ("<same>", _) => &["same"],
         ("<N>", _) => &["2"],
         ("<P>", _) => &["0", "0.5", "1"],
-        ("<FILE>" | "<DIR>" | "<CMD>" | "<ID>" | "<FUNCTION>", _) => &["name"],
+        ("<I/N>", _) => &["1/2"],
+        ("<ENGINE>", _) => &["local", "slurm"],
+        ("<MODEL>", _) => &["sc", "tso", "c11"],
+        ("<ARG>" | "<ARGUMENT>", _) => &["--flag"],
+        ("<FILE>" | "<DIR>" | "<PATH>" | "<STORE>" | "<REPORT>" | "<CMD>", _) => &["name"],
+        ("<ID>" | "<FUNCTION>" | "<NAME>" | "<SPEC>" | "<FEATURES>" | "<REGEX>", _) => &["name"],
         _ => panic!("no sample value for {placeholder}"),
     }
 }

@@ -16,6 +16,9 @@ pub const BUGS: [&str; 5] = ["races", "deadlock", "atomicity", "free", "misuse"]
 /// The store's database, relative to the program's directory.
 pub const DATABASE: &str = ".deadheat/store.sqlite";
 
+/// The bundle of a finding. It has the program.
+pub const BUNDLE: &str = "bundle.tar.gz";
+
 /// A directory of fixtures.
 pub struct Release(PathBuf);
 
@@ -53,18 +56,31 @@ impl Release {
         let place = Place::new(&format!("compatibility-{test}"));
         place.write("subject.c", SOURCE);
         fs::create_dir(place.join(".deadheat")).unwrap();
-        for (from, to) in [("subject.zst", "subject"), ("store.sqlite.zst", DATABASE)] {
-            let mut decoder = ruzstd::decoding::StreamingDecoder::new(File::open(self.file(from)).unwrap()).unwrap();
-            // A child process writes the file. A descriptor opened here could leak into a process that another test is
-            // starting, and the program would then fail to run with ETXTBSY.
-            let mut tee = Command::new("tee");
-            let tee = tee.arg(place.join(to)).stdin(Stdio::piped());
-            let mut tee = tee.stdout(Stdio::null()).spawn().unwrap();
-            std::io::copy(&mut decoder, &mut tee.stdin.take().unwrap()).unwrap();
-            assert!(tee.wait().unwrap().success());
+        self.decompress("store.sqlite.zst", Command::new("tee").arg(place.join(DATABASE)));
+        if self.has(BUNDLE) {
+            let mut tar = Command::new("tar");
+            tar.arg("-xzf").arg(self.file(BUNDLE)).arg("-C").arg(place.join(""));
+            tar.args(["--strip-components=3", "root/tmp/deadheat-fixture/subject"]);
+            assert!(tar.status().unwrap().success());
+        } else {
+            self.decompress("subject.zst", Command::new("tee").arg(place.join("subject")));
         }
         fs::set_permissions(place.join("subject"), fs::Permissions::from_mode(0o755)).unwrap();
         place
+    }
+
+    /// Whether the release has a fixture. The first one had no suites, shards or bundles.
+    pub fn has(&self, name: &str) -> bool {
+        self.file(name).exists()
+    }
+
+    /// Pipes a decompressed fixture into a command that writes the files. A descriptor opened here could leak into a
+    /// process that another test is starting, and the program would then fail to run with ETXTBSY.
+    pub fn decompress(&self, name: &str, writer: &mut Command) {
+        let mut decoder = ruzstd::decoding::StreamingDecoder::new(File::open(self.file(name)).unwrap()).unwrap();
+        let mut writer = writer.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+        std::io::copy(&mut decoder, &mut writer.stdin.take().unwrap()).unwrap();
+        assert!(writer.wait().unwrap().success());
     }
 }
 

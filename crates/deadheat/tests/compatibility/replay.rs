@@ -1,7 +1,7 @@
 //! Executions that a release recorded replay with the program as that release built it.
 
 use crate::programs::{Place, text};
-use crate::release::{BUGS, Release, SOURCE};
+use crate::release::{BUGS, BUNDLE, Release, SOURCE};
 use deadheat_campaign::Store;
 use std::io::Write;
 use std::os::unix::ffi::OsStringExt;
@@ -57,6 +57,15 @@ fn tokens_replay() {
         replay_all(&release, &place, |_, token, bug| {
             format!("replay {token} -- ./subject {bug}")
         });
+    }
+}
+
+#[test]
+fn bundles_replay() {
+    let place = Place::new("compatibility-bundle");
+    for release in Release::all().iter().filter(|release| release.has(BUNDLE)) {
+        let (status, output) = place.run(&["replay", release.file(BUNDLE).to_str().unwrap()]);
+        assert!(status == 0 && output.contains("the same schedule"), "{output}");
     }
 }
 

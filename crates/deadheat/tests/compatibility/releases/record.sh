@@ -1,7 +1,7 @@
 #!/bin/sh
 # Records the fixtures of a release: record.sh INSTALLATION NAME, where INSTALLATION is the dist directory in
 # a checkout of that release.
-# Needs zstd and python3. Add cargo.txt by hand: one line of expected exit status and arguments for each call of
+# Needs ctest, zstd and python3. Add cargo.txt by hand: one line of expected exit status and arguments for each call of
 # `cargo deadheat`, covering all its commands and options. The files of a release are never changed afterwards.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
@@ -41,9 +41,30 @@ printf '%s\n' './subject races' >programs.txt
 deadheat table --plain 2 --store table --format json -o "$out/table.json" programs.txt
 deadheat scan --no-cache --format json -o "$out/scan.json" subject
 deadheat report --suspected --format json -o "$out/report.json"
-zstd -q -19 subject -o "$out/subject.zst"
 zstd -q -19 .deadheat/store.sqlite -o "$out/store.sqlite.zst"
-chmod 644 "$out"/*.zst
+# The tests take the program from the bundle.
+deadheat bundle F1 -o "$out/bundle.tar.gz"
+
+cat >CTestTestfile.cmake <<CMAKE
+add_test(Races $work/subject races)
+add_test(Free $work/subject free)
+add_test(Suppressed $work/subject deadlock)
+add_test(Single $work/subject none)
+add_test(Disabled $work/subject misuse)
+set_tests_properties(Disabled PROPERTIES DISABLED TRUE)
+CMAKE
+echo deadlock:forward >suppressions.txt
+suite() {
+    deadheat test . -j 1 --budget 10m --suppressions suppressions.txt --format json "$@"
+}
+suite --store suite -o "$out/suite.json"
+for shard in 1 2; do
+    suite --shard $shard/2 --store shards/$shard -o /dev/null
+done
+deadheat merge --store merged --format json -o "$out/merge.json" shards
+tar -c --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 --exclude=lock suite shards |
+    zstd -q -19 -o "$out/suite-stores.tar.zst"
+chmod 644 "$out"/*.zst "$out"/*.gz
 mkdir "$out/schema"
 cp "$installation"/../docs/schema/*.json "$out/schema"
 
