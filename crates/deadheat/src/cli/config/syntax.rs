@@ -146,7 +146,11 @@ impl Parser<'_> {
     }
 
     fn duration(&self, value: &Value<'_>) -> Result<Duration, Error> {
-        let text = self.string(value, "a duration in quotes, such as \"30s\"")?;
+        let text = match value.get_ref() {
+            DeValue::Integer(seconds) if seconds.radix() == 10 => seconds.as_str(),
+            DeValue::Float(seconds) => seconds.as_str(),
+            _ => self.string(value, "a number of seconds, or a duration in quotes, such as \"1m30s\"")?,
+        };
         match duration::parse(text).map_err(|why| self.error(value.span(), why))? {
             Duration::ZERO => Err(self.expected(value, "a duration above zero")),
             duration => Ok(duration),
@@ -189,7 +193,8 @@ mod tests {
             ("[[override]]\nskip = true", 1, "needs a `filter`"),
             ("[override]\nfilter = \"a\"", 1, "[[override]]"),
             ("xyz = 1", 1, "the keys here are budget"),
-            ("budget = 30", 1, "a duration in quotes"),
+            ("budget = true", 1, "a duration in quotes"),
+            ("budget = -30", 1, "not a duration"),
             ("timeout = \"0s\"", 1, "above zero"),
             ("jobs = 0", 1, "at least 1"),
             ("skip = [\"a\",\n\"(\"]", 2, "not a regular expression"),
@@ -200,6 +205,14 @@ mod tests {
                 error.line == line && error.message.contains(message),
                 "{text}: {error:?}"
             );
+        }
+    }
+
+    #[test]
+    fn a_duration_is_text_or_a_number_of_seconds() {
+        for value in ["90", "9_0", "90.0", "\"90\"", "\"1m30s\""] {
+            let config = parse(&format!("budget = {value}"), Path::new("/")).unwrap();
+            assert_eq!(config.defaults.budget, Some(Duration::from_secs(90)), "{value}");
         }
     }
 
