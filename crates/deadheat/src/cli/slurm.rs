@@ -3,6 +3,7 @@
 //! Slurm does the scheduling, and requeues the tasks of a node that fails. All state is in Slurm's queue and in the
 //! [`run_directory`], so the submitting process may end at any time: the jobs go on, and the same command resumes.
 
+mod clusters;
 mod queue;
 mod run_directory;
 pub mod task;

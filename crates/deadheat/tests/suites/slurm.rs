@@ -35,14 +35,55 @@ fn arrays(submitted: &[String]) -> Vec<&str> {
     words.filter_map(|word| word.strip_prefix("--array=")).collect()
 }
 
+fn install(project: &Project, commands: [(&str, &str); 3]) {
+    for (name, script) in commands {
+        let executable = std::fs::Permissions::from_mode(0o755);
+        std::fs::set_permissions(project.0.write(name, script), executable).unwrap();
+    }
+}
+
+#[test]
+fn every_command_names_the_clusters_of_the_jobs() {
+    let project = project("slurm-clusters");
+    // The array goes to the second cluster. The merge job is refused, so the array is cancelled.
+    let sbatch = "#!/bin/sh\necho sbatch $* >> calls\ncase $* in *--array=*) echo '7;west' ;; *) exit 1 ;; esac\n";
+    let squeue = "#!/bin/sh\necho squeue $* >> calls\necho 'CLUSTER: east'\necho 'CLUSTER: west'\n";
+    let scancel = "#!/bin/sh\necho scancel $* >> calls\n";
+    install(&project, [("sbatch", sbatch), ("squeue", squeue), ("scancel", scancel)]);
+    let path = format!("{}:{}", project.0.join("").display(), std::env::var("PATH").unwrap());
+    for (options, variable) in [
+        (&["--sbatch=-M", "--sbatch=east,west"][..], "north"),
+        (&[], "east,west"),
+    ] {
+        let log = project.0.write("calls", "");
+        let mut command = project.0.tool(&["test", "./single", "--engine=slurm", "--shards=1"]);
+        command
+            .args(options)
+            .env("PATH", &path)
+            .env("SBATCH_CLUSTERS", variable);
+        assert_eq!(command.output().unwrap().status.code(), Some(3));
+        let log = std::fs::read_to_string(log).unwrap();
+        let [squeue, _array, merge, cancel_merge, cancel_array] = log.lines().collect::<Vec<_>>()[..] else {
+            panic!("{log}");
+        };
+        assert!(
+            merge.contains("afterany:7") && merge.contains("--clusters=west "),
+            "{log}"
+        );
+        for call in [squeue, cancel_merge, cancel_array] {
+            assert!(call.contains(" --clusters=east,west "), "{log}");
+        }
+    }
+}
+
 #[test]
 fn killed_tasks_are_submitted_again_and_the_same_command_resumes() {
     let project = project("slurm");
     let scancel = "#!/bin/sh\necho $* > $PROJECT/cancelled\n";
-    for (name, script) in [("sbatch", SBATCH), ("squeue", "#!/bin/sh\n"), ("scancel", scancel)] {
-        let executable = std::fs::Permissions::from_mode(0o755);
-        std::fs::set_permissions(project.0.write(name, script), executable).unwrap();
-    }
+    install(
+        &project,
+        [("sbatch", SBATCH), ("squeue", "#!/bin/sh\n"), ("scancel", scancel)],
+    );
     let whole = suite(&project, &["--store=whole"]);
     project.0.write("kill-1", "");
     let held = project.0.write("hold-3", "");

@@ -1,5 +1,6 @@
 //! Slurm's commands. The jobs of a deadheat command are found again by their names.
 
+use super::clusters;
 use super::run_directory::RunDirectory;
 use crate::cli::hunting::Refusal;
 use std::ffi::{OsStr, OsString};
@@ -14,6 +15,8 @@ pub(super) struct Queue<'a> {
     merge_name: String,
     /// The user's arguments for `sbatch`.
     arguments: &'a [OsString],
+    /// The clusters that may have the jobs, separated by commas; none for the local one.
+    clusters: Option<String>,
 }
 
 /// What is in the queue.
@@ -37,35 +40,40 @@ impl<'a> Queue<'a> {
             array_name: format!("deadheat-{}", directory.key),
             merge_name: format!("deadheat-{}-merge", directory.key),
             arguments,
+            clusters: clusters::in_arguments(arguments).or_else(|| std::env::var("SBATCH_CLUSTERS").ok()),
         }
     }
 
     /// Submits these shards and the merge into `store`. Returns the id of the array.
-    pub fn submit(&self, shards: &[u32], store: &Path) -> Result<String, Refusal> {
+    pub fn submit(&mut self, shards: &[u32], store: &Path) -> Result<String, Refusal> {
         let range = |range: &[u32]| format!("{}-{}", range[0], range[range.len() - 1]);
         let ranges: Vec<String> = shards.chunk_by(|a, b| a + 1 == *b).map(range).collect();
         let options = [format!("--array={}", ranges.join(",")), "--output=logs/%a.log".into()];
-        let array = self.sbatch(
+        let (array, cluster) = self.sbatch(
             &self.array_name,
             &options,
             &["slurm-task".as_ref(), self.directory.as_ref()],
         )?;
+        self.clusters = self.clusters.take().or(cluster.clone());
         let store = std::path::absolute(store).map_err(|error| Refusal::Failed(error.to_string()))?;
         let stores = self.directory.join(super::run_directory::STORES);
         let words = ["merge", "--exit-code=0", "--store"].map(OsStr::new);
         let words = [&words[..], &[store.as_ref(), stores.as_ref()]].concat();
-        let options = [
+        let mut options = vec![
             format!("--dependency=afterany:{array}"),
             "--output=logs/merge.log".into(),
         ];
+        // Of several clusters, sbatch chooses one for each job. The array's id is valid only on its own.
+        options.extend(cluster.map(|cluster| format!("--clusters={cluster}")));
         // Without its merge the command has failed, so it must not leave jobs behind.
         self.sbatch(&self.merge_name, &options, &words)
             .inspect_err(|_| drop(self.cancel()))?;
         Ok(array)
     }
 
-    /// The user's arguments may override the defaults before them, but not what the engine relies on.
-    fn sbatch(&self, name: &str, options: &[String], words: &[&OsStr]) -> Result<String, Refusal> {
+    /// Returns the job's id, and its cluster if sbatch names one. The user's arguments may override the defaults before
+    /// them, but not what the engine relies on.
+    fn sbatch(&self, name: &str, options: &[String], words: &[&OsStr]) -> Result<(String, Option<String>), Refusal> {
         let tool = std::env::current_exe().map_err(|error| Refusal::Failed(error.to_string()))?;
         let mut sbatch = Command::new("sbatch");
         sbatch.args(["--requeue", "--open-mode=append"]).args(self.arguments);
@@ -73,15 +81,22 @@ impl<'a> Queue<'a> {
         sbatch.arg(&self.directory).args(options);
         sbatch.arg(self.directory.join(super::run_directory::SCRIPT));
         let answer = output(sbatch.arg(tool).args(words))?;
-        let id = answer.lines().last().and_then(|line| line.split(';').next());
-        match id.filter(|id| id.parse::<u64>().is_ok()) {
-            Some(id) => Ok(id.into()),
+        let mut fields = answer.lines().last().unwrap_or_default().trim().split(';');
+        match fields.next().filter(|id| id.parse::<u64>().is_ok()) {
+            Some(id) => Ok((id.into(), fields.next().map(String::from))),
             None => Err(Refusal::Failed(format!("sbatch printed no job id: {answer}"))),
         }
     }
 
+    /// A command of Slurm that addresses the clusters of the jobs.
+    fn command(&self, name: &str) -> Command {
+        let mut command = Command::new(name);
+        command.args(self.clusters.iter().map(|clusters| format!("--clusters={clusters}")));
+        command
+    }
+
     pub fn state(&self) -> Result<State, Refusal> {
-        let mut squeue = Command::new("squeue");
+        let mut squeue = self.command("squeue");
         squeue.args(["--noheader", "--all", "--array", "--me", "--format=%j %T"]);
         squeue.arg(format!("--name={},{}", self.array_name, self.merge_name));
         // These would hide some of the jobs, or show those that have ended.
@@ -92,6 +107,8 @@ impl<'a> Queue<'a> {
         for (name, job) in output(&mut squeue)?.lines().filter_map(|line| line.split_once(' ')) {
             match job {
                 _ if name == self.merge_name => state.has_merge = true,
+                // With --clusters, a line `CLUSTER: NAME` comes before the jobs of each.
+                _ if name != self.array_name => {}
                 "RUNNING" | "COMPLETING" => state.running += 1,
                 _ => state.pending += 1,
             }
@@ -103,7 +120,7 @@ impl<'a> Queue<'a> {
     pub fn cancel(&self) -> Result<(), Refusal> {
         let user = format!("--user={}", rustix::process::getuid().as_raw());
         for name in [&self.merge_name, &self.array_name] {
-            output(Command::new("scancel").args([&user, "--name", name]))?;
+            output(self.command("scancel").args([&user, "--name", name]))?;
         }
         Ok(())
     }

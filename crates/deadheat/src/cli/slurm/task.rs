@@ -88,7 +88,9 @@ fn run_shard(directory: &Path) -> io::Result<()> {
     drop(store);
     if let Some(array) = std::env::var_os("SLURM_ARRAY_JOB_ID").filter(|_| super::is_enough(&header, submitted.enough))
     {
-        super::queue::output(Command::new("scancel").arg(array)).map_err(io::Error::other)?;
+        // The array is on this node's cluster, whichever ones the submitting shell has named.
+        let mut scancel = Command::new("scancel");
+        super::queue::output(scancel.arg(array).env_remove("SLURM_CLUSTERS")).map_err(io::Error::other)?;
     }
     Ok(())
 }
