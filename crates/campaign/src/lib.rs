@@ -18,12 +18,14 @@
 //! - [`store`]: the database, replay tokens, replay;
 //! - [`predict`]: candidates and their order;
 //! - [`findings`]: from the records of a run to typed findings;
-//! - [`program`]: sites, linked files, inputs.
+//! - [`program`]: sites, linked files, inputs;
+//! - [`atomic_file`]: files that are written whole or not at all.
 //!
 //! Architecture invariant: verdicts come from `deadheat-confirm` alone; what a user reads is formatted by
 //! `deadheat-report` alone.
 #![forbid(unsafe_code)]
 
+pub mod atomic_file;
 pub mod budget;
 pub mod bundle;
 pub mod concolic;

@@ -8,23 +8,27 @@ pub mod hunt;
 mod shares;
 pub mod test_suite;
 mod totals;
+mod unstored;
 
 use crate::budget::Budget;
 use crate::findings::merge;
 use crate::options::{Extent, Hunt, HuntError, Options};
 use crate::predict::earlier::{Earlier, HandedOn};
+use crate::program::input::Input;
 use crate::progress::Progress;
 use crate::source::{Item, Source, Task};
+use crate::store::{Notes, Store, Subject};
 use collector::Collector;
 use deadheat_confirm::Program;
 use deadheat_report::completeness::InputCoverage;
 use deadheat_report::finding::{self, Finding, Report};
 use deadheat_report::notice::InputsNotice;
-use deadheat_report::{Remaining, Stop, Trouble, Verdict};
+use deadheat_report::{Notice, Remaining, Stop, Trouble, Verdict};
 use shares::Shares;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use totals::Totals;
+use unstored::Unstored;
 
 /// One invocation of a hunt on one program, with any number of inputs.
 #[derive(Debug)]
@@ -36,6 +40,9 @@ pub struct Session<'a> {
     /// What the hunts so far spare the next one.
     earlier: Arc<Earlier>,
     totals: Totals,
+    unstored: Unstored,
+    /// The notices that are stored with single hunts.
+    stored_notices: Vec<Notice>,
 }
 
 impl<'a> Session<'a> {
@@ -48,6 +55,8 @@ impl<'a> Session<'a> {
             collector: Collector::new(options),
             earlier: Arc::default(),
             totals: Totals::new(options.extent == Extent::Hunt),
+            unstored: Unstored::default(),
+            stored_notices: Vec::new(),
         }
     }
 
@@ -147,6 +156,7 @@ impl<'a> Session<'a> {
             earlier: self.earlier.clone(),
             ..self.options.clone()
         };
+        let input = options.input_with_outputs(&task.program);
         let hunt = hunt::hunt_one(task.program, &options, &self.collector);
         if let Some(share) = options.budget {
             match &hunt {
@@ -163,12 +173,25 @@ impl<'a> Session<'a> {
             }
         }
         let hunt = hunt?;
+        if let Ok(input) = &input {
+            self.keep_notes(&hunt, input);
+        }
         // With the only other reference gone, `make_mut` does not copy.
         drop(options);
         totals::hand_on(Arc::make_mut(&mut self.earlier), &hunt, task.shares_work);
         // The report may also have findings from the store, which end a session under `--fail-fast` too.
         self.collector.known(&hunt.report.findings);
         Ok(hunt)
+    }
+
+    /// Stores the notes of a hunt, and finds out which of its findings are not stored.
+    fn keep_notes(&mut self, hunt: &Hunt, input: &Input) {
+        let store = hunt.store.as_deref().and_then(|directory| Store::join(directory).ok());
+        self.unstored.take_in(hunt, store.as_ref(), input);
+        let subject = Subject::Hunt(input.program, hunt.handed_on.input);
+        if store.is_some_and(|store| store.save_notes(subject, &Notes::of_hunt(&hunt.report)).is_ok()) {
+            self.stored_notices.extend_from_slice(&hunt.report.notices);
+        }
     }
 
     fn take_proven(&mut self, mut findings: Vec<Finding>) {
@@ -205,6 +228,11 @@ impl<'a> Session<'a> {
         if totals.stats.inputs.is_some() && !self.options.warnings.is_empty() {
             merge::leave_out_proven(&mut findings);
         }
+        let store = totals
+            .store
+            .as_deref()
+            .and_then(|directory| Store::join(directory).ok());
+        let unstored = self.unstored.resolve(&mut findings, store.as_ref());
         let mut report = Report {
             version: finding::VERSION,
             tests: Vec::new(),
@@ -215,6 +243,13 @@ impl<'a> Session<'a> {
         };
         report.sort();
         self.options.leave_out_accepted(&mut report);
+        // A suite has no hash, and stores its own notes.
+        if let (Some(store), Ok(program)) = (store, u64::from_str_radix(&report.program.hash, 16)) {
+            let own = report.notices.iter().filter(|n| !self.stored_notices.contains(n));
+            // A full disk has been reported by the hunts already.
+            let _ = store.save_notes(Subject::Program(program), &Notes::of_command(own.cloned().collect()));
+        }
+        report.notices.extend(unstored);
         Hunt {
             report,
             interrupted,

@@ -13,12 +13,15 @@ mod import;
 mod libraries;
 mod measurements;
 mod migrations;
+mod notes;
 mod suites;
 mod tables;
+mod test_results;
 mod verified;
 
 pub use measurements::MeasuredInput;
-pub use suites::StoredTest;
+pub use notes::{Notes, Subject};
+pub use test_results::{StoredTest, named_tests, supersede_tests};
 pub use verified::Verified;
 
 use crate::predict::candidate::{Candidate, Suspicion};
@@ -33,10 +36,13 @@ use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// Name of the directory beside the program.
 pub const DIRECTORY: &str = ".deadheat";
 const FILE: &str = "store.sqlite";
+/// How long a connection waits for another one's transaction.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A candidate as it is stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -115,6 +121,12 @@ pub enum StoreError {
 
 fn full(error: &rusqlite::Error) -> bool {
     error.sqlite_error_code() == Some(rusqlite::ErrorCode::DiskFull)
+}
+
+/// Whether the disk refuses a write. SQLite reports a quota or a limit on file sizes as an I/O error.
+fn cannot_write(error: &rusqlite::Error) -> bool {
+    use rusqlite::ErrorCode::{CannotOpen, DiskFull, SystemIoFailure};
+    matches!(error.sqlite_error_code(), Some(CannotOpen | DiskFull | SystemIoFailure))
 }
 
 /// An execution that can be run again.
@@ -203,7 +215,10 @@ impl Store {
                 }
             }
         };
-        migrations::migrate(&connection, steps).map_err(|error| StoreError::Migration(directory.into(), error))?;
+        match migrations::migrate(&connection, steps, Some(directory)) {
+            Err(error) if cannot_write(&error) => return unwritable(std::io::Error::other(error)),
+            migrated => migrated.map_err(|error| StoreError::Migration(directory.into(), error))?,
+        }
         Ok(Store {
             connection,
             directory: Some(directory.into()),
@@ -224,11 +239,23 @@ impl Store {
         }
         let unreadable = |e: rusqlite::Error| StoreError::Unreadable(directory.into(), e.to_string());
         let file = Connection::open_with_flags(&path, migrations::READ_ONLY).map_err(unreadable)?;
-        let connection = match tables::version(&file).map_err(unreadable)? {
+        file.busy_timeout(BUSY_TIMEOUT).map_err(unreadable)?;
+        let version = match tables::version(&file) {
+            // A killed process has left its transaction behind, and only a connection that may write can roll it back.
+            Err(error) if error.sqlite_error_code() == Some(rusqlite::ErrorCode::ReadOnly) => {
+                Connection::open(&path).and_then(|writable| tables::version(&writable))
+            }
+            version => version,
+        };
+        let connection = match version.map_err(unreadable)? {
             0 => return Err(StoreError::Missing(directory.into())),
             found if found == migrations::latest(steps) => file,
-            found if is_supported(found, steps) => migrations::migrated_copy(&file, steps)
-                .map_err(|error| StoreError::Migration(directory.into(), error))?,
+            found if is_supported(found, steps) => {
+                migrations::migrated_copy(&file, steps, directory).map_err(|error| match error.sqlite_error_code() {
+                    Some(rusqlite::ErrorCode::DatabaseCorrupt) => unreadable(error),
+                    _ => StoreError::Migration(directory.into(), error),
+                })?
+            }
             found => return Err(unsupported(directory, found)),
         };
         Ok(Store {
@@ -243,7 +270,7 @@ impl Store {
     pub fn memory(warnings: Vec<String>) -> Result<Store, StoreError> {
         let connection = Connection::open_in_memory()?;
         tables::create(&connection)?;
-        migrations::migrate(&connection, MIGRATIONS)?;
+        migrations::migrate(&connection, MIGRATIONS, None)?;
         Ok(Store {
             connection,
             directory: None,
@@ -298,6 +325,12 @@ impl Store {
         let mut statement = self.connection.prepare_cached(sql)?;
         let number: Option<i64> = statement.query_row([fingerprint], |row| row.get(0)).optional()?;
         Ok(number.map(|number| format!("F{number}")))
+    }
+
+    /// The number of the latest label; 0 if there is none.
+    pub fn last_label(&self) -> Result<i64, StoreError> {
+        let sql = "SELECT COALESCE(MAX(number), 0) FROM labels";
+        Ok(self.connection.query_row(sql, [], |row| row.get(0))?)
     }
 
     /// Keeps an input.
@@ -457,6 +490,18 @@ impl Store {
         Ok(rows.flatten().filter_map(|b| serde_json::from_str(&b).ok()).collect())
     }
 
+    /// The same, or an error if one of them is damaged. A report must not pass over such a finding.
+    pub fn checked_findings(&self, program: u64, input: u64) -> Result<Vec<Finding>, StoreError> {
+        let findings = self.findings(program, input)?;
+        let sql = "SELECT COUNT(*) FROM findings WHERE program = ?1 AND input = ?2";
+        let rows: i64 = self.connection.query_row(sql, [key(program), key(input)], |r| r.get(0))?;
+        if rows != findings.len() as i64 {
+            let why = "a finding is damaged; hunt again".into();
+            return Err(StoreError::Unreadable(self.directory.clone().unwrap_or_default(), why));
+        }
+        Ok(findings)
+    }
+
     /// The execution that shows the finding with this label, in the program with this hash, or else in the latest.
     pub fn execution(&self, label: &str, program: Option<u64>) -> Result<Option<Execution>, StoreError> {
         let number: Option<i64> = label.trim_start_matches(['F', 'f']).parse().ok();
@@ -544,11 +589,12 @@ impl Store {
     /// Runs several writes as one: all of them are kept, or none.
     pub fn together(&self, writes: impl FnOnce() -> Result<(), StoreError>) -> Result<(), StoreError> {
         self.connection.execute_batch("BEGIN IMMEDIATE")?;
-        let result = writes();
-        let end = self
-            .connection
-            .execute_batch(if result.is_ok() { "COMMIT" } else { "ROLLBACK" });
-        result.and(end.map_err(StoreError::from))
+        let result = writes().and_then(|()| Ok(self.connection.execute_batch("COMMIT")?));
+        if result.is_err() {
+            // After some errors SQLite has rolled back already.
+            let _ = self.connection.execute_batch("ROLLBACK");
+        }
+        result
     }
 }
 
@@ -604,6 +650,7 @@ fn unsupported(directory: &Path, version: i64) -> StoreError {
 
 fn open_file(path: &Path, steps: &[Migration]) -> rusqlite::Result<Opened> {
     let connection = Connection::open(path)?;
+    connection.busy_timeout(BUSY_TIMEOUT)?;
     // The version comes first: what looks like damage may be valid in a newer store.
     let found = tables::version(&connection)?;
     if found != 0 && !is_supported(found, steps) {

@@ -50,6 +50,8 @@ pub struct Options {
     pub store: String,
     /// Nothing is stored: only tokens can be replayed.
     pub unstored: bool,
+    /// The commands that replay the findings whose runs are not stored, by their ids.
+    pub replay_commands: std::collections::BTreeMap<String, String>,
     /// What an exploration covered; for the page.
     pub coverage: Option<Coverage>,
     /// What kept the command from doing its job.

@@ -9,6 +9,7 @@ use super::manifest::{FORMAT, InnerPath, Manifest, Signature, Word};
 use super::named_paths::{self, NamedPaths, Tree, is_system};
 use super::unpacked::{self, MANIFEST, ROOT, SCHEDULE, STDIN, Schedule, Unpacked};
 use super::{BundleError, reduction};
+use crate::atomic_file::Draft;
 use crate::program::input::{Input, hash_file};
 use crate::store::Execution;
 use crate::store::replay::pair_met;
@@ -19,7 +20,6 @@ use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, BufWriter};
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -78,12 +78,7 @@ pub fn pack(
     options: StageOptions,
 ) -> Result<Packed, PackError> {
     let not_written = |error| PackError::Write(file.into(), error);
-    let beside = file.parent().filter(|parent| !parent.as_os_str().is_empty());
-    let mut builder = tempfile::Builder::new();
-    builder.permissions(PermissionsExt::from_mode(0o666));
-    let draft = builder
-        .tempfile_in(beside.unwrap_or(Path::new(".")))
-        .map_err(not_written)?;
+    let draft = Draft::of(file).map_err(not_written)?;
 
     let mut packer = Packer {
         program: input.program(),
@@ -107,10 +102,10 @@ pub fn pack(
     packer.check_interrupt()?;
 
     let entries = packer.entries(&manifest, &tree);
-    archive::write(&entries, BufWriter::new(draft.as_file())).map_err(not_written)?;
+    archive::write(&entries, BufWriter::new(draft.file())).map_err(not_written)?;
     let caveat = packer.check(draft.path())?;
     packer.check_interrupt()?;
-    draft.persist(file).map_err(|error| not_written(error.error))?;
+    draft.finish().map_err(not_written)?;
     let files = tree.iter().filter(|(_, source)| **source != Source::Directory);
     Ok(Packed {
         files: files.map(|(path, _)| path.original()).collect(),

@@ -9,9 +9,11 @@ mod first_run;
 mod fixtures;
 mod priority;
 mod queue;
+mod recorder;
 pub mod stored;
 
 use super::Session;
+use super::unstored::Unstored;
 use crate::budget::Budget;
 use crate::options::{Extent, Hunt, HuntError, Options};
 use crate::predict::earlier::Earlier;
@@ -22,11 +24,13 @@ use crate::suite::test_case::Test;
 use deadheat_confirm::{Isolation, Stage, StageOptions};
 use deadheat_report::baseline::Baseline;
 use deadheat_report::finding::{self, ChosenInput};
+use deadheat_report::notice::StoreNotice;
 use deadheat_report::test_result::{Reason, TestResult, TestStatus};
 use deadheat_report::{Notice, Remaining, Stop, Suppressions, Trouble, cause};
 use deadheat_wire::record::Module;
 use examination::Examination;
 use queue::{Graph, Turn};
+use recorder::Recorder;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -94,6 +98,8 @@ struct Runner<'a> {
     sites: Mutex<HashMap<PathBuf, Arc<OnceLock<Arc<Earlier>>>>>,
     progress: SuiteProgress,
     observer: &'a Observer<'a>,
+    recorder: &'a Recorder<'a>,
+    unstored: Mutex<Unstored>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -109,16 +115,22 @@ impl Session<'_> {
             .filter(|n| suite.settings[*n].is_some())
             .collect();
         let workers = workers(&mut suite.tests, self.options)?;
+        let examinations: Vec<Examination> = suite.tests.iter().map(Examination::new).collect();
+        self.totals.store = store.directory().map(Path::to_path_buf);
+        let unstarted: Vec<&Examination> = selected.iter().map(|test| &examinations[*test]).collect();
+        let recorder = Recorder::begin(&suite, store, &unstarted);
         let runner = Runner {
             session: &self,
             suite: &suite,
             graph: Graph::of(&suite.tests),
             workers,
-            examinations: suite.tests.iter().map(|test| Examination::new(test).into()).collect(),
+            examinations: examinations.into_iter().map(Mutex::new).collect(),
             applied: Mutex::default(),
             sites: Mutex::default(),
             progress: SuiteProgress::new(selected.len(), self.options.quiet),
             observer,
+            recorder: &recorder,
+            unstored: Mutex::default(),
         };
         if self.budget.deadline().is_none() {
             runner.run(Pass::Whole, &selected);
@@ -132,9 +144,8 @@ impl Session<'_> {
         let examinations: Vec<Examination> = examinations
             .map(|(examination, _)| examination.into_inner().unwrap_or_else(PoisonError::into_inner))
             .collect();
-        if let Err(error) = stored::save(&store, &examinations) {
-            suite.notices.push(Notice::Text(error.to_string()));
-        }
+        self.unstored = runner.unstored.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let results = examinations.iter().map(|test| recorder.stored(test)).collect();
         let was_cut = self.budget.is_interrupted() || self.collector.has_enough();
         let trouble = trouble(&suite, &examinations).filter(|_| !was_cut);
         let all = suite.tests.iter().zip(&suite.settings);
@@ -143,20 +154,24 @@ impl Session<'_> {
             .zip(examinations)
             .map(|((test, settings), result)| self.take_test(result, test, settings))
             .collect();
-        self.totals.put_first(suite.notices);
-        self.totals.store = store.directory().map(Path::to_path_buf);
+        self.totals.put_first(suite.notices.clone());
         let stopped = self.collector.has_enough().then_some(Stop::FailFast);
         self.totals.stats.stopped = stopped.or(trouble.clone().map(Stop::Trouble));
         if trouble.is_some() && self.totals.stats.complete {
             self.totals.leave(Remaining::Error);
         }
         let mut hunt = self.conclude(finding::Program {
-            file: suite.name,
+            file: suite.name.clone(),
             ..finding::Program::default()
         });
         (hunt.trouble, hunt.report.tests) = (trouble, tests);
         hunt.report.findings.iter_mut().for_each(name_tests);
         hunt.report.link_tests();
+        let mut notices = hunt.report.notices.clone();
+        notices.retain(|notice| !matches!(notice, Notice::Store(StoreNotice::NotStored(_))));
+        if let Err(error) = recorder.finish(results, notices) {
+            hunt.report.notices.push(Notice::Text(error.to_string()));
+        }
         Ok(hunt)
     }
 
@@ -288,6 +303,9 @@ impl Runner<'_> {
                 self.apply(turn.test, failed_setup.is_some(), &mut examination);
             }
             let is_final = settings.is_some() && (pass != Pass::Detection || examination.first.is_none());
+            if settings.is_some() {
+                self.recorder.record(&examination, is_final);
+            }
             self.progress.end(&test.name, is_final);
             if is_final && examination.result.reason != Some(Reason::NotStarted) {
                 self.progress.suspend(|| (self.observer)(&examination.result));
@@ -356,14 +374,18 @@ impl Runner<'_> {
             budget: settings.budget.saturating_sub(spent),
             ..settings.clone()
         };
-        examination.hunt(
-            test,
-            Options {
-                earlier,
-                ..self.options(pass, turn, &rest)
-            },
-        );
+        let options = Options {
+            earlier,
+            ..self.options(pass, turn, &rest)
+        };
+        let input = options.input_with_outputs(&test.program);
+        examination.hunt(test, options);
         if let Some(hunt) = &mut examination.hunt {
+            if let Ok(input) = &input {
+                let unstored = lock(&self.unstored).take_in(hunt, Some(&self.recorder.store()), input);
+                // These ids are not final yet.
+                examination.result.findings.retain(|id| !unstored.contains(id));
+            }
             // A test that loads further libraries has an index of its own, which is large.
             hunt.handed_on.sites = Arc::default();
             if examination.result.status == TestStatus::Findings {

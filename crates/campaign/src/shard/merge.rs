@@ -9,11 +9,11 @@ mod total;
 use super::job::Work;
 use super::record;
 use crate::options::Hunt;
-use crate::store::{Store, StoreError, StoredTest};
+use crate::store::{Notes, Store, StoreError, StoredTest, Subject};
 use attempts::Attempt;
 use deadheat_report::notice::{Mismatch, ShardNotice};
-use deadheat_report::{Remaining, Report};
-use std::collections::{BTreeSet, HashMap, HashSet};
+use deadheat_report::{Notice, Remaining, Report};
+use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 use total::Total;
 
@@ -65,8 +65,14 @@ pub fn merge(out: &Path, stores: &[PathBuf]) -> Result<Merged, MergeError> {
         Ok(())
     })?;
     let (mut result, tests) = total.finish();
+    let report = &result.hunt.report;
+    // `note_missing_shards` works that notice out again, from the records that the store has by then.
+    let is_lasting = |notice: &&Notice| !matches!(notice, Notice::Shard(ShardNotice::Missing { .. }));
+    let notes = Notes::of_command(report.notices.iter().filter(is_lasting).cloned().collect());
     if result.work == Work::Tests {
-        merged.save_tests(&with_earlier(merged.tests()?, tests))?;
+        merged.save_tests(&with_earlier(merged.tests()?, tests), &notes)?;
+    } else if let Ok(program) = u64::from_str_radix(&report.program.hash, 16) {
+        merged.save_notes(Subject::Program(program), &notes)?;
     }
     keep_records(&own, &read).map_err(StoreError::Shard)?;
     result.hunt.store = Some(out.into());
@@ -75,20 +81,8 @@ pub fn merge(out: &Path, stores: &[PathBuf]) -> Result<Merged, MergeError> {
 
 /// The merged results, after the earlier ones of other tests. Without its result, a stored hunt would count as incomplete.
 fn with_earlier(mut earlier: Vec<StoredTest>, merged: Vec<StoredTest>) -> Vec<StoredTest> {
-    let names: HashSet<_> = merged
-        .iter()
-        .map(|test| (&test.result.group, &test.result.name))
-        .collect();
-    let builds: HashMap<_, _> = merged
-        .iter()
-        .map(|test| (test.result.command.first(), test.program))
-        .collect();
-    earlier.retain(|old| {
-        let is_current = builds
-            .get(&old.result.command.first())
-            .is_none_or(|build| *build == old.program);
-        is_current && !names.contains(&(&old.result.group, &old.result.name))
-    });
+    let keys: HashSet<_> = merged.iter().map(StoredTest::key).collect();
+    earlier.retain(|old| !keys.contains(&old.key()));
     earlier.extend(merged);
     earlier
 }

@@ -7,7 +7,7 @@ use rusqlite::types::Value;
 use std::path::Path;
 
 /// How a row of each table is inserted. Of two rows with one key, the one that is there stays unless the other got further.
-const INSERTS: [(&str, &str); 6] = [
+const INSERTS: [(&str, &str); 7] = [
     (
         "SELECT program, input, body, used FROM inputs ORDER BY program, input",
         "INSERT INTO inputs VALUES (?1, ?2, ?3, ?4) ON CONFLICT DO UPDATE SET used = max(used, ?4)",
@@ -33,6 +33,11 @@ const INSERTS: [(&str, &str); 6] = [
     (
         "SELECT program, input, body FROM measurements",
         "INSERT OR IGNORE INTO measurements VALUES (?1, ?2, ?3)",
+    ),
+    // The notes of a whole command have the input 0. The merge has its own.
+    (
+        "SELECT program, input, body FROM notes WHERE input != 0",
+        "INSERT OR REPLACE INTO notes VALUES (?1, ?2, ?3)",
     ),
 ];
 

@@ -7,18 +7,19 @@
 //! A command that writes migrates the file, in one transaction. A command that only reads migrates a copy in memory, so
 //! the release that wrote the store can still open it.
 
-use super::{libraries, tables};
+use super::{libraries, tables, test_results};
 use rusqlite::{Connection, OpenFlags, Result};
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Converts a store to the next version. It runs inside a transaction.
-pub(super) type Migration = fn(&Connection) -> Result<()>;
+/// Converts a store to the next version. It runs inside a transaction, and may read the files in the store's directory.
+pub(super) type Migration = fn(&Connection, Option<&Path>) -> Result<()>;
 
 /// The version of the first release.
 pub(super) const OLDEST: i64 = 7;
 
 /// Step `n` converts version `OLDEST + n` to the next.
-pub(super) const MIGRATIONS: &[Migration] = &[libraries::add_table];
+pub(super) const MIGRATIONS: &[Migration] = &[|store, _| libraries::add_table(store), test_results::add_tables];
 
 /// The current version.
 pub(super) const VERSION: i64 = latest(MIGRATIONS);
@@ -29,27 +30,27 @@ pub(super) const fn latest(steps: &[Migration]) -> i64 {
 }
 
 /// Applies the steps that a store has not had yet. If one fails, the store stays as it was.
-pub(super) fn migrate(connection: &Connection, steps: &[Migration]) -> Result<()> {
+pub(super) fn migrate(connection: &Connection, steps: &[Migration], directory: Option<&Path>) -> Result<()> {
     let version = tables::version(connection)?;
     if version == latest(steps) {
         return Ok(());
     }
     let transaction = connection.unchecked_transaction()?;
     for (_, step) in (OLDEST..).zip(steps).filter(|(from, _)| *from >= version) {
-        step(&transaction)?;
+        step(&transaction, directory)?;
     }
     transaction.pragma_update(None, "user_version", latest(steps))?;
     transaction.commit()
 }
 
 /// Returns a migrated copy, in memory, of a store that was opened with [`READ_ONLY`].
-pub(super) fn migrated_copy(original: &Connection, steps: &[Migration]) -> Result<Connection> {
+pub(super) fn migrated_copy(original: &Connection, steps: &[Migration], directory: &Path) -> Result<Connection> {
     static COPIES: AtomicU64 = AtomicU64::new(0);
     // Connections of one process share an in-memory database whose name starts with a slash.
     let name = format!("file:/store-{}?vfs=memdb", COPIES.fetch_add(1, Ordering::Relaxed));
     let copy = Connection::open(&name)?;
     original.execute("VACUUM INTO ?1", [&name])?;
-    migrate(&copy, steps)?;
+    migrate(&copy, steps, Some(directory))?;
     Ok(copy)
 }
 
@@ -60,11 +61,10 @@ pub(super) const READ_ONLY: OpenFlags = OpenFlags::SQLITE_OPEN_READ_ONLY.union(O
 mod tests {
     use super::super::{FILE, Store, StoreError};
     use super::*;
-    use std::path::Path;
 
-    const ADD_COLUMN: Migration = |store| store.execute_batch("ALTER TABLE labels ADD COLUMN note TEXT DEFAULT 'a'");
-    const EXTEND_NOTES: Migration = |store| store.execute_batch("UPDATE labels SET note = note || 'b'");
-    const FAIL: Migration = |store| store.execute_batch("DELETE FROM labels; SELECT * FROM no_such_table");
+    const ADD_COLUMN: Migration = |store, _| store.execute_batch("ALTER TABLE labels ADD COLUMN note TEXT DEFAULT 'a'");
+    const EXTEND_NOTES: Migration = |store, _| store.execute_batch("UPDATE labels SET note = note || 'b'");
+    const FAIL: Migration = |store, _| store.execute_batch("DELETE FROM labels; SELECT * FROM no_such_table");
 
     /// A store of the first release, with one label.
     fn released() -> tempfile::TempDir {

@@ -58,8 +58,7 @@ pub fn run(program: &Program, options: &Options, search: &Searching) -> Result<(
         anstream::eprint!("{}", coverage.table());
     }
     if let Some(path) = &search.lcov {
-        std::fs::write(path, coverage.lcov())
-            .map_err(|error| Refusal::Failed(format!("{}: {error}", path.display())))?;
+        super::output::write_file(path, &coverage.lcov()).map_err(Refusal::Failed)?;
     }
     if let Some(directory) = &search.export {
         export(program, &store, directory, quiet).map_err(Refusal::Failed)?;

@@ -1,12 +1,15 @@
 //! Writes a report where the user wants it.
 
 use super::arguments::{Completeness, Output};
-use deadheat_campaign::Hunt;
+use deadheat_campaign::{Hunt, atomic_file};
+use deadheat_campaign::input::shell_word;
 use deadheat_campaign::report::baseline::Baseline;
 use deadheat_campaign::report::coverage::Coverage;
 use deadheat_campaign::report::format::{self, Format};
-use deadheat_campaign::report::{Report, Trouble, Verdict, exit, html};
+use deadheat_campaign::report::notice::{ShardNotice, StoreNotice};
+use deadheat_campaign::report::{Notice, Report, Trouble, Verdict, exit, html};
 use deadheat_campaign::report::reading::printable_lines;
+use std::collections::BTreeMap;
 use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
@@ -56,6 +59,7 @@ pub fn hunted(hunt: &Hunt, output: &Output, completeness: Completeness, coverage
     let options = format::Options {
         coverage,
         trouble: hunt.trouble.clone(),
+        replay_commands: replay_commands(&hunt.report),
         ..options(output, hunt.store.as_deref())
     };
     conclude(hunt, output, completeness, &options)
@@ -65,6 +69,7 @@ pub fn hunted(hunt: &Hunt, output: &Output, completeness: Completeness, coverage
 pub fn tested(hunt: &Hunt, output: &Output, completeness: Completeness, tests_printed: bool) -> ExitCode {
     let options = format::Options {
         tests_printed,
+        replay_commands: replay_commands(&hunt.report),
         ..options(output, hunt.store.as_deref())
     };
     conclude(hunt, output, completeness, &options)
@@ -144,15 +149,43 @@ fn options(output: &Output, store: Option<&Path>) -> format::Options {
     }
 }
 
+/// The replay commands of the findings whose runs are not in the store, by their ids.
+fn replay_commands(report: &Report) -> BTreeMap<String, String> {
+    let by_token = |id: &String| {
+        let finding = report.findings.iter().find(|finding| finding.id == *id)?;
+        let command = match report.tests.iter().find(|test| finding.tests.first() == Some(&test.name)) {
+            Some(test) => test.command.clone(),
+            None => [std::slice::from_ref(&report.program.file), &report.program.args].concat(),
+        };
+        let words: Vec<String> = command.iter().map(|word| shell_word(word.as_bytes())).collect();
+        let token = finding.replay.as_ref()?;
+        Some((id.clone(), format!("deadheat replay {token} -- {}", words.join(" "))))
+    };
+    let mut commands = BTreeMap::new();
+    for notice in &report.notices {
+        match notice {
+            Notice::Store(StoreNotice::NotStored(own)) => commands.extend(own.clone()),
+            Notice::Shard(ShardNotice::NoRun(id)) => commands.extend(by_token(id)),
+            _ => {}
+        }
+    }
+    commands
+}
+
+/// Replaces a file by this text. The error names the file.
+pub fn write_file(path: &Path, text: &str) -> Result<(), String> {
+    let written = atomic_file::write(path, |mut file| file.write_all(text.as_bytes()));
+    written.map_err(|error| format!("{}: {error}", path.display()))
+}
+
 /// Writes a report.
 type Telling<'a> = dyn Fn(&mut dyn Write) -> std::io::Result<()> + 'a;
 
 fn deliver(write: &Telling<'_>, output: &Output) -> Result<(), String> {
     match &output.output {
         Some(path) => {
-            let file = std::fs::File::create(path);
-            let written = file.and_then(|mut file| match output.format {
-                Format::Human => write(&mut anstream::StripStream::new(file)),
+            let written = atomic_file::write(path, |mut file| match output.format {
+                Format::Human => write(&mut anstream::StripStream::new(file.try_clone()?)),
                 _ => write(&mut file),
             });
             let written = written.map_err(|e| format!("{}: {e}", path.display()));
@@ -179,6 +212,6 @@ pub fn hint(store: &Path) -> String {
     let here = std::env::current_dir().and_then(|d| d.join(".deadheat").canonicalize());
     match (here, store.canonicalize()) {
         (Ok(here), Ok(store)) if here == store => String::new(),
-        _ => format!("--store {} ", deadheat_campaign::input::shell_word(store.as_os_str().as_encoded_bytes())),
+        _ => format!("--store {} ", shell_word(store.as_os_str().as_encoded_bytes())),
     }
 }

@@ -11,8 +11,9 @@ use deadheat_campaign::report::finding::{Program, Report, Stats, VERSION};
 use deadheat_campaign::report::{Format, Notice, Verdict};
 use deadheat_campaign::session::test_suite::stored;
 use deadheat_campaign::shard::merge as shards;
-use deadheat_campaign::store::StoreError;
+use deadheat_campaign::store::{StoreError, Subject};
 use deadheat_campaign::{Store, confirm};
+use std::collections::HashSet;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
@@ -21,7 +22,7 @@ use std::process::ExitCode;
 /// `deadheat report`.
 pub fn report(arguments: Arguments) -> ExitCode {
     let all = || {
-        let report = stored::report(&Store::read(&arguments.store)?, &arguments.store)?;
+        let report = stored::report(&read(&arguments)?, &arguments.store)?;
         Ok(vec![(report.program.file.clone(), report)])
     };
     let reports = match (!arguments.all).then(|| stored(&arguments)) {
@@ -41,14 +42,36 @@ pub fn report(arguments: Arguments) -> ExitCode {
             Ok(Some(report)) => {
                 super::merge::print_scan(report, &arguments.output, arguments.all || arguments.output.suspected)
             }
-            Ok(None) => failed(&error),
+            Ok(None) => {
+                if let Some(report) = stored::without_database(&arguments.store, &error) {
+                    let reports = [(report.program.file.clone(), report)];
+                    output::several(&reports, &arguments.output, &arguments.store);
+                }
+                failed(&error)
+            }
             Err(error) => failed(&error),
         },
     }
 }
 
-fn stored(arguments: &Arguments) -> Result<Vec<(String, Report)>, StoreError> {
+/// Opens the store. A query could pass over damaged rows in silence, so the whole file is checked.
+fn read(arguments: &Arguments) -> Result<Store, StoreError> {
     let store = Store::read(&arguments.store)?;
+    store.check()?;
+    Ok(store)
+}
+
+/// The reports of single programs. The last one has the notes of the store's suite.
+fn stored(arguments: &Arguments) -> Result<Vec<(String, Report)>, StoreError> {
+    let store = read(arguments)?;
+    let mut reports = of_programs(&store, arguments)?;
+    if let Some((_, last)) = reports.last_mut() {
+        stored::note_suite(&store, last)?;
+    }
+    Ok(reports)
+}
+
+fn of_programs(store: &Store, arguments: &Arguments) -> Result<Vec<(String, Report)>, StoreError> {
     let mut latest: Vec<Input> = Vec::new();
     for input in store.inputs()? {
         let again = |i: &Input| i.file == input.file && i.hash() == input.hash();
@@ -63,20 +86,26 @@ fn stored(arguments: &Arguments) -> Result<Vec<(String, Report)>, StoreError> {
         });
     }
     if matches!(arguments.output.format, Format::Human | Format::Html) {
-        return latest
-            .iter()
-            .map(|input| Ok((heading(input), of(&store, input)?)))
-            .collect();
+        let mut programs = HashSet::new();
+        let section = |input: &Input| {
+            let mut report = of(store, input)?;
+            if programs.insert(input.program) {
+                stored::add_notices(&mut report, store.notes(Subject::Program(input.program))?.notices);
+            }
+            Ok((heading(input), report))
+        };
+        return latest.iter().map(section).collect();
     }
     let build = (latest[0].file.clone(), latest[0].program);
     let (own, others): (Vec<Input>, Vec<Input>) = latest
         .into_iter()
         .partition(|i| (&i.file, i.program) == (&build.0, build.1));
     let mut report = match &own[..] {
-        [one] => of(&store, one)?,
-        _ => of_all(&store, &own)?,
+        [one] => of(store, one)?,
+        _ => of_all(store, &own)?,
     };
-    report.notices.extend(also(&store, &others)?.map(Notice::Text));
+    stored::add_notices(&mut report, store.notes(Subject::Program(build.1))?.notices);
+    report.notices.extend(also(store, &others)?.map(Notice::Text));
     Ok(vec![(own[0].told(), report)])
 }
 
@@ -96,8 +125,8 @@ fn of_all(store: &Store, inputs: &[Input]) -> Result<Report, StoreError> {
     let mut findings = Vec::new();
     for input in inputs {
         let (report, own) = (of(store, input)?, input.program());
-        all.stats.runs += report.stats.runs;
-        all.stats.seconds += report.stats.seconds;
+        all.stats.take_in(report.stats);
+        stored::add_notices(&mut all, report.notices);
         let bare = confirm::Program {
             args: Vec::new(),
             stdin: Vec::new(),
@@ -145,17 +174,20 @@ fn of(store: &Store, input: &Input) -> Result<Report, StoreError> {
         args: input.args.iter().map(|a| lossy(a)).collect(),
         hash: format!("{:016x}", input.program),
     };
+    let notes = store.notes(Subject::Hunt(input.program, input.hash()))?;
+    // The figures belong to the last line, which a stored report has only if something is left.
+    let left = Some(notes.stats).filter(|stats| !stats.remaining.is_empty());
     let mut report = Report {
         version: VERSION,
         tests: Vec::new(),
         program,
-        findings: store.findings(input.program, input.hash())?,
+        findings: store.checked_findings(input.program, input.hash())?,
         stats: Stats {
             runs,
             seconds,
-            ..Stats::default()
+            ..left.unwrap_or_default()
         },
-        notices: Vec::new(),
+        notices: [notes.of_test, notes.notices].concat(),
     };
     if input.is_outdated() {
         report.notices.push(Notice::Text(format!(

@@ -83,7 +83,7 @@ pub fn select(select: Select) -> ExitCode {
         _ => report.text(select.all),
     };
     let written = match &select.output {
-        Some(path) => std::fs::write(path, text).map_err(|e| format!("{}: {e}", path.display())),
+        Some(path) => super::output::write_file(path, &text),
         None => match std::io::stdout().write_all(text.as_bytes()) {
             Err(e) if e.kind() != std::io::ErrorKind::BrokenPipe => Err(e.to_string()),
             _ => Ok(()),

@@ -33,6 +33,7 @@ pub fn write(out: &mut String, entries: &[Finding], options: &Options) -> Result
     further_entries(out, main, others, options.verbose)?;
     writeln!(out, "  {}", evidence(main, options.verbose))?;
     let command = match &main.replay {
+        Some(_) if let Some(command) = options.replay_commands.get(&main.id) => command.clone(),
         Some(token) if options.unstored => format!("deadheat replay {token} -- PROGRAM ARGS"),
         Some(_) => format!("deadheat replay {}{}", options.store, main.id),
         None => return Ok(()),

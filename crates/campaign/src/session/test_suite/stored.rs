@@ -1,141 +1,173 @@
-//! The results of suites in a store, and one report of everything that a store holds.
+//! One report of everything that a store holds.
 
-use super::examination::Examination;
 use super::{as_input, name_tests};
 use crate::findings::{bad_end, merge};
 use crate::program::input::{Input, hash_file};
-use crate::store::{Store, StoreError, StoredTest};
+use crate::store::{Store, StoreError, StoredTest, Subject, named_tests};
+use crate::suite::discovery::TEST_NAME;
+use deadheat_model::Verdict;
 use deadheat_report::finding::{self, Finding, Report, Stats};
+use deadheat_report::notice::StoreNotice;
 use deadheat_report::test_result::{Reason, TestResult, TestStatus};
 use deadheat_report::{Notice, Remaining};
-use std::collections::{BTreeMap, HashSet};
-use std::path::Path;
+use std::collections::{HashMap, HashSet};
+use std::path::{Path, PathBuf};
 
-fn file_of(result: &TestResult) -> &str {
-    result.command.first().map_or("", String::as_str)
-}
-
-/// Adds the results of a suite to those in the store. They replace those of the same tests and of earlier builds.
-pub(super) fn save(store: &Store, examinations: &[Examination]) -> Result<(), StoreError> {
-    let mut builds: BTreeMap<&str, u64> = BTreeMap::new();
-    let mut new = Vec::new();
-    for Examination { result, hunt, .. } in examinations {
-        let file = file_of(result);
-        let program = *builds
-            .entry(file)
-            .or_insert_with(|| hash_file(Path::new(file)).unwrap_or_default());
-        let input = hunt.as_ref().map(|hunt| hunt.handed_on.input);
-        let stored = input.map(|input| store.findings(program, input)).transpose()?;
-        let reported = || hunt.iter().flat_map(|hunt| &hunt.report.findings);
-        let fingerprints = stored.into_iter().flatten().map(|finding| finding.fingerprint);
-        new.push(StoredTest {
-            result: result.clone(),
-            program,
-            input,
-            left_out: fingerprints
-                .filter(|print| !reported().any(|f| f.fingerprint == *print))
-                .collect(),
-        });
-    }
-    let mut all = store.tests()?;
-    // A test that never started says nothing new about the same build.
-    let known: HashSet<_> = all.iter().map(|old| (old.program, &old.result.name)).collect();
-    new.retain(|test| {
-        test.result.reason != Some(Reason::NotStarted) || !known.contains(&(test.program, &test.result.name))
-    });
-    let names: HashSet<_> = new.iter().map(|test| (&test.result.group, &test.result.name)).collect();
-    all.retain(|old| {
-        let is_current = builds
-            .get(file_of(&old.result))
-            .is_none_or(|build| *build == old.program);
-        is_current
-            && !names.contains(&(&old.result.group, &old.result.name))
-            && Path::new(file_of(&old.result)).exists()
-    });
-    all.append(&mut new);
-    store.save_tests(&all)
-}
+const UNFINISHED: Remaining = Remaining::UnfinishedTests { count: 1 };
 
 /// One report of all tests and programs in a store. Of each executable, one build counts: the one on disk if the store
 /// knows it, or else the latest. A suite's test without a result for that build keeps its earlier result.
 pub fn report(store: &Store, directory: &Path) -> Result<Report, StoreError> {
-    let mut tests = store.tests()?;
-    let of_suites = tests.len();
-    let known: HashSet<_> = tests.iter().map(|test| (test.program, test.input)).collect();
-    let inputs = store.inputs()?.into_iter();
-    tests.extend(
-        inputs
-            .filter(|input| !known.contains(&(input.program, Some(input.hash()))))
-            .map(outside_a_suite),
-    );
+    let mut tests = tests_and_hunts(store)?;
     if tests.is_empty() {
         return Err(StoreError::Empty(directory.into()));
     }
-    let (mut builds, mut notices) = (BTreeMap::new(), Vec::new());
-    for test in &tests {
-        let file = file_of(&test.result);
-        builds.entry(file.to_owned()).or_insert_with(|| {
-            let is_known = |build: &u64| tests.iter().any(|test| test.program == *build);
-            let on_disk = hash_file(Path::new(file)).ok().filter(is_known);
-            if on_disk.is_none() && test.input.is_some() {
-                notices.push(Notice::Outdated(file.into()));
-            }
-            on_disk.unwrap_or(test.program)
-        });
-    }
-    let is_current = |test: &StoredTest| builds[file_of(&test.result)] == test.program;
-    let mut others = tests.split_off(of_suites);
-    others.retain(is_current);
-    for test in tests.iter_mut().filter(|test| !is_current(test)) {
-        let outdated = Notice::Outdated(file_of(&test.result).into());
-        match others.iter().position(|new| new.result.command == test.result.command) {
-            Some(at) => {
-                let mut new = others.remove(at);
-                new.result.name.clone_from(&test.result.name);
-                new.result.group.clone_from(&test.result.group);
-                *test = new;
-            }
-            None if !notices.contains(&outdated) => notices.push(outdated),
-            None => {}
-        }
-    }
-    tests.append(&mut others);
-    let (mut findings, mut stats, mut remaining) = (Vec::new(), Stats::default(), Vec::new());
+    let (mut findings, mut coverage, mut outdated) = (Vec::new(), Stats::default(), Vec::new());
+    let mut notices = store.notes(Subject::Suite)?.notices;
+    let mut programs = HashSet::new();
     for test in &mut tests {
         findings.extend(findings_of(store, test)?);
-        stats.runs += test.result.runs;
-        stats.seconds += test.result.seconds;
-        test.result
-            .remaining
-            .iter()
-            .for_each(|reason: &Remaining| reason.add_to(&mut remaining));
+        if let Some(input) = test.input {
+            let notes = store.notes(Subject::Hunt(test.program, input))?;
+            notices.extend(notes.notices);
+            coverage.take_in(notes.stats);
+        }
+        if test.result.reason == Some(Reason::VerdictNotStored) && programs.insert(test.program) {
+            notices.extend(store.notes(Subject::Program(test.program))?.notices);
+        }
+        let is_gone = test.input.is_some() && !test.file().exists();
+        let changed = changed_file(test).or(is_gone.then(|| test.file()));
+        outdated.extend(changed.map(|file| Notice::Outdated(file.display().to_string())));
     }
-    stats.conclude(remaining);
-    let was_tested = |test: &StoredTest| test.result.status != TestStatus::Skipped;
-    stats.complete &= tests.iter().any(was_tested);
-    stats.complete &= tests
-        .iter()
-        .all(|test| test.result.reason != Some(Reason::VerdictNotStored));
-    let mut findings = merge::united(findings);
-    findings.iter_mut().for_each(name_tests);
-    let mut report = Report {
-        version: finding::VERSION,
-        program: finding::Program {
-            file: directory.to_string_lossy().into_owned(),
-            ..finding::Program::default()
-        },
-        findings,
-        stats,
-        notices,
-        tests: tests.into_iter().map(|test| test.result).collect(),
-    };
+    let mut report = report_of(tests, directory, coverage);
+    add_notices(&mut report, outdated.into_iter().chain(notices));
+    report.findings = merge::united(findings);
+    report.findings.iter_mut().for_each(name_tests);
     report.sort();
     report.link_tests();
     Ok(report)
 }
 
+/// A report that names the tests of a store whose database is lost or cannot be read. None if it had no tests.
+pub fn without_database(directory: &Path, error: &StoreError) -> Option<Report> {
+    let why = match error {
+        StoreError::Unreadable(_, why) => why.clone(),
+        StoreError::Missing(_) => "its database is empty or missing".into(),
+        _ => return None,
+    };
+    let tests = Some(named_tests(directory)).filter(|tests| !tests.is_empty())?;
+    let mut report = report_of(tests, directory, Stats::default());
+    report.notices.push(StoreNotice::Unreadable(why).into());
+    Remaining::Error.add_to(&mut report.stats.remaining);
+    Some(report)
+}
+
+/// Adds to a report of single hunts what the store knows about its suite as a whole.
+pub fn note_suite(store: &Store, report: &mut Report) -> Result<(), StoreError> {
+    add_notices(report, store.notes(Subject::Suite)?.notices);
+    let tests = store.tests()?;
+    let open = tests
+        .iter()
+        .filter(|test| test.unfinished || changed_file(test).is_some());
+    let count = open.count() as u32;
+    if count > 0 {
+        report.notices.push(StoreNotice::TestsWithoutResult(count).into());
+        Remaining::UnfinishedTests { count }.add_to(&mut report.stats.remaining);
+    }
+    Ok(())
+}
+
+/// Adds the notices that a report does not have yet.
+pub fn add_notices(report: &mut Report, notices: impl IntoIterator<Item = Notice>) {
+    let mut known: HashSet<String> = report.notices.iter().map(Notice::to_string).collect();
+    let new = notices.into_iter().filter(|notice| known.insert(notice.to_string()));
+    report.notices.extend(new);
+}
+
+/// A report of these tests, without findings and notices.
+fn report_of(tests: Vec<StoredTest>, directory: &Path, mut stats: Stats) -> Report {
+    let tests: Vec<TestResult> = tests.into_iter().map(|test| test.result).collect();
+    let mut remaining = Vec::new();
+    for test in &tests {
+        stats.runs += test.runs;
+        stats.seconds += test.seconds;
+        test.remaining.iter().for_each(|reason| reason.add_to(&mut remaining));
+        if test.earlier_build && !test.remaining.contains(&UNFINISHED) {
+            UNFINISHED.add_to(&mut remaining);
+        }
+    }
+    stats.conclude(remaining);
+    stats.complete &= tests.iter().any(|test| test.status != TestStatus::Skipped);
+    stats.complete &= tests.iter().all(|test| test.reason != Some(Reason::VerdictNotStored));
+    Report {
+        version: finding::VERSION,
+        program: finding::Program {
+            file: directory.to_string_lossy().into_owned(),
+            ..finding::Program::default()
+        },
+        findings: Vec::new(),
+        stats,
+        notices: Vec::new(),
+        tests,
+    }
+}
+
+/// The executable or library of a test that was rebuilt since its result.
+fn changed_file(test: &StoredTest) -> Option<&Path> {
+    let libraries = test.libraries.iter().map(|(file, hash)| (Path::new(file), *hash));
+    let mut files = [(test.file(), test.program)].into_iter().chain(libraries);
+    let changed = files.find(|(file, hash)| hash_file(file).is_ok_and(|now| now != *hash));
+    changed.map(|(file, _)| file)
+}
+
+/// The tests of suites, then the other hunts in the builds that count.
+fn tests_and_hunts(store: &Store) -> Result<Vec<StoredTest>, StoreError> {
+    let mut tests = store.tests()?;
+    let known: HashSet<_> = tests.iter().map(|test| (test.program, test.input)).collect();
+    let mut inputs = store.inputs()?;
+    inputs.retain(|input| !known.contains(&(input.program, Some(input.hash()))));
+    let mut hunts: Vec<(StoredTest, Input)> = inputs.into_iter().map(|i| (outside_a_suite(&i), i)).collect();
+
+    let latest_first = || tests.iter().rev().chain(hunts.iter().map(|(hunt, _)| hunt));
+    let programs: HashSet<u64> = latest_first().map(|test| test.program).collect();
+    let mut builds: HashMap<PathBuf, u64> = HashMap::new();
+    for test in latest_first() {
+        let on_disk = || hash_file(test.file()).ok().filter(|build| programs.contains(build));
+        let build = builds.entry(test.file().into());
+        build.or_insert_with(|| on_disk().unwrap_or(test.program));
+    }
+    let is_current = |test: &StoredTest| builds[test.file()] == test.program;
+    hunts.retain(|(hunt, _)| is_current(hunt));
+
+    // A test's hunt has stored its findings before the test ended, or `verify` has hunted in the new build.
+    for test in tests.iter_mut().filter(|test| test.unfinished || !is_current(test)) {
+        let is_its = |(hunt, input): &(StoredTest, Input)| {
+            hunt.result.command == test.result.command && !names_another_test(input, &test.result)
+        };
+        if let Some(at) = hunts.iter().position(is_its) {
+            let (mut hunt, _) = hunts.remove(at);
+            hunt.result.name.clone_from(&test.result.name);
+            hunt.result.group.clone_from(&test.result.group);
+            hunt.result.labels.clone_from(&test.result.labels);
+            hunt.unfinished = test.unfinished;
+            *test = hunt;
+        }
+    }
+    tests.extend(hunts.into_iter().map(|(hunt, _)| hunt));
+    for test in &mut tests {
+        test.result.earlier_build = !is_current(test) || changed_file(test).is_some();
+    }
+    Ok(tests)
+}
+
+/// Tests with the same command are told apart by a variable that has their name.
+fn names_another_test(input: &Input, test: &TestResult) -> bool {
+    let mut variables = input.chosen.variables.iter();
+    variables.any(|(name, value)| name == TEST_NAME.as_bytes() && value.as_deref() != Some(test.name.as_bytes()))
+}
+
 /// A program and input that `hunt` stored, as a test that is named by its command line.
-fn outside_a_suite(input: Input) -> StoredTest {
+fn outside_a_suite(input: &Input) -> StoredTest {
     let text = |bytes: &Vec<u8>| String::from_utf8_lossy(bytes).into_owned();
     let result = TestResult {
         name: format!("{} ({})", input.command(), input.id()),
@@ -148,15 +180,27 @@ fn outside_a_suite(input: Input) -> StoredTest {
         result,
         program: input.program,
         input: Some(input.hash()),
-        left_out: Vec::new(),
+        ..StoredTest::default()
     }
 }
 
-/// The findings of a test. A hunt outside the suite may have added some.
+/// The findings of a test. A hunt outside the suite may have added some. If any are lost, the test is unfinished.
 fn findings_of(store: &Store, test: &mut StoredTest) -> Result<Vec<Finding>, StoreError> {
-    let Some(input) = test.input else { return Ok(Vec::new()) };
-    let mut findings = store.findings(test.program, input)?;
+    let mut findings = match test.input {
+        Some(input) => store.checked_findings(test.program, input).or_else(|_| {
+            test.unfinished = true;
+            store.findings(test.program, input)
+        })?,
+        None => Vec::new(),
+    };
     findings.retain(|finding| !test.left_out.contains(&finding.fingerprint));
+    let proven = findings.iter().filter(|f| f.verdict > Verdict::Suspected).count();
+    // Version 8 of the store has no count.
+    let expected = test.proven.max((test.result.status == TestStatus::Findings).into());
+    if test.unfinished || proven < expected {
+        test.invalidate();
+    }
+    let Some(input) = test.input else { return Ok(findings) };
     bad_end::leave_out_laid(&mut findings, |finding| finding);
     let result = &mut test.result;
     (result.runs, result.seconds) = match result.runs {

@@ -124,6 +124,11 @@ impl Total {
         if self.counted.len() == 1 {
             self.program = report.program;
         }
+        // The shard may have been unable to store some of its results.
+        let stored: BTreeSet<&String> = body.tests.iter().map(|test| &test.result.name).collect();
+        let unstored = report.tests.iter().filter(|test| !stored.contains(&test.name));
+        self.stored_tests
+            .extend(unstored.map(|test| StoredTest::without_result(test, 0)));
         self.tests.extend(body.positions.into_iter().zip(report.tests));
         self.stored_tests.extend(body.tests);
         let mut stats = report.stats;

@@ -1,0 +1,159 @@
+//! Writes the results of a suite to its store, as each test ends.
+//!
+//! All selected tests are stored as unfinished before the first one starts. So whenever the process ends, or writes begin
+//! to fail, the store names every test and has no result that this run should have replaced.
+
+use super::examination::Examination;
+use super::{TestSuite, lock};
+use crate::program::input::hash_file;
+use crate::store::{Notes, Store, StoreError, StoredTest, Subject, supersede_tests};
+use deadheat_model::Verdict;
+use deadheat_report::Notice;
+use deadheat_report::test_result::Reason;
+use std::collections::{HashMap, HashSet};
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard};
+
+/// The store of a running suite.
+pub(super) struct Recorder<'a> {
+    suite: &'a TestSuite,
+    store: Mutex<Store>,
+    /// The stored results of tests that are not selected.
+    others: Vec<StoredTest>,
+    /// The stored results of the selected tests, by their key.
+    earlier: HashMap<(String, String), StoredTest>,
+    /// The hash of each executable when the suite began.
+    builds: HashMap<&'a Path, u64>,
+}
+
+impl<'a> Recorder<'a> {
+    /// Stores the selected tests as unfinished.
+    pub fn begin(suite: &'a TestSuite, store: Store, selected: &[&Examination]) -> Recorder<'a> {
+        let files: HashSet<&Path> = suite.tests.iter().map(|test| &*test.program.file).collect();
+        let keys = selected.iter().map(|test| (&test.result.group, &test.result.name));
+        let keys: HashSet<_> = keys.collect();
+        let stored = store.tests().unwrap_or_default().into_iter();
+        let (earlier, others): (Vec<_>, Vec<_>) =
+            stored.partition(|test| keys.contains(&(&test.result.group, &test.result.name)));
+        let hashed = |file| (file, hash_file(file).unwrap_or_default());
+        let mut recorder = Recorder {
+            suite,
+            store: store.into(),
+            others,
+            earlier: earlier.into_iter().map(|test| (test.key(), test)).collect(),
+            builds: files.into_iter().map(hashed).collect(),
+        };
+        recorder.forget_removed_tests();
+        let unfinished = selected.iter().map(|test| StoredTest {
+            unfinished: true,
+            ..recorder.unstarted(test)
+        });
+        if recorder.store().directory().is_none() {
+            supersede_tests(&suite.store, unfinished.clone().collect());
+        }
+        // `finish` tries again, and reports the error.
+        let _ = recorder.save(unfinished, suite.notices.clone());
+        recorder
+    }
+
+    /// Drops the results of tests whose executable is gone, or was rebuilt without them.
+    fn forget_removed_tests(&mut self) {
+        let listed: HashSet<_> = self.suite.tests.iter().map(|test| (&test.group, &test.name)).collect();
+        self.others.retain(|test| {
+            let is_rebuilt = self.builds.get(test.file()).is_some_and(|build| *build != test.program);
+            listed.contains(&(&test.result.group, &test.result.name))
+                || test.file().exists() && (self.suite.is_narrowed || !is_rebuilt)
+        });
+    }
+
+    /// The store, for as long as no test can be recorded.
+    pub fn store(&self) -> MutexGuard<'_, Store> {
+        lock(&self.store)
+    }
+
+    /// Stores what is known about a test. If that fails, the test stays unfinished until [`Recorder::finish`].
+    pub fn record(&self, test: &Examination, is_final: bool) {
+        if test.result.reason == Some(Reason::NotStarted) {
+            return;
+        }
+        let stored = StoredTest {
+            unfinished: !is_final,
+            ..self.stored(test)
+        };
+        let store = self.store();
+        let _ = store.together(|| {
+            if let Some((hunt, input)) = test.hunt.as_ref().zip(stored.input) {
+                let notes = Notes {
+                    of_test: test.result.notices.clone(),
+                    ..Notes::of_hunt(&hunt.report)
+                };
+                store.save_notes(Subject::Hunt(stored.program, input), &notes)?;
+            }
+            store.save_test(&stored)
+        });
+    }
+
+    /// What the store is to keep of a test. One that never started says nothing new about the same build.
+    pub fn stored(&self, test: &Examination) -> StoredTest {
+        let Examination { result, hunt, .. } = test;
+        let program = self.build_of(test);
+        if result.reason == Some(Reason::NotStarted) && hunt.is_none() {
+            let mut earlier = self.unstarted(test);
+            if earlier.input.is_some() || !earlier.unfinished {
+                earlier.unfinished |= earlier.program != program;
+                return earlier;
+            }
+        }
+        let input = hunt.as_ref().map(|hunt| hunt.handed_on.input);
+        let reported = || hunt.iter().flat_map(|hunt| &hunt.report.findings);
+        let stored = input.and_then(|input| self.store().findings(program, input).ok());
+        let fingerprints = stored.into_iter().flatten().map(|finding| finding.fingerprint);
+        let files = test.modules.iter().map(|module| &module.path);
+        let hashed = files.filter_map(|file| Some((file.clone(), hash_file(Path::new(file)).ok()?)));
+        StoredTest {
+            result: result.clone(),
+            program,
+            input,
+            left_out: fingerprints
+                .filter(|print| !reported().any(|finding| finding.fingerprint == *print))
+                .collect(),
+            libraries: hashed.filter(|(_, hash)| *hash != program).collect(),
+            proven: reported()
+                .filter(|finding| finding.verdict > Verdict::Suspected)
+                .count(),
+            unfinished: false,
+        }
+    }
+
+    /// Stores all results again, since a test can still fail as a fixture of another, and the suite's own notices.
+    pub fn finish(&self, selected: Vec<StoredTest>, mut notices: Vec<Notice>) -> Result<(), StoreError> {
+        let mut of_hunts = HashSet::new();
+        for test in &selected {
+            let notes = test
+                .input
+                .map(|input| self.store().notes(Subject::Hunt(test.program, input)));
+            let notes = notes.transpose()?.unwrap_or_default();
+            of_hunts.extend(notes.notices.iter().map(Notice::to_string));
+        }
+        notices.retain(|notice| !of_hunts.contains(&notice.to_string()));
+        self.save(selected.into_iter(), notices)
+    }
+
+    fn save(&self, selected: impl Iterator<Item = StoredTest>, notices: Vec<Notice>) -> Result<(), StoreError> {
+        let all: Vec<StoredTest> = self.others.iter().cloned().chain(selected).collect();
+        self.store().save_tests(&all, &Notes::of_command(notices))
+    }
+
+    /// The earlier result of a test with the same command, or else the test without a result.
+    fn unstarted(&self, test: &Examination) -> StoredTest {
+        let new = StoredTest::without_result(&test.result, self.build_of(test));
+        let earlier = self.earlier.get(&new.key());
+        let earlier = earlier.filter(|earlier| earlier.result.command == new.result.command);
+        earlier.cloned().unwrap_or(new)
+    }
+
+    fn build_of(&self, test: &Examination) -> u64 {
+        let file = Path::new(test.result.command.first().map_or("", String::as_str));
+        self.builds.get(file).copied().unwrap_or_default()
+    }
+}
