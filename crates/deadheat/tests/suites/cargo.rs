@@ -25,6 +25,13 @@ fn the_command_line_and_the_runner_are_those_of_cargo_test() {
     let statuses = ["findings", "clean", "single-threaded"].map(|status| report.with(status));
     assert_eq!(statuses, ["racy", "locked", "needs_runner"], "{report:#?}");
 
+    project.edit("src/main.rs", |text| text.replace("two(), 2)", "two(), 1 + 1)"));
+    assert_eq!(Report::of(test(&project, &["--filter=locked"])).status, 0);
+    let stored = Report::of(cargo_deadheat(&project, &["report", "--all", "--format=json"]));
+    assert_eq!((stored.status, &*stored.with("findings")), (1, "racy"), "{stored:#?}");
+    assert_eq!(stored.test("racy")["earlier_build"], true);
+    assert_ne!(stored.test("locked")["earlier_build"], true);
+
     project.0.write("run it.sh", "export FROM_RUNNER=1\n\"$@\"\n");
     project.0.write("run.sh", "FROM_RUNNER=1 exec \"$@\"\n");
     let assert_passes = |command: Command| {

@@ -195,9 +195,9 @@ impl Examination {
         let extent = &options.extent;
         drop_own_crash(&mut hunt);
         let report = &mut hunt.report;
-        let real = || report.findings.iter().filter(|f| f.verdict >= Verdict::Real);
-        let is_explained = real().any(|finding| finding.harm.is_some());
-        let has_findings = real().next().is_some();
+        let mut shown = report.findings.iter().filter(|f| f.verdict >= Verdict::Timing);
+        let is_explained = shown.any(|finding| finding.harm.is_some());
+        let has_findings = report.findings.iter().any(|f| f.verdict >= Verdict::Real);
         let new = match &options.baseline {
             Some(baseline) => baseline.new_entries(&report.findings),
             None => report.findings.iter().collect(),
