@@ -50,6 +50,7 @@ impl Notes {
                 candidates: stats.candidates,
                 search: stats.search.clone(),
                 remaining: stats.remaining.clone(),
+                disabled: stats.disabled.clone(),
                 ..Stats::default()
             },
         }
