@@ -98,6 +98,8 @@ pub enum Notice {
     DefaultSuppressionsUnusable(String),
     /// The first file that a run changed for other runs too.
     SharedFile(String),
+    /// This child process without control seems to have changed files that later runs start from.
+    HelperChangesFiles(String),
     /// Where the threads of the first run that the time limit stopped were last seen.
     StoppedRun(Vec<Waiting>),
     /// The count of something that an analysis skipped or merged at one of its limits, as a sentence.
@@ -182,6 +184,10 @@ pub enum Limit {
     },
     /// A second run of detection ended differently from the first, so its list of pairs may be incomplete.
     DetectionNotRepeated,
+    /// This program ran without deadheat's control.
+    UncontrolledProgram(String),
+    /// A stopped run flagged memory, and no time was left to find the statements.
+    ConflictsNotExamined,
     /// Some code is instrumented for ThreadSanitizer.
     SanitizerCode,
     /// A call that the scheduler does not model.
@@ -402,6 +408,12 @@ impl fmt::Display for Notice {
                  --setup can reset it",
                 file.escape_debug()
             ),
+            Notice::HelperChangesFiles(program) => write!(
+                f,
+                "the first run started `{}`, which is not instrumented and seems to change files that runs share, so later \
+                 runs may skip what the first one did; --setup can reset the files",
+                program.escape_debug()
+            ),
             Notice::Shard(notice) => notice.fmt(f),
             Notice::Sanitizer(notice) => notice.fmt(f),
             Notice::Store(notice) => notice.fmt(f),
@@ -416,6 +428,10 @@ impl fmt::Display for BaselineNotice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const NOT_ATTRIBUTED: &str = "this is not attributed to a schedule";
         match self {
+            Self::Stopped { stopped, all, .. } if stopped == all => f.write_str(
+                "no baseline run ended, so only the beginning of a few runs was checked; give the program arguments with \
+                 which it ends, or raise --timeout and --budget",
+            ),
             Self::Stopped { stopped, all, longest } => write!(
                 f,
                 "{stopped} of {all} baseline runs were stopped by the time limit and are ignored (the others took at \
@@ -556,6 +572,16 @@ impl fmt::Display for Limit {
             }
             Limit::DetectionNotRepeated => f.write_str(
                 "a run of detection ended differently when it was repeated, so races in it may have been missed; check what outside the program affects its runs",
+            ),
+            Limit::UncontrolledProgram(program) => write!(
+                f,
+                "the program runs `{}` outside deadheat's control, so bugs in it are not found; build it with deadheat, and \
+                 do not clear DEADHEAT_PLAN and DEADHEAT_RECORD from its environment",
+                program.escape_debug()
+            ),
+            Limit::ConflictsNotExamined => f.write_str(
+                "a stopped run saw two threads access the same memory without a common lock, and no time was left to \
+                 examine that; raise --budget",
             ),
             Limit::GroupsNotTried(groups) => write!(
                 f,

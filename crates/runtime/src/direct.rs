@@ -1,6 +1,7 @@
 //! Directed runs: targets, meetings, unordered pairs and freed blocks.
 
 pub mod event_trace;
+pub mod freed_accesses;
 pub mod meeting;
 pub mod quarantine;
 pub mod reuse;

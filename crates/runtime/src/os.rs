@@ -6,6 +6,8 @@ pub mod ending;
 pub mod family;
 pub mod file_changes;
 pub mod inside;
+pub mod launches;
+pub mod observations;
 pub mod peer;
 pub mod rest;
 pub mod signals;

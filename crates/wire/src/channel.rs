@@ -43,6 +43,10 @@ pub const SHARED_FILES_AT: usize = 84;
 pub const SHARES_ALL: u32 = 1;
 /// They share those that are not on an overlay file system.
 pub const SHARES_ALL_BUT_OVERLAYS: u32 = 2;
+/// Offset of the number (`u32`) of meetings, unordered pairs, misuses and uses of freed blocks in all processes so far.
+pub const OBSERVATIONS_AT: usize = 88;
+/// Offset of the time of day (`u64`, nanoseconds) of the last of those, or of the last flagged granule or precise pair.
+pub const LAST_NEWS_AT: usize = 96;
 /// Offset of the time (`u64`, nanoseconds) up to which processes that know of one another have let time pass.
 pub const TIME_AT: usize = 64;
 /// Offset of what those processes say of themselves: [`PROCESSES`] entries of [`PROCESS_SIZE`] bytes (the runtime's

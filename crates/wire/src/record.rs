@@ -95,6 +95,31 @@ pub enum Record {
     ThreadName(ThreadId, String),
     /// The first file that the process changed for other runs too.
     SharedFile(String),
+    /// Run 1 has flagged this granule. It stands in for [`Record::Granules`] if the process does not reach its end.
+    Flagged(u64),
+    /// Run 2 has found a precise pair. It stands in for [`Record::Pair`] in the same way.
+    EarlyPair(Pair),
+    /// The process has started a program, or is about to become one.
+    Launch(Launch),
+    /// The process did not become the program of its last [`Record::Launch`].
+    ExecFailed,
+    /// The instrumented program at this path was started without a plan.
+    Uncontrolled(String),
+}
+
+/// A program that a run starts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Launch {
+    /// The file as the call names it.
+    pub program: String,
+    /// The arguments, without the program's name. A long list is cut.
+    pub arguments: Vec<String>,
+    /// The working directory of the caller.
+    pub directory: String,
+    /// The id of the new process, 0 if it is unknown. None for `exec`.
+    pub child: Option<u32>,
+    /// The time of day before the call, in nanoseconds, by the clock that files get their times from.
+    pub time_ns: u64,
 }
 
 /// The state of a run that has not ended.

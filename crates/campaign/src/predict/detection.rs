@@ -102,9 +102,13 @@ impl Detection {
         })
     }
 
-    /// Makes the runs. A pass with only `examined` suspicions has no second run.
+    /// Makes the runs. A pass with only `examined` suspicions has no second run. Nor has a first run that was stopped:
+    /// see [`Detection::list_until_stopped`].
     pub fn run(stage: &Stage, plan: Plan, passes: Passes, examined: &Examined) -> Result<Detection, RunError> {
         let mut detection = Detection::first_run(stage, plan, passes == Passes::ReadsFrom)?;
+        if detection.was_stopped() {
+            return Ok(detection);
+        }
         let listing = detection.list(stage, &detection.first, passes, examined)?;
         let has_ordered =
             |Listing { run, .. }: &Listing| run.records.sampled || run.records.pairs.iter().any(|pair| !pair.precise);
@@ -117,6 +121,22 @@ impl Detection {
             detection.ranking = Some(ranking);
         }
         Ok(detection)
+    }
+
+    /// Whether a limit stopped the first run.
+    pub fn was_stopped(&self) -> bool {
+        Outcome::of(&self.first).inconclusive()
+    }
+
+    /// Makes the second run for the granules that a stopped first run had flagged. Returns whether there are any.
+    pub fn list_until_stopped(&mut self, stage: &Stage) -> Result<bool, RunError> {
+        let granules = self.first.records.granules.as_ref();
+        let has_flags = granules.is_some_and(|flagged| !flagged.addresses.is_empty());
+        if !stage.stopped() {
+            let listing = self.list(stage, &self.first, Passes::Hybrid, &Examined::default())?;
+            self.listings.extend(listing);
+        }
+        Ok(has_flags)
     }
 
     /// All runs.

@@ -9,6 +9,7 @@ use crate::findings::describe;
 use deadheat_confirm::Run;
 use deadheat_report::notice::Limit;
 use deadheat_wire::record::Notice;
+use std::collections::BTreeSet;
 
 /// The limits that runs have told of.
 #[derive(Debug, Default)]
@@ -20,6 +21,8 @@ pub struct Limits {
     lost: u64,
     /// Those that the tool met itself.
     others: Vec<Limit>,
+    /// The programs that hid a part of some run.
+    uncontrolled: BTreeSet<String>,
 }
 
 impl Limits {
@@ -28,12 +31,23 @@ impl Limits {
         for notice in &run.records.notices {
             self.note(notice);
         }
+        self.add_uncontrolled(run);
         let outside = run.records.granules.as_ref().map_or(0, |g| g.outside);
         self.outside = self.outside.max(outside);
         self.lost = self.lost.max(run.records.lost);
         if let Some(damage) = run.records.damage {
             self.say(Limit::RecordsDamaged(format!("{damage:?}")));
         }
+    }
+
+    /// Adds the programs that ran without control in a run.
+    pub fn add_uncontrolled(&mut self, run: &Run) {
+        self.uncontrolled.extend(run.records.uncontrolled.iter().cloned());
+    }
+
+    /// Whether some run left deadheat's control.
+    pub fn lost_control(&self) -> bool {
+        !self.uncontrolled.is_empty()
     }
 
     /// Adds one that the tool met itself.
@@ -85,6 +99,7 @@ impl Limits {
         let outside = (self.outside > 0).then_some(Limit::NoShadow(self.outside));
         let lost = (self.lost > 0).then_some(Limit::RecordsLost(self.lost));
         let own = outside.into_iter().chain(lost).chain(self.others.iter().cloned());
+        let own = own.chain(self.uncontrolled.iter().cloned().map(Limit::UncontrolledProgram));
         self.notices
             .iter()
             .filter_map(describe::notice)

@@ -13,6 +13,7 @@ use crate::prove::confirmation::in_parallel;
 use deadheat_confirm::RunError;
 use deadheat_confirm::judge::Judge;
 use deadheat_report::completeness::{QUIET_SCHEDULES, Search};
+use deadheat_wire::plan::Scheduling;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -51,6 +52,10 @@ impl Default for Bounds {
 pub struct Detecting {
     /// The first schedules that tested edges.
     pub edge_tests: Vec<Schedule>,
+    /// The fixed schedules and the first tests of edges, in a form that other modes can follow.
+    pub first_schedules: Vec<Scheduling>,
+    /// The schedules whose first run was stopped. They are not part of the results yet.
+    pub stopped: Vec<Detection>,
     schedules: Schedules,
     bounds: Bounds,
     /// The shortest time of a fixed schedule's first run, and of any run.
@@ -67,6 +72,8 @@ impl Detecting {
         let (rules, baseline) = (judge.rules, &judge.baseline.run);
         Detecting {
             edge_tests: Vec::new(),
+            first_schedules: Vec::new(),
+            stopped: Vec::new(),
             schedules: Schedules::new(
                 Frontier::after(tested),
                 rules.seed,
@@ -120,6 +127,11 @@ impl Detecting {
             true => Effort::Full,
             false => Effort::at(price),
         }
+    }
+
+    /// What the steps that run the detecting bodies can afford.
+    pub fn detection_effort(&self) -> Effort {
+        self.effort_at(self.price.0)
     }
 
     /// Whether runs of detection are cheap.
@@ -225,7 +237,15 @@ impl Detecting {
             }
             let (records, single) = (&detection.first.records, self.single());
             let new_edges = self.schedules.observe(&schedule, records, single, Some(&phase.sites));
-            phase.take_in(judge.stage, detection, new_edges)?;
+            let is_first = self.schedules.made() <= FIXED || schedule.tests_edges();
+            if detection.was_stopped() {
+                self.stopped.push(detection);
+            } else {
+                if is_first && self.first_schedules.len() < KEPT_TESTS {
+                    self.first_schedules.push(detection.schedule.clone());
+                }
+                phase.take_in(judge.stage, detection, new_edges)?;
+            }
             if schedule.tests_edges() && self.edge_tests.len() < KEPT_TESTS {
                 self.edge_tests.push(schedule);
             }

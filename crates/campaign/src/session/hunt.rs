@@ -7,12 +7,14 @@
 mod always;
 mod early;
 mod failures;
+mod freed_blocks;
 mod ordinary;
 mod other_callers;
 mod proving;
 mod results;
 mod searching;
 mod side_effects;
+mod stopped;
 mod stored;
 mod suppressed;
 mod suspects;
@@ -21,6 +23,7 @@ mod weak;
 
 pub use crate::options::{Extent, Hunt, HuntError, Options};
 pub use crate::predict::earlier::{Earlier, HandedOn};
+pub(super) use stopped::hunt_beginning;
 
 use crate::findings::describe::{self, Names};
 use crate::predict::candidate::Candidate;
@@ -110,6 +113,12 @@ struct Work<'a> {
     weak: crate::search::weak::WeakFindings,
     /// Whether the first runs with stale reads were made during the search.
     weak_begun: bool,
+    /// Whether the baseline's schedule was checked for uses of freed blocks.
+    checked_freed_uses: bool,
+    /// The code addresses of the listed accesses to freed blocks that need no further proof.
+    freed_use_places: HashSet<u64>,
+    /// No baseline run ended, so only the beginnings of runs are examined. If they show nothing, this is the result.
+    endless: Option<HuntError>,
     /// What the user does not want to hear of.
     suppressed: suppressed::Suppressed,
 }
@@ -139,7 +148,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
     };
     let store = open(&directory)?;
     let budget = options.budget.filter(|_| options.runs.is_none());
-    let deadline = budget.map(|b| begun + b);
+    let baseline_deadline = budget.map(|b| begun + (b - stopped::reserve(b)));
     // A single run that does not end leaves time for the others.
     let most = budget.map_or(FIRST_LIMIT, |b| (b / ORDINARY).min(FIRST_LIMIT));
     let mut stage = Stage::new(
@@ -151,7 +160,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
             oracle: options.oracle.clone(),
             follow: options.follow,
             limit: options.limit.unwrap_or(most),
-            deadline,
+            deadline: baseline_deadline,
             interrupted: options.interrupted.clone(),
         },
     )?;
@@ -168,15 +177,14 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
         return Err(HuntError::Interrupted);
     }
     let (endless, all) = baseline.endless();
-    if endless > 0 && deadline.is_some_and(|d| Instant::now() >= d) {
-        return Err(HuntError::Spent);
-    }
     let is_alone = baseline.run.records.ended.as_ref().is_some_and(|ended| ended.threads == 1);
-    if endless == all || baseline.is_bounded() && is_alone {
-        return Err(HuntError::Endless(stage.limit()));
-    }
+    let endless = match () {
+        () if endless > 0 && stage.stopped() => Some(HuntError::Spent),
+        () if endless == all || baseline.is_bounded() && is_alone => Some(HuntError::Endless(stage.limit())),
+        () => None,
+    };
     if !baseline.fixed_addresses {
-        return Err(HuntError::RandomAddresses);
+        return Err(endless.unwrap_or(HuntError::RandomAddresses));
     }
     store.note_libraries(&input, &baseline.run.records.modules)?;
     if options.limit.is_none() {
@@ -192,7 +200,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
     // Those that tell how often the program fails by itself are no part of the hunt.
     let started = Instant::now();
     stage.set_deadline(None);
-    let failures = plain_failures(&stage, &baseline, options.plain)?;
+    let failures = plain_failures(&stage, &baseline, if endless.is_some() { 0 } else { options.plain })?;
     let begun = begun + started.elapsed();
     stage.set_deadline(budget.map(|b| begun + b));
     notices.extend(ordinary::notices(&baseline));
@@ -232,9 +240,12 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
         tried_reuse: false,
         weak: Default::default(),
         weak_begun: false,
+        checked_freed_uses: false,
+        freed_use_places: HashSet::new(),
+        endless,
         suppressed: suppressed::Suppressed::default(),
     };
-    Ok(work.go())
+    work.go()
 }
 
 /// How many runs can go on at the same time.
@@ -272,6 +283,11 @@ impl<'a> Work<'a> {
         self.stage.stopped() || self.has_enough()
     }
 
+    /// Whether the hunt goes on from detection to directed runs and random schedules.
+    fn directs(&self) -> bool {
+        self.options.extent != Extent::Detect && self.endless.is_none()
+    }
+
     /// Asks the same, and whether this moment has come.
     fn until(&self, until: Option<Instant>) -> impl Fn() -> bool + Sync + use<'a> {
         let (stage, collector) = (self.stage, self.collector);
@@ -296,10 +312,11 @@ impl<'a> Work<'a> {
             self.progress.candidates(candidates.len());
             self.scale_tries(&candidates);
             let mut trials = self.trials(candidates, cycles, phase);
+            self.check_baseline_for_freed_uses(phase);
             // Those of the ordinary runs and of phase 1, before the budget is used up.
             self.judge_misuses();
             self.judge_ordinary_uses(ordinary_uses);
-            if self.options.extent == Extent::Detect {
+            if !self.directs() {
                 return trials;
             }
             self.judge_failures(phase);
@@ -317,20 +334,25 @@ impl<'a> Work<'a> {
         }
     }
 
-    fn go(mut self) -> Hunt {
+    fn go(mut self) -> Result<Hunt, HuntError> {
         let mut phase = PhaseOne::after(self.options.earlier.clone());
         phase.functions.clone_from(&self.options.functions);
         let started = Instant::now();
         let mut ordinary_uses = Vec::new();
         if self.options.extent != Extent::Detect {
             // A deadlock is one though the ordinary runs show it too.
-            match self.judge.ordinary_deadlock() {
+            match self.examine_stopped_baseline().and_then(|()| self.judge.ordinary_deadlock()) {
                 Ok(ordinary) => self.failures_found.extend(ordinary),
                 Err(error) => self.trouble = Some(Trouble::of(error)),
             }
         }
         let mut trials = self.search_and_confirm(&mut phase, &mut ordinary_uses);
+        if self.directs() && !self.is_harmed(&trials.cases) {
+            self.check_search_for_freed_uses(&mut phase);
+        }
+        phase.limits.add_uncontrolled(&self.baseline.run);
         self.notices.extend(phase.limits.told());
+        self.notices.extend(self.suspected_helper().map(Notice::HelperChangesFiles));
         let foreign: std::collections::BTreeSet<&str> = phase.sites.foreign().collect();
         if !foreign.is_empty() {
             let files = foreign.into_iter().map(String::from).collect();
@@ -348,7 +370,7 @@ impl<'a> Work<'a> {
         for case in &mut suspects.cases {
             case.suspicious = trials.suspicious.clone();
         }
-        if self.options.extent != Extent::Detect {
+        if self.directs() {
             let begun = Instant::now();
             let known = bad.iter().chain(&explored.bad).map(BadRun::end).collect();
             explored.take_in(self.explore(&trials, known, &phase));
@@ -401,6 +423,19 @@ impl<'a> Work<'a> {
         }
         self.confirming = started.elapsed().saturating_sub(self.detecting);
         self.progress.finish();
+        let uses = ordinary_uses.iter().flatten().count();
+        let is_proven = cases.iter().any(|case| case.shown.is_some()) || bad.len() + uses + misuses.len() > 0;
+        match self.endless.take() {
+            Some(_) if self.interrupted() && !is_proven => return Err(HuntError::Interrupted),
+            Some(error) if !is_proven && candidates.is_empty() && self.stage.freed_uses.told().is_empty() => return Err(error),
+            // The baseline runs were stopped, even if later ones were not.
+            Some(_) => phase.inconclusive += 1,
+            None => {}
+        }
+        if is_proven && matches!(self.trouble, Some(Trouble::RawExit | Trouble::NoDetectionRunEnded { .. })) {
+            self.trouble = None;
+            phase.inconclusive += phase.unseen_ends;
+        }
         let judged = results::Judged {
             candidates,
             cases,
@@ -415,7 +450,7 @@ impl<'a> Work<'a> {
             tried,
             inconclusive,
         };
-        self.report(judged, &phase)
+        Ok(self.report(judged, &phase))
     }
 
     /// Phase 1.
@@ -451,12 +486,8 @@ impl<'a> Work<'a> {
     /// budget, for at most two thirds of what is left of it; of a long one only so much is kept as of a usual one.
     fn explore(&mut self, trials: &Trials, known: Vec<BadEnd>, phase: &PhaseOne) -> Explored {
         let cases = &trials.cases;
-        if self.options.extent != Extent::Hunt || self.has_enough() {
-            return Explored::default();
-        }
-        if self.baseline.has_one_schedule() || self.is_harmed(cases) {
-            let result = exploration::watch_ordinary_run(self.judge, &phase.sites);
-            self.trouble = self.trouble.take().or(result.err().map(Trouble::of));
+        let is_settled = self.has_enough() || self.baseline.has_one_schedule() || self.is_harmed(cases);
+        if self.options.extent != Extent::Hunt || is_settled {
             return Explored::default();
         }
         let effort = self.effort_beside(cases);

@@ -106,6 +106,8 @@ pub struct OrdinaryUse {
     pub context: Records,
     pub(crate) plan: Plan,
     pub(crate) hash: Option<u64>,
+    /// Where a repetition ends if the run did not.
+    pub(crate) observations: u32,
 }
 
 /// What is the same of one use in all runs.
@@ -145,6 +147,7 @@ impl OrdinaryUses {
                     context,
                     plan: plan.clone(),
                     hash: records.schedule_hash(),
+                    observations: records.observations,
                 });
             }
         }

@@ -1,11 +1,16 @@
 //! The records of one run, sorted by kind.
 
+mod helpers;
+mod launches;
+
+pub use helpers::Helpers;
+
 use deadheat_model::search::Observed;
 use deadheat_model::{MemoryOrder, MisuseKind, ObjectId, ObjectKind, ThreadId};
-use deadheat_wire::channel::{self, COMMITTED_AT, Damage, HEADER_SIZE, LOST_AT, STEPS_AT};
+use deadheat_wire::channel::{self, COMMITTED_AT, Damage, HEADER_SIZE, LAST_NEWS_AT, LOST_AT, OBSERVATIONS_AT, STEPS_AT};
 use deadheat_wire::plan::{ProcessName, Switch};
 use deadheat_wire::record::{
-    Busy, Contended, Snapshot, Stack, CycleLink, Deadlock, EndKind, Ended, FreedUse, Functions, Granules, HandOffs, Hang, Held, Meeting, Memory,
+    Busy, Contended, Snapshot, Stack, CycleLink, Deadlock, EndKind, Ended, FreedUse, Functions, Granules, HandOffs, Hang, Held, Launch, Meeting, Memory,
     Misuse, Module, Notice, Pair, Reached, Record, Started, Step, ThreadCreated, Unordered, Visited,
 };
 use deadheat_wire::weak::{AtomicOperation, WeakRun};
@@ -14,6 +19,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs::File;
 use std::ops::Deref;
 use std::os::unix::fs::FileExt;
+use std::time::{Duration, UNIX_EPOCH};
 
 /// A record, and which of the run's processes wrote it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -142,6 +148,14 @@ pub struct Records {
     pub lost: u64,
     /// Scheduling steps.
     pub steps: u64,
+    /// See [`OBSERVATIONS_AT`].
+    pub observations: u32,
+    /// How long before its records were read the run last showed something new; see [`LAST_NEWS_AT`].
+    pub since_news: Option<Duration>,
+    /// The child processes that it started and that never came under control.
+    pub helpers: Vec<Launch>,
+    /// The programs that ran without control and so hid a part of the run.
+    pub uncontrolled: Vec<String>,
     /// What stopped the reading short.
     pub damage: Option<Damage>,
 }
@@ -156,6 +170,9 @@ struct Seen {
     meetings: HashMap<(usize, u32, u64), usize>,
     /// The modules by number.
     modules: BTreeMap<u16, Module>,
+    /// The flagged granules and the early pairs of the processes that have not ended.
+    unfinished: BTreeMap<usize, (Vec<u64>, Vec<Pair>)>,
+    launches: launches::Launches,
 }
 
 impl Seen {
@@ -188,6 +205,10 @@ impl Records {
             damage,
             lost: number(&bytes, LOST_AT),
             steps: number(&bytes, STEPS_AT),
+            observations: number(&bytes, OBSERVATIONS_AT) as u32,
+            since_news: Some(number(&bytes, LAST_NEWS_AT))
+                .filter(|time| *time != 0)
+                .and_then(|time| (UNIX_EPOCH + Duration::from_nanos(time)).elapsed().ok()),
             ..Records::default()
         };
         let mut seen = Seen::default();
@@ -195,6 +216,15 @@ impl Records {
             sorted.add(process, record, &mut seen);
         }
         sorted.number_modules(known, seen.modules);
+        for (process, (mut addresses, pairs)) in seen.unfinished {
+            sorted.pairs.extend(pairs.into_iter().map(|record| Of { process, record }));
+            addresses.sort_unstable();
+            addresses.dedup();
+            if !addresses.is_empty() {
+                merge_granules(&mut sorted.granules, Granules { addresses, ..Granules::default() });
+            }
+        }
+        seen.launches.conclude(seen.ids.first().copied(), &mut sorted);
         // Each is written when both its accesses are made, which is not the order of the meetings.
         sorted.meetings.sort_by_key(|m| m.number);
         // Processes write theirs in whatever order they come to it.
@@ -219,6 +249,9 @@ impl Records {
         if let Record::Started(s) = &record {
             let parent = s.parent.and_then(|parent| seen.latest(parent));
             seen.ids.push(id);
+            if s.parent.is_none() {
+                seen.launches.began(id);
+            }
             self.processes.push(Process {
                 name: s.name,
                 program: s.program.clone(),
@@ -254,6 +287,11 @@ impl Records {
                 }
             }
             Record::Granules(g) => merge_granules(&mut self.granules, g),
+            Record::Flagged(granule) => seen.unfinished.entry(process).or_default().0.push(granule),
+            Record::EarlyPair(pair) => seen.unfinished.entry(process).or_default().1.push(pair),
+            Record::Launch(record) => seen.launches.add(id, Of { process, record }),
+            Record::ExecFailed => seen.launches.exec_failed(id),
+            Record::Uncontrolled(program) => self.uncontrolled.push(program),
             Record::Functions(f) => self.functions.push(f),
             Record::Reached(r) => self.reached.push(r),
             Record::Pair(record) => self.pairs.push(Of { process, record }),
@@ -291,6 +329,7 @@ impl Records {
                 }
             }
             Record::Ended(record) => {
+                seen.unfinished.remove(&process);
                 let is_own = self.started.as_ref().is_none_or(|s| s.pid == record.pid);
                 let ended = Of { process, record };
                 if is_own {

@@ -5,6 +5,7 @@
 
 use super::{Run, RunError, Stage};
 use crate::outcome::Outcome;
+use crate::run::records::Helpers;
 use deadheat_wire::plan::Plan;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -17,13 +18,15 @@ pub(super) struct SharedFiles {
     /// The first one that a run of this program changed, under any input.
     first: Arc<OnceLock<String>>,
     baseline: OnceLock<(Plan, Outcome)>,
+    /// Those of the first run.
+    helpers: OnceLock<Helpers>,
 }
 
 impl SharedFiles {
     pub(super) fn for_another_input(&self) -> SharedFiles {
         SharedFiles {
             first: self.first.clone(),
-            baseline: OnceLock::new(),
+            ..SharedFiles::default()
         }
     }
 
@@ -44,6 +47,11 @@ impl Stage {
         self.shared_files.first.get().map(String::as_str)
     }
 
+    /// The child processes without control of the first run.
+    pub fn first_helpers(&self) -> Helpers {
+        self.shared_files.helpers.get().cloned().unwrap_or_default()
+    }
+
     /// All baseline runs of this plan had this outcome.
     pub(crate) fn expect_of_baseline(&self, plan: &Plan, outcome: &Outcome) {
         self.shared_files
@@ -53,9 +61,11 @@ impl Stage {
 
     /// Fails if shared files have changed how the program ends. The caller still has the run's turn.
     pub(super) fn check_shared_files(&self, run: &Run) -> Result<(), RunError> {
-        if let Some(file) = &run.records.shared_file {
+        let helpers = Helpers::of(&run.records, &self.program.directory, self.scratch.root());
+        if let Some(file) = run.records.shared_file.as_ref().or(helpers.changed.as_ref()) {
             self.shared_files.first.get_or_init(|| file.clone());
         }
+        self.shared_files.helpers.get_or_init(|| helpers);
         let (Some(file), Some((plan, expected))) = (self.shared_file(), self.shared_files.baseline.get()) else {
             return Ok(());
         };

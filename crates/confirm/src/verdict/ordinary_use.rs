@@ -10,11 +10,16 @@ use deadheat_model::Evidence;
 impl Judge<'_> {
     /// The use in a repetition of its run, if that is the same execution.
     pub fn ordinary_use(&self, seen: &OrdinaryUse) -> Result<Option<BadRun>, RunError> {
-        let mut run = self.stage.run_whole(&seen.plan)?;
+        let (mut plan, mut expected) = (seen.plan.clone(), seen.hash);
+        if expected.is_none() {
+            plan.extension.second.ends_after = seen.observations;
+            expected = self.stage.run_whole(&plan)?.records.schedule_hash();
+        }
+        let mut run = self.stage.run_whole(&plan)?;
         let wanted = key(&seen.freed_use, &seen.context);
         let mut freed_uses = std::mem::take(&mut run.records.freed_uses);
         freed_uses.retain(|freed_use| key(freed_use, &run.records) == wanted);
-        let hash = run.records.schedule_hash().filter(|hash| seen.hash == Some(*hash));
+        let hash = run.records.schedule_hash().filter(|hash| expected == Some(*hash));
         let (Some(hash), false) = (hash, freed_uses.is_empty()) else {
             return Ok(None);
         };
@@ -25,7 +30,7 @@ impl Judge<'_> {
             harm,
             shown: Shown {
                 evidence: Evidence::Happened,
-                plan: seen.plan.clone(),
+                plan,
                 run,
                 hash,
                 varies: false,

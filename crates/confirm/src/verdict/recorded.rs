@@ -2,33 +2,82 @@
 //!
 //! Detection says that happens-before leaves two accesses unordered, but its checks are merged and hoisted, so that is
 //! no proof. One run of the same schedule that watches the exact accesses of all these pairs is, once it is repeated.
+//!
+//! A run that was stopped has no schedule hash to repeat. It is made again with its last observation as its end.
+
+mod freed_accesses;
 
 use crate::outcome::Outcome;
 use crate::outcome::shown::Shown;
+use crate::run::records::Records;
 use crate::run::{Run, RunError};
-use crate::verdict::candidate::Case;
+use crate::verdict::candidate::{Case, meetings};
 use crate::verdict::judge::Judge;
 use crate::verdict::together::joined;
 use deadheat_model::Evidence;
-use deadheat_wire::plan::{Mode, Plan, Scheduling};
+use deadheat_wire::plan::{Mode, Plan, Scheduling, Targets};
 
 impl Judge<'_> {
-    /// Proves those of the cases that a run with this schedule leaves unordered. The others are unchanged.
-    pub fn prove_recorded(&self, cases: &mut [&mut Case], schedule: &Scheduling) -> Result<(), RunError> {
-        let plan = Plan {
-            mode: Mode::Confirm(joined(cases)),
+    /// The plan of a run that watches these targets under this schedule.
+    fn scheduled(&self, schedule: &Scheduling, targets: Targets) -> Plan {
+        Plan {
+            mode: Mode::Confirm(targets),
             policy: schedule.policy.clone(),
             quantum: schedule.quantum,
             back_edges: schedule.back_edges,
             ..self.rules.plan.clone()
+        }
+    }
+
+    /// Runs a plan again, up to the last observation in the records of its first run.
+    pub fn repeat_with_end(&self, plan: &Plan, records: &Records) -> Result<(Plan, Run), RunError> {
+        let mut plan = plan.clone();
+        plan.extension.second.ends_after = records.observations;
+        let run = self.stage.run(&plan)?;
+        Ok((plan, run))
+    }
+
+    /// The run itself if it ended or observed nothing, else its repetition up to the last observation.
+    fn with_end(&self, plan: Plan, run: Run) -> Result<(Plan, Run), RunError> {
+        let has_ended = run.records.ended.is_some() && !Outcome::of(&run).inconclusive();
+        match has_ended || run.records.observations == 0 {
+            true => Ok((plan, run)),
+            false => self.repeat_with_end(&plan, &run.records),
+        }
+    }
+
+    /// One directed run for a proof alone, in a program whose runs may not end.
+    pub fn prove_by_meeting(&self, case: &mut Case) -> Result<(), RunError> {
+        let once = Targets {
+            once: true,
+            ..case.targets.clone()
         };
+        let plan = self.rules.directed(&once, 0);
+        let run = self.stage.run(&plan)?;
+        let (plan, run) = self.with_end(plan, run)?;
+        let met = meetings(&case.targets, &run).next().is_some();
+        if !Outcome::of(&run).inconclusive() && (met || case.unordered(&run).is_some()) {
+            (case.tries, case.hits, case.reached) = (case.tries + 1, case.hits + 1, true);
+            case.met += u32::from(met);
+            self.show(case, &plan, run)?;
+        }
+        Ok(())
+    }
+
+    /// Proves those of the cases that a run with this schedule leaves unordered. The others are unchanged.
+    pub fn prove_recorded(&self, cases: &mut [&mut Case], schedule: &Scheduling) -> Result<(), RunError> {
+        let plan = self.scheduled(schedule, joined(cases));
         let run = match self.stage.run(&plan) {
             Err(RunError::NoRuntime(_)) => return Ok(()),
             other => other?,
         };
         cases.iter_mut().for_each(|case| case.note_unseen(&run));
         let shows = |case: &Case, run: &Run| case.unordered(run).is_some();
-        if Outcome::of(&run).inconclusive() || !cases.iter().any(|case| shows(case, &run)) {
+        if !cases.iter().any(|case| shows(case, &run)) {
+            return Ok(());
+        }
+        let (plan, run) = self.with_end(plan, run)?;
+        if Outcome::of(&run).inconclusive() {
             return Ok(());
         }
         let Some(hash) = self.repeated(&plan, &run)? else {

@@ -160,3 +160,55 @@ fn a_hunt_is_incomplete_if_its_port_is_in_use() {
         "{output}"
     );
 }
+
+/// A shell command whose last word is the program's argument.
+fn shell(command: &str) -> String {
+    format!("char line[999]; sprintf(line, \"{command} %s\", words[1]); system(line)")
+}
+
+#[test]
+fn a_hunt_is_incomplete_if_a_child_creates_a_file_for_later_runs() {
+    let (place, path) = build("shared-child", &shell("touch"), "");
+    let report = hunt(&place, &["--", "../program", &path], 0);
+    let is_named = report["notices"].to_string().contains(&path);
+    assert!(is_named && is_left(&report, "shared-files"), "{report}");
+    let reset = format!("rm -f {path}");
+    let arguments = ["--setup", &reset, "--require-complete", "--", "../program", &path];
+    hunt(&place, &arguments, 0);
+}
+
+#[test]
+fn a_child_that_changes_a_file_which_no_command_names_is_noticed_by_its_effect() {
+    for command in ["hunt", "test"] {
+        let before = r#"int is_known = !access(words[1], F_OK); system("sh ../mark.sh");
+            pthread_t first; if (!is_known) pthread_create(&first, 0, add, 0), pthread_join(first, 0)"#;
+        let (place, path) = build("shared-script", before, "");
+        place.write("mark.sh", &format!("touch {path}"));
+        let test = format!("add_test(cached {} {path})\n", place.join("program").display());
+        place.write("work/CTestTestfile.cmake", &test);
+        let subject: &[&str] = if command == "hunt" {
+            &["--", "../program", &path]
+        } else {
+            &["."]
+        };
+        let output = restricted(&place, &[&[command, "--runs=3", "--format=json"], subject].concat());
+        let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output)));
+        assert!(is_left(&report, "shared-files"), "{report}");
+    }
+}
+
+#[test]
+fn a_child_that_only_reads_leaves_a_hunt_complete() {
+    let (place, path) = build("shared-reader", &shell("cat"), "");
+    fs::write(&path, "input").unwrap();
+    let report = hunt(&place, &["--require-complete", "--", "../program", &path], 0);
+    assert!(!report["notices"].to_string().contains(&path), "{report}");
+}
+
+#[test]
+fn an_instrumented_child_without_the_plan_is_noticed() {
+    let before = r#"if (count > 1) system("env -i ../program")"#;
+    let (place, _) = build("container-cleared", before, "");
+    let report = hunt(&place, &["--", "../program", "parent"], 0);
+    assert!(is_left(&report, "uncontrolled-exec"), "{report}");
+}

@@ -1,7 +1,9 @@
-//! Programs that do not end, and the tasks of those that get stuck.
+//! Programs that do not end or that leave control, and the tasks of those that get stuck.
 
+mod exec;
 #[path = "../programs/mod.rs"]
 mod programs;
+mod stopped;
 
 use programs::Place;
 use serde_json::Value;

@@ -124,6 +124,11 @@ pub fn leave() {
     }
 }
 
+/// Nothing more is written.
+pub fn close() {
+    FILE.store(0, Relaxed);
+}
+
 fn lock() {
     let own = getpid() as u32;
     let lock = word32(LOCK_AT);
@@ -178,19 +183,29 @@ pub fn write(record: &Record) {
         return;
     }
     let frame = channel::frame(process_id(), record);
-    let last = matches!(
-        record,
+    // Long schedules must not crowd out what the run showed, nor that the way it ended.
+    let reserve = match record {
         Record::Ended(_)
-            | Record::Deadlock(_)
-            | Record::Hang(_)
-            | Record::Granules(_)
-            | Record::Notice(_)
-            | Record::LockWords(_)
-    );
+        | Record::EndedEarly
+        | Record::Deadlock(_)
+        | Record::Hang(_)
+        | Record::Granules(_)
+        | Record::Notice(_)
+        | Record::LockWords(_) => 0,
+        Record::Pair(_)
+        | Record::Unordered(_)
+        | Record::Misuse(_)
+        | Record::FreedUse(_)
+        | Record::Launch(_)
+        | Record::ExecFailed
+        | Record::Uncontrolled(_) => RESERVE / 4,
+        Record::Flagged(_) | Record::EarlyPair(_) | Record::Meeting(_) => RESERVE / 2,
+        _ => RESERVE,
+    };
     lock();
     let committed = word64(COMMITTED_AT).load(Acquire) as usize;
     let end = HEADER_SIZE + committed + frame.len();
-    if end + if last { 0 } else { RESERVE } > SIZE.load(Relaxed) || !room(end) {
+    if end + reserve > SIZE.load(Relaxed) || !room(end) {
         word64(LOST_AT).fetch_add(1, Relaxed);
     } else {
         // SAFETY: the range lies within the mapping; the lock makes it ours.

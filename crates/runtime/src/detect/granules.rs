@@ -286,6 +286,7 @@ unsafe fn step(
         let verdict = if !next.suspicious {
             Verdict::Clean
         } else if detector.flag(clocks, at, context, w, r, had, write, site) {
+            record_flag(at);
             Verdict::Flagged
         } else if detector.flags().contains(at) {
             Verdict::Known
@@ -306,6 +307,13 @@ unsafe fn step(
             verdict,
         )
     }
+}
+
+/// A limit may stop the run before [`finish`].
+#[cold]
+fn record_flag(granule: u64) {
+    crate::base::report::write(&Record::Flagged(granule));
+    crate::os::observations::note_time();
 }
 
 /// The next value of a uniform block's word, if it needs no set and flags nothing.

@@ -82,7 +82,7 @@ fn record(t: &Thread, kind: MisuseKind, objects: &[(ObjectKind, ObjectId)], othe
     let state = STATE.get();
     let call = if by_call { t.frame.pc } else { 0 };
     let key = (kind, call, objects.first().map_or(0, |o| o.1.address));
-    if state.told.contains(&key) {
+    if state.told.contains(&key) || crate::os::observations::has_ended() {
         return;
     }
     if state.told.len() >= MOST {

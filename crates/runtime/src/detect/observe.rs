@@ -92,6 +92,12 @@ pub fn start(plan: &'static Plan) {
             lock_order::start();
             granules::start(*per_signature);
         }
+        Mode::Statements { .. } if plan.extension.second.keeps_freed_blocks => {
+            begin_detection(observer, Purpose::Statements, least);
+            statements::start(&[]);
+            quarantine::start(plan);
+            crate::direct::freed_accesses::start();
+        }
         Mode::Statements { .. } | Mode::ReadsFromStatements { .. } | Mode::SampledStatements { .. } => {
             begin_detection(observer, Purpose::Statements, Keep::Both);
             statements::start(&[]);
@@ -105,7 +111,7 @@ pub fn start(plan: &'static Plan) {
         Mode::Confirm(targets) => {
             observer.purpose = Purpose::Confirm;
             if !plan.extension.reuses_blocks {
-                quarantine::start(plan.poison);
+                quarantine::start(plan);
             }
             if targets.lock_order {
                 lock_order::start();

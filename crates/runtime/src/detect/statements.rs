@@ -9,7 +9,7 @@ use crate::base::frames::Frame;
 use crate::base::held::Held;
 use crate::detect::shadow::{self, HAS_SETS, cell, side};
 use crate::detect::{annotations, observe, range};
-use crate::direct::targets;
+use crate::direct::{freed_accesses, targets};
 use crate::memory;
 use crate::memory::{heap, stack, stacks};
 use crate::sched::token;
@@ -233,6 +233,10 @@ fn note(
     if annotations::excuse(thread, statement.flags.write, bytes) {
         return;
     }
+    if freed_accesses::on() {
+        let (site, kind) = (statement.id, statement.kind);
+        return freed_accesses::accessed(Access { thread, site, kind, bytes }, frame);
+    }
     match run.left {
         0 => return,
         1 => stop_recording(),
@@ -264,15 +268,27 @@ fn note(
         detector.read(clocks, thread, granule);
     }
     let news = detector.record(clocks, thread, number, granule, mask, statement.flags, context, moment);
-    if !news.is_empty() {
-        targets::note_frame(frame);
+    if news.is_empty() {
+        return;
     }
-    for &News { pair, .. } in news {
+    targets::note_frame(frame);
+    for News { pair, .. } in Vec::from(news) {
         let low = granule + u64::from(mask.trailing_zeros());
         if run.memories.len() <= pair {
             run.memories.resize(pair + 1, Memory::Static);
         }
         run.memories[pair] = memory::of(low);
+        // A limit may stop the run before `finish`.
+        if let Some(found) = detector.pairs().get(pair).filter(|found| found.precise) {
+            crate::base::report::write(&Record::EarlyPair(Pair {
+                first: witness(&found.first),
+                second: witness(&found.second),
+                precise: true,
+                memory: run.memories[pair].clone(),
+                count: found.count,
+            }));
+            crate::os::observations::note_time();
+        }
     }
 }
 
@@ -324,6 +340,9 @@ pub fn try_refresh() -> bool {
 /// The program got a block of `size` bytes, `whole` with rounding: what its granules held before is another
 /// object's.
 pub fn allocated(t: ThreadId, at: Frame, start: u64, size: u64, whole: u64) {
+    if freed_accesses::on() {
+        return;
+    }
     // During the start-up it is not known yet which granules are flagged.
     let mut any = crate::base::settings::in_start_up();
     range::flagged(start, whole, |_| any = true);

@@ -11,6 +11,7 @@ use crate::direct::targets;
 use crate::direct::targets::Place;
 use crate::memory;
 use crate::memory::stack;
+use crate::os::observations;
 use alloc::collections::btree_map::{BTreeMap, Entry};
 use alloc::vec::Vec;
 use deadheat_model::{Access, AccessKind, SiteKind, ThreadId};
@@ -67,6 +68,10 @@ pub fn met(met: &Met, step: u64) {
     if excused(&a.access) || excused(&p.access) {
         return;
     }
+    // The meeting is dropped if its only write is a compare-exchange that fails.
+    let is_certain = [a.access, p.access]
+        .iter()
+        .any(|access| access.kind.writes() && access.kind != SiteKind::AtomicCompareExchange);
     let low = a.access.bytes.start.max(p.access.bytes.start);
     let meeting = Meeting {
         number,
@@ -91,6 +96,9 @@ pub fn met(met: &Met, step: u64) {
     if matches!(meetings.stop_at, Some(StopAt::FirstRace)) || meetings.stop_at == Some(StopAt::Meeting(number)) {
         stop();
     }
+    if is_certain {
+        observations::count();
+    }
 }
 
 /// A pair that happens-before does not order: the running thread is about to make the second access.
@@ -98,6 +106,7 @@ pub fn unordered() {
     if MEETINGS.get().stop_at == Some(StopAt::FirstRace) {
         stop();
     }
+    observations::count();
 }
 
 /// The misuse of synchronisation with this number is about to happen.
@@ -105,6 +114,7 @@ pub fn misuse(number: u32) {
     if MEETINGS.get().stop_at == Some(StopAt::Misuse(number)) {
         stop();
     }
+    observations::count();
 }
 
 /// Stops in a debugger if the plan names this place.

@@ -1,10 +1,9 @@
 //! Freed blocks, kept from reuse for a while: the quarantine of AddressSanitizer (Serebryany et al., USENIX ATC 2012),
 //! and what is done with blocks that are free.
 //!
-//! On in the runs that confirm. A freed block goes to the C library only once [`BLOCKS`] others or [`BYTES`] bytes were
-//! freed after it; until then its bytes are no other object's, so an access to them is a use after free by
+//! On in the runs that confirm, and in those that list [`freed_accesses`]. A freed block goes to the C library only when
+//! [`queues`] releases it; until then its bytes are no other object's, so an access to them is a use after free by
 //! construction. What the program allocates itself from (a pool's chunk) is no freed block, whatever the pool does in it.
-//! Larger blocks than [`LARGEST`] are given back at once.
 //!
 //! The bytes of a kept block are overwritten with addresses that are mapped nowhere and name the block: a pointer that
 //! is read from it faults, and the fault tells which block it was. A right program never looks.
@@ -13,31 +12,30 @@
 //! a second free of a kept block never reaches the C library. One that was given back may have been allocated again behind
 //! our back (a library bound to the C library itself), so there the library judges: if it dies of the call, that is told.
 //!
-//! Cost: a free is a bit, an entry of a ring and of a tree, and the overwriting; the bytes of kept blocks are counted by
+//! Cost: a free is a bit, an entry of a queue and of a tree, and the overwriting; the bytes of kept blocks are counted by
 //! small lines, so an access asks one or two counters, and the tree only near a kept block.
+
+mod queues;
 
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
 use crate::base::sys::sys;
+use crate::direct::freed_accesses;
 use crate::memory;
 use crate::memory::{heap, stack, stacks};
 use crate::sched::thread::Thread;
 use crate::sched::token;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::ops::Range;
 use core::sync::atomic::{AtomicBool, AtomicPtr, AtomicU8, Ordering::*};
-use deadheat_model::{Access, ObjectKind, SiteId, ThreadId};
-use deadheat_wire::plan::StopAt;
+use deadheat_model::{Access, ByteRange, ObjectKind, SiteId, ThreadId};
+use deadheat_wire::plan::{Plan, StopAt};
 use deadheat_wire::record::{FreedUse, FreedUseKind, Record};
 use hashbrown::HashSet;
+use queues::{Kept, Queues};
 
-/// Most blocks that are kept.
-const BLOCKS: usize = 1024;
-/// Most bytes that are kept.
-const BYTES: u64 = 4 << 20;
-/// Usable bytes of the largest block that is kept.
-pub const LARGEST: u64 = 64 << 10;
 /// So many bytes of a kept block are overwritten.
 const POISONED: u64 = 1024;
 /// Addresses with which kept blocks are overwritten: nothing is ever mapped there. Each block has [`SPAN`] of them.
@@ -45,34 +43,22 @@ const POISON: u64 = 0x3000_0000_0000;
 /// Where in its span a block's address lies, so that a member at an offset of either sign still tells the block.
 const MIDDLE: u64 = SPAN / 2;
 const SPAN: u64 = 1 << 24;
-/// Spans.
-const NUMBERS: u64 = 1 << 16;
 /// Bytes of the lines by which kept blocks are found, and the number of their counters.
 const LINE: u64 = 128;
 const COUNTERS: usize = 8192;
 /// Records of one run.
 const RECORDS: usize = 32;
 
-/// A block that is kept.
-#[derive(Clone, Copy)]
-struct Kept {
-    start: u64,
-    end: u64,
-}
-
 struct Quarantine {
     poison: bool,
-    /// The kept blocks; the one with number `n` is at `n % BLOCKS`.
-    ring: Vec<Kept>,
-    /// The same by their starts, with their ends; no two overlap.
+    queues: Queues,
+    /// The kept blocks by their starts, with their ends; no two overlap.
     by_start: BTreeMap<u64, u64>,
-    /// Numbers of the oldest kept block, and of the next one.
-    first: u64,
-    next: u64,
-    bytes: u64,
+    /// Number of the next block.
+    next: u16,
     /// Kept blocks that touch a line, by a hash of it.
-    lines: Vec<u16>,
-    /// What was recorded: kind, site of the use, code address, start of the block.
+    lines: Vec<u32>,
+    /// What was recorded: kind, site of the use, code address, and that of the free.
     told: HashSet<(FreedUseKind, Option<SiteId>, u64, u64), FixedState>,
     /// Uses and frees that were not recorded for want of room.
     cut: u64,
@@ -80,11 +66,9 @@ struct Quarantine {
 
 static QUARANTINE: Held<Quarantine> = Held::new(Quarantine {
     poison: false,
-    ring: Vec::new(),
+    queues: Queues::new(),
     by_start: BTreeMap::new(),
-    first: 0,
     next: 0,
-    bytes: 0,
     lines: Vec::new(),
     told: HashSet::with_hasher(FixedState),
     cut: 0,
@@ -106,15 +90,20 @@ pub fn is_near(address: u64) -> bool {
 
 /// Whether no block is kept.
 pub fn is_empty() -> bool {
-    let quarantine = QUARANTINE.get();
-    quarantine.first == quarantine.next
+    QUARANTINE.get().by_start.is_empty()
+}
+
+/// Whether the run looks for uses of freed blocks: it keeps them by size, and no target access to one passes unseen.
+#[inline(always)]
+pub fn is_thorough() -> bool {
+    QUARANTINE.get().queues.by_size
 }
 
 /// Switches it on. Called once, single-threaded.
-pub fn start(poison: bool) {
+pub fn start(plan: &Plan) {
     let quarantine = QUARANTINE.get();
-    quarantine.poison = poison;
-    quarantine.ring = Vec::with_capacity(BLOCKS);
+    quarantine.poison = plan.poison;
+    quarantine.queues.by_size = plan.extension.second.keeps_freed_blocks;
     quarantine.lines = alloc::vec![0; COUNTERS];
     ON.store(true, Relaxed);
 }
@@ -266,39 +255,58 @@ pub fn keep(start: u64, len: u64, mut give_back: impl FnMut(u64)) -> bool {
     }
     starts::set(start);
     let quarantine = QUARANTINE.get();
-    if len > LARGEST || len == 0 {
+    if !quarantine.queues.takes(len) {
         return false;
     }
-    while quarantine.next - quarantine.first >= BLOCKS as u64 || quarantine.bytes + len > BYTES {
-        let oldest = quarantine.ring[quarantine.first as usize % BLOCKS];
-        quarantine.first += 1;
-        quarantine.bytes -= oldest.end - oldest.start;
-        quarantine.by_start.remove(&oldest.start);
-        quarantine.count(oldest, u16::wrapping_sub);
-        give_back(oldest.start);
-    }
-    let block = Kept {
-        start,
-        end: start + len,
-    };
     if is_empty() {
         // Locks in freed blocks are to be seen from now on.
         crate::detect::journal::no_plain();
     }
-    match quarantine.ring.get_mut(quarantine.next as usize % BLOCKS) {
-        Some(oldest) => *oldest = block,
-        None => quarantine.ring.push(block),
-    }
+    let block = Kept {
+        start,
+        end: start + len,
+        number: quarantine.next,
+        flagged: freed_accesses::flag(start, len),
+    };
+    quarantine.next = block.number.wrapping_add(1);
+    quarantine.queues.push(block);
     quarantine.by_start.insert(block.start, block.end);
-    quarantine.bytes += len;
-    quarantine.count(block, u16::wrapping_add);
+    quarantine.count(block, u32::wrapping_add);
     // The C library's own lists begin in the first 16 bytes.
     let over = if quarantine.poison { len.min(POISONED) } else { 16 };
-    let word = POISON + quarantine.next % NUMBERS * SPAN + MIDDLE;
+    let word = POISON + u64::from(block.number) * SPAN + MIDDLE;
     // SAFETY: within the block, which is the program's no more and not yet the C library's; blocks are aligned to 16.
     unsafe { core::slice::from_raw_parts_mut(start as *mut u64, over as usize / 8) }.fill(word);
-    quarantine.next += 1;
+    if is_thorough() {
+        crate::site::hot::open_gates();
+    } else {
+        while let Some(oldest) = quarantine.release(len) {
+            give_back(oldest);
+        }
+    }
     true
+}
+
+/// The running thread has allocated this block. Returns a kept one of its size that now goes back to the allocator.
+#[inline(always)]
+pub fn exchange(allocated: u64) -> Option<u64> {
+    is_thorough().then(|| QUARANTINE.get().release(heap::usable(allocated)))?
+}
+
+/// Whether a `realloc` from `old` to `new` bytes moves the block, so that the old one can be kept. Large blocks move only
+/// if they grow by an eighth, since a program may extend one in thousands of small steps.
+pub fn moves(old: u64, new: u64) -> bool {
+    let is_large = old > queues::LARGEST && new > queues::LARGEST;
+    !(1..=old).contains(&new) && (!is_large || QUARANTINE.get().queues.takes(old) && new >= old + old / 8)
+}
+
+/// The addresses around that of an access at which one of its length touches no kept block. Only its own if it does.
+pub fn gap_around(bytes: ByteRange) -> Range<u64> {
+    let (by_start, address) = (&QUARANTINE.get().by_start, bytes.start);
+    let low = by_start.range(..=address).next_back().map_or(0, |(_, end)| *end);
+    let next = by_start.range(address..).next();
+    let gap = low..next.map_or(u64::MAX, |(start, _)| start.saturating_sub(bytes.len - 1));
+    if gap.contains(&address) { gap } else { address..address + 1 }
 }
 
 impl Quarantine {
@@ -306,7 +314,16 @@ impl Quarantine {
         (line ^ line >> 13) as usize % COUNTERS
     }
 
-    fn count(&mut self, block: Kept, change: fn(u16, u16) -> u16) {
+    /// Takes out the oldest block in the queue for this size, if that is full. Returns its start.
+    fn release(&mut self, len: u64) -> Option<u64> {
+        let oldest = self.queues.pop_excess(len)?;
+        self.by_start.remove(&oldest.start);
+        self.count(oldest, u32::wrapping_sub);
+        freed_accesses::unflag(oldest.start, oldest.flagged);
+        Some(oldest.start)
+    }
+
+    fn count(&mut self, block: Kept, change: fn(u32, u32) -> u32) {
         for line in block.start / LINE..=(block.end - 1) / LINE {
             let counter = &mut self.lines[Self::counter(line)];
             *counter = change(*counter, 1);
@@ -314,7 +331,7 @@ impl Quarantine {
     }
 
     /// The last kept block of which these bytes touch one. Of more than a few lines, only the ends are looked at first.
-    fn touched(&self, start: u64, len: u64) -> Option<Kept> {
+    fn touched(&self, start: u64, len: u64) -> Option<Range<u64>> {
         let end = start.saturating_add(len.max(1));
         let (low, high) = (start / LINE, (end - 1) / LINE);
         let near = high - low > 64 || (low..=high).any(|line| self.lines[Self::counter(line)] != 0);
@@ -326,25 +343,23 @@ impl Quarantine {
             .range(..end)
             .next_back()
             .filter(|block| start < *block.1)?;
-        Some(Kept { start, end })
+        Some(start..end)
     }
 
     /// The kept block from which this address was read.
     fn named_by(&self, address: u64) -> Option<Kept> {
         let number = address.checked_sub(POISON)? / SPAN;
-        (number < NUMBERS).then_some(())?;
-        (self.first..self.next)
-            .find(|n| n % NUMBERS == number)
-            .map(|n| self.ring[n as usize % BLOCKS])
+        self.queues.numbered(u16::try_from(number).ok()?)
     }
 
     fn tell(&mut self, freed_use: FreedUse) {
         let site = freed_use.access.map(|access| access.site);
+        let freed = freed_use.freed.as_ref().and_then(|(_, stack)| stack.first());
         let key = (
             freed_use.kind,
             site,
             freed_use.stack.first().copied().unwrap_or(0),
-            freed_use.start,
+            freed.copied().unwrap_or(freed_use.start),
         );
         if self.told.contains(&key) {
             return;
@@ -355,8 +370,12 @@ impl Quarantine {
         }
         self.told.insert(key);
         // A debugger has already stopped at a fault.
-        crate::direct::meeting::stop_if(|at| at == StopAt::FreedUse && freed_use.kind != FreedUseKind::Fault);
+        let is_fault = freed_use.kind == FreedUseKind::Fault;
+        crate::direct::meeting::stop_if(|at| at == StopAt::FreedUse && !is_fault);
         crate::base::report::write(&Record::FreedUse(freed_use));
+        if !is_fault {
+            crate::os::observations::count();
+        }
     }
 }
 
@@ -386,7 +405,7 @@ pub fn accessed(access: &Access, at: Frame, bounds: (u64, u64)) {
 }
 
 #[cold]
-fn used(access: &Access, block: Kept, at: Frame, bounds: (u64, u64)) {
+fn used(access: &Access, block: Range<u64>, at: Frame, bounds: (u64, u64)) {
     let stack = stack::walk(at, true, bounds);
     let found = freed_use(
         FreedUseKind::Use,

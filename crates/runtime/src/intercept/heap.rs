@@ -93,6 +93,7 @@ macro_rules! told {
         {
             hazards::allocates(t, frame!());
             observe::allocated(t.id, frame!(), block as u64, $size as u64);
+            make_room(block);
             token::progress();
         }
         block
@@ -155,6 +156,15 @@ pub unsafe extern "C" fn free(block: *mut c_void) {
 unsafe fn give_back(block: u64) {
     // SAFETY: a block of the program's that it has freed.
     unsafe { allocator!(free: fn(*mut c_void) -> (); block as *mut c_void) }
+}
+
+/// Hands the C library a kept block in exchange for one that the program got.
+#[inline(always)]
+fn make_room(allocated: *mut c_void) {
+    if let Some(oldest) = quarantine::exchange(allocated as u64) {
+        // SAFETY: the quarantine releases each block once.
+        unsafe { give_back(oldest) };
+    }
 }
 
 /// A block of so many usable bytes is the program's no more.
@@ -241,8 +251,7 @@ unsafe fn resized(t: &mut Thread, block: *mut c_void, size: usize) -> *mut c_voi
     };
     // SAFETY: the caller's block, which holds `old` bytes if it is not free; the fresh one holds `size`.
     unsafe {
-        if !free && (size as u64 > quarantine::LARGEST && old as u64 > quarantine::LARGEST || (1..=old).contains(&size))
-        {
+        if !free && !quarantine::moves(old as u64, size as u64) {
             return resized_by_library(t, block, size);
         }
         if size == 0 {
@@ -261,6 +270,7 @@ unsafe fn resized(t: &mut Thread, block: *mut c_void, size: usize) -> *mut c_voi
         }
         quarantine::allocated(fresh as u64);
         observe::allocated(t.id, t.frame, fresh as u64, size as u64);
+        make_room(fresh);
         fresh
     }
 }

@@ -5,9 +5,12 @@
 use super::exec::followed;
 use super::{children, interpose, masks};
 use crate::base::real::real;
+use crate::base::report;
+use crate::os::launches::describe;
 use crate::sched::token::{point, scheduler};
 use core::ffi::c_void;
 use deadheat_model::Operation;
+use deadheat_wire::record::{Launch, Record};
 use libc::{c_char, c_int, pid_t};
 
 type Strings = *const *const c_char;
@@ -23,10 +26,12 @@ macro_rules! spawn {
             let environment = own.as_ref().map_or(environment, |list| list.as_ptr());
             let call = real!($name: fn(*mut pid_t, *const c_char, *const c_void, *const c_void, Strings, Strings) -> c_int);
             let mut child = 0;
+            let launch = describe(libc::AT_FDCWD, file, arguments);
             crate::os::family::forks();
             let result = crate::base::processor::lent(|| call(&mut child, file, actions, attributes, arguments, environment));
             if result == 0 {
                 crate::os::family::started(child as u32);
+                report::write(&Record::Launch(Launch { child: Some(child as u32), ..launch }));
                 if !pid.is_null() {
                     *pid = child;
                 }
@@ -54,8 +59,11 @@ interpose! {
         scheduler().others = true;
         scheduler().trail.flush();
         let call = real!(popen: fn(*const c_char, *const c_char) -> *mut c_void);
+        let arguments = [c"sh".as_ptr(), c"-c".as_ptr(), command, core::ptr::null()];
+        let launch = describe(libc::AT_FDCWD, c"/bin/sh".as_ptr(), arguments.as_ptr());
         crate::os::family::forks();
         let stream = crate::base::processor::lent(|| call(command, mode));
+        report::write(&Record::Launch(Launch { child: Some(0), ..launch }));
         crate::os::family::born();
         stream
     }

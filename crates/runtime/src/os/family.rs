@@ -152,6 +152,7 @@ pub fn replaces(server: u32) {
 /// A process is about to be made: it works, although nobody finds it if its parent ends at once.
 pub fn forks() {
     crate::hooks::start_up::end();
+    crate::os::launches::mark();
     let waiting = WAITING.get();
     (waiting.stirred, waiting.nobody) = (true, false);
     entries::makes();

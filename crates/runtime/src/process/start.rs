@@ -36,6 +36,7 @@ unsafe extern "C" fn before_all(_count: c_int, arguments: *const *const c_char, 
     // SAFETY: the loader's environment.
     let Some(path) = (unsafe { variable(environment, plan::PLAN_VARIABLE) }) else {
         crate::intercept::forward();
+        crate::os::launches::report_uncontrolled();
         return;
     };
     // SAFETY: the loader's lists, and nothing else has run.

@@ -232,6 +232,10 @@ impl State {
         let Some(gate) = (unsafe { site.gate.as_mut() }) else {
             return;
         };
+        if quarantine::is_thorough() {
+            let gap = quarantine::gap_around(access.bytes);
+            range = range.start.max(gap.start)..range.end.min(gap.end);
+        }
         let hole = self.exclude_paused(number, &access, &mut range);
         (gate.low, gate.span) = (range.start, range.end - range.start);
         (gate.hole, gate.hole_len) = (hole.start, hole.end - hole.start);

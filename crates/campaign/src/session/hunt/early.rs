@@ -139,7 +139,7 @@ fn has_many_copies(candidate: &Candidate) -> bool {
 }
 
 /// One of the first, one of the second, and so on.
-fn by_turns<T>(first: impl Iterator<Item = T>, second: impl Iterator<Item = T>) -> Vec<T> {
+pub(super) fn by_turns<T>(first: impl Iterator<Item = T>, second: impl Iterator<Item = T>) -> Vec<T> {
     let (mut first, mut second) = (first.fuse(), second.fuse());
     let mut all = Vec::new();
     loop {

@@ -38,7 +38,9 @@ pub(super) fn new(judge: Judge<'_>, options: &super::Options) -> Detecting {
     Detecting::new(judge, bounds, options.earlier.places.clone())
 }
 
-impl Work<'_> {
+type Prove<'a> = fn(&Judge<'a>, &mut Case) -> Result<(), RunError>;
+
+impl<'a> Work<'a> {
     /// Whether what was found ends the hunt.
     pub(super) fn has_enough(&self) -> bool {
         self.collector.has_enough()
@@ -80,20 +82,25 @@ impl Work<'_> {
 
     fn search_batch(&mut self, phase: &mut PhaseOne) -> Result<(), RunError> {
         let (judge, jobs, started) = (self.judge, self.jobs(), Instant::now());
+        let limit = self.leave_reserve();
         let result = match self.options.extent {
             Extent::Detect => self.search.detect_once(judge, phase),
             _ => self.search.advance(judge, phase, jobs),
         };
+        drop(limit);
         self.detecting += started.elapsed();
         result?;
-        if self.options.extent == Extent::Detect || self.baseline.has_one_schedule() {
+        for detection in std::mem::take(&mut self.search.stopped) {
+            self.examine_stopped(detection, phase)?;
+        }
+        if !self.directs() || self.baseline.has_one_schedule() {
             return Ok(());
         }
         // A short program's failure mostly shows in its first directed runs, so those come before the proofs.
         let fails_fast = self.options.is_enough(Verdict::Real);
         let proves_first = fails_fast || self.search.early_effort(false).is_none() || phase.schedules > FIXED / 2;
         if proves_first {
-            self.prove_new(phase, fails_fast)?;
+            self.prove_new(phase, fails_fast, Judge::prove)?;
         }
         if !self.has_enough() {
             self.try_early(phase);
@@ -106,8 +113,17 @@ impl Work<'_> {
         Ok(())
     }
 
-    /// Tries to prove the candidates that are new or have become precise; with `directed`, by directed runs too.
-    fn prove_new(&mut self, phase: &PhaseOne, directed: bool) -> Result<(), RunError> {
+    /// Tries to prove the candidates of a run that was stopped.
+    pub(super) fn prove_stopped(&mut self, phase: &PhaseOne) -> Result<(), RunError> {
+        match self.options.extent {
+            Extent::Detect => Ok(()),
+            _ => self.prove_new(phase, true, Judge::prove_by_meeting),
+        }
+    }
+
+    /// Tries to prove the candidates that are new or have become precise; with `directed`, by directed runs too, which
+    /// `prove` makes.
+    fn prove_new(&mut self, phase: &PhaseOne, directed: bool, prove: Prove<'a>) -> Result<(), RunError> {
         let unordered = phase
             .candidates
             .iter()
@@ -132,7 +148,7 @@ impl Work<'_> {
         };
         for (candidate, case) in new.iter().zip(&mut cases).filter(open).take(tried) {
             if !stop() {
-                judge.prove(case)?;
+                prove(&judge, case)?;
                 self.report_proofs(std::slice::from_ref(candidate), std::slice::from_ref(case), phase);
             }
         }

@@ -1,6 +1,8 @@
 //! Whether earlier runs have changed what the program does, so that the hunt has not seen its usual behaviour.
 
 use super::Work;
+use deadheat_confirm::Isolation;
+use deadheat_confirm::records::Helpers;
 
 impl Work<'_> {
     /// A file that runs change for each other, and that no command resets.
@@ -23,6 +25,22 @@ impl Work<'_> {
             let fails_now = previous.passed && self.baseline.status() != Some(0);
             lost_threads || shares && (changed_once || fails_now)
         });
-        differs_from_previous || shares && !self.baseline.is_steady()
+        differs_from_previous || shares && !self.baseline.is_steady() || self.suspected_helper().is_some()
+    }
+
+    /// The first child process without control, if its run may have changed the files that later runs start from.
+    pub(super) fn suspected_helper(&self) -> Option<String> {
+        let last = &self.baseline.run.records;
+        // Overlays hide nearly all that a child writes, so there its timing is the likelier cause of other schedules.
+        let is_exposed = !matches!(self.stage.isolation, Isolation::Overlay { .. });
+        let is_unsteady = is_exposed && !self.baseline.is_steady() && self.baseline.always_fails().is_none();
+        let has_left_traces = |first: &Helpers| {
+            let is_repeated = first.programs.len() == last.helpers.len() && first.threads <= last.started_threads();
+            first.created || !is_repeated || is_unsteady && !self.stage.has_client()
+        };
+        let earlier = [Some(self.stage.first_helpers())];
+        let mut suspected = earlier.into_iter().flatten().filter(has_left_traces);
+        let program = suspected.find_map(|first| first.programs.into_iter().next());
+        program.filter(|_| self.options.setup.is_none())
     }
 }

@@ -61,6 +61,8 @@ impl Scheduler {
         if self.step >= self.last_step {
             ending::end_early();
         }
+        // A thread that only sleeps has no other heartbeat.
+        crate::base::report::heartbeat(self.step);
         stuck::snapshot();
         self.next_look = self.step.saturating_mul(2).min(self.last_step);
     }

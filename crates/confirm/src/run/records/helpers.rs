@@ -1,0 +1,64 @@
+//! What the uninstrumented child processes of a run may have done to files that runs share.
+//!
+//! The runtime is not in those processes. So the files that their command lines name are examined after the run, from
+//! outside its isolation. Any other file that they change shows only in that later runs differ from the first.
+
+use super::{Records, launches};
+use deadheat_wire::record::Launch;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::time::{Duration, UNIX_EPOCH};
+
+/// The children without control of one run, and what else a later run is compared in.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Helpers {
+    /// The program of each.
+    pub programs: Vec<String>,
+    /// The first shared file that their command lines name and that has changed since they started.
+    pub changed: Option<String>,
+    /// Whether one of those files is new, so that later runs start from other files than this one did.
+    pub created: bool,
+    /// The threads that the run started.
+    pub threads: usize,
+}
+
+impl Helpers {
+    /// `directory` is the real working directory, and `scratch` holds the files that belong to single runs.
+    pub(crate) fn of(records: &Records, directory: &Path, scratch: &Path) -> Helpers {
+        let mut helpers = Helpers {
+            programs: records.helpers.iter().map(|launch| launch.program.clone()).collect(),
+            threads: records.started_threads(),
+            ..Helpers::default()
+        };
+        for launch in &records.helpers {
+            let own = Path::new(&launch.directory);
+            let base = if own.starts_with(scratch) { directory } else { own };
+            let paths = launches::words(launch).filter_map(|word| base.join(word).canonicalize().ok());
+            for path in paths.filter(|path| is_shared(path, scratch)) {
+                let (is_changed, is_new) = changes_since(launch, &path);
+                helpers.created |= is_new;
+                if is_changed || is_new {
+                    helpers
+                        .changed
+                        .get_or_insert_with(|| path.to_string_lossy().into_owned());
+                }
+            }
+        }
+        helpers
+    }
+}
+
+fn is_shared(path: &Path, scratch: &Path) -> bool {
+    !path.starts_with(scratch) && !path.starts_with("/proc") && !path.starts_with("/sys")
+}
+
+/// Whether the file was changed, and whether it was created. A directory such as `/tmp` changes all the time.
+fn changes_since(launch: &Launch, path: &Path) -> (bool, bool) {
+    let Ok(metadata) = path.metadata() else {
+        return (false, false);
+    };
+    let start = Duration::from_nanos(launch.time_ns);
+    let changed = Duration::new(metadata.ctime().max(0) as u64, metadata.ctime_nsec() as u32);
+    let is_new = metadata.created().is_ok_and(|created| created >= UNIX_EPOCH + start);
+    (metadata.is_file() && changed >= start, is_new)
+}

@@ -1,0 +1,65 @@
+//! Uses of freed blocks that are no race, so that no candidate points at them.
+//!
+//! One run in the detecting bodies lists the statements that access a freed block under a schedule. Its checks are merged
+//! and hoisted, so the proof is a second run of that schedule, directed at those statements.
+
+use crate::outcome::Outcome;
+use crate::run::{Run, RunError};
+use crate::stage::Stage;
+use crate::verdict::candidate::BadRun;
+use crate::verdict::judge::Judge;
+use deadheat_model::SiteId;
+use deadheat_wire::plan::{Mode, Plan, Scheduling, Targets};
+
+impl Stage {
+    /// Runs the schedule of a plan with every access checked against the freed blocks. The run's `freed_uses` are candidates.
+    pub fn list_freed_accesses(&self, plan: &Plan) -> Result<Run, RunError> {
+        let mut plan = plan.clone();
+        plan.mode = Mode::Statements {
+            granules: Vec::new(),
+            lock_words: Vec::new(),
+        };
+        plan.extension.second.keeps_freed_blocks = true;
+        self.run(&plan)
+    }
+}
+
+impl Judge<'_> {
+    /// [`Stage::list_freed_accesses`] under a schedule of the hunt.
+    pub fn list_freed_accesses(&self, schedule: &Scheduling) -> Result<Run, RunError> {
+        self.stage
+            .list_freed_accesses(&self.scheduled(schedule, Targets::default()))
+    }
+
+    /// Proves the first of the listed uses that depends on the schedule. Those that the baseline's schedule shows too go to
+    /// [`Stage::freed_uses`].
+    pub fn prove_freed_accesses(&self, schedule: &Scheduling, listing: &Run) -> Result<Option<BadRun>, RunError> {
+        let accesses = listing.records.freed_uses.iter().filter_map(|used| used.access);
+        let mut sites: Vec<SiteId> = accesses.map(|access| access.site).collect();
+        sites.sort_unstable();
+        sites.dedup();
+        let targets = Targets {
+            first: sites.clone(),
+            second: sites,
+            atomics: true,
+            ..Targets::default()
+        };
+        let mut plan = self.scheduled(schedule, targets);
+        plan.extension.second.keeps_freed_blocks = true;
+        let run = self.stage.run(&plan)?;
+        if run.records.freed_uses.is_empty() {
+            return Ok(None);
+        }
+        let (plan, run) = self.with_end(plan, run)?;
+        let outcome = Outcome::of(&run);
+        let (Outcome::FreedUse { .. }, Some(harm)) = (&outcome, self.baseline.harm(&outcome)) else {
+            return Ok(None);
+        };
+        Ok(self.happened(&plan, &run)?.map(|shown| BadRun {
+            outcome,
+            harm,
+            shown,
+            met: false,
+        }))
+    }
+}

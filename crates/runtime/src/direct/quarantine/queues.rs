@@ -1,0 +1,97 @@
+//! Which freed blocks the [quarantine](super) keeps, and when it releases them.
+//!
+//! Usually there is one queue, and each free pushes the oldest blocks out. A run that looks for uses of freed blocks has
+//! one queue for each size class, and only an allocation of that class releases a block. It therefore keeps every block
+//! at least as long as an allocator with size classes would, such as ThreadSanitizer's.
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+/// A queue with more blocks or bytes than this releases its oldest.
+const BLOCKS: usize = 1024;
+const BYTES: u64 = 4 << 20;
+/// Usable bytes of the largest block in a single queue.
+pub const LARGEST: u64 = 64 << 10;
+/// The same with size classes. glibc unmaps larger blocks, so a use of one faults.
+const LARGEST_BY_SIZE: u64 = 32 << 20;
+
+/// A block in quarantine.
+#[derive(Clone, Copy)]
+pub struct Kept {
+    pub start: u64,
+    pub end: u64,
+    /// The blocks that were kept before it, modulo 2^16.
+    pub number: u16,
+    /// Its bytes that are flagged in the shadow memory.
+    pub flagged: u32,
+}
+
+impl Kept {
+    pub fn len(&self) -> u64 {
+        self.end - self.start
+    }
+}
+
+#[derive(Clone, Default)]
+struct Queue {
+    blocks: VecDeque<Kept>,
+    bytes: u64,
+}
+
+/// See the module.
+pub struct Queues {
+    pub by_size: bool,
+    queues: Vec<Queue>,
+}
+
+/// Steps of 16 bytes up to a kilobyte, then four steps for each doubling.
+fn size_class(len: u64) -> usize {
+    match len {
+        0..1024 => (len / 16) as usize,
+        _ => 64 + (len.ilog2() as usize - 10) * 4 + (len >> (len.ilog2() - 2) & 3) as usize,
+    }
+}
+
+impl Queues {
+    pub const fn new() -> Queues {
+        Queues {
+            by_size: false,
+            queues: Vec::new(),
+        }
+    }
+
+    /// Whether a block of this size is kept.
+    pub fn takes(&self, len: u64) -> bool {
+        (1..=if self.by_size { LARGEST_BY_SIZE } else { LARGEST }).contains(&len)
+    }
+
+    fn queue(&mut self, len: u64) -> &mut Queue {
+        let index = if self.by_size { size_class(len) } else { 0 };
+        if self.queues.len() <= index {
+            self.queues.resize(index + 1, Queue::default());
+        }
+        &mut self.queues[index]
+    }
+
+    pub fn push(&mut self, block: Kept) {
+        let queue = self.queue(block.len());
+        queue.bytes += block.len();
+        queue.blocks.push_back(block);
+    }
+
+    /// Takes out the oldest block in the queue for this size, if that queue is over its capacity.
+    pub fn pop_excess(&mut self, len: u64) -> Option<Kept> {
+        let queue = self.queue(len);
+        let is_full = queue.blocks.len() > BLOCKS || queue.bytes > BYTES && queue.blocks.len() > 1;
+        let oldest = is_full.then(|| queue.blocks.pop_front())??;
+        queue.bytes -= oldest.len();
+        Some(oldest)
+    }
+
+    /// The block with this number, unless several have it.
+    pub fn numbered(&self, number: u16) -> Option<Kept> {
+        let all = self.queues.iter().flat_map(|queue| &queue.blocks);
+        let mut matching = all.filter(|block| block.number == number);
+        matching.next().copied().filter(|_| matching.next().is_none())
+    }
+}

@@ -1,0 +1,47 @@
+//! Counts what a run observes: meetings, unordered pairs, misuses and uses of freed blocks.
+//!
+//! The count and the time of the last one are in the record file's header, so they survive a run that is killed. The tool
+//! repeats such a run with that count as its bound. The repetition then has an end and a schedule hash, also if the
+//! program never reaches another scheduling point.
+
+use crate::base::sys::sys;
+use crate::base::{report, settings};
+use crate::os::{clock, ending};
+use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use deadheat_wire::channel::{LAST_NEWS_AT, OBSERVATIONS_AT};
+
+static HAS_ENDED: AtomicBool = AtomicBool::new(false);
+
+/// Whether the run was ended at its last observation, so that the program had no chance to clean up.
+pub fn has_ended() -> bool {
+    HAS_ENDED.load(Relaxed)
+}
+
+/// An observation was recorded. Does not return if it is the last one that the plan asks for.
+#[cold]
+pub fn count() {
+    let Some(observations) = report::header(OBSERVATIONS_AT) else {
+        return;
+    };
+    note_time();
+    let number = observations.fetch_add(1, Relaxed).wrapping_add(1);
+    if settings::plan().is_some_and(|plan| plan.extension.second.ends_after == number) {
+        HAS_ENDED.store(true, Relaxed);
+        ending::end_early();
+    }
+}
+
+/// The run has recorded something new, so a repetition must get at least this far.
+pub fn note_time() {
+    if let Some(time) = report::header_time(LAST_NEWS_AT) {
+        time.store(time_of_day(libc::CLOCK_REALTIME), Relaxed);
+    }
+}
+
+/// Nanoseconds since the epoch on one of the machine's own clocks.
+pub fn time_of_day(clock: libc::clockid_t) -> u64 {
+    let mut time = clock::timespec(0);
+    // SAFETY: the kernel fills the buffer.
+    unsafe { sys!(libc::SYS_clock_gettime, clock, &raw mut time) };
+    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
+}
