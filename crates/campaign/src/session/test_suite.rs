@@ -241,9 +241,11 @@ pub(crate) fn untested<'t>(tests: impl IntoIterator<Item = &'t TestResult>) -> O
     let active = tests.into_iter().filter(|test| test.status != TestStatus::Skipped);
     let active: Vec<&TestResult> = active.collect();
     let is_uninstrumented = |test: &&TestResult| test.remaining.contains(&Remaining::UninstrumentedTests { count: 1 });
+    let has_no_case = |test: &TestResult| test.remaining.contains(&Remaining::TestsNotExecuted { count: 1 });
+    let was_executed = |test: &&TestResult| test.runs > 0 && (!test.findings.is_empty() || !has_no_case(test));
     if active.is_empty() {
         Some(Trouble::AllTestsSkipped)
-    } else if active.iter().any(|test| test.runs > 0) {
+    } else if active.iter().any(was_executed) {
         None
     } else if active.iter().any(is_uninstrumented) {
         Some(Trouble::NoInstrumentedTest)

@@ -314,7 +314,7 @@ impl Work<'_> {
         let stored = self.store.findings(self.input.program, self.input.hash());
         let (mut stored, mut unasked) = (stored.unwrap_or_default(), 0);
         stored.retain_mut(|known| {
-            let asked = !self.options.oracle.is_empty() || !harms_by_oracle(known);
+            let asked = !self.options.oracle.is_empty() || self.stage.harness.is_some() || !harms_by_oracle(known);
             unasked += usize::from(!asked);
             asked || without_oracle(known)
         });
