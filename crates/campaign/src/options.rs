@@ -99,6 +99,8 @@ pub struct PreviousRun {
     pub passed: bool,
     /// The first file that it changed for other runs too.
     pub shared_file: Option<String>,
+    /// Its child processes without control.
+    pub helpers: deadheat_confirm::records::Helpers,
 }
 
 impl Options {

@@ -270,16 +270,6 @@ pub fn explore(
     Ok(explorer.done())
 }
 
-/// Watches all statements in an ordinary run of a short program, for the uses of freed blocks in it.
-pub fn watch_ordinary_run(judge: Judge<'_>, sites: &SiteIndex) -> Result<(), RunError> {
-    let ended = judge.baseline.run.records.ended.as_ref();
-    let short = ended.is_some_and(|ended| ended.back_edges <= DIRECTED_POINTS);
-    match sites.plain_accesses(ALL_STATEMENTS).filter(|_| short && sites.frees()) {
-        Some(all) => ordinary(&judge, &each_access(stops_at(all))).map(drop),
-        None => Ok(()),
-    }
-}
-
 /// The same statements, of which no access is passed without a look.
 fn each_access(targets: Targets) -> Targets {
     Targets {

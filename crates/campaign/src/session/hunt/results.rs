@@ -437,6 +437,7 @@ impl Work<'_> {
             (untested > 0, Remaining::UntestedEdges { count: untested }),
             (!quiet, Remaining::NotQuiet { quiet: phase.barren }),
             (phase.limits.cut_detection(), Remaining::DetectionLimit),
+            (phase.limits.lost_control(), Remaining::UncontrolledExec),
             (self.interrupted(), Remaining::Interrupted),
             (self.has_enough(), Remaining::FailFast),
             (self.trouble.is_some(), Remaining::Error),

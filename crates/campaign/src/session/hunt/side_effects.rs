@@ -38,7 +38,8 @@ impl Work<'_> {
             let is_repeated = first.programs.len() == last.helpers.len() && first.threads <= last.started_threads();
             first.created || !is_repeated || is_unsteady && !self.stage.has_client()
         };
-        let earlier = [Some(self.stage.first_helpers())];
+        let previous = self.options.previous_run.as_ref().map(|run| run.helpers.clone());
+        let earlier = [previous, Some(self.stage.first_helpers())];
         let mut suspected = earlier.into_iter().flatten().filter(has_left_traces);
         let program = suspected.find_map(|first| first.programs.into_iter().next());
         program.filter(|_| self.options.setup.is_none())

@@ -3,7 +3,7 @@
 use super::first_run::{FirstRun, Next};
 use crate::options::{Extent, Hunt, HuntError, Options};
 use crate::session::collector::Collector;
-use crate::session::hunt::hunt_one;
+use crate::session::hunt::{hunt_beginning, hunt_one};
 use crate::suite::discovery::Executed;
 use crate::suite::test_case::Test;
 use deadheat_model::{FindingKind, Verdict};
@@ -112,6 +112,14 @@ impl Examination {
                 self.result.threaded = first.threaded;
                 match (&first.next, &first.failure) {
                     (Next::Hunt, _) => self.first = Some(first),
+                    (Next::Stopped(limit), _) | (_, Some(Reason::TimedOut(limit)))
+                        if let Some(hunt) = hunt_beginning(&test.program, options, *limit) =>
+                    {
+                        self.result.runs += hunt.report.stats.runs;
+                        let mut options = options.clone();
+                        options.extent = Extent::Hunt;
+                        self.take_in(hunt, &first, &options);
+                    }
                     (Next::Stopped(limit), _) => self.leave_out(Reason::Stopped(*limit)),
                     (_, Some(reason)) => self.fail(reason.clone(), first.output),
                     (_, None) => {
@@ -175,7 +183,7 @@ impl Examination {
             .limit
             .or(budget.filter(|budget| *budget < first.elapsed * RUNS_OF_A_SLOW_TEST));
         let hunt = match budget.is_some_and(|budget| budget < first.elapsed * RUNS_TO_DETECTION) {
-            true => Err(HuntError::Spent),
+            true => hunt_beginning(&test.program, &options, budget.unwrap_or_default()).ok_or(HuntError::Spent),
             false => hunt_one(test.program.clone(), &options, &Collector::new(&options)),
         };
         self.result.seconds += begun.elapsed().as_secs_f64();

@@ -1,7 +1,7 @@
 //! The first run of a test: whether it passes, and whether it has anything to hunt in.
 //!
-//! A passing test without threads costs this one run. A failure or a timeout is checked by a native run, so that a test
-//! is not blamed for something that only happens under the scheduler.
+//! A passing test without threads costs this run and one that looks for uses after free. A failure or a timeout is
+//! checked by a native run, so that a test is not blamed for something that only happens under the scheduler.
 
 use super::priority::Pairs;
 use crate::options::{HuntError, Options, PreviousRun};
@@ -86,6 +86,7 @@ impl FirstRun {
                 harness_threads: test.has_harness_thread.into(),
                 passed: outcome == Outcome::Exit(0),
                 shared_file: run.records.shared_file.clone(),
+                helpers: stage.first_helpers(),
             },
         };
         // Sleeps take no time under the scheduler, so a test may exceed its timeout only natively.
@@ -93,7 +94,9 @@ impl FirstRun {
         let is_stuck_alone = outcome == Outcome::Hang && !first.threaded;
         let may_time_out = timeout == Some(limit) && (outcome.inconclusive() || slept > limit || is_stuck_alone);
         let saw_every_thread = run.records.ended.as_ref().is_some_and(|e| options.follow || !e.others);
-        let has_one_schedule = !first.threaded && saw_every_thread && !has_own_findings;
+        let is_alone = !first.threaded && saw_every_thread && run.records.uncontrolled.is_empty();
+        let has_one_schedule =
+            is_alone && !has_own_findings && (outcome.inconclusive() || !may_use_freed_blocks(&stage)?);
 
         if may_time_out && Outcome::of(&stage.run_natively()?).inconclusive() {
             (first.next, first.failure) = (Next::Failed, Some(Reason::TimedOut(limit)));
@@ -150,6 +153,12 @@ fn plan(options: &Options, measures_pairs: bool) -> Plan {
         hang_yields: Rules::new(options.seed).plan.hang_yields,
         ..Plan::new(Mode::Functions, Policy::Fifo)
     }
+}
+
+/// Whether a run with every access checked lists one to a freed block, or is stopped before it can tell.
+fn may_use_freed_blocks(stage: &Stage) -> Result<bool, HuntError> {
+    let run = stage.list_freed_accesses(&Baseline::plan().with_ending(Ending::after(0)))?;
+    Ok(!run.records.freed_uses.is_empty() || Outcome::of(&run).inconclusive())
 }
 
 fn passes_natively(stage: &Stage) -> Result<bool, HuntError> {
