@@ -137,16 +137,24 @@ impl Hunt {
         let is_new = |new: &&Finding| !unmutated.report.findings.iter().any(|old| explains(old, new));
         let new: Vec<&Finding> = self.report.findings.iter().filter(is_new).collect();
         let proven: BTreeSet<String> = new.iter().filter(|f| f.is_proven()).map(|f| f.kind.clone()).collect();
-        let [test] = &self.report.tests;
-        let had_error = test.remaining.iter().any(|remaining| remaining.reason == "error");
         if !proven.is_empty() {
             Detection::Proven(proven)
         } else if !new.is_empty() {
             Detection::Suspected
-        } else if self.report.stats.schedules == 0 && test.status == "incomplete" && !had_error {
+        } else if self.had_no_time() {
             Detection::NotInTime
         } else {
             Detection::Missed
+        }
+    }
+
+    /// Whether the budget left no run with detection, or stopped all of them. The report calls the latter an error.
+    fn had_no_time(&self) -> bool {
+        let [test] = &self.report.tests;
+        let has = |reason: &str| test.remaining.iter().any(|remaining| remaining.reason == reason);
+        match has("error") {
+            true => has("stopped-runs"),
+            false => self.report.stats.schedules == 0 && (test.status == "incomplete" || has("inputs-not-hunted")),
         }
     }
 }
@@ -223,6 +231,12 @@ mod tests {
         mutant.report.tests[0]
             .remaining
             .push(Remaining { reason: "error".into() });
+        assert_eq!(mutant.compare(&hunt(&[])), Detection::Missed);
+        mutant.report.stats.schedules = 1;
+        let reason = "stopped-runs".into();
+        mutant.report.tests[0].remaining.push(Remaining { reason });
+        assert_eq!(mutant.compare(&hunt(&[])), Detection::NotInTime);
+        mutant.report.tests[0].remaining.remove(0);
         assert_eq!(mutant.compare(&hunt(&[])), Detection::Missed);
     }
 

@@ -60,7 +60,7 @@ pub struct Mutant {
     pub file: String,
     pub edits: Vec<Edit>,
     pub program: String,
-    /// The test case that executes the changed code.
+    /// The test case that executes the changed code, or the program's name to run all of it.
     pub test: String,
     /// Why ThreadSanitizer's report is no true race, if it is none.
     pub false_report: Option<String>,

@@ -91,16 +91,17 @@ pub fn runs(workspace: &Workspace, test: Test, mutant: Option<&Mutant>) -> Falli
     let directory = workspace.run_directory(test, mutant);
     empty_directory(&directory)?;
     let selection = match workspace.project.framework {
-        Framework::GoogleTest => format!("--gtest_filter={}", test.name),
-        Framework::Catch2 => test.name.to_owned(),
-        Framework::Doctest => format!("--test-case={}", test.name),
+        _ if test.name == test.program => None,
+        Framework::GoogleTest => Some(format!("--gtest_filter={}", test.name)),
+        Framework::Catch2 => Some(test.name.to_owned()),
+        Framework::Doctest => Some(format!("--test-case={}", test.name)),
     };
     let run = |number| -> Fallible<Run> {
         let path = directory.join(format!("{number}.log"));
         let log = File::create(&path)?;
         let mut command = Command::new("timeout");
         command.args(["--signal=KILL", TIME_LIMIT]).arg(&program);
-        command.arg(&selection).current_dir(&directory);
+        command.args(&selection).current_dir(&directory);
         command.env("TEST_TMPDIR", &directory).env_remove("TSAN_OPTIONS");
         command.envs(&workspace.project.environment);
         let usage = cpu_time::measure(command.stdout(log.try_clone()?).stderr(log))?;
