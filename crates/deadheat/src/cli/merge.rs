@@ -56,7 +56,8 @@ pub fn merge(mut arguments: Merge) -> ExitCode {
 }
 
 /// Writes the report of a merge as the command of its shards would, and gives the exit status.
-pub fn print(merged: Merged, output: &Output, completeness: Completeness) -> ExitCode {
+pub fn print(mut merged: Merged, output: &Output, completeness: Completeness) -> ExitCode {
+    output::count_timing(&mut merged.hunt.report, output);
     match merged.work {
         Work::Tests => output::tested(&merged.hunt, output, completeness, false),
         Work::Inputs | Work::Seeds => output::hunted(&merged.hunt, output, completeness, None),

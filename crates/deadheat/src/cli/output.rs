@@ -125,6 +125,12 @@ pub fn several(reports: &[(String, Report)], output: &Output, store: &Path) -> E
     }
 }
 
+/// Gives the tests of a stored report the statuses that they have under `--fail-on`.
+pub fn count_timing(report: &mut Report, output: &Output) {
+    let tests = std::mem::take(&mut report.tests).into_iter();
+    report.tests = tests.map(|test| test.failing_on(output.fail_on.0)).collect();
+}
+
 /// The exit status, with the user's own for what was found.
 fn status(report: &Report, output: &Output) -> u8 {
     exit::with_code(output.fail_on.status(report, false), output.exit_code)

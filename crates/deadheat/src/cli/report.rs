@@ -34,6 +34,7 @@ pub fn report(arguments: Arguments) -> ExitCode {
         Ok(mut reports) => {
             for (_, report) in &mut reports {
                 shards::note_missing_shards(&arguments.store, report);
+                output::count_timing(report, &arguments.output);
             }
             output::several(&reports, &arguments.output, &arguments.store)
         }
