@@ -92,6 +92,7 @@ fn harm_must_come_and_be_wanted() {
 fn a_deadlock_waits_at_its_marks() {
     let case = case("//@ expect: deadlock\nlock(b); // RACE!(d)\nlock(a); // RACE!(d)\n");
     let dead = |waiting: &[u32]| Reported {
+        stall_ms: None,
         kind: "deadlock".into(),
         real: true,
         harm: Some(("deadlock".into(), String::new())),
