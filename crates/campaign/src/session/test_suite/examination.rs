@@ -192,7 +192,13 @@ impl Examination {
         match hunt {
             Ok(hunt) if self.hunt.is_none() || is_useful(&hunt) => self.take_in(hunt, &first, &options),
             Err(error) if self.hunt.is_none() => match first.failure.filter(|_| !first.passes_natively) {
-                Some(reason) => self.fail(reason, first.output),
+                Some(reason) => {
+                    self.fail(reason, first.output);
+                    // It may fail because of a race, for which no run has looked.
+                    self.lacks_detection = matches!(error, HuntError::Spent);
+                    let unsearched = self.lacks_detection.then_some(Remaining::InputsNotHunted { count: 1 });
+                    self.result.remaining.extend(unsearched);
+                }
                 None => self.give_up(&error),
             },
             _ => {}
