@@ -98,7 +98,8 @@ extern "C" fn begin(record: *mut c_void) -> *mut c_void {
     // SAFETY: our key.
     unsafe { libc::pthread_setspecific(*KEY.get(), record) };
     match t.start {
-        Some(start) => start(t.argument),
+        // No tail call: `replay --gdb` knows the end of a thread's function by this frame.
+        Some(start) => core::hint::black_box(start(t.argument)),
         None => core::ptr::null_mut(),
     }
 }
