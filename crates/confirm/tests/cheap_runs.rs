@@ -171,6 +171,7 @@ fn observable(run: &Run) -> String {
     objects.sort();
     records.ended.iter_mut().for_each(|ended| ended.record.pid = 0);
     records.started.iter_mut().for_each(|started| started.pid = 0);
+    records.since_news = None;
     let outputs = (run.stdout.text(), run.stderr.text());
     format!("{:?}\n{outputs:?}\n{objects:?}\n{records:?}", run.end)
 }

@@ -151,6 +151,7 @@ fn shown(run: Run) -> String {
     objects.sort();
     let ends = records.ended.iter_mut().chain(&mut records.children);
     ends.for_each(|ended| ended.record.pid = 0);
+    records.since_news = None;
     if let Some(started) = &mut records.started {
         started.pid = 0;
     }

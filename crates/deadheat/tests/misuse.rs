@@ -13,7 +13,7 @@ fn wrong_usage_is_status_2() {
     let place = Place::new("usage");
     for arguments in [
         vec!["hunt"],
-        vec!["hunt", "--budget", "5", "--", "/bin/true"],
+        vec!["hunt", "--budget", "5 parsecs", "--", "/bin/true"],
         vec!["hunt", "--budget", "0s", "--", "/bin/true"],
         vec!["hunt", "--runs", "0", "--", "/bin/true"],
         vec!["hunt", "--switch", "2", "--", "/bin/true"],
