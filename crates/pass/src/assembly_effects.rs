@@ -19,23 +19,15 @@ const INTEGER: [&str; 32] = [
 ];
 /// Moves of a whole vector register, without the `v` of their AVX forms.
 const VECTOR_MOVES: [&str; 7] = ["movdqa", "movdqu", "movaps", "movups", "movapd", "movupd", "movntdq"];
-const FIXED_SIZES: [(&str, u32); 9] = [
-    ("cmpxchg8b", 8),
-    ("cmpxchg16b", 16),
-    ("movd", 4),
-    ("ldmxcsr", 4),
-    ("stmxcsr", 4),
-    ("fldcw", 2),
-    ("fnstcw", 2),
-    ("fstcw", 2),
-    ("set", 1),
-];
+const FIXED_SIZES: [(&str, u32); 4] = [("cmpxchg8b", 8), ("cmpxchg16b", 16), ("movd", 4), ("set", 1)];
 /// These only read their first argument.
-const READERS: [&str; 9] = ["cmp", "test", "bt", "mul", "imul", "div", "idiv", "ldmxcsr", "fldcw"];
+const READERS: [&str; 7] = ["cmp", "test", "bt", "mul", "imul", "div", "idiv"];
 /// The starts of mnemonics that write their first argument without reading it.
-const WRITERS: [&str; 6] = ["mov", "vmov", "set", "stmxcsr", "fnst", "fst"];
+const WRITERS: [&str; 3] = ["mov", "vmov", "set"];
 /// The starts of mnemonics that take an address and access nothing there.
 const HINTS: [&str; 7] = ["prefetch", "lea", "nop", "clflush", "clwb", "cldemote", "ud1"];
+/// These save or load the floating-point modes, by which no threads synchronise. Their accesses are not checked.
+const MODES: [&str; 5] = ["stmxcsr", "ldmxcsr", "fstcw", "fnstcw", "fldcw"];
 /// The starts of mnemonics that run other code, or touch memory that no argument names.
 const IMPLICIT: [&str; 20] = [
     "call",
@@ -178,7 +170,7 @@ struct Decoder<'a> {
 impl Decoder<'_> {
     fn add(&mut self, instruction: &Instruction) {
         let mnemonic = instruction.mnemonic.as_str();
-        let is_hint = HINTS.iter().any(|start| mnemonic.starts_with(start));
+        let is_hint = HINTS.iter().any(|start| mnemonic.starts_with(start)) || MODES.contains(&mnemonic);
         let is_memory = |(_, argument): &(usize, &Argument)| !is_hint && self.is_memory(argument);
         let memory = instruction.arguments.iter().enumerate().find(is_memory);
         let is_locked = instruction.is_locked || memory.is_some() && mnemonic.starts_with("xchg");

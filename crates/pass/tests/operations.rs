@@ -184,6 +184,7 @@ fn assembly_without_shared_accesses_is_at_most_a_fence() {
         ("prefetcht0 (%1); leaq %0, %%rax", ""),
         ("movq %%fs:0, %%rax", ""),
         ("990: nop\\n.pushsection .note.probe, \\\"\\\", @note\\n.8byte 990b\\n.popsection", ""),
+        ("stmxcsr %0; fstcw (%1)", ""),
         ("mfence", "Fence"),
         ("sfence", "Fence Release"),
         ("lock; addl $0, -4(%%rsp)", "Fence"),
