@@ -19,7 +19,7 @@ fn assert_three_findings(report: &Report) {
             .tests()
             .find(|test| test["name"].as_str().unwrap().starts_with(name))
             .unwrap();
-        assert!(test["status"] == "single-threaded" && test["runs"] == 1, "{test:#}");
+        assert!(test["status"] == "single-threaded" && test["runs"] == 2, "{test:#}");
     }
 }
 

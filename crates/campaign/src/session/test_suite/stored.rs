@@ -153,7 +153,13 @@ fn tests_and_hunts(store: &Store) -> Result<Vec<StoredTest>, StoreError> {
             *test = hunt;
         }
     }
-    tests.extend(hunts.into_iter().map(|(hunt, _)| hunt));
+    for (hunt, input) in hunts {
+        // The beginning of a stopped test was hunted. If that found nothing, the test's own result says all.
+        let is_its = |test: &StoredTest| test.input.is_none() && test.result.command == hunt.result.command;
+        if !tests.iter().any(is_its) || !store.findings(input.program, input.hash())?.is_empty() {
+            tests.push(hunt);
+        }
+    }
     for test in &mut tests {
         test.result.earlier_build = !is_current(test) || changed_file(test).is_some();
     }
