@@ -109,11 +109,7 @@ fn check_library(name: &str, build: &str, link: &[&str], file: &str) {
         assert_eq!(report["stats"]["remaining"], remaining, "{mode}");
     }
     let (_, output) = place.run(&["hunt", "--", "./program", "awaited"]);
-    let listed = [
-        "suspected data race on global `data`",
-        "unseen code may order them",
-        "\nincomplete",
-    ];
+    let listed = ["F1 suspected data race", "unseen code may order them", "\nincomplete"];
     assert!(listed.iter().all(|part| output.contains(part)), "{output}");
 }
 
