@@ -203,7 +203,7 @@ fn other_assembly_is_unseen_code() {
         "call *%0",
         "jmp elsewhere",
         ".byte 0xf0, 0xff, 0x07",
-        "movl $0, x(%%rip)",
+        "movq x@GOTPCREL(%%rip), %%rax",
         "addq $8, %0; movl $0, (%0)",
         "testq %1, %1; jz 1f; movl $0, (%1); 1:",
     ] {
