@@ -668,13 +668,22 @@ pub fn library_store(t: ThreadId, address: u64, size: u32) {
 
 /// A library or system call of `t` reads a word with acquire order that instrumented code stores into inline.
 pub fn library_load(t: ThreadId, address: u64, size: u32) {
+    acquire_load(t, address, size, None);
+}
+
+/// The kernel has read this value from a futex word for `t`. Without the value, a word would no longer count as a lock.
+pub fn futex_load(t: ThreadId, address: u64, value: u32) {
+    acquire_load(t, address, 4, Some(value.into()));
+}
+
+fn acquire_load(t: ThreadId, address: u64, size: u32, before: Option<u64>) {
     if let Some(clocks) = clocks() {
         let event = AtomicEvent {
             address,
             size,
             kind: AtomicKind::Load,
             order: MemoryOrder::Acquire,
-            before: None,
+            before,
         };
         clocks.atomic_begin(t, event);
         clocks.atomic_end(t, event);

@@ -78,8 +78,13 @@ unsafe fn futex_wait(t: &mut Thread, call: &Call) -> c_int {
 
 /// The word has another value than the caller expects. The kernel has read it between barriers, and the error says so.
 fn refuse(t: &Thread, address: u64) -> c_int {
-    observe::library_load(t.id, address, 4);
+    acquire(t, address);
     fail(libc::EAGAIN)
+}
+
+fn acquire(t: &Thread, address: u64) {
+    // SAFETY: the caller's word, which the call has just read.
+    observe::futex_load(t.id, address, unsafe { word(address) }.load(Relaxed) as u32);
 }
 
 /// Wakes up to `count` waiters of an address whose bits meet `mask`.
@@ -322,7 +327,7 @@ unsafe fn wait_for_one(t: &mut Thread, list: *const Waiter, count: usize, time: 
             .any(|w| unsafe { word(w.address) }.load(Relaxed) as u32 != w.value as u32)
     };
     if changed() {
-        list.iter().for_each(|w| observe::library_load(t.id, w.address, 4));
+        list.iter().for_each(|w| acquire(t, w.address));
         return fail(libc::EAGAIN);
     }
     t.futexes.clear();
