@@ -17,6 +17,7 @@ pub mod search;
 mod site;
 mod thread;
 pub mod weak;
+pub mod work;
 
 pub use access::{Access, AccessKind, ByteRange};
 pub use finding::{Evidence, FindingKind, Harm, HarmKind, Verdict};

@@ -12,3 +12,4 @@ pub mod report;
 pub mod settings;
 pub mod sys;
 pub mod system_libraries;
+pub mod work;

@@ -33,6 +33,8 @@ pub struct Second {
     pub is_debugged: bool,
     /// Restricts the virtual time that passes while a thread could run.
     pub stall_limit: Option<StallLimit>,
+    /// The run ends about this many scheduling points after its first thread was created; 0 if it does not.
+    pub max_steps: u64,
 }
 
 /// A bound on stalls. It restricts when sleeps and timed waits expire, and not the order of the threads that can run.

@@ -105,6 +105,8 @@ pub enum Record {
     ExecFailed,
     /// The instrumented program at this path was started without a plan.
     Uncontrolled(String),
+    /// What the process did, written at its end.
+    Work(deadheat_model::work::Work),
 }
 
 /// A program that a run starts.

@@ -58,7 +58,7 @@ pub fn start_up_plan(plan: &Plan) -> Option<Plan> {
         other => other.clone(),
     };
     let mut extension = plan.extension.clone();
-    extension.second.stall_limit = None;
+    (extension.second.stall_limit, extension.second.max_steps) = (None, 0);
     if let Some(weak) = &mut extension.weak {
         (weak.choices, weak.strengthened) = (crate::weak::Choices::Listed(Vec::new()), Vec::new());
     }

@@ -156,6 +156,8 @@ pub struct Records {
     pub helpers: Vec<Launch>,
     /// The programs that ran without control and so hid a part of the run.
     pub uncontrolled: Vec<String>,
+    /// The work of each process that ended.
+    pub work: Vec<deadheat_model::work::Work>,
     /// What stopped the reading short.
     pub damage: Option<Damage>,
 }
@@ -292,6 +294,7 @@ impl Records {
             Record::Launch(record) => seen.launches.add(id, Of { process, record }),
             Record::ExecFailed => seen.launches.exec_failed(id),
             Record::Uncontrolled(program) => self.uncontrolled.push(program),
+            Record::Work(work) => self.work.push(work),
             Record::Functions(f) => self.functions.push(f),
             Record::Reached(r) => self.reached.push(r),
             Record::Pair(record) => self.pairs.push(Of { process, record }),

@@ -94,6 +94,7 @@ fn fill(words: *mut u32, context: u32) {
 /// A check that found another context in the cell: `kind` is twice the size plus one for writes.
 pub unsafe extern "C" fn slow(address: u64, desc: u64, kind: u32, frame: u64) {
     let (len, write) = (u64::from(kind >> 1), kind & 1 != 0);
+    crate::base::work::slow_check();
     match CHECK.get().purpose {
         Use::Granules => granules::access(address, len, write, desc),
         Use::Statements => statements::check(address, len, desc, detecting_frame(frame)),

@@ -513,6 +513,7 @@ fn refresh(t: ThreadId) {
 /// The program got a heap block at a call from this frame. What is forgotten is all that a free of it claims, the
 /// rounding included.
 pub fn allocated(t: ThreadId, at: Frame, ptr: u64, size: u64) {
+    crate::base::work::allocation(size);
     allocated_within(t, at, ptr, size, || size.max(heap::usable(ptr)));
 }
 

@@ -38,6 +38,7 @@ pub fn granules<const WRITE: bool>(address: u64, len: i64, site: u64) {
     if len <= 0 || context == 0 {
         return;
     }
+    crate::base::work::range(len as u64);
     let covered = shadow::covered(address, len as u64);
     if covered.end - covered.start < len as u64 {
         granules::outside(1);

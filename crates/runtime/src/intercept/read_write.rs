@@ -27,6 +27,11 @@ fn may_block(fd: c_int) -> bool {
 
 /// Makes a call that reads, when it would not block.
 pub fn reads(t: &mut Thread, fd: c_int, call: impl FnOnce() -> isize) -> isize {
+    let call = || {
+        let result = call();
+        crate::base::work::transfer(result);
+        result
+    };
     if !may_block(fd) {
         return c_result(contents(t, fd, false, call));
     }
@@ -49,6 +54,7 @@ pub fn reads(t: &mut Thread, fd: c_int, call: impl FnOnce() -> isize) -> isize {
 /// Makes a call that writes `len` bytes, piece by piece if it may block; `call` gets offset and length.
 pub fn writes(t: &mut Thread, fd: c_int, len: usize, pieces: bool, call: impl Fn(usize, usize) -> isize) -> isize {
     progress();
+    crate::base::work::transfer(0);
     if fd <= LAST_STANDARD {
         return c_result(call(0, len));
     }

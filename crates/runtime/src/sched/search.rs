@@ -7,7 +7,6 @@ use crate::memory::stacks;
 use crate::sched::thread::Thread;
 use crate::sched::token;
 use alloc::vec::Vec;
-use deadheat_model::search::FULL_STACK;
 use deadheat_model::{ObjectKind, Operation, SiteKind};
 use deadheat_schedule::Search;
 use deadheat_wire::record::Record;
@@ -63,14 +62,12 @@ fn unlocks_word(t: &Thread, next: &Operation) -> bool {
 /// The run ends.
 pub fn finish() {
     if let Some(observed) = token::scheduler().search().map(Search::finish) {
-        if *FRAMES.get() == usize::from(FULL_STACK) {
-            let is_source = |location| observed.sources.binary_search_by_key(location, |s| s.location).is_ok();
-            let sources = (0..)
-                .zip(LOCATIONS.get().iter())
-                .filter(|(_, location)| is_source(*location));
-            let stacks = sources.map(|(number, location)| (*location, stacks::get(number)));
-            report::write(&Record::EdgeStacks(stacks.collect()));
-        }
+        let is_source = |location| observed.sources.binary_search_by_key(location, |s| s.location).is_ok();
+        let sources = (0..)
+            .zip(LOCATIONS.get().iter())
+            .filter(|(_, location)| is_source(*location));
+        let stacks = sources.map(|(number, location)| (*location, stacks::get(number)));
+        report::write(&Record::EdgeStacks(stacks.collect()));
         report::write(&Record::Search(observed));
     }
 }

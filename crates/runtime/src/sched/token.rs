@@ -510,6 +510,7 @@ pub fn forked(t: &mut Thread) {
     s.ring = None;
     progress();
     s.step = 0;
+    crate::base::work::reset();
     (t.since, t.points) = (0, 0);
     s.trail.restart();
     if let Some(own) = crate::hooks::start::recorded_of_child(t.id) {

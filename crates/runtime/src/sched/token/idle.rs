@@ -69,7 +69,12 @@ impl Scheduler {
 
     /// The program creates its first thread.
     pub fn bound_from_here(&mut self) {
-        if let Ending::Bounded { steps } = self.ending {
+        let of_ending = match self.ending {
+            Ending::Bounded { steps } => Some(steps),
+            _ => None,
+        };
+        let of_plan = crate::base::settings::plan().map(|plan| plan.extension.second.max_steps);
+        if let Some(steps) = of_plan.filter(|steps| *steps > 0).into_iter().chain(of_ending).min() {
             self.last_step = self.step.saturating_add(steps);
             self.next_look = self.next_look.min(self.last_step);
         }

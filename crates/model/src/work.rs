@@ -1,0 +1,20 @@
+//! What a run did, in counts that are the same on every machine. The planner computes the cost of a run from them.
+
+use serde::{Deserialize, Serialize};
+
+/// The work of one process that its scheduling points and back edges do not show.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Work {
+    /// Heap allocations.
+    pub allocations: u64,
+    /// Their sizes together.
+    pub allocated_bytes: u64,
+    /// Checked accesses that left the inline fast path. Only detection has them.
+    pub slow_checks: u64,
+    /// Bytes that range checks covered. Only detection has them.
+    pub range_bytes: u64,
+    /// Calls that read or write a descriptor.
+    pub transfers: u64,
+    /// The bytes that those calls read. They stand for the work of uninstrumented code, such as a compression library.
+    pub read_bytes: u64,
+}
