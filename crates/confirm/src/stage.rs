@@ -6,6 +6,7 @@
 
 mod checkpoints;
 mod debugger;
+mod host;
 mod judging;
 mod place;
 mod serving;
@@ -16,6 +17,7 @@ mod watching;
 
 pub use crate::run::{End, Run, RunError, StageError, StopReason};
 use checkpoints::Checkpoints;
+pub use host::Host;
 use place::Prepared;
 use shared_files::SharedFiles;
 
@@ -64,6 +66,8 @@ pub struct StageOptions {
     pub deadline: Option<Instant>,
     /// Set by the user's interrupt: running programs are stopped.
     pub interrupted: Arc<AtomicBool>,
+    /// What this stage shares with others.
+    pub host: Option<Arc<Host>>,
 }
 
 impl Default for StageOptions {
@@ -77,6 +81,7 @@ impl Default for StageOptions {
             limit: Duration::from_secs(60),
             deadline: None,
             interrupted: Arc::default(),
+            host: None,
         }
     }
 }
@@ -143,16 +148,14 @@ const STUCK_FACTOR: u64 = 4;
 impl Stage {
     /// Makes a stage; tries out how runs can be kept apart.
     pub fn new(program: Program, options: StageOptions) -> Result<Stage, StageError> {
-        let scratch = Scratch::new().map_err(StageError::Scratch)?;
+        let scratch = options.host.clone().unwrap_or_default().scratch().map_err(StageError::Scratch)?;
         let isolation = if options.isolate {
-            let probe = scratch.file("probe");
-            std::fs::create_dir(&probe).map_err(StageError::Scratch)?;
-            Isolation::choose(&program, &probe)
+            Isolation::choose(&program, scratch.run().map_err(StageError::Scratch)?.path())
         } else {
             Isolation::Shared("--no-isolation".into())
         };
         let limit = options.limit;
-        let shared = (Arc::new(scratch), Arc::default(), Arc::default());
+        let shared = (scratch, Arc::default(), Arc::default());
         Stage::of(program, isolation, options, limit, shared)
     }
 

@@ -190,6 +190,7 @@ pub fn explore<'a>(
         limit: options.limit.unwrap_or(LIMIT),
         deadline: budget.deadline(),
         interrupted: options.interrupted.clone(),
+        host: None,
     };
     let plain = Stage::new(program.clone(), stage_options)?;
     let flavour = Program {

@@ -162,6 +162,7 @@ pub(super) fn hunt_one(program: Program, options: &Options, collector: &Collecto
             limit: options.limit.unwrap_or(most),
             deadline: baseline_deadline,
             interrupted: options.interrupted.clone(),
+            host: None,
         },
     )?;
     let progress = Progress::new(options.quiet);

@@ -146,6 +146,7 @@ pub fn measure(
         limit: options.limit.unwrap_or(share),
         deadline: budget.deadline(),
         interrupted: options.interrupted.clone(),
+        host: None,
     };
     let mut stage = Stage::new(base.clone(), stage_options)?;
     let mut inputs: Vec<(One, u64)> = Vec::new();

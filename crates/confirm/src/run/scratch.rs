@@ -138,11 +138,6 @@ impl Scratch {
     pub fn root(&self) -> &Path {
         &self.root
     }
-
-    /// A file beside the runs.
-    pub fn file(&self, name: &str) -> PathBuf {
-        self.root.join(name)
-    }
 }
 
 fn writable(path: &Path) -> bool {

@@ -168,6 +168,7 @@ fn run(
         limit: arguments.timeout.unwrap_or(USUAL_LIMIT),
         deadline: None,
         interrupted: interrupted.clone(),
+        host: None,
     };
     let stage = |isolate| Stage::new(input.program(), options(isolate)).map_err(|e| Error::Other(e.to_string()));
     if arguments.gdb {

@@ -142,6 +142,7 @@ fn stage_options(options: &Options, limit: Duration) -> StageOptions {
         limit,
         deadline: None,
         interrupted: options.interrupted.clone(),
+        host: None,
     }
 }
 
