@@ -5,6 +5,7 @@ pub mod context;
 pub mod embedded_suppressions;
 pub mod exemptions;
 pub mod explored_input;
+pub mod footprint;
 pub mod hash;
 pub mod hidden_barriers;
 pub mod input;
