@@ -13,6 +13,7 @@ mod serving;
 mod shared_files;
 mod switching;
 mod traced;
+pub mod usage;
 mod watching;
 
 pub use crate::run::{End, Run, RunError, StageError, StopReason};
@@ -125,6 +126,8 @@ pub struct Stage {
     pub(crate) misuses: Mutex<Sightings>,
     /// Runs that were asked whether they hang for good.
     pub(crate) hangs: Mutex<Hangs>,
+    /// The code, files and variables that the runs used.
+    usage: Mutex<usage::Usage>,
 }
 
 /// What stages of one program share.
@@ -188,6 +191,7 @@ impl Stage {
             modules,
             misuses: Mutex::default(),
             hangs: Mutex::default(),
+            usage: Mutex::default(),
         })
     }
 
@@ -337,6 +341,7 @@ impl Stage {
         if run.end == End::Stopped(StopReason::TimeLimit) && run.records.snapshot.is_some() && is_stuck {
             self.first_stopped.get_or_init(|| run.records.clone());
         }
+        self.note_usage(&run);
         if let Ok(mut misuses) = self.misuses.lock() {
             misuses.note(plan, &run);
         }
