@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // What orders two threads lies in another process: one semaphore wakes the child, which posts the other.
 #include <pthread.h>
 #include <semaphore.h>

@@ -7,11 +7,10 @@
 use deadheat_campaign::confirm::baseline::FIFO_RUNS;
 use deadheat_campaign::confirm::candidate::Rules;
 use deadheat_campaign::confirm::{Baseline, Outcome, Program, Stage, StageOptions};
-use deadheat_campaign::exploration::watched;
+use deadheat_campaign::search::watched::watched;
 use deadheat_campaign::phase_one::PhaseOne;
-use deadheat_campaign::policies::Policies;
-use deadheat_campaign::search::detecting::{Bounds, Detecting};
-use deadheat_confirm::judge::Judge;
+use deadheat_campaign::search::summary;
+use deadheat_planner::policies::Policies;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 
 const USAGE: &str = "usage: baselines TRIALS SCHEDULES PROGRAM [ARGUMENT...]";
@@ -39,15 +38,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let rules = Rules::new(0);
     let hang_yields = baseline.hang_yields(&rules.plan);
     let mut phase = PhaseOne::default();
-    let judge = Judge {
-        stage: &stage,
-        baseline: &baseline,
-        rules: &rules,
-    };
-    let mut search = Detecting::new(judge, Bounds::default(), Default::default());
-    while !search.is_finished(&phase) {
-        search.advance(judge, &mut phase, 1)?;
-    }
+    phase.look(&stage, hang_yields, Some(rules.seed))?;
     let mode = Mode::Confirm(watched(phase.candidates.in_order().iter().map(|c| &c.targets)));
     let run = |policy| {
         stage.run(&Plan {
@@ -55,7 +46,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             ..Plan::new(mode.clone(), policy)
         })
     };
-    let ordinary = run(Policy::Fifo)?.records;
+    let ordinary = summary::of(&run(Policy::Fifo)?).thread_steps;
     for (name, policy) in POLICIES {
         print!("{name}");
         for trial in 1..=trials {

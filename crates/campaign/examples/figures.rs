@@ -9,9 +9,7 @@ use deadheat_campaign::confirm::candidate::Rules;
 use deadheat_campaign::confirm::replay::by_policy;
 use deadheat_campaign::confirm::{Baseline, Program, RunError, Stage, StageOptions};
 use deadheat_campaign::phase_one::PhaseOne;
-use deadheat_campaign::search::detecting::{Bounds, Detecting};
 use deadheat_campaign::statement::Statement;
-use deadheat_confirm::judge::Judge;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::process::ExitCode;
@@ -97,15 +95,7 @@ fn measure(name: &std::ffi::OsStr) -> Result<Vec<Row>, Box<dyn std::error::Error
     let rules = Rules::new(0);
     let baseline = Baseline::take(&stage, 1)?;
     let mut phase = PhaseOne::default();
-    let judge = Judge {
-        stage: &stage,
-        baseline: &baseline,
-        rules: &rules,
-    };
-    let mut search = Detecting::new(judge, Bounds::default(), Default::default());
-    while !search.is_finished(&phase) {
-        search.advance(judge, &mut phase, 1)?;
-    }
+    phase.look(&stage, baseline.hang_yields(&rules.plan), Some(rules.seed))?;
     let shown = Path::new(name)
         .file_name()
         .unwrap_or(name)

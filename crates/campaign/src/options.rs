@@ -3,9 +3,11 @@
 use crate::predict::earlier::{Earlier, HandedOn};
 use crate::program::embedded_suppressions;
 use crate::program::input::Input;
+use crate::search::cache::{self, Cache};
 use crate::store::StoreError;
 use deadheat_confirm::{Client, Oracle, Program, ProgramError, RunError, StageError, StageOptions};
 use deadheat_model::{SiteId, Verdict};
+use deadheat_planner::Effort;
 use deadheat_report::baseline::Baseline;
 use deadheat_report::{Finding, Notice, Report, Suppressions, Trouble};
 use std::path::PathBuf;
@@ -32,6 +34,12 @@ pub struct Options {
     pub extent: Extent,
     /// Most time.
     pub budget: Option<Duration>,
+    /// How far to search.
+    pub effort: Effort,
+    /// Earlier searches are continued or skipped. Without it, their results are only replaced.
+    pub reuse: bool,
+    /// Directory of those searches; inside the store if none.
+    pub cache: Option<PathBuf>,
     /// Tries per candidate, exactly, and no clock.
     pub runs: Option<u32>,
     /// Most tries per candidate, if not as many as usual.
@@ -103,7 +111,31 @@ pub struct PreviousRun {
     pub helpers: deadheat_confirm::records::Helpers,
 }
 
+/// The effort that the user named, or else the one that the budget implies.
+pub fn effort(named: Option<Effort>, budget: Option<Duration>, runs: Option<u32>) -> Effort {
+    const LONG_BUDGET: Duration = Duration::from_secs(60);
+    let is_long = runs.is_none() && budget.is_some_and(|budget| budget > LONG_BUDGET);
+    named.unwrap_or(if is_long { Effort::Thorough } else { Effort::Normal })
+}
+
 impl Options {
+    /// The cache of searches, for this store.
+    pub fn cache_of(&self, store: &std::path::Path) -> Cache {
+        Cache::new(self.cache.clone().unwrap_or_else(|| store.join(cache::DIRECTORY)))
+    }
+
+    /// A hash of all that decides what a search finds, beside the program and its input.
+    pub fn search_settings(&self) -> String {
+        // Raise it when the planner or the detector finds more than before.
+        const SEARCH_VERSION: u32 = 1;
+        let version = (env!("CARGO_PKG_VERSION"), deadheat_wire::VERSION, SEARCH_VERSION);
+        let search = (self.effort, self.runs, self.tries, self.walks, self.memory_model, self.seed, self.switch);
+        let running = (self.isolate, self.follow, &self.oracle, &self.functions);
+        let rules: Vec<&str> = self.suppressions.rules().collect();
+        let warnings: Vec<&str> = self.warnings.iter().map(|warning| &*warning.fingerprint).collect();
+        blake3::hash(format!("{:?}", (version, search, running, rules, warnings)).as_bytes()).to_string()
+    }
+
     /// Whether a finding with this verdict ends the work.
     pub fn is_enough(&self, verdict: Verdict) -> bool {
         self.enough.is_some_and(|enough| verdict >= enough.max(Verdict::Real))

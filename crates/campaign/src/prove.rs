@@ -1,5 +1,5 @@
 //! Confirmation of candidates, and minimisation of what was proven.
 
 pub mod allocation;
-pub mod confirmation;
 pub mod minimisation;
+pub mod workers;

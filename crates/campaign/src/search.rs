@@ -1,10 +1,8 @@
-//! Which schedule to run next, and when to stop.
+//! What the planner needs to know about runs, and what is kept of a search for the next one.
 
-pub mod detecting;
-pub mod effort;
-pub mod exploration;
-pub mod frontier;
-mod own_code;
-pub mod policies;
-pub mod schedules;
+pub mod cache;
+pub mod edge_codes;
+pub mod journal;
+pub mod summary;
+pub mod watched;
 pub mod weak;

@@ -4,6 +4,7 @@
 //! pipeline in [`hunt`] with a share of the remaining time, and merges the results into one report.
 
 pub mod collector;
+mod continuation;
 pub mod hunt;
 mod shares;
 pub mod test_suite;
@@ -14,11 +15,13 @@ use crate::budget::Budget;
 use crate::findings::merge;
 use crate::options::{Extent, Hunt, HuntError, Options};
 use crate::predict::earlier::{Earlier, HandedOn};
+use crate::program::footprint::Footprints;
 use crate::program::input::Input;
 use crate::progress::Progress;
 use crate::source::{Item, Source, Task};
 use crate::store::{Notes, Store, Subject};
 use collector::Collector;
+use continuation::Continuation;
 use deadheat_confirm::Program;
 use deadheat_report::completeness::InputCoverage;
 use deadheat_report::finding::{self, Finding, Report};
@@ -41,6 +44,7 @@ pub struct Session<'a> {
     earlier: Arc<Earlier>,
     totals: Totals,
     unstored: Unstored,
+    footprints: Footprints,
     /// The notices that are stored with single hunts.
     stored_notices: Vec<Notice>,
 }
@@ -56,6 +60,7 @@ impl<'a> Session<'a> {
             earlier: Arc::default(),
             totals: Totals::new(options.extent == Extent::Hunt),
             unstored: Unstored::default(),
+            footprints: Footprints::default(),
             stored_notices: Vec::new(),
         }
     }
@@ -157,7 +162,7 @@ impl<'a> Session<'a> {
             ..self.options.clone()
         };
         let input = options.input_with_outputs(&task.program);
-        let hunt = hunt::hunt_one(task.program, &options, &self.collector);
+        let hunt = self.continue_hunt(task.program, &options, input.as_ref().ok());
         if let Some(share) = options.budget {
             match &hunt {
                 Ok(hunt) => self.shares.record(
@@ -181,6 +186,44 @@ impl<'a> Session<'a> {
         totals::hand_on(Arc::make_mut(&mut self.earlier), &hunt, task.shares_work);
         // The report may also have findings from the store, which end a session under `--fail-fast` too.
         self.collector.known(&hunt.report.findings);
+        Ok(hunt)
+    }
+
+    /// Hunts from where an earlier hunt was cut. One that ends by itself leaves nothing in the cache, so the next one searches again.
+    fn continue_hunt(&self, program: Program, options: &Options, input: Option<&Input>) -> Result<Hunt, HuntError> {
+        let searches = options.extent == Extent::Hunt && options.effort != deadheat_planner::Effort::Quick;
+        let mut continuation = match input.filter(|_| searches) {
+            Some(input) => {
+                let (cache, settings) = (
+                    options.cache_of(&options.store_directory(&program)),
+                    options.with_suppressions_of(&program)?.0.search_settings(),
+                );
+                let name = format!("{:?}", (&program.file, &program.args, &program.stdin, &program.chosen));
+                Some(Continuation::new(cache, name, settings, input.program))
+            }
+            None => None,
+        };
+        continuation
+            .iter_mut()
+            .filter(|_| options.reuse)
+            .for_each(|known| known.load(&program, &self.footprints));
+        let journal = continuation
+            .as_mut()
+            .map(Continuation::take_journal)
+            .unwrap_or_default();
+        let given = hunt::Given {
+            journal,
+            footprints: &self.footprints,
+            suite: None,
+        };
+        let (mut hunt, mut searched) = hunt::hunt_one(program.clone(), options, &self.collector, given)?;
+        searched
+            .journal
+            .take_if(|_| !searched.was_cut || self.collector.has_enough());
+        let saved = continuation.map_or(Ok(()), |known| {
+            known.save(&mut searched, None, &program, &self.footprints)
+        });
+        hunt.report.notices.extend(cache_notice(options, saved));
         Ok(hunt)
     }
 
@@ -258,6 +301,16 @@ impl<'a> Session<'a> {
             handed_on: HandedOn::default(),
         }
     }
+}
+
+/// The notice of a cache that cannot be written. A store reports that by itself, also for the cache inside it.
+fn cache_notice(options: &Options, saved: std::io::Result<()>) -> Option<Notice> {
+    let (directory, error) = options.cache.as_ref().zip(saved.err())?;
+    Some(Notice::Text(format!(
+        "the cache in {} cannot be written ({}), so the next run will repeat this search",
+        directory.display(),
+        error.kind()
+    )))
 }
 
 /// Among many inputs, one whose share ended before detection began counts as not hunted. It does not fail the session.

@@ -1,12 +1,12 @@
-//! The ordinary runs: three under `fifo`, one without deadheat. Harm is what they do not show.
+//! The baseline runs: a few under `fifo`, and one without deadheat where that is needed. A failure is what they do not show.
 //!
-//! The run without deadheat may well show a bug by itself: its schedule is anybody's guess. So it has a say only where
-//! those under `fifo` do not repeat; where they do, what they do not show is the schedule's doing.
+//! The native run may well show a bug by itself, since its schedule is arbitrary. So it counts only where
+//! the runs under `fifo` do not repeat; where they do, what they do not show is caused by the schedule.
 
 mod ending;
 
 use crate::outcome::Outcome;
-use crate::run::{End, Run, RunError, StopReason};
+use crate::run::{End, Run, RunError, StopReason, plans};
 use crate::stage::Stage;
 use deadheat_model::{Harm, HarmKind};
 use deadheat_wire::extension::Ending;
@@ -45,10 +45,52 @@ pub struct Baseline {
 /// Number of ordinary runs under `fifo` where something is to be proven: they tell what differs by itself.
 pub const FIFO_RUNS: usize = 3;
 
-/// Runs that take longer are repeated only once.
-const LONG_RUN: Duration = Duration::from_millis(100);
-
 impl Baseline {
+    /// The baseline of a program whose first run did not fail, until more is known.
+    pub fn assumed(stage: &Stage, first: &Run) -> Baseline {
+        let started = first.records.started.as_ref();
+        Baseline {
+            fifo: vec![Outcome::Exit(0)],
+            native: Outcome::Exit(0),
+            native_elapsed: first.elapsed,
+            repeatable: true,
+            fixed_addresses: started.is_some_and(|s| s.fixed_addresses),
+            elapsed: first.elapsed,
+            same_files: stage.isolation.same_files(),
+            opaque_libraries: started.map(|s| s.opaque_libraries.clone()).unwrap_or_default(),
+            dying_children: 0,
+            poison: true,
+            run: first.clone(),
+            fifo_plan: plans::baseline().with_ending(Ending::after(0)),
+        }
+    }
+
+    /// Confirms an [assumed](Self::assumed) baseline with one run. If runs are cheap and its schedule hash differs, with two. None if the
+    /// program does not pass and repeat, or has effects that further runs could depend on: it then needs [`Baseline::take`].
+    pub fn confirmed(&self, stage: &Stage, is_cheap: bool, runs_natively: bool) -> Result<Option<Baseline>, RunError> {
+        let is_closed = |run: &Run| run.records.ended.as_ref().is_some_and(|e| !e.others) && run.records.shared_file.is_none();
+        if !is_closed(&self.run) || !self.same_files {
+            return Ok(None);
+        }
+        let hash = |run: &Run| run.records.schedule_hash();
+        let mut runs = fifo(stage, &self.fifo_plan, 1)?;
+        let passes = |run: &Run| Outcome::of(run) == Outcome::Exit(0) && is_closed(run);
+        // The time slices of detection are shorter, so a long run has other switches there.
+        if is_cheap && runs.iter().all(|run| passes(run) && hash(run) != hash(&self.run)) {
+            runs.extend(fifo(stage, &self.fifo_plan, 1)?);
+        }
+        if !runs.iter().all(|run| passes(run) && hash(run) == hash(&runs[0])) {
+            return Ok(None);
+        }
+        stage.expect_of_baseline(&self.fifo_plan, &Outcome::Exit(0));
+        let mut baseline = Baseline::assumed(stage, &runs[0]);
+        if runs_natively {
+            let native = stage.run_natively()?;
+            (baseline.native, baseline.native_elapsed) = (Outcome::of(&native), native.elapsed);
+        }
+        Ok(Some(baseline))
+    }
+
     /// Makes the ordinary runs, so many under `fifo`.
     pub fn take(stage: &Stage, fifo_runs: usize) -> Result<Baseline, RunError> {
         let first = ending::FirstRuns::take(stage, fifo_runs)?;
@@ -248,14 +290,6 @@ fn fifo(stage: &Stage, plan: &Plan, number: usize) -> Result<Vec<Run>, RunError>
         stage.freed_uses.learn(plan, &mut run.records);
         stage.ordinary_ends.learn(&mut run);
         runs.push(run);
-        // Two runs that agree are enough where runs are long.
-        if let [a, b] = &runs[..]
-            && b.elapsed > LONG_RUN
-            && a.records.schedule_hash() == b.records.schedule_hash()
-            && Outcome::of(a).alike(&Outcome::of(b))
-        {
-            break;
-        }
         // A run that does not end is not waited for again.
         if stage.interrupted() || matches!(runs.last(), Some(r) if Outcome::of(r).inconclusive()) {
             break;

@@ -4,9 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::mem::discriminant;
 
-/// A hunt is complete only if this many schedules in a row showed nothing new.
-pub const QUIET_SCHEDULES: u32 = 20;
-
 /// Coverage of the schedule search. An edge is a pair of places, one of which reads what the other wrote under
 /// synchronisation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -30,6 +27,26 @@ pub struct Search {
     pub stale_reads: u64,
     /// Schedules in a row, at the end of the hunt, that showed nothing new.
     pub quiet_schedules: u32,
+    /// Further edges, which other tests or inputs had tested.
+    pub edges_shared: u32,
+    /// Further edges inside an async runtime, which a few runs tested together.
+    pub edges_in_runtime: u32,
+    /// Schedules whose results were taken from an earlier, unfinished search.
+    pub schedules_reused: u32,
+    /// Tests whose search was skipped, because nothing that it depended on has changed.
+    pub tests_reused: u32,
+}
+
+/// How far a hunt was asked to search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Effort {
+    /// One detection run, and proofs of what it showed.
+    Quick,
+    /// The default search.
+    Normal,
+    /// No step was limited by its cost.
+    Thorough,
 }
 
 /// How many of several inputs were hunted.
@@ -129,6 +146,8 @@ pub enum Remaining {
     },
     /// The program replaced itself by one that deadheat does not control.
     UncontrolledExec,
+    /// The budget ended before the random schedules or the directed runs for a proven race did.
+    RandomSchedules,
 }
 
 impl Remaining {

@@ -486,6 +486,9 @@ pub struct Stats {
     /// Coverage of the schedule search.
     #[serde(default)]
     pub search: Search,
+    /// The effort of the hunt; of several, the least.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub effort: Option<crate::completeness::Effort>,
     /// Coverage of inputs, with `--inputs` or `--explore`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inputs: Option<InputCoverage>,

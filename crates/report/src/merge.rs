@@ -21,6 +21,7 @@ impl Stats {
             complete,
             remaining,
             search,
+            effort,
             inputs,
             plain_seconds,
             detecting_seconds,
@@ -69,6 +70,7 @@ impl Stats {
             reason.add_to(&mut self.remaining);
         }
         self.search.take_in(search);
+        self.effort = self.effort.into_iter().chain(effort).min();
         for reason in &self.remaining {
             if let Remaining::NotQuiet { quiet } = reason {
                 self.search.quiet_schedules = *quiet;
@@ -78,7 +80,8 @@ impl Stats {
 }
 
 impl Search {
-    fn take_in(&mut self, later: Search) {
+    /// Adds the figures of another search.
+    pub fn take_in(&mut self, later: Search) {
         let Search {
             edges,
             edges_reversed,
@@ -89,7 +92,15 @@ impl Search {
             occurrences_tested,
             hand_offs,
             quiet_schedules,
+            edges_shared,
+            edges_in_runtime,
+            schedules_reused,
+            tests_reused,
         } = later;
+        self.edges_shared += edges_shared;
+        self.edges_in_runtime += edges_in_runtime;
+        self.schedules_reused += schedules_reused;
+        self.tests_reused += tests_reused;
         self.edges += edges;
         self.edges_reversed += edges_reversed;
         self.edges_forced += edges_forced;

@@ -186,6 +186,11 @@ impl Suppressions {
         self.lists.is_empty()
     }
 
+    /// The rules as they were written.
+    pub fn rules(&self) -> impl Iterator<Item = &str> {
+        self.lists.iter().flat_map(|list| &list.rules).map(|rule| rule.text.as_str())
+    }
+
     /// The first rule that suppresses a finding, as `type:template (file:line)`. All that match count as used.
     pub fn suppresses(&self, finding: &Finding) -> Option<String> {
         let rules: Vec<String> = self.lists.iter().filter_map(|list| list.suppresses(finding)).collect();

@@ -53,6 +53,19 @@ pub struct TestResult {
     /// Its executable was rebuilt after this result was stored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub earlier_build: bool,
+    /// What was taken from an earlier run of the suite.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reused: Option<Reused>,
+}
+
+/// What a test took from the cache.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reused {
+    /// Its search was complete and nothing has changed, so it had only its first run.
+    Result,
+    /// Its search went on from where it had ended.
+    Progress,
 }
 
 /// The outcome of a test.
@@ -133,7 +146,7 @@ impl fmt::Display for Reason {
             Reason::TimedOut(limit) => write!(f, "it exceeds its timeout of {limit:.1?}"),
             Reason::Stopped(limit) => write!(
                 f,
-                "its first run was stopped after {limit:.1?}; raise --budget or --timeout"
+                "its first run was stopped after {limit:.1?}; raise --timeout or --total-budget"
             ),
             Reason::TooSlow(run) => write!(f, "one run takes {run:.1?}, too long for its budget; raise the budget"),
             Reason::FailsUnderControl => {
@@ -277,7 +290,11 @@ impl TestResult {
             printable(&self.name)
         );
         let findings = (!self.findings.is_empty()).then(|| self.findings.join(", "));
-        let details: Vec<String> = findings.into_iter().chain(self.explanation()).collect();
+        let reused = self.reused.map(|reused| match reused {
+            Reused::Result => "unchanged, search reused".into(),
+            Reused::Progress => "search continued".into(),
+        });
+        let details: Vec<String> = findings.into_iter().chain(self.explanation()).chain(reused).collect();
         if !details.is_empty() {
             let _ = write!(line, " ({})", printable(&details.join("; ").replace('\n', " ")));
         }

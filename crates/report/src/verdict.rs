@@ -1,6 +1,6 @@
 //! The last line of a hunt's report: complete or incomplete, the coverage reached, what is left and how to go on.
 
-use crate::completeness::{QUIET_SCHEDULES, Remaining};
+use crate::completeness::{Effort, Remaining};
 use crate::finding::Stats;
 use crate::stop::Stop;
 use crate::words::count;
@@ -14,8 +14,12 @@ pub fn line(stats: &Stats) -> Option<String> {
 pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> {
     let disabled = crate::unproven::disabled_sentences(&stats.disabled);
     if stats.complete {
-        let period = if disabled.is_empty() { "" } else { "." };
-        return Some(format!("complete: {}{period}{disabled}", coverage(stats, verbose)));
+        let more = match stats.effort {
+            Some(Effort::Quick) => ". Only the default schedule was checked (--effort quick).",
+            _ if disabled.is_empty() => "",
+            _ => ".",
+        };
+        return Some(format!("complete: {}{more}{disabled}", coverage(stats, verbose)));
     }
     if stats.remaining.is_empty() {
         return None;
@@ -100,11 +104,32 @@ fn coverage(stats: &Stats, verbose: bool) -> String {
             count(search.occurrences, "occurrence")
         ));
     }
+    if search.edges_shared > 0 {
+        parts.push(format!("{} shared", count(search.edges_shared.into(), "edge")));
+    }
+    if search.edges_in_runtime > 0 {
+        parts.push(format!(
+            "{} of an async runtime sampled",
+            count(search.edges_in_runtime.into(), "edge")
+        ));
+    }
     let schedules = count(stats.schedules.into(), "schedule");
     parts.push(match search.quiet_schedules {
         0 => schedules,
         quiet => format!("{schedules} (nothing new in the last {quiet})"),
     });
+    if search.tests_reused > 0 {
+        parts.push(format!(
+            "the search of {} reused",
+            count(search.tests_reused.into(), "unchanged test")
+        ));
+    }
+    if search.schedules_reused > 0 {
+        parts.push(format!(
+            "{} of an unfinished search reused",
+            count(search.schedules_reused.into(), "run")
+        ));
+    }
     parts.join(", ")
 }
 
@@ -115,10 +140,8 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         }
         Remaining::UntestedEdges { count: n } => format!("{} not tested", count(n.into(), "edge")),
         Remaining::StoppedRuns { count: n } => format!("{} stopped by a limit", count(n.into(), "run")),
-        Remaining::NotQuiet { quiet } => {
-            let missing = QUIET_SCHEDULES.saturating_sub(quiet).max(1);
-            format!("at least {}", count(missing.into(), "more schedule"))
-        }
+        Remaining::NotQuiet { .. } => "more schedules with detection".into(),
+        Remaining::RandomSchedules => "further runs that look for failures".into(),
         Remaining::InputsNotHunted { count: n } => format!("{} not hunted", count(n.into(), "input")),
         Remaining::UnexploredBranches { count: n } => format!("{} not tried", count(n.into(), "branch flip")),
         Remaining::InputLost => "what code without bitcode decides about the input".into(),

@@ -28,6 +28,10 @@ pub struct Case {
     pub client: Option<String>,
     /// Options of `hunt` that say what a good run is.
     pub oracle: Vec<String>,
+    /// The effort of its hunts.
+    pub effort: String,
+    /// The reasons for which the hunt of a correct case may be incomplete.
+    pub incomplete: Vec<String>,
     /// Flags of the compiler.
     pub flags: Vec<String>,
     /// Compilers whose own instrumentation it is built with, once with each; none if it is the pass's.
@@ -148,6 +152,8 @@ impl Case {
             files: Vec::new(),
             client: None,
             oracle: Vec::new(),
+            effort: "normal".into(),
+            incomplete: Vec::new(),
             flags: Vec::new(),
             frontends: Vec::new(),
             with: Vec::new(),
@@ -200,6 +206,8 @@ impl Case {
                 }
                 self.frontends = words().map(String::from).collect();
             }
+            "effort" => self.effort = value.trim().to_owned(),
+            "incomplete" => self.incomplete = words().map(String::from).collect(),
             "flags" => self.flags = words().map(String::from).collect(),
             "with" => self.with = words().map(|name| self.path.with_file_name(name)).collect(),
             "libraries" => self.libraries = words().map(String::from).collect(),

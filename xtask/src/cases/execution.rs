@@ -7,14 +7,13 @@ use std::process::{Command, Stdio};
 
 use super::comparison::{Difference, compare, compare_beside_opaque_code};
 use super::container::Container;
+use super::annotation::Expect;
 use super::reported;
 use super::selection::Job;
 use super::stage::Stage;
 use crate::layout;
 
-/// A hunt ends by itself when all is settled, after a bounded number of runs; this only keeps a faulty one from never
-/// ending. Parts of a hunt may take fixed shares of it (phase 1 a fifth), so it is many times what the longest hunt
-/// takes: then load changes how long a case takes and not what it shows.
+/// A hunt ends by itself; this only keeps a faulty one from never ending. Cases name their effort, so it selects nothing.
 const BUDGET: &str = "10m";
 
 /// The variable that names a library to preload into hunts.
@@ -180,6 +179,8 @@ fn hunt(
         command
             .args([
                 "--suspected",
+                "--effort",
+                &job.case.effort,
                 "--budget",
                 BUDGET,
                 "--seed",
@@ -189,9 +190,6 @@ fn hunt(
             .arg(directory.join("store"));
         if let Some(client) = &job.case.client {
             command.args(["--with", client]);
-        }
-        if let Some(walks) = job.walks {
-            command.args(["--walks", &walks.to_string()]);
         }
         if stage == Stage::Hunt {
             command.args(&job.case.oracle);
@@ -221,6 +219,11 @@ fn hunt(
     };
     if stage == Stage::Scan && found.iter().any(|r| r.real) {
         differences.push(Difference::Surplus("a static warning that is called real".into()));
+    }
+    if stage == Stage::Hunt && job.case.expect == [Expect::None] && !job.opaque {
+        let left = reported::remaining(&json).map_err(|error| failed(format!("unreadable report: {error}")))?;
+        let unexpected = left.into_iter().filter(|reason| !job.case.incomplete.contains(reason));
+        differences.extend(unexpected.map(|reason| Difference::Missing(format!("a complete hunt; left: {reason}"))));
     }
     let shown = found.iter().any(|r| r.real);
     if shown != (status.code() == Some(1)) {

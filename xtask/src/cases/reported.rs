@@ -70,6 +70,15 @@ struct Place {
     line: u32,
 }
 
+/// The reasons for which a report is incomplete.
+pub fn remaining(json: &str) -> Result<Vec<String>, serde_json::Error> {
+    let report: serde_json::Value = serde_json::from_str(json)?;
+    let reasons = report["stats"]["remaining"].as_array().into_iter().flatten();
+    let reasons: Vec<String> = reasons.filter_map(|left| Some(left["reason"].as_str()?.to_owned())).collect();
+    let has_no_verdict = reasons.is_empty() && report["stats"]["complete"] != true;
+    Ok(if has_no_verdict { vec!["no verdict".into()] } else { reasons })
+}
+
 /// Reads a report on the case whose source file is called `source` (no directories).
 pub fn read(json: &str, source: &str) -> Result<Vec<Reported>, serde_json::Error> {
     let report: Report = serde_json::from_str(json)?;

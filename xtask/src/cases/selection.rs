@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::annotation::{Case, Expect};
+use super::annotation::Case;
 use super::stage::{Level, Stage};
 
 /// What the command line asks for.
@@ -12,7 +12,7 @@ pub struct Options {
     pub full: bool,
     /// Only the first case of each expectation and set of stages.
     pub smoke: bool,
-    /// The same for each folder.
+    /// Only a few cases of each folder.
     pub cross_section: bool,
     /// Only the cases that the cross-section runs in a container.
     pub sample: bool,
@@ -53,9 +53,6 @@ const SLOW: [&str; 6] = [
     "rust/reuse/ticket.rs",
 ];
 
-/// Folders that the cross-section leaves out, since their cases need a symbolic build of a standard library.
-const SLOW_FOLDERS: [&str; 2] = ["cpp/inputs/", "rust/inputs/"];
-
 /// A case at a level, with a front end.
 #[derive(Clone, Debug)]
 pub struct Job<'a> {
@@ -67,17 +64,11 @@ pub struct Job<'a> {
     pub frontend: Option<&'a str>,
     /// It is hunted with each seed below this.
     pub seeds: u64,
-    /// Most undirected runs of a hunt, if there is such a bound.
-    pub walks: Option<u32>,
     /// Whether it runs as in a container without privileges.
     pub restricted: bool,
     /// Whether a library synchronises unseen, so that candidates may be surplus or stay unproven.
     pub opaque: bool,
 }
-
-/// Most undirected runs of a hunt whose directed runs show what is expected. The time that such a run may take says
-/// nothing here: the budget of all cases is long, and who gives much of it wants as many runs as there is time for.
-const WALKS: u32 = 20;
 
 impl Job<'_> {
     /// What tells it apart from other jobs of its case: `O1`, `O1-gcc`.
@@ -146,40 +137,24 @@ impl Options {
         };
         self.seeds.unwrap_or(most)
     }
-
-    /// See [`Job::walks`].
-    fn walks(case: &Case) -> Option<u32> {
-        let pointed_at = |e: &Expect| matches!(e, Expect::None | Expect::Real | Expect::Harmful(_));
-        // The undirected runs of these find nothing, so they would use the whole budget.
-        let is_found_otherwise = case.name.contains("/weak/") || case.name.contains("/lifetime/");
-        match is_found_otherwise {
-            true => Some(4 * WALKS),
-            false => case.expect.iter().all(pointed_at).then_some(WALKS),
-        }
-    }
 }
 
 /// The jobs that the options ask for, in order of the cases' names.
 pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
     let mut jobs = Vec::new();
+    let is_skipped = |case: &Case| options.skip.as_ref().is_some_and(|text| case.name.contains(text));
+    let mut wanted: Vec<&Case> = cases.iter().filter(|c| c.name.contains(&options.filter) && !is_skipped(c)).collect();
+    if options.cross_section {
+        wanted = cross_section(&wanted);
+    }
     let mut kinds = Vec::new();
-    for case in cases.iter().filter(|c| c.name.contains(&options.filter)) {
-        let sampled = case.stages.contains(&Stage::Hunt) && name_hash(case) % 5 >= 2;
-        if options.smoke || options.cross_section {
-            let folder = Path::new(&case.name).parent().filter(|_| options.cross_section);
-            let kind = (folder, &case.expect, &case.stages);
-            if kinds.contains(&kind) {
-                continue;
-            }
-            kinds.push(kind);
-        }
-        // CI has no time for the hunted cases outside the sample.
-        let is_spare = case.stages.contains(&Stage::Hunt) && !sampled && !case.name.contains("/environments/");
-        let is_slow = SLOW.contains(&case.name.as_str()) || SLOW_FOLDERS.iter().any(|f| case.name.starts_with(f));
-        let is_left_to_full = options.cross_section && (is_spare || is_slow);
-        if is_left_to_full || options.sample && !sampled || options.skip.as_ref().is_some_and(|text| case.name.contains(text)) {
+    for case in wanted {
+        let sampled = is_sampled(case);
+        let kind = (&case.expect, &case.stages);
+        if options.smoke && kinds.contains(&kind) || options.sample && !sampled {
             continue;
         }
+        kinds.push(kind);
         for level in Level::ALL {
             let chosen = match options.level {
                 Some(only) => level == only,
@@ -191,7 +166,6 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
                     level,
                     frontend: None,
                     seeds: options.seeds(case),
-                    walks: Options::walks(case).or(options.opaque.then_some(4 * WALKS)),
                     restricted: options.restricted || options.cross_section && sampled && !options.sample,
                     opaque: options.opaque,
                 };
@@ -207,6 +181,28 @@ pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
         }
     }
     jobs
+}
+
+/// Whether the cross-section runs this case in a container.
+fn is_sampled(case: &Case) -> bool {
+    case.stages.contains(&Stage::Hunt) && name_hash(case) % 5 >= 2
+}
+
+/// One case of each folder, and one of each further expectation and set of stages. The hash of the name decides, so adding a
+/// case rarely moves another.
+fn cross_section<'a>(cases: &[&'a Case]) -> Vec<&'a Case> {
+    let mut by_hash = cases.to_vec();
+    by_hash.sort_by_key(|case| (SLOW.contains(&case.name.as_str()), name_hash(case)));
+    let folder = |case: &'a Case| Path::new(&case.name).parent();
+    let mut chosen: Vec<&Case> = Vec::new();
+    for case in by_hash {
+        let is_new_kind = !SLOW.contains(&case.name.as_str()) && chosen.iter().all(|c| (&c.expect, &c.stages) != (&case.expect, &case.stages));
+        if is_new_kind || chosen.iter().all(|other| folder(other) != folder(case)) {
+            chosen.push(case);
+        }
+    }
+    chosen.sort_by_key(|case| &case.name);
+    chosen
 }
 
 /// The one level at which a case runs by default: -O0 for a sixth of the cases, -O2 for another sixth, else -O1. The
@@ -249,16 +245,17 @@ mod tests {
     }
 
     #[test]
-    fn the_cross_section_keeps_every_kind_of_every_folder_that_is_sampled() {
+    fn the_cross_section_has_every_folder_and_every_kind() {
         let case = |name: String, head: &str| Case::parse(Path::new(&name), &name, head).unwrap();
         let silent = |name: String| case(name, "//@ expect: none\n");
-        let mut cases: Vec<Case> = (0..3).map(|i| silent(format!("c/a/{i}_many.c"))).collect();
-        cases.push(case("c/a/explored.c".into(), "//@ expect: none\n//@ stages: explore\n"));
-        // The first one's hash leaves it out of the sample.
-        cases.extend([silent("c/u/alone.c".into()), silent("c/v/alone.c".into())]);
+        let mut cases: Vec<Case> = (0..60).map(|i| silent(format!("c/{}/{i}.c", i / 3))).collect();
+        cases.push(case("c/0/explored.c".into(), "//@ expect: none\n//@ stages: explore\n"));
+        cases.push(silent(SLOW[0].into()));
         let chosen = jobs(&cases, &options(&["--cross-section"]).unwrap());
-        let names: Vec<&str> = chosen.iter().map(|job| job.case.name.as_str()).collect();
-        assert_eq!(names, ["c/a/0_many.c", "c/a/explored.c", "c/v/alone.c"]);
+        let folder = |case: &Case| Path::new(&case.name).parent().unwrap().to_owned();
+        assert!(cases.iter().all(|case| chosen.iter().any(|job| folder(job.case) == folder(case))));
+        assert!(chosen.iter().any(|job| job.case.name == "c/0/explored.c"));
+        assert!(chosen.len() <= 22, "{}", chosen.len());
     }
 
     #[test]

@@ -45,6 +45,7 @@ pub struct Candidate {
 pub struct Candidates {
     by_statements: BTreeMap<(Statement, Statement), Candidate>,
     has_ordered: bool,
+    revision: u32,
 }
 
 impl Candidates {
@@ -92,6 +93,7 @@ impl Candidates {
                 candidate.seen += u32::from(known.is_none());
                 let moves_up = pair.precise && !candidate.precise || candidate.is_ordered && !is_ordered;
                 candidate.is_ordered &= is_ordered;
+                self.revision += u32::from(moves_up);
                 if pair.precise && !candidate.precise {
                     (candidate.precise, candidate.pair, candidate.context) =
                         (true, pair.record.clone(), context(pair.process, true));
@@ -108,6 +110,7 @@ impl Candidates {
                 ..Candidate::new(first, second, pair.record.clone(), context, sites)
             };
             new += usize::from(!earlier.has(&candidate));
+            self.revision += u32::from(!is_ordered);
             self.by_statements.insert(key, candidate);
         }
         new
@@ -116,6 +119,11 @@ impl Candidates {
     /// Whether some run had a pair that locks ordered.
     pub fn has_ordered(&self) -> bool {
         self.has_ordered
+    }
+
+    /// A number that grows whenever a candidate that no hand-off orders is added or moves up in rank.
+    pub fn revision(&self) -> u32 {
+        self.revision
     }
 
     /// All of them, by source.

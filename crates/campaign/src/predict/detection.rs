@@ -7,6 +7,7 @@
 
 use deadheat_confirm::{Outcome, Records, Run, RunError, Stage};
 use deadheat_model::search::{Prefix, Reversals};
+pub use deadheat_planner::Passes;
 use deadheat_wire::plan::{Base, Mode, Plan, Policy, Scheduling, Search};
 use std::collections::HashMap;
 
@@ -24,8 +25,8 @@ pub struct Examined(HashMap<u64, u32>);
 
 impl Examined {
     /// Counts the suspicions of a first run.
-    pub fn add(&mut self, records: &Records) {
-        for suspicion in records.suspicions.iter().flatten() {
+    pub fn add(&mut self, suspicions: &[u64]) {
+        for suspicion in suspicions {
             *self.0.entry(*suspicion).or_default() += 1;
         }
     }
@@ -37,19 +38,8 @@ impl Examined {
     }
 }
 
-/// Which passes a schedule gets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Passes {
-    /// The hybrid pass alone.
-    Hybrid,
-    /// The hybrid pass, and the reads-from pass if there are pairs for it to rank.
-    Ranked,
-    /// The reads-from pass alone.
-    ReadsFrom,
-}
-
 /// A run that listed pairs of statements.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Listing {
     /// The run.
     pub run: Run,
@@ -58,7 +48,7 @@ pub struct Listing {
 }
 
 /// The runs under one schedule.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Detection {
     /// The plan of the first run.
     pub plan: Plan,
@@ -105,7 +95,18 @@ impl Detection {
     /// Makes the runs. A pass with only `examined` suspicions has no second run. Nor has a first run that was stopped:
     /// see [`Detection::list_until_stopped`].
     pub fn run(stage: &Stage, plan: Plan, passes: Passes, examined: &Examined) -> Result<Detection, RunError> {
-        let mut detection = Detection::first_run(stage, plan, passes == Passes::ReadsFrom)?;
+        Detection::first_run(stage, plan, passes == Passes::ReadsFrom)?.finish(stage, passes, examined)
+    }
+
+    /// Whether the first run flagged memory, so that a second run must find the statements.
+    pub fn has_flags(&self) -> bool {
+        let granules = self.first.records.granules.as_ref();
+        granules.is_some_and(|flagged| !flagged.addresses.is_empty())
+    }
+
+    /// Makes the runs that follow the first.
+    pub fn finish(self, stage: &Stage, passes: Passes, examined: &Examined) -> Result<Detection, RunError> {
+        let mut detection = self;
         if detection.was_stopped() {
             return Ok(detection);
         }
@@ -130,13 +131,17 @@ impl Detection {
 
     /// Makes the second run for the granules that a stopped first run had flagged. Returns whether there are any.
     pub fn list_until_stopped(&mut self, stage: &Stage) -> Result<bool, RunError> {
-        let granules = self.first.records.granules.as_ref();
-        let has_flags = granules.is_some_and(|flagged| !flagged.addresses.is_empty());
         if !stage.stopped() {
-            let listing = self.list(stage, &self.first, Passes::Hybrid, &Examined::default())?;
+            let follows_reads = matches!(self.plan.mode, Mode::ReadsFromGranules { .. });
+            let passes = if follows_reads {
+                Passes::ReadsFrom
+            } else {
+                Passes::Hybrid
+            };
+            let listing = self.list(stage, &self.first, passes, &Examined::default())?;
             self.listings.extend(listing);
         }
-        Ok(has_flags)
+        Ok(self.has_flags())
     }
 
     /// All runs.

@@ -15,9 +15,9 @@ pub struct Earlier {
     pub shown: HashMap<String, Verdict>,
     /// Fingerprints of candidates that have had their turn, and whether they were [`Candidate::precise`] then.
     pub assigned: HashMap<String, bool>,
-    /// Schedules in a row that added nothing, see [`crate::predict::phase_one`].
+    /// Schedules in a row that added nothing, of all inputs: they share their synchronisation.
     pub barren: u32,
-    /// Places of the atomicity candidates that have had their turn, see [`crate::search::exploration`].
+    /// Places of the atomicity candidates that have had their turn.
     /// Also the locations of the edges that are tested.
     pub places: BTreeSet<u64>,
 }

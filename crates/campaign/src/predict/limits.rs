@@ -12,7 +12,7 @@ use deadheat_wire::record::Notice;
 use std::collections::BTreeSet;
 
 /// The limits that runs have told of.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Limits {
     notices: Vec<Notice>,
     /// Most accesses without shadow in one run.

@@ -1,7 +1,4 @@
 //! Phase 1: the candidates, lock cycles and failures that detection has found under all schedules so far.
-//!
-//! The inputs of a suite share their synchronisation, and with it the paths that only some schedule opens. So where they
-//! are hunted one after the other, schedules that add nothing are counted across them.
 
 use crate::predict::candidate::Candidates;
 use crate::predict::detection::{self, Detection, Examined, Passes};
@@ -75,8 +72,8 @@ pub struct PhaseOne {
     pub limits: Limits,
     /// See [`crate::options::Options::functions`].
     pub functions: Option<Arc<[SiteId]>>,
-    /// Schedules in a row that added nothing, first ones apart.
-    pub barren: u32,
+    /// How often a run has shown cycles of waiting that detection had not seen.
+    pub cycle_revision: u32,
     earlier: Arc<Earlier>,
     /// Cycles as they were seen in detecting bodies.
     seen: Seen,
@@ -95,7 +92,6 @@ impl PhaseOne {
     pub fn after(earlier: Arc<Earlier>) -> PhaseOne {
         PhaseOne {
             sites: earlier.sites.clone(),
-            barren: earlier.barren,
             earlier,
             ..PhaseOne::default()
         }
@@ -124,7 +120,7 @@ impl PhaseOne {
             let plan = Plan { policy, quantum, ..plan.clone() };
             let detection = Detection::run(stage, plan, Passes::Hybrid, &Examined::default())?;
             let has_exited = matches!(Outcome::of(&detection.first), Outcome::Exit(_));
-            self.take_in(stage, detection, 0)?;
+            self.take_in(stage, detection, self.schedules == 0)?;
             if !has_exited {
                 break;
             }
@@ -132,9 +128,8 @@ impl PhaseOne {
         Ok(())
     }
 
-    /// Adds the results of one schedule, which showed `new_edges` edges for the first time.
-    pub fn take_in(&mut self, stage: &Stage, detection: Detection, new_edges: usize) -> Result<(), RunError> {
-        let first = self.schedules == 0;
+    /// Adds the results of one schedule, which is the default one if `first`. Returns the number of new candidates, cycles and failures.
+    pub fn take_in(&mut self, stage: &Stage, detection: Detection, first: bool) -> Result<usize, RunError> {
         self.schedules += 1;
         let mut stopped = 0;
         for run in detection.runs() {
@@ -148,19 +143,14 @@ impl PhaseOne {
             self.limits.say(Limit::DetectionNotRepeated);
         }
         self.sampled |= detection.runs().any(|run| run.records.sampled);
-        let mut added = new_edges + self.waits(stage, &detection)?;
+        let mut added = self.waits(stage, &detection)?;
         for listing in &detection.listings {
             added += self
                 .candidates
                 .add(listing, &detection.schedule, &self.sites, &self.earlier);
         }
         added += usize::from(self.keep(detection, first));
-        if added > 0 && (!first || new_edges > 0) {
-            self.barren = 0;
-        } else if !first && stopped == 0 {
-            self.barren += 1;
-        }
-        Ok(())
+        Ok(added)
     }
 
     /// Adds the cycles of waiting of a run. The code of detecting bodies lies elsewhere than that of a directed run, so
@@ -169,6 +159,7 @@ impl PhaseOne {
         if !self.seen.add(&detection.first.records) {
             return Ok(0);
         }
+        self.cycle_revision += 1;
         let watched = Targets {
             atomics: true,
             lock_order: true,
@@ -180,14 +171,20 @@ impl PhaseOne {
         Ok(self.cycles.add(&run.records))
     }
 
-    fn know(&mut self, run: &Run) {
+    /// Reads the sites of the files that a run has loaded.
+    pub fn know(&mut self, run: &Run) {
         // Another input may load other libraries.
-        if self.schedules == 1 && !self.sites.agrees(&run.records.modules) {
+        if self.schedules <= 1 && self.candidates.is_empty() && !self.sites.agrees(&run.records.modules) {
             self.sites = Arc::default();
         }
         if !self.sites.is_of(&run.records.modules) {
             Arc::make_mut(&mut self.sites).extend(&run.records.modules);
         }
+    }
+
+    /// Whether [`PhaseOne::take_stalled`] has any.
+    pub fn has_stalled(&self) -> bool {
+        self.stalled.lock().is_ok_and(|kept| !kept.is_empty())
     }
 
     /// The runs since the last call that failed a check after a long stall.

@@ -11,15 +11,23 @@ use deadheat_confirm::judge::Judge;
 use deadheat_confirm::{Case, RunError};
 use std::collections::HashMap;
 
-/// Proves the candidates that detection saw unordered, with one run for each schedule that showed some.
-pub fn prove_unordered(judge: Judge<'_>, cases: &mut [Case], stop: &dyn Fn() -> bool) -> Result<(), RunError> {
+/// Proves the candidates that detection saw unordered, with one run for each schedule that showed some. With `ends_early`, that
+/// run ends when it has observed as many pairs as it is to prove.
+pub fn prove_unordered(
+    judge: Judge<'_>,
+    cases: &mut [Case],
+    ends_early: bool,
+    stop: &dyn Fn() -> bool,
+) -> Result<(), RunError> {
     let is_due = |case: &&mut Case| case.tries == 0 && case.targets.unordered && case.seen.is_some();
     let mut open: Vec<&mut Case> = cases.iter_mut().filter(is_due).collect();
     while let Some(schedule) = open.first().and_then(|case| case.seen.clone()).filter(|_| !stop()) {
         let mut group: Vec<&mut Case> = open
             .extract_if(.., |case| case.seen.as_ref() == Some(&schedule))
             .collect();
-        judge.prove_recorded(&mut group, &schedule)?;
+        let mut rules = judge.rules.clone();
+        rules.plan.extension.second.ends_after = if ends_early { group.len() as u32 } else { 0 };
+        Judge { rules: &rules, ..judge }.prove_recorded(&mut group, &schedule)?;
     }
     Ok(())
 }

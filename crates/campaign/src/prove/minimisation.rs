@@ -1,14 +1,14 @@
 //! Findings minimised after they were shown, the harmful ones first, several at a time.
 //!
-//! With a budget, for at most half of what is left of it; what is not minimised keeps its execution as it was found.
+//! What is not minimised keeps its execution as it was found.
 
-use crate::prove::confirmation::in_parallel;
+use crate::prove::workers::Workers;
 use deadheat_confirm::candidate::{BadRun, Settled, Shown};
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::minimise::{self, Minimiser, Showing, Story};
 use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::{BadEnd, Case, RunError};
-use deadheat_model::{Evidence, Harm, HarmKind};
+use deadheat_model::{Evidence, Harm, HarmKind, SiteId};
 
 /// Most runs for a finding that harms, and for another.
 const RUNS: [u32; 2] = [64, 16];
@@ -20,20 +20,35 @@ const EXTENSIONS: u32 = 4;
 const MIN_RUNS: u32 = 8;
 
 /// A finding to be minimised.
-struct Task<'a> {
-    shown: &'a mut Shown,
+pub struct Task<'a> {
+    /// Its execution.
+    pub shown: &'a mut Shown,
     showing: Showing,
     harms: bool,
 }
 
-/// Minimises what the cases and bad runs have shown, each in at most `most_runs` runs.
-pub fn minimise(
-    minimiser: Minimiser<'_>,
-    cases: &mut [Case],
-    rings: &mut [CycleCase],
-    bad: &mut [BadRun],
-    (most_runs, jobs): (u32, usize),
-) -> Result<(), RunError> {
+/// Tells the findings of a hunt apart, and changes when one gets another execution.
+pub type TaskKey = (u64, Vec<SiteId>, bool);
+
+impl Task<'_> {
+    /// See [`TaskKey`]. One run may prove many races.
+    pub fn key(&self) -> TaskKey {
+        let sites = match &self.showing {
+            Showing::Meets(pair) | Showing::MeetsAndEnds(pair, _) | Showing::Unordered(pair) => {
+                pair.first.first().into_iter().chain(pair.second.first()).copied().collect()
+            }
+            _ => Vec::new(),
+        };
+        (self.shown.hash, sites, self.harms)
+    }
+}
+
+/// What the cases and bad runs have shown and is not minimised.
+pub fn tasks<'a>(
+    cases: impl Iterator<Item = &'a mut Case>,
+    rings: impl Iterator<Item = &'a mut CycleCase>,
+    bad: impl Iterator<Item = &'a mut BadRun>,
+) -> Vec<Task<'a>> {
     let mut tasks: Vec<Task<'_>> = Vec::new();
     for ring in rings {
         if let Some(shown) = &mut ring.shown {
@@ -45,7 +60,7 @@ pub fn minimise(
         }
         tasks.extend(ring.bad.iter_mut().map(of_bad));
     }
-    tasks.extend(bad.iter_mut().map(of_bad));
+    tasks.extend(bad.map(of_bad));
     for case in cases {
         if let Some(shown) = case.shown.as_mut().filter(|_| case.settled != Some(Settled::Proven)) {
             let harms = case.harm.is_some();
@@ -60,9 +75,15 @@ pub fn minimise(
         tasks.extend(case.bad.iter_mut().map(of_bad));
     }
     tasks.retain(|task| task.shown.story.is_none() && !task.shown.varies);
-    tasks.retain(|task| task.harms || most_runs >= MIN_RUNS);
     tasks.sort_by_key(|task| !task.harms);
-    in_parallel(tasks.iter_mut().collect(), jobs, minimiser.stop, &|task, _| {
+    tasks
+}
+
+/// Minimises each in at most `most_runs` runs. Returns whether the failures among them were finished.
+pub fn minimise(minimiser: Minimiser<'_>, tasks: &mut [Task<'_>], most_runs: u32, workers: Workers<'_>) -> Result<bool, RunError> {
+    let has_failure = tasks.iter().any(|task| task.harms);
+    let wanted = tasks.iter_mut().filter(|task| task.harms || most_runs >= MIN_RUNS);
+    let results = workers.map(wanted.collect(), |task| {
         let minimiser = Minimiser {
             runs: RUNS[usize::from(!task.harms)].min(most_runs.div_ceil(EXTENSIONS)),
             ..minimiser
@@ -77,7 +98,9 @@ pub fn minimise(
         (shown.plan, shown.run, shown.hash) = (minimal.plan, minimal.run, minimal.hash);
         shown.story = Some(minimal.story);
         Ok(())
-    })
+    });
+    results.into_iter().collect::<Result<(), RunError>>()?;
+    Ok(!has_failure || !(minimiser.stop)())
 }
 
 /// The bad end of all ordinary runs, and a run that ends well: the fewest switches by which it does, and with them the

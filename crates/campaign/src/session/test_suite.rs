@@ -1,50 +1,43 @@
 //! A session over a test suite: each test is hunted by itself, several at a time, and the results form one report.
 //!
-//! Without a total budget there is one pass, which gives each test a first run and, if it has threads, a hunt. With a
-//! total budget the first pass gives each threaded test detection only and measures its concurrent function pairs. A
-//! second pass then hunts, the most promising tests first, while time is left.
+//! Every test gets its first run, with detection, before any test gets more. The searches then follow in waves, each of which
+//! shares the coverage of those before it.
 
 mod examination;
 mod first_run;
 mod fixtures;
-mod priority;
 mod queue;
 mod recorder;
+mod runner;
+mod sharing;
 pub mod stored;
 
 use super::Session;
-use super::unstored::Unstored;
-use crate::budget::Budget;
-use crate::options::{Extent, Hunt, HuntError, Options};
-use crate::predict::earlier::Earlier;
-use crate::program::site_index::SiteIndex;
-use crate::progress::SuiteProgress;
+use crate::options::{Hunt, HuntError, Options};
 use crate::store::Store;
 use crate::suite::test_case::Test;
 use deadheat_confirm::{Isolation, Stage, StageOptions};
+use deadheat_planner::Effort;
 use deadheat_report::baseline::Baseline;
 use deadheat_report::finding::{self, ChosenInput};
 use deadheat_report::notice::StoreNotice;
-use deadheat_report::test_result::{Reason, TestResult, TestStatus};
+use deadheat_report::test_result::{Reused, TestResult, TestStatus};
 use deadheat_report::{Notice, Remaining, Stop, Suppressions, Trouble, cause};
-use deadheat_wire::record::Module;
 use examination::Examination;
-use queue::{Graph, Turn};
 use recorder::Recorder;
+use runner::Runner;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::{Duration, Instant};
-
-/// A test may always have 1/N of what is left of the total budget. Most need far less than an equal share, and a few
-/// endless ones still leave time for the others.
-const SHARE_DIVISOR: u32 = 4;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 /// The options that may differ from test to test.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The test's budget.
+    /// The budget of the test's search, which follows its first run and the proofs of what that showed.
     pub budget: Duration,
+    /// How far it is searched.
+    pub effort: Effort,
     /// The user's limit for one run.
     pub limit: Option<Duration>,
     /// Its suppressions.
@@ -79,29 +72,6 @@ pub struct TestSuite {
 /// Called with each test's final result as soon as it is known.
 pub type Observer<'a> = dyn Fn(&TestResult) + Sync + 'a;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Pass {
-    Whole,
-    Detection,
-    Hunts,
-}
-
-struct Runner<'a> {
-    session: &'a Session<'a>,
-    suite: &'a TestSuite,
-    graph: Graph,
-    workers: usize,
-    examinations: Vec<Mutex<Examination>>,
-    /// Whether each test's real run succeeded in this pass; absent if it has had none.
-    applied: Mutex<HashMap<usize, bool>>,
-    /// The sites of each executable, so that they are read once.
-    sites: Mutex<HashMap<PathBuf, Arc<OnceLock<Arc<Earlier>>>>>,
-    progress: SuiteProgress,
-    observer: &'a Observer<'a>,
-    recorder: &'a Recorder<'a>,
-    unstored: Mutex<Unstored>,
-}
-
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -119,32 +89,13 @@ impl Session<'_> {
         self.totals.store = store.directory().map(Path::to_path_buf);
         let unstarted: Vec<&Examination> = selected.iter().map(|test| &examinations[*test]).collect();
         let recorder = Recorder::begin(&suite, store, &unstarted);
-        let runner = Runner {
-            session: &self,
-            suite: &suite,
-            graph: Graph::of(&suite.tests),
-            workers,
-            examinations: examinations.into_iter().map(Mutex::new).collect(),
-            applied: Mutex::default(),
-            sites: Mutex::default(),
-            progress: SuiteProgress::new(selected.len(), self.options.quiet),
-            observer,
-            recorder: &recorder,
-            unstored: Mutex::default(),
-        };
-        if self.budget.deadline().is_none() {
-            runner.run(Pass::Whole, &selected);
-        } else {
-            runner.run(Pass::Detection, &selected);
-            runner.run(Pass::Hunts, &runner.by_priority(&selected));
-        }
-        runner.progress.finish();
-        let all = runner.examinations.into_iter().zip(&suite.settings);
-        let examinations = all.filter(|(_, settings)| settings.is_some());
-        let examinations: Vec<Examination> = examinations
-            .map(|(examination, _)| examination.into_inner().unwrap_or_else(PoisonError::into_inner))
+        let (examinations, unstored) =
+            Runner::new(&self, &suite, workers, examinations, observer, &recorder).run_all(&selected);
+        let all = examinations.into_iter().zip(&suite.settings);
+        let examinations: Vec<Examination> = all
+            .filter_map(|(test, settings)| settings.as_ref().map(|_| test))
             .collect();
-        self.unstored = runner.unstored.into_inner().unwrap_or_else(PoisonError::into_inner);
+        self.unstored = unstored;
         let results = examinations.iter().map(|test| recorder.stored(test)).collect();
         let was_cut = self.budget.is_interrupted() || self.collector.has_enough();
         let trouble = trouble(&suite, &examinations).filter(|_| !was_cut);
@@ -176,7 +127,20 @@ impl Session<'_> {
     }
 
     fn take_test(&mut self, examination: Examination, test: &Test, settings: &Settings) -> TestResult {
-        let Examination { result, hunt, .. } = examination;
+        let Examination {
+            result,
+            hunt,
+            has_only_first_run,
+            ..
+        } = examination;
+        let stats = &mut self.totals.stats;
+        stats.schedules += u32::from(has_only_first_run);
+        stats.search.tests_reused += u32::from(result.reused == Some(Reused::Result));
+        stats.effort = stats
+            .effort
+            .into_iter()
+            .chain([super::hunt::reported(settings.effort)])
+            .min();
         if let (TestStatus::SingleThreaded, [file, arguments @ ..]) = (result.status, &result.command[..]) {
             // So that a finding of the baseline counts as fixed if its test no longer has threads.
             let command = cause::command(file, arguments, &test.program.stdin);
@@ -280,181 +244,4 @@ fn workers(tests: &mut [Test], options: &Options) -> Result<usize, HuntError> {
     } else {
         options.jobs.max(1)
     })
-}
-
-impl Runner<'_> {
-    fn run(&self, pass: Pass, wanted: &[usize]) {
-        lock(&self.applied).clear();
-        let mut is_wanted = vec![false; self.suite.tests.len()];
-        wanted.iter().for_each(|test| is_wanted[*test] = true);
-        let order = self.graph.with_prerequisites(wanted);
-        queue::run(&self.suite.tests, &self.graph, order, self.workers, &|turn| {
-            let (test, settings) = (&self.suite.tests[turn.test], &self.suite.settings[turn.test]);
-            let settings = settings.as_ref().filter(|_| is_wanted[turn.test]);
-            let mut examination = lock(&self.examinations[turn.test]);
-            self.progress.start(&test.name);
-            let failed_setup = self.failed_setup(turn.test);
-            match (settings, &failed_setup) {
-                (Some(settings), None) => self.examine(pass, turn, settings, &mut examination),
-                (Some(_), Some(name)) if pass != Pass::Hunts && !self.is_over() => {
-                    examination.leave_out(Reason::SetupFailed(name.clone()));
-                }
-                _ => {}
-            }
-            if test.relations.has_effect() {
-                self.apply(turn.test, failed_setup.is_some(), &mut examination);
-            }
-            let is_final = settings.is_some() && (pass != Pass::Detection || examination.first.is_none());
-            if settings.is_some() {
-                self.recorder.record(&examination, is_final);
-            }
-            self.progress.end(&test.name, is_final);
-            if is_final && examination.result.reason != Some(Reason::NotStarted) {
-                self.progress.suspend(|| (self.observer)(&examination.result));
-            }
-        });
-    }
-
-    fn budget(&self) -> &Budget {
-        &self.session.budget
-    }
-
-    fn is_over(&self) -> bool {
-        self.budget().is_over() || self.session.collector.has_enough()
-    }
-
-    fn failed_setup(&self, test: usize) -> Option<String> {
-        let applied = lock(&self.applied);
-        let failed = self.graph.setups[test]
-            .iter()
-            .find(|setup| applied.get(setup) == Some(&false));
-        failed.map(|setup| self.suite.tests[*setup].name.clone())
-    }
-
-    /// Runs a test for its effect. A fixture that was set up is cleaned up even after an interrupt.
-    fn apply(&self, number: usize, lacks_fixture: bool, examination: &mut Examination) {
-        let (tests, test) = (&self.suite.tests, &self.suite.tests[number]);
-        let cleans_up = |setup: &usize| {
-            let fixtures = &tests[*setup].relations.sets_up;
-            fixtures
-                .iter()
-                .any(|fixture| test.relations.cleans_up.contains(fixture))
-        };
-        let must_run = lock(&self.applied).keys().any(cleans_up);
-        let must_stop = || !must_run && self.is_over();
-        if test.obstacle == Some(Reason::Disabled) || must_stop() {
-            return;
-        }
-        let outcome = (!lacks_fixture).then(|| fixtures::apply(test, &must_stop));
-        lock(&self.applied).insert(number, outcome == Some(Ok(())));
-        if let Some(Err((reason, output))) = outcome.filter(|_| !must_stop()) {
-            examination.fail(reason, output);
-        }
-    }
-
-    fn examine(&self, pass: Pass, turn: Turn, settings: &Settings, examination: &mut Examination) {
-        let test = &self.suite.tests[turn.test];
-        let obstacle = match &test.obstacle {
-            _ if settings.skip => Some(Reason::Configured),
-            Some(Reason::NotInstrumented(_)) if test.relations.is_fixture() => Some(Reason::Fixture),
-            obstacle => obstacle.clone(),
-        };
-        if let Some(reason) = obstacle {
-            return examination.leave_out(reason);
-        }
-        if self.is_over() {
-            return;
-        }
-        let begun = Instant::now();
-        if pass != Pass::Hunts {
-            examination.begin(test, &self.options(pass, turn, settings), pass == Pass::Detection);
-        }
-        let spent = begun.elapsed();
-        let Some(first) = &examination.first else { return };
-        let earlier = self.sites(test, &first.modules);
-        let rest = Settings {
-            budget: settings.budget.saturating_sub(spent),
-            ..settings.clone()
-        };
-        let options = Options {
-            earlier,
-            ..self.options(pass, turn, &rest)
-        };
-        let input = options.input_with_outputs(&test.program);
-        examination.hunt(test, options);
-        if let Some(hunt) = &mut examination.hunt {
-            if let Ok(input) = &input {
-                let unstored = lock(&self.unstored).take_in(hunt, Some(&self.recorder.store()), input);
-                // These ids are not final yet.
-                examination.result.findings.retain(|id| !unstored.contains(id));
-            }
-            // A test that loads further libraries has an index of its own, which is large.
-            hunt.handed_on.sites = Arc::default();
-            if examination.result.status == TestStatus::Findings {
-                self.session.collector.known(&hunt.report.findings);
-            }
-        }
-    }
-
-    /// The sites of a test's executable. For a large one this takes seconds, so one worker reads them for all tests, and
-    /// no test's budget pays for it.
-    fn sites(&self, test: &Test, modules: &[Module]) -> Arc<Earlier> {
-        let cell = lock(&self.sites).entry(test.program.file.clone()).or_default().clone();
-        let read = || Earlier {
-            sites: SiteIndex::read(modules).into(),
-            ..Earlier::default()
-        };
-        cell.get_or_init(|| read().into()).clone()
-    }
-
-    /// The options of one test's hunt.
-    fn options(&self, pass: Pass, turn: Turn, settings: &Settings) -> Options {
-        let (tests, test) = (&self.suite.tests, &self.suite.tests[turn.test]);
-        let shares = turn.unfinished.div_ceil(self.workers).min(SHARE_DIVISOR as usize);
-        let share = self.budget().share(shares as u32);
-        let is_cleaned_up = |setup: &&Test| {
-            let mut cleanups = tests.iter().flat_map(|test| &test.relations.cleans_up);
-            setup.obstacle != Some(Reason::Disabled) && cleanups.any(|f| setup.relations.sets_up.contains(f))
-        };
-        let setups = self.graph.setups[turn.test].iter().map(|setup| &tests[*setup]);
-        let setups: Vec<&Test> = setups.filter(is_cleaned_up).collect();
-        let runs_alone = test.serial || !test.locks.is_empty();
-        Options {
-            extent: if pass == Pass::Detection {
-                Extent::Detect
-            } else {
-                Extent::Hunt
-            },
-            budget: Some(share.map_or(settings.budget, |share| share.min(settings.budget))),
-            limit: settings.limit,
-            warnings: settings.warnings.clone(),
-            suppressions: settings.suppressions.clone(),
-            baseline: settings.baseline.clone().or(self.session.options.baseline.clone()),
-            // The last tests use the cores that the others have left.
-            jobs: if runs_alone {
-                1
-            } else {
-                (self.workers / turn.unfinished).max(1)
-            },
-            quiet: true,
-            announce: false,
-            store: Some(self.suite.store.clone()),
-            store_is_locked: true,
-            replay_setup: fixtures::replay_setup(test, &setups),
-            ..self.session.options.clone()
-        }
-    }
-
-    /// The tests that are to be hunted: first those in which detection predicted something.
-    fn by_priority(&self, selected: &[usize]) -> Vec<usize> {
-        let all: Vec<_> = self.examinations.iter().map(lock).collect();
-        let pairs = |test: &usize| Some((*test, &all[*test].first.as_ref()?.pairs));
-        let mut order = priority::order(&selected.iter().filter_map(pairs).collect::<Vec<_>>());
-        let is_promising = |test: &Examination| {
-            let mut candidates = test.hunt.iter().flat_map(|hunt| &hunt.report.findings);
-            candidates.any(|candidate| candidate.hand_off.is_none())
-        };
-        order.sort_by_key(|test| !is_promising(&all[*test]));
-        order
-    }
 }

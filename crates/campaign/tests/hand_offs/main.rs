@@ -3,8 +3,8 @@
 mod execution;
 mod program;
 
-use deadheat_campaign::search::frontier::{Frontier, Test};
 use deadheat_model::search::{Prefix, Reversals};
+use deadheat_planner::frontier::{Frontier, Test};
 use deadheat_schedule::Kind;
 use deadheat_wire::plan::ProcessName;
 use execution::{Execution, run};

@@ -3,7 +3,7 @@
 //! The first run assumes that the program ends, so that a stuck one is not left to the time limit. If it is stuck, the
 //! assumption is checked: by a longer run without it, then by the native run.
 
-use super::{LONG_RUN, fifo, ready};
+use super::{fifo, ready};
 use crate::outcome::Outcome;
 use crate::outcome::ends::stalled::{TOLERATED_NS, is_stalled_failure};
 use crate::run::{Run, RunError, plans};
@@ -17,6 +17,8 @@ const LONGER: u64 = 16;
 /// The scheduling points of a run of a program that does not end, at most and at least.
 const MOST_STEPS: u64 = 1 << 16;
 const LEAST_STEPS: u64 = 1 << 10;
+/// The bound is lowered until a run takes less than this.
+const LONG_RUN: Duration = Duration::from_millis(100);
 /// The native run of a stuck program gets this part of the time limit, and [`LEAST_NATIVE`] at least.
 const NATIVE_DIVISOR: u32 = 4;
 const LEAST_NATIVE: Duration = Duration::from_secs(2);

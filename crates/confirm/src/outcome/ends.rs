@@ -3,11 +3,17 @@
 pub mod stalled;
 
 use crate::outcome::Outcome;
+use std::cell::RefCell;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Most different ends that are kept.
 const MOST: usize = 64;
+
+thread_local! {
+    /// The ends of this thread's runs while [`Ends::defer`] collects them.
+    static DEFERRED: RefCell<Option<Vec<Outcome>>> = const { RefCell::new(None) };
+}
 
 /// Ends of the controlled runs of a stage.
 #[derive(Debug, Default)]
@@ -20,7 +26,10 @@ pub struct Ends {
 
 impl Ends {
     /// Notes how the next run ended.
-    pub(crate) fn note(&self, outcome: Outcome) {
+    pub fn note(&self, outcome: Outcome) {
+        if DEFERRED.with_borrow_mut(|deferred| deferred.as_mut().map(|ends| ends.push(outcome.clone()))).is_some() {
+            return;
+        }
         let number = self.runs.fetch_add(1, Ordering::Relaxed) + 1;
         if outcome.as_harm().is_none() {
             return;
@@ -33,16 +42,14 @@ impl Ends {
         }
     }
 
-    /// The ordinary runs are over: the next run is the first, and what they showed it shows too.
-    pub fn count_anew(&self) {
-        self.runs.store(0, Ordering::Relaxed);
-        if let Ok(mut first) = self.first.lock() {
-            first.iter_mut().for_each(|(_, number)| *number = 1);
-        }
+    /// Does `work`, and returns the ends of its runs instead of noting them. Parallel work is then noted in a fixed order.
+    pub fn defer<T>(work: impl FnOnce() -> T) -> (T, Vec<Outcome>) {
+        let outer = DEFERRED.replace(Some(Vec::new()));
+        let result = work();
+        (result, DEFERRED.replace(outer).unwrap_or_default())
     }
 
-    /// The number, from 1, of the first run that ended in a way of which this is true. Of runs that are made at the same
-    /// time those that end first are counted first.
+    /// The number, from 1, of the first run that ended in a way of which this is true.
     pub fn first(&self, is_meant: impl Fn(&Outcome) -> bool) -> Option<u64> {
         let first = self.first.lock().ok()?;
         let numbers = first.iter().filter(|(o, _)| is_meant(o)).map(|(_, number)| *number);

@@ -3,7 +3,7 @@
 mod groups;
 mod help;
 
-pub use groups::{Completeness, Many, Measuring, Oracles, Output, Runs, Searching, Serving};
+pub use groups::{Completeness, EFFORTS, Many, Measuring, Oracles, Output, Runs, Searching, Serving};
 
 use super::duration;
 use clap::{Args, Parser, Subcommand};

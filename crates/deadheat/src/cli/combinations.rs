@@ -12,10 +12,21 @@ use deadheat_campaign::report::Notice;
 const UNUSED: [(&str, &[&str]); 3] = [
     (
         "detect",
-        &["runs", "tries", "walks", "memory_model", "fail_fast", "seed", "switch"],
+        &[
+            "runs",
+            "tries",
+            "walks",
+            "memory_model",
+            "fail_fast",
+            "seed",
+            "switch",
+            "effort",
+            "cache",
+            "no_reuse",
+        ],
     ),
-    ("explore", &["tries", "walks", "switch"]),
-    ("confirm", &["walks", "memory_model"]),
+    ("explore", &["tries", "walks", "switch", "effort", "cache", "no_reuse"]),
+    ("confirm", &["walks", "memory_model", "cache", "no_reuse"]),
 ];
 
 /// Whether the command line has this option.

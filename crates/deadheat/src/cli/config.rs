@@ -8,6 +8,7 @@ mod syntax;
 use super::arguments::{Completeness, Runs};
 use super::hunting::Refusal;
 use clap::Args;
+use deadheat_campaign::Effort;
 use deadheat_campaign::report::baseline::Baseline;
 use deadheat_campaign::report::{Notice, Suppressions, text_file};
 use deadheat_campaign::suite::test_case::Test;
@@ -33,6 +34,7 @@ pub struct Configured {
 #[derive(Clone, Debug, Default)]
 pub struct Scope {
     pub budget: Option<Duration>,
+    pub effort: Option<Effort>,
     timeout: Option<Duration>,
     suppressions: Option<PathBuf>,
     baseline: Option<PathBuf>,
@@ -42,6 +44,7 @@ pub struct Scope {
 #[derive(Clone, Debug, Default)]
 pub struct Overridden {
     pub budget: Option<Duration>,
+    pub effort: Option<Effort>,
     pub timeout: Option<Duration>,
     pub suppressions: Option<Arc<Suppressions>>,
     pub baseline: Option<Arc<Baseline>>,
@@ -98,6 +101,7 @@ impl Scope {
     pub fn of_command_line(budget: Option<Duration>, runs: &Runs) -> Scope {
         Scope {
             budget,
+            effort: runs.effort,
             timeout: runs.timeout,
             suppressions: runs.suppressions.clone(),
             baseline: runs.baseline.clone(),
@@ -128,6 +132,7 @@ impl Config {
     /// Fills in the defaults for options that the command line does not have.
     pub fn complete(&self, runs: &mut Runs, completeness: &mut Completeness) {
         runs.timeout = runs.timeout.or(self.defaults.timeout);
+        runs.effort = runs.effort.or(self.defaults.effort);
         runs.jobs = runs.jobs.or(self.jobs);
         runs.suppressions = runs.suppressions.take().or(self.defaults.suppressions.clone());
         runs.baseline = runs.baseline.take().or(self.defaults.baseline.clone());
@@ -144,6 +149,9 @@ impl Config {
             budget: matching()
                 .find_map(|own| own.scope.budget)
                 .filter(|_| command_line.budget.is_none()),
+            effort: matching()
+                .find_map(|own| own.scope.effort)
+                .filter(|_| command_line.effort.is_none()),
             timeout: timeout.filter(|_| command_line.timeout.is_none()),
             suppressions: suppressions.filter(|_| command_line.suppressions.is_none()),
             baseline: matching()

@@ -340,6 +340,9 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
     Ok(Options {
         extent,
         budget,
+        effort: deadheat_campaign::options::effort(runs.effort, budget, runs.runs),
+        reuse: !runs.no_reuse,
+        cache: runs.cache.clone(),
         runs: runs.runs,
         tries: runs.tries,
         walks: runs.walks,

@@ -63,11 +63,11 @@ pub struct Test {
 /// The options that `deadheat test` and `cargo deadheat test` share.
 #[derive(Debug, Args)]
 pub struct TestOptions {
-    /// Maximum time for each test; 10s by default
+    /// Maximum time for each test's search, after its first run and the proofs of what that showed; 10s by default
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
     budget: Option<Duration>,
-    /// Maximum time for the suite, without building. Every threaded test is first checked for races; the rest goes to the
-    /// tests that run the most new pairs of functions concurrently
+    /// Maximum time for the suite, without building. Every threaded test is first checked for races; the rest goes first to the
+    /// tests that showed a conflict, have changed, or have new edges
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, conflicts_with = "runs")]
     total_budget: Option<Duration>,
     /// Select the tests whose name matches; may be repeated
@@ -340,12 +340,15 @@ impl TestOptions {
 /// The command line wins over an override, and an override over the defaults, which `options` already has.
 fn settings(test: &test_case::Test, config: &Config, command_line: &Scope, options: &Options) -> Settings {
     let own = config.overrides_of(test, command_line);
+    let budget = command_line
+        .budget
+        .or(own.budget)
+        .or(config.defaults.budget)
+        .unwrap_or(DEFAULT_BUDGET);
+    let named = command_line.effort.or(own.effort).or(config.defaults.effort);
     Settings {
-        budget: command_line
-            .budget
-            .or(own.budget)
-            .or(config.defaults.budget)
-            .unwrap_or(DEFAULT_BUDGET),
+        budget,
+        effort: deadheat_campaign::options::effort(named, Some(budget), options.runs),
         limit: own.timeout.or(options.limit),
         warnings: options.warnings.clone(),
         suppressions: own.suppressions.unwrap_or_else(|| options.suppressions.clone()),

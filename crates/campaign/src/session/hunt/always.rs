@@ -5,14 +5,12 @@ use crate::findings::bad_end;
 use crate::findings::describe::Names;
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::minimisation;
-use crate::search::exploration::Explored;
 use deadheat_confirm::candidate::BadRun;
 use deadheat_confirm::minimise::Minimiser;
 use deadheat_confirm::{BadEnd, Case, Outcome};
 use deadheat_model::Harm;
 use deadheat_report::Trouble;
 use deadheat_report::notice::BaselineNotice;
-use std::time::Instant;
 
 /// A bad end that every ordinary run comes to.
 pub(super) enum AlwaysBad {
@@ -26,7 +24,7 @@ impl Work<'_> {
     /// The bad end of all ordinary runs: if a run under another schedule ended well it is a schedule's doing, else it is a
     /// crash that the program comes to by itself, as the run without deadheat must have shown too. A status is told by
     /// the notices on ordinary runs.
-    pub(super) fn fails_always(&mut self, explored: Explored, cases: &[Case], phase: &PhaseOne) -> Option<AlwaysBad> {
+    pub(super) fn fails_always(&mut self, other_runs: u32, cases: &[Case], phase: &PhaseOne) -> Option<AlwaysBad> {
         let outcome = self.baseline.always_fails()?.clone();
         // A program that serves is asked to end when its client has.
         if self.stage.has_client() && outcome.was_asked_for()
@@ -51,40 +49,39 @@ impl Work<'_> {
             return None;
         }
         let (outcome, harm) = (&bad.outcome, bad.harm.clone());
-        if explored.good.is_none() {
+        if self.state.passing.is_none() {
             if matches!(outcome, Outcome::Exit(_)) {
                 return None;
             }
             let by_itself = self.baseline.native.alike(outcome);
             let notice = BaselineNotice::AllFail {
                 harm: harm.clone(),
-                other_runs: explored.runs,
+                other_runs,
                 natively: by_itself,
             };
-            self.notices.push(notice.into());
+            self.state.notices.push(notice.into());
             if !by_itself || self.options.extent == Extent::Detect {
                 return None;
             }
         }
-        let Some(good) = explored.good else {
+        let Some(good) = self.state.passing.take() else {
             return Some(AlwaysBad::Crash(bad));
         };
         let stage = self.stage;
-        let until = self.after_share(1, 2);
         let minimiser = Minimiser {
             stage,
             runs: 0,
-            stop: &|| stage.stopped() || until.is_some_and(|until| Instant::now() >= until),
+            stop: &|| stage.stopped(),
             harm: &|_| None,
         };
         let averted = minimisation::averted(minimiser, &mut bad, &good);
         let averted = averted.unwrap_or_else(|error| {
-            self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
+            self.note_error(error);
             None
         });
         let token = self.token(&self.execution(averted.as_ref().unwrap_or(&good)));
         let command = self.input.command();
-        self.notices
+        self.state.notices
             .push(BaselineNotice::OtherSchedulePasses { harm, token, command }.into());
         Some(AlwaysBad::Schedule(bad))
     }
@@ -94,7 +91,7 @@ impl Work<'_> {
         let judge = self.judge;
         match judge.happened(&self.baseline.fifo_plan, &self.baseline.run) {
             Ok(None) if self.stop() && !matches!(outcome, Outcome::Exit(_)) => {
-                self.trouble
+                self.state.trouble
                     .get_or_insert(Trouble::BaselineFailureNotExamined { detail: harm.detail });
                 None
             }
@@ -105,7 +102,7 @@ impl Work<'_> {
                 met: false,
             }),
             Err(error) => {
-                self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
+                self.note_error(error);
                 None
             }
         }

@@ -4,23 +4,57 @@ mod timing;
 
 use super::{Extent, Work};
 use crate::predict::phase_one::{Ending, PhaseOne};
-use deadheat_confirm::candidate::BadRun;
 use deadheat_confirm::ends::stalled::is_stalled_failure;
 use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{BadEnd, Outcome};
-use deadheat_report::Trouble;
 
 impl Work<'_> {
-    /// Repeats the failures of the search's runs that are new.
+    /// Whether [`Work::judge_failures`] has work.
+    pub(super) fn has_new_failures(&self, phase: &PhaseOne) -> bool {
+        let state = &self.state;
+        let default_fails = phase
+            .ordinary
+            .as_ref()
+            .is_some_and(|ending| !is_stalled_failure(&ending.run) && self.baseline.harm(&ending.outcome).is_some());
+        state.has_unjudged_runs
+            || state.endings_judged < phase.endings.len()
+            || state.double_frees_judged < phase.double_frees.len()
+            || state.ordinary_uses.len() < self.stage.freed_uses.told().len()
+            || default_fails && !state.tried_reuse
+            || phase.has_stalled()
+    }
+
+    /// Keeps the deadlock and the misuses of the baseline runs. A deadlock is one although they show it too.
+    pub(super) fn judge_baseline(&mut self) {
+        if self.options.extent != Extent::Detect
+            && self.state.has_baseline
+            && !std::mem::replace(&mut self.state.has_judged_baseline, true)
+        {
+            match self
+                .examine_stopped_baseline()
+                .and_then(|()| self.judge.ordinary_deadlock())
+            {
+                Ok(ordinary) => self.state.failures.extend(ordinary),
+                Err(error) => self.note_error(error),
+            }
+        }
+    }
+
+    /// Repeats the failures of the search's runs that are new, and the misuses and the uses of freed blocks.
     pub(super) fn judge_failures(&mut self, phase: &PhaseOne) {
+        self.judge_baseline();
+        if std::mem::take(&mut self.state.has_unjudged_runs) {
+            self.judge_misuses();
+        }
+        self.judge_ordinary_uses();
         let judge = self.judge;
-        let mut found = std::mem::take(&mut self.failures_found);
-        let new = &phase.endings[std::mem::replace(&mut self.endings_judged, phase.endings.len())..];
-        let judged = std::mem::replace(&mut self.double_frees_judged, phase.double_frees.len());
+        let mut found = std::mem::take(&mut self.state.failures);
+        let new = &phase.endings[std::mem::replace(&mut self.state.endings_judged, phase.endings.len())..];
+        let judged = std::mem::replace(&mut self.state.double_frees_judged, phase.double_frees.len());
         for plan in &phase.double_frees[judged..] {
             match judge.freed_use_under(plan) {
                 Ok(bad) => found.extend(bad.filter(|bad| !bad.is_among(&found))),
-                Err(error) => self.trouble = self.trouble.take().or(Some(Trouble::of(error))),
+                Err(error) => self.note_error(error),
             }
         }
         // Detecting bodies have frames and addresses of their own: what they come to under `fifo` too is no schedule's doing.
@@ -33,11 +67,11 @@ impl Work<'_> {
             |ending: &&Ending| anyway.is_none_or(|end| *end == Outcome::Deadlock || !end.alike(&ending.outcome));
         // Those runs have no quarantine either.
         if anyway.is_some_and(|end| self.baseline.harm(end).is_some())
-            && !std::mem::replace(&mut self.tried_reuse, true)
+            && !std::mem::replace(&mut self.state.tried_reuse, true)
         {
             match judge.failure_with_reuse(&self.baseline.fifo_plan, true) {
                 Ok(bad) => found.extend(bad.filter(|bad| !bad.is_among(&found))),
-                Err(error) => self.trouble = self.trouble.take().or(Some(Trouble::of(error))),
+                Err(error) => self.note_error(error),
             }
         }
         for ending in new.iter().filter(schedules) {
@@ -56,7 +90,7 @@ impl Work<'_> {
                     continue;
                 }
                 Ok(None) => {}
-                Err(error) => self.trouble = self.trouble.take().or(Some(Trouble::of(error))),
+                Err(error) => self.note_error(error),
             }
             found.extend(judge.failure(&ending.plan, &ending.run).ok().flatten());
         }
@@ -67,9 +101,8 @@ impl Work<'_> {
                 found.extend(bad.filter(|bad| !bad.is_among(&found)));
             }
         }
-        self.examine_new_stalls(&mut found, phase);
         self.found_ends(&found, phase);
-        self.failures_found = found;
+        self.state.failures = found;
     }
 
     /// The misuses of synchronisation that all runs so far showed, each repeated.
@@ -77,21 +110,22 @@ impl Work<'_> {
         let judge = self.judge;
         let stage = self.stage;
         judge.misuses(&|| stage.stopped()).unwrap_or_else(|error| {
-            self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
+            self.note_error(error);
             Vec::new()
         })
     }
 
     /// Repeats the runs of those uses of freed blocks in ordinary runs that have no entry yet.
-    pub(super) fn judge_ordinary_uses(&mut self, judged: &mut Vec<Option<BadRun>>) {
-        for seen in self.stage.freed_uses.told().iter().skip(judged.len()) {
+    pub(super) fn judge_ordinary_uses(&mut self) {
+        for seen in self.stage.freed_uses.told().iter().skip(self.state.ordinary_uses.len()) {
             if self.stop() || self.options.extent == Extent::Detect {
                 return;
             }
-            judged.push(self.judge.ordinary_use(seen).unwrap_or_else(|error| {
-                self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
+            let shown = self.judge.ordinary_use(seen).unwrap_or_else(|error| {
+                self.note_error(error);
                 None
-            }));
+            });
+            self.state.ordinary_uses.push(shown);
         }
     }
 }

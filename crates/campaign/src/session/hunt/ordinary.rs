@@ -3,11 +3,11 @@
 use deadheat_confirm::Baseline;
 use deadheat_report::notice::{BaselineNotice, Limit, Notice};
 
-/// Notices about the ordinary runs.
-pub(super) fn notices(baseline: &Baseline) -> Vec<Notice> {
+/// Notices about the ordinary runs. One that is only assumed from a probe says nothing about the program's end.
+pub(super) fn notices(baseline: &Baseline, was_made: bool) -> Vec<Notice> {
     let mut told = Vec::new();
     let stopped = baseline.stopped();
-    if baseline.is_bounded() {
+    if baseline.is_bounded() && was_made {
         let steps = baseline.run.records.ended.as_ref().map_or(0, |ended| ended.steps);
         told.push(BaselineNotice::Bounded { steps }.into());
     } else if stopped > 0 {

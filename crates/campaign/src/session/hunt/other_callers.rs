@@ -9,8 +9,8 @@ use crate::findings::describe::Names;
 use crate::predict::candidate::Candidate;
 use deadheat_confirm::Case;
 use deadheat_model::Verdict;
+use deadheat_report::Finding;
 use deadheat_report::cause::{self, Origin, Sources};
-use deadheat_report::{Finding, Trouble};
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
@@ -28,6 +28,7 @@ impl Work<'_> {
         candidates: &[Candidate],
         found: &mut Vec<Found>,
         names: &mut Names<'_>,
+        allowance: deadheat_planner::Allowance,
     ) {
         if self.options.extent != Extent::Hunt {
             return;
@@ -37,7 +38,13 @@ impl Work<'_> {
             race.origin = Some(Origin::of(&race, None, &mut sources));
             race
         };
-        let suppressed: Vec<Candidate> = self.suppressed.candidates().filter(|c| c.precise).cloned().collect();
+        let suppressed: Vec<Candidate> = self
+            .state
+            .suppressed
+            .candidates()
+            .filter(|c| c.precise)
+            .cloned()
+            .collect();
         let proven = found
             .iter()
             .map(|(f, _)| f)
@@ -61,14 +68,14 @@ impl Work<'_> {
             shared.filter_map(|race| Some((&race.origin.as_ref()?.key, *by_fingerprint.get(&race.fingerprint)?))),
         );
         for (number, candidate) in (0..).zip(runs) {
-            if self.stop() || number >= MIN_RUNS && !self.search.effort().affords(2 * (number as usize + 1)) {
+            if self.stop() || number >= MIN_RUNS && !allowance.affords(2 * (number as usize + 1)) {
                 break;
             }
             let (shown, meetings) = match self.judge.every_meeting(&candidate.targets, number) {
                 Ok(Some(proven)) => proven,
                 Ok(None) => continue,
                 Err(error) => {
-                    self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
+                    self.note_error(error);
                     break;
                 }
             };

@@ -1,24 +1,27 @@
-//! The directed runs of a hunt: at lock cycles and at pairs, as many as the price of a run allows.
+//! The candidates of a hunt in the groups that share their directed runs, and those runs.
 
-use super::Work;
+use super::suspects::Suspects;
+use super::{Extent, Work};
+use crate::findings::describe::Names;
 use crate::predict::candidate::Candidate;
 use crate::predict::cause::{self, Order};
 use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
-use crate::prove::{allocation, confirmation};
-use crate::search::effort::Effort;
-use crate::search::exploration;
-use crate::store::Tried;
-use deadheat_confirm::Case;
+use crate::prove::allocation;
+use crate::prove::workers::Workers;
+use crate::search::watched::watched;
+use crate::store::StoreError;
 use deadheat_confirm::candidate::{Rules, Settled};
 use deadheat_confirm::deadlock::CycleCase;
-use deadheat_model::SiteId;
-use deadheat_report::Trouble;
-use std::collections::HashSet;
+use deadheat_confirm::judge::Judge;
+use deadheat_confirm::{Case, RunError};
+use deadheat_model::{SiteId, Verdict};
+use deadheat_planner::{Allowance, Item, OpenGroup};
+use deadheat_report::notice::Limit;
 use std::sync::Arc;
-use std::time::Instant;
 
-/// The candidates of a hunt with their cases.
+/// The ranked candidates with their cases.
+#[derive(Default)]
 pub(super) struct Trials {
     /// This input's own first, then those that are shared with earlier inputs.
     pub candidates: Vec<Candidate>,
@@ -29,161 +32,302 @@ pub(super) struct Trials {
     pub cycles: Vec<WaitingCycle>,
     /// One for each cycle.
     pub rings: Vec<CycleCase>,
+    /// The warnings of the static stage.
+    pub suspects: Suspects,
     /// Which candidates get tries, and when.
     pub order: Order,
     /// The statements of those.
     pub suspicious: Arc<[SiteId]>,
+    /// The revisions of detection's candidates and cycles when they were ranked.
+    pub revision: (u32, u32),
+    /// Whether it has the hand-offs and the warnings too. Nothing is ranked after that.
+    pub is_final: bool,
+}
+
+/// Cases that share their directed runs, by index.
+#[derive(Clone, Debug)]
+pub(super) enum Group {
+    Cycle(usize),
+    Races(Vec<usize>),
+    Warnings(Vec<usize>),
+}
+
+/// The cases of a group while a worker has them.
+enum Taken {
+    Cycle(Box<CycleCase>),
+    Pairs(Vec<Case>),
+}
+
+/// The groups of an order that have cases left to try. A case that has met while it was tried with others is tried alone.
+fn open(order: &Order, cases: &[Case]) -> Vec<Vec<usize>> {
+    let is_open = |index: &&usize| cases[**index].settled.is_none();
+    let has_met = |index: &&usize| cases[**index].hits > 0;
+    let alone = order
+        .alone
+        .iter()
+        .chain(order.together.iter().flatten().filter(has_met));
+    let together = |group: &Vec<usize>| {
+        group
+            .iter()
+            .filter(is_open)
+            .filter(|index| !has_met(index))
+            .copied()
+            .collect()
+    };
+    let groups = alone
+        .filter(is_open)
+        .map(|index| vec![*index])
+        .chain(order.together.iter().map(together));
+    groups.filter(|group: &Vec<usize>| !group.is_empty()).collect()
 }
 
 impl Trials {
-    /// The indices of the candidates that get tries, ascending.
-    pub fn tried(&self) -> Vec<usize> {
-        let mut tried: Vec<usize> = self
-            .order
-            .alone
-            .iter()
-            .chain(self.order.together.iter().flatten())
-            .copied()
-            .collect();
-        tried.sort_unstable();
-        tried
+    /// The groups that need directed runs, most promising first.
+    pub fn open_groups(&self) -> Vec<Group> {
+        let cycles = (0..self.rings.len()).filter(|index| self.rings[*index].settled.is_none());
+        let races = open(&self.order, &self.cases).into_iter().map(Group::Races);
+        let warnings = open(&self.suspects.order, &self.suspects.cases)
+            .into_iter()
+            .map(Group::Warnings);
+        cycles.map(Group::Cycle).chain(races).chain(warnings).collect()
+    }
+
+    /// A group as the planner sees it.
+    pub fn describe(&self, group: &Group) -> OpenGroup {
+        let of = |cases: &[Case], members: &[usize]| OpenGroup {
+            tries: members.iter().map(|index| cases[*index].tries).min().unwrap_or(0),
+            is_proven: members.iter().all(|index| cases[*index].shown.is_some()),
+            is_shared: false,
+        };
+        match group {
+            Group::Cycle(index) => OpenGroup {
+                tries: self.rings[*index].tries,
+                ..OpenGroup::default()
+            },
+            Group::Races(members) => OpenGroup {
+                is_shared: members[0] >= self.own,
+                ..of(&self.cases, members)
+            },
+            Group::Warnings(members) => of(&self.suspects.cases, members),
+        }
+    }
+
+    fn take(&self, group: &Group) -> Taken {
+        let of = |cases: &[Case], members: &[usize]| {
+            Taken::Pairs(members.iter().map(|index| cases[*index].clone()).collect())
+        };
+        match group {
+            Group::Cycle(index) => Taken::Cycle(self.rings[*index].clone().into()),
+            Group::Races(members) => of(&self.cases, members),
+            Group::Warnings(members) => of(&self.suspects.cases, members),
+        }
+    }
+
+    fn put_back(&mut self, group: &Group, taken: Taken) {
+        let put = |cases: &mut [Case], members: &[usize], taken: Vec<Case>| {
+            members.iter().zip(taken).for_each(|(index, case)| cases[*index] = case)
+        };
+        match (group, taken) {
+            (Group::Cycle(index), Taken::Cycle(case)) => self.rings[*index] = *case,
+            (Group::Races(members), Taken::Pairs(taken)) => put(&mut self.cases, members, taken),
+            (Group::Warnings(members), Taken::Pairs(taken)) => put(&mut self.suspects.cases, members, taken),
+            _ => {}
+        }
+    }
+}
+
+impl Taken {
+    /// Makes directed runs until the cases have had `until` tries.
+    fn advance(&mut self, judge: Judge<'_>, until: u32, stop: &dyn Fn() -> bool) -> Result<(), RunError> {
+        // The limit may have fallen since the last round.
+        let resolved = |tries: u32| (tries >= judge.rules.tries).then_some(Settled::Tried);
+        match self {
+            Taken::Cycle(case) => {
+                judge.advance_cycle(case, until, stop)?;
+                case.settled = case.settled.or(resolved(case.tries));
+            }
+            Taken::Pairs(cases) => {
+                match cases.as_mut_slice() {
+                    [case] => judge.advance(case, until, stop)?,
+                    several => judge.advance_together(&mut several.iter_mut().collect::<Vec<_>>(), until, stop)?,
+                }
+                cases
+                    .iter_mut()
+                    .for_each(|case| case.settled = case.settled.or(resolved(case.tries)));
+            }
+        }
+        Ok(())
     }
 }
 
 impl Work<'_> {
-    /// The effort for runs that watch the statements of these cases. A statement in a hot loop makes them much longer.
-    pub(super) fn effort_beside<'c>(&self, cases: impl IntoIterator<Item = &'c Case>) -> Effort {
-        let proofs = cases.into_iter().filter_map(|case| case.shown.as_ref());
-        let shortest = proofs.map(|shown| shown.run.elapsed).min();
-        self.search.effort_above(shortest.unwrap_or_default())
+    /// Whether other tests have sought the failures of this race.
+    pub(super) fn is_known_race(&self, candidate: &Candidate) -> bool {
+        !self.state.known_races.is_empty() && self.state.known_races.contains(&candidate.fingerprint())
     }
 
-    /// Lowers the number of tries to what the price of a run allows. Only the first call counts.
-    pub(super) fn scale_tries(&mut self, candidates: &[Candidate]) {
-        let (effort, usual) = (self.effort_beside(self.cases.values()), self.judge.rules);
-        let unordered = candidates.iter().filter(|candidate| !candidate.is_ordered).count();
-        let unproven = unordered.saturating_sub(self.cases.len());
-        self.judge.rules = self.scaled_rules.get_or_init(|| Rules {
-            tries: self.search.effort().tries(usual.tries, unproven),
-            tries_if_proven: effort.tries_if_proven(),
-            both_orders: effort.affords_both_orders(),
-            ..usual.clone()
-        });
-    }
-
-    /// Orders the candidates and gives each its case.
-    pub(super) fn trials(
+    /// Replaces the ranking. With an allowance for `hand_offs`, it is the final one.
+    pub(super) fn rank(
         &mut self,
-        mut candidates: Vec<Candidate>,
-        cycles: Vec<WaitingCycle>,
-        phase: &PhaseOne,
-    ) -> Trials {
+        trials: &mut Trials,
+        phase: &mut PhaseOne,
+        hand_offs: Option<Allowance>,
+        proven: Allowance,
+    ) {
+        self.set_aside(std::mem::take(trials));
+        let (mut candidates, mut cycles) = match &self.options.extent {
+            Extent::Confirm(labels) => self.stored_candidates(labels, phase),
+            _ => self.predicted(phase, hand_offs.is_some()),
+        };
+        self.suppress(&mut candidates, &mut cycles, phase);
         let earlier = &self.options.earlier;
         candidates.sort_by_cached_key(|c| earlier.has(c));
         let own = candidates.partition_point(|c| !earlier.has(c));
         let mut order = cause::order(&candidates[..own], &phase.sites);
-        self.causes = order.different;
+        self.state.causes = order.different;
         if self.options.runs.is_some() {
             // Exactly so many tries for each: none is shared.
             order.alone.extend(order.together.drain(..).flatten());
         }
         order.add_shared(&candidates[own..], &phase.sites);
-        let hand_offs = candidates.iter().filter(|c| c.is_ordered).count();
-        if !self
-            .search
-            .effort()
-            .affords(hand_offs * self.judge.rules.tries as usize)
-        {
+        let runs = candidates.iter().filter(|c| c.is_ordered).count() * self.judge.rules.tries as usize;
+        if !hand_offs.is_some_and(|allowance| allowance.affords(runs)) {
             allocation::leave_out_hand_offs(&mut order, &candidates);
         }
-        let mut trials = Trials {
+        let mut tried: Vec<usize> = order
+            .alone
+            .iter()
+            .chain(order.together.iter().flatten())
+            .copied()
+            .collect();
+        tried.sort_unstable();
+        *trials = Trials {
             cases: candidates.iter().map(|c| self.case(c, phase)).collect(),
             rings: cycles.iter().map(|c| self.cycle_case(c)).collect(),
+            suspects: if hand_offs.is_some() {
+                self.suspects(&candidates, phase)
+            } else {
+                Suspects::default()
+            },
+            suspicious: watched(tried.iter().map(|index| &candidates[*index].targets))
+                .first
+                .into(),
+            revision: (phase.candidates.revision(), phase.cycle_revision),
+            is_final: hand_offs.is_some(),
             candidates,
             own,
             cycles,
             order,
-            suspicious: Arc::default(),
         };
-        let tried = trials.tried();
-        let watched = exploration::watched(tried.iter().map(|index| &trials.candidates[*index].targets));
-        trials.suspicious = watched.first.into();
-        for case in &mut trials.cases {
+        for (candidate, case) in trials.candidates.iter().zip(&mut trials.cases) {
+            if case.shown.is_some() && self.is_known_race(candidate) {
+                case.settled.get_or_insert(Settled::Proven);
+            }
+        }
+        allocation::limit_failure_search(&trials.order, &mut trials.cases, proven.races_per_object());
+        for case in trials.cases.iter_mut().chain(&mut trials.suspects.cases) {
             case.suspicious = trials.suspicious.clone();
         }
-        trials
+        self.progress.known(&trials.cases);
     }
 
-    /// Keeps the cases for the next call of [`Work::trials`].
-    pub(super) fn set_aside(&mut self, trials: Trials) {
-        let pairs = trials.candidates.iter().zip(trials.cases);
-        // A case without a proof starts again if its candidate becomes precise.
-        let kept = pairs.filter(|(candidate, case)| case.tries > 0 && (candidate.precise || case.shown.is_some()));
-        self.cases.extend(kept.map(|(c, case)| (c.fingerprint(), case)));
-        let fingerprints = trials.cycles.into_iter().map(|cycle| cycle.fingerprint);
-        self.rings.extend(fingerprints.zip(trials.rings));
+    /// Detection's candidates and cycles, without those that earlier inputs have settled for good.
+    fn predicted(&mut self, phase: &mut PhaseOne, with_hand_offs: bool) -> (Vec<Candidate>, Vec<WaitingCycle>) {
+        let (mut cycles, left_out) = phase.cycles.clone().in_order(&mut Names::new(&phase.sites));
+        if left_out > 0 && with_hand_offs {
+            phase.limits.say(Limit::DeadlocksNotTried(left_out));
+        }
+        let earlier = &self.options.earlier;
+        let mut candidates: Vec<Candidate> = phase
+            .candidates
+            .iter()
+            .filter(|c| with_hand_offs || !c.is_ordered)
+            .cloned()
+            .collect();
+        candidates.sort_by_key(|c| (!c.precise, c.is_ordered));
+        let others = candidates.extract_if(.., |c| earlier.verdict(c) == Verdict::Harmful);
+        self.state.left_out = others.map(|c| c.fingerprint()).collect();
+        cycles.retain(|c| !earlier.shown.contains_key(&c.fingerprint));
+        (candidates, cycles)
     }
 
-    /// Directed runs at the lock cycles, until they are settled or `until` has come.
-    pub(super) fn confirm_cycles(&mut self, trials: &mut Trials, phase: &PhaseOne, until: Option<Instant>) {
-        let (cycles, cases) = (&trials.cycles, &mut trials.rings);
-        let result = confirmation::settle_cycles(self.judge, cases, self.jobs(), &self.until(until));
-        let tried = |case: &CycleCase| Tried {
-            tries: case.tries,
-            met: case.hits,
-            hits: case.hits,
-            settled: case.settled.is_some(),
-            allowed: self.judge.rules.tries,
-        };
-        let saved = self.store.together(|| {
-            for (cycle, case) in cycles.iter().zip(cases.iter()) {
-                let (program, input) = (self.input.program, self.input.hash());
-                self.store
-                    .save_tried(&cycle.fingerprint, program, input, &tried(case))?;
+    /// Keeps the cases for the next ranking. A proof that was made since the last one stands.
+    fn set_aside(&mut self, trials: Trials) {
+        for (candidate, case) in trials
+            .candidates
+            .iter()
+            .zip(trials.cases)
+            .filter(|(_, case)| case.tries > 0)
+        {
+            let print = candidate.fingerprint();
+            if case.shown.is_some()
+                || self
+                    .state
+                    .cases
+                    .get(&print)
+                    .is_none_or(|(kept, _)| kept.shown.is_none())
+            {
+                self.state.cases.insert(print, (case, candidate.precise));
             }
-            let shown = self.shown_cycles(cycles, cases, phase);
-            self.found(shown.iter().map(|(finding, _)| finding));
-            self.save_shown(shown)
-        });
-        let trouble = result.err().map(Trouble::of).or(saved.err().map(Trouble::of));
-        self.trouble = self.trouble.take().or(trouble);
+        }
+        let fingerprints = trials.cycles.into_iter().map(|cycle| cycle.fingerprint);
+        self.state.rings.extend(fingerprints.zip(trials.rings));
     }
 
-    /// Directed runs at the pairs, until they are settled or `until` has come.
-    pub(super) fn confirm(&mut self, trials: &mut Trials, phase: &PhaseOne, until: Option<Instant>) {
-        let (judge, jobs, stop) = (self.judge, self.jobs(), self.until(until));
-        let Trials {
-            candidates,
-            cases,
-            order,
-            ..
-        } = trials;
-        let proven = allocation::prove_unordered(judge, cases, &stop);
-        let per_object = self.effort_beside(cases.iter()).races_per_object();
-        allocation::limit_failure_search(order, cases, per_object);
-        let mut unsaved = None;
-        let mut saved = HashSet::new();
-        let mut keep = |cases: &[Case]| {
-            self.report_proofs(candidates, cases, phase);
-            let shown = self.newly_shown(candidates, cases, phase, &mut saved);
-            unsaved = self.save_round(candidates, cases, shown).err().map(Trouble::of);
+    /// Makes the directed runs of a batch, and stores what they showed.
+    pub(super) fn direct(&mut self, batch: &[Item], trials: &mut Trials, phase: &PhaseOne) {
+        let (open, judge, stop) = (trials.open_groups(), self.judge, self.stopper());
+        let job = |item: &Item| match *item {
+            Item::Try { group, until, tries } => Some((open.get(group)?, until, tries)),
+            _ => None,
         };
-        let settled = confirmation::settle(judge, cases, order, jobs, &stop, &self.progress, &mut keep);
-        let trouble = proven.and(settled).err().map(Trouble::of).or(unsaved);
-        self.trouble = self.trouble.take().or(trouble);
+        let jobs: Vec<_> = batch.iter().filter_map(job).collect();
+        let workers = Workers {
+            stage: self.stage,
+            count: self.jobs(),
+            stop: &stop,
+        };
+        let done = workers.map(jobs, |(group, until, tries)| {
+            let rules = Rules {
+                tries: tries.max,
+                tries_if_proven: tries.if_proven,
+                both_orders: tries.both_orders,
+                ..judge.rules.clone()
+            };
+            let mut taken = trials.take(group);
+            let result = taken.advance(Judge { rules: &rules, ..judge }, until, &stop);
+            (group, taken, result)
+        });
+        for (group, taken, result) in done {
+            trials.put_back(group, taken);
+            result.unwrap_or_else(|error| self.note_error(error));
+            self.save_group(group, trials, phase)
+                .unwrap_or_else(|error| self.note_error(error));
+        }
+        self.progress.known(&trials.cases);
     }
 
-    /// Resolves the hand-offs if the search has tested every edge, and counts the races that had no failure search.
-    pub(super) fn conclude(&mut self, trials: &mut Trials, phase: &PhaseOne) {
-        if self.options.extent == super::Extent::Hunt && self.search.has_tested_all(phase) {
-            allocation::resolve_hand_offs(&trials.candidates, &mut trials.cases);
-        }
-        if phase.sampled {
-            self.notices.push(deadheat_report::Notice::HandOffsSampled);
-        }
-        let proven_only = trials.cases.iter().filter(|case| case.settled == Some(Settled::Proven));
-        if let count @ 1.. = proven_only.count() {
-            self.notices.push(deadheat_report::Notice::FailuresNotSought(count));
-        }
+    fn save_group(&self, group: &Group, trials: &Trials, phase: &PhaseOne) -> Result<(), StoreError> {
+        let (tried, shown) = match group {
+            Group::Cycle(index) => return self.save_cycle_round(&trials.cycles[*index], &trials.rings[*index], phase),
+            Group::Races(members) => {
+                let tried: Vec<_> = members
+                    .iter()
+                    .map(|index| (&trials.candidates[*index], &trials.cases[*index]))
+                    .collect();
+                let shown = self.shown_races(tried.iter().copied(), phase);
+                (tried, shown)
+            }
+            Group::Warnings(members) => {
+                let proven = |index: &usize| super::suspects::shown_as(&trials.suspects.cases[*index], &phase.sites);
+                let proven: Vec<_> = members.iter().filter_map(proven).collect();
+                (
+                    Vec::new(),
+                    self.shown_races(proven.iter().map(|(candidate, case)| (candidate, case)), phase),
+                )
+            }
+        };
+        self.found(shown.iter().map(|(finding, _)| finding));
+        self.save_round(&tried, shown)
     }
 }

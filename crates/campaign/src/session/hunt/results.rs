@@ -9,17 +9,16 @@ use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
 use crate::store::token::Token;
 use crate::store::{Execution, StoreError};
-use deadheat_confirm::candidate::{BadRun, Settled, Shown};
+use deadheat_confirm::candidate::{BadRun, Shown};
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{BadEnd, Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
-use deadheat_report::Trouble;
+use deadheat_planner::{Allowance, Progress};
 use deadheat_report::cause::{self, Sources};
-use deadheat_report::completeness::Search;
-use deadheat_report::finding::{self, AtomicityCandidate, Finding, Report, Stats};
+use deadheat_report::finding::{self, Finding, Report};
 use deadheat_report::notice::{BaselineNotice, Limit};
-use deadheat_report::{Notice, Remaining, Stop};
+use deadheat_report::Notice;
 use deadheat_wire::record::FreedUseKind;
 use std::collections::HashSet;
 
@@ -41,22 +40,21 @@ pub(super) struct Judged {
     pub ordinary_uses: Vec<Option<BadRun>>,
     /// Warnings of the static stage.
     pub suspects: Suspects,
-    /// See [`crate::search::exploration::Explored::harmless`].
-    pub harmless: Vec<(Vec<u64>, u32)>,
-    /// See [`crate::search::exploration::Explored::tried`].
-    pub tried: Vec<u64>,
-    /// Undirected runs that a limit stopped.
-    pub inconclusive: u32,
+}
+
+/// The failures that are findings of their own, or are attributed to a race.
+pub(super) fn proven_ends(bad: &[BadRun], cases: &[Case], rings: &[CycleCase]) -> Vec<BadEnd> {
+    let of_cases = cases.iter().flat_map(|case| &case.bad);
+    let bad = bad.iter().chain(of_cases).chain(rings.iter().flat_map(|ring| &ring.bad));
+    let harmful = cases.iter().filter(|case| case.harm.is_some());
+    let attributed = harmful.filter_map(|case| case.shown.as_ref());
+    bad.map(BadRun::end).chain(attributed.map(|shown| BadEnd::of(&shown.run))).collect()
 }
 
 impl Judged {
-    /// The failures that are findings of their own, or are attributed to a race.
+    /// See [`proven_ends`].
     pub fn ends(&self) -> Vec<BadEnd> {
-        let of_cases = self.cases.iter().flat_map(|case| &case.bad);
-        let bad = self.bad.iter().chain(of_cases).chain(self.rings.iter().flat_map(|ring| &ring.bad));
-        let harmful = self.cases.iter().filter(|case| case.harm.is_some());
-        let attributed = harmful.filter_map(|case| case.shown.as_ref());
-        bad.map(BadRun::end).chain(attributed.map(|shown| BadEnd::of(&shown.run))).collect()
+        proven_ends(&self.bad, &self.cases, &self.rings)
     }
 }
 
@@ -80,8 +78,7 @@ fn in_every_run<'a>(crash: Option<&'a BadRun>, uses: &'a [Option<BadRun>]) -> im
 }
 
 impl Work<'_> {
-    pub(super) fn report(mut self, mut judged: Judged, phase: &PhaseOne) -> Hunt {
-        self.conclude_stalls(&mut judged, phase);
+    pub(super) fn report(mut self, judged: Judged, phase: &PhaseOne, progress: &Progress, allowance: Allowance) -> Hunt {
         let Judged {
             candidates,
             cases,
@@ -133,11 +130,11 @@ impl Work<'_> {
         found.extend(self.timing_findings(&mut names, &judged));
         found.extend(suspects.unproven().map(|finding| (finding, None)));
         if !self.options.warnings.is_empty() {
-            self.notices.push(suspects.told());
+            self.state.notices.push(suspects.told());
         }
         let cut = self.stage.misuses_cut();
         if cut > 0 {
-            self.notices.push(Limit::MisusesDropped(cut).into());
+            self.state.notices.push(Limit::MisusesDropped(cut).into());
         }
         // A deadlock may have happened in another run than the tries of its cycle.
         let shown = found.iter().filter(|(f, _)| f.verdict > Verdict::Suspected);
@@ -145,10 +142,10 @@ impl Work<'_> {
         found.retain(|(f, _)| f.verdict > Verdict::Suspected || !shown.contains(&f.fingerprint));
         let mut seen = HashSet::new();
         found.retain(|(f, _)| seen.insert(f.fingerprint.clone()));
-        self.add_other_callers(candidates, &mut found, &mut names);
+        self.add_other_callers(candidates, &mut found, &mut names, allowance);
         self.suppress_found(&mut found, &mut names, phase);
         let hazards = found.extract_if(.., |(f, _)| f.misuse.as_ref().is_some_and(|m| m.kind.is_hazard()));
-        self.notices
+        self.state.notices
             .extend(hazards.filter_map(|(f, _)| f.misuse.map(|misuse| Notice::Hazard(Box::new(misuse)))));
         bad_end::leave_out_laid(&mut found, |(f, _)| f);
         let (command, mut sources) = (identity::command(self.input), Sources::default());
@@ -157,30 +154,31 @@ impl Work<'_> {
         }
         cause::assign(found.iter_mut().map(|(finding, _)| finding));
         if let Err(error) = self.keep(&judged, &mut found) {
-            self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
+            self.note_error(error);
         }
         self.collector
-            .proven(found.iter().map(|(finding, _)| finding), &self.progress);
+            .proven(found.iter().map(|(finding, _)| finding), self.progress);
         let findings = self.joined(found);
-        self.notices.extend(self.stage.freed_uses.told().iter().map(|seen| {
+        self.state.notices.extend(self.stage.freed_uses.told().iter().map(|seen| {
             let context = Context::of(&seen.context, seen.freed_use.process);
             BaselineNotice::FreedUse(Box::new(names.of(&context).freed_use(&seen.freed_use))).into()
         }));
         let shared = self.unreset_file().map(|file| Notice::SharedFile(file.into()));
-        self.notices.extend(shared);
-        let mut stats = self.stats(&judged, &findings, phase);
+        self.state.notices.extend(shared);
+        let mut stats = self.stats(&judged, &findings, phase, progress);
         if let Some(records) = self.stage.first_stopped.get().filter(|_| stats.inconclusive > 0 || !stats.remaining.is_empty())
             && let Some(snapshot) = &records.snapshot
         {
             let context = Context::of(records, snapshot.process);
             let threads = names.of(&context).waiting(&snapshot.threads);
-            self.notices.push(Notice::StoppedRun(threads));
+            self.state.notices.push(Notice::StoppedRun(threads));
         }
-        stats.commands.push((command, stats.complete));
+        // One schedule does not show that a bug is fixed.
+        stats.commands.push((command, stats.complete && self.searches()));
         stats.suppressions.extend(&self.options.suppressions);
-        self.notices.extend(self.suppressed.told());
-        if self.options.extent == Extent::Hunt {
-            self.notices.extend(self.store.report_fixed(self.input, &findings));
+        self.state.notices.extend(self.state.suppressed.told());
+        if self.searches() {
+            self.state.notices.extend(self.store.report_fixed(self.input, &findings));
         }
         let mut report = Report {
             version: finding::VERSION,
@@ -188,27 +186,22 @@ impl Work<'_> {
             program: self.program(),
             findings,
             stats,
-            notices: std::mem::take(&mut self.notices),
+            notices: std::mem::take(&mut self.state.notices),
         };
         report.sort();
-        let seconds = report.stats.seconds;
-        let noted = self
-            .store
-            .save_hunt(self.input.program, self.input.hash(), self.stage.runs(), seconds);
-        self.trouble = self.trouble.take().or(noted.err().map(Trouble::of));
         let store = self.store.directory().map(Into::into);
-        let handed_on = self.handed_on(&judged, &report.findings, phase);
+        let handed_on = self.handed_on(&judged, &report.findings, phase, progress);
         Hunt {
             report,
             interrupted: self.interrupted(),
-            trouble: self.trouble.take(),
+            trouble: self.state.trouble.take(),
             store,
             handed_on,
         }
     }
 
     /// A candidate for which no time was left may have its turn with another input.
-    fn handed_on(&mut self, judged: &Judged, findings: &[Finding], phase: &PhaseOne) -> HandedOn {
+    fn handed_on(&mut self, judged: &Judged, findings: &[Finding], phase: &PhaseOne, progress: &Progress) -> HandedOn {
         let detects = self.options.extent == Extent::Detect;
         let all = judged.candidates.iter().zip(&judged.cases);
         let tried = all.filter(|(_, case)| detects || case.settled.is_some() || case.tries >= self.judge.rules.tries);
@@ -222,14 +215,9 @@ impl Work<'_> {
             input: self.input.hash(),
             sites: phase.sites.clone(),
             assigned: assigned.filter(|(print, _)| !is_shared(print)).collect(),
-            barren: phase.barren,
-            places: judged
-                .tried
-                .iter()
-                .copied()
-                .chain(self.search.frontier().tested())
-                .collect(),
-            left_out: std::mem::take(&mut self.left_out),
+            barren: progress.quiet,
+            places: [&progress.tried_places[..], &progress.tested].concat(),
+            left_out: std::mem::take(&mut self.state.left_out),
         }
     }
 
@@ -319,7 +307,7 @@ impl Work<'_> {
             asked || without_oracle(known)
         });
         if unasked > 0 {
-            self.notices.push(Notice::StoredOracleFindings(unasked));
+            self.state.notices.push(Notice::StoredOracleFindings(unasked));
         }
         for known in stored {
             match all.iter_mut().find(|f| f.fingerprint == known.fingerprint) {
@@ -338,7 +326,7 @@ impl Work<'_> {
                 None => all.push(known),
             }
         }
-        all.retain(|finding| !self.suppressed.explains(finding));
+        all.retain(|finding| !self.state.suppressed.explains(finding));
         bad_end::leave_out_laid(&mut all, |f| f);
         all
     }
@@ -350,126 +338,6 @@ impl Work<'_> {
             args: self.input.args.iter().map(|a| lossy(a)).collect(),
             hash: format!("{:016x}", self.input.program),
         }
-    }
-
-    fn stats(&self, judged: &Judged, findings: &[Finding], phase: &PhaseOne) -> Stats {
-        let Judged { cases, rings, .. } = judged;
-        let cases = || cases.iter().chain(&judged.suspects.cases);
-        let settled =
-            cases().filter(|c| c.settled.is_some()).count() + rings.iter().filter(|c| c.settled.is_some()).count();
-        let candidates = cases().count() + rings.len();
-        let done = settled == candidates && self.has_searched(phase);
-        let hand_offs = cases().filter(|c| c.settled == Some(Settled::HandOff)).count();
-        let stopped = match () {
-            () if self.interrupted() => Some(Stop::Interrupted),
-            () if self.trouble.is_some() => self.trouble.clone().map(Stop::Trouble),
-            () if self.options.extent == Extent::Detect || done => None,
-            () if self.has_enough() => Some(Stop::FailFast),
-            () if self.options.runs.is_some() => Some(Stop::Tries),
-            () => Some(Stop::Budget),
-        };
-        let mut stats = Stats {
-            runs: self.stage.runs(),
-            seconds: self.begun.elapsed().as_secs_f64(),
-            schedules: phase.schedules,
-            candidates: candidates as u32,
-            causes: self.causes as u32,
-            settled: settled as u32,
-            untried: cases().filter(|c| c.tries == 0 && c.settled.is_none()).count() as u32,
-            inconclusive: phase.inconclusive
-                + judged.inconclusive
-                + self.weak.inconclusive
-                + cases().map(|c| c.inconclusive).sum::<u32>()
-                + rings.iter().map(|c| c.inconclusive).sum::<u32>(),
-            suppressed: self.suppressed.count(),
-            stopped,
-            plain_seconds: self.baseline.native_elapsed.as_secs_f64(),
-            detecting_seconds: self.detecting.as_secs_f64(),
-            confirming_seconds: self.confirming.as_secs_f64(),
-            exploring_seconds: self.exploring.as_secs_f64(),
-            plain_runs: self.options.plain,
-            plain_failures: self.failures,
-            first_failure: self.first_failure(),
-            harmless: self.harmless(judged, phase),
-            search: Search {
-                quiet_schedules: phase.barren,
-                hand_offs: hand_offs as u32,
-                weak_runs: self.weak.runs,
-                stale_reads: self.weak.stale_reads,
-                ..self.search.coverage()
-            },
-            ..Stats::default()
-        };
-        // `detect` and `confirm` do only a part of a hunt, so they give no verdict.
-        if self.options.extent == Extent::Hunt {
-            let mut remaining = self.remaining(&stats, judged, phase);
-            let count = findings.iter().filter(|finding| finding.unproven.is_some()).count() as u32;
-            remaining.extend((count > 0).then_some(Remaining::UnprovenRaces { count }));
-            stats.conclude(remaining);
-            stats.disabled = self.disabled_searches(phase);
-        }
-        stats
-    }
-
-    /// Why the hunt is incomplete; nothing if it is complete.
-    fn remaining(&self, stats: &Stats, judged: &Judged, phase: &PhaseOne) -> Vec<Remaining> {
-        let pairs = judged.cases.iter().chain(&judged.suspects.cases);
-        let pairs = pairs.filter(|case| case.settled.is_none() && case.shown.is_none());
-        let rings = judged
-            .rings
-            .iter()
-            .filter(|case| case.settled.is_none() && case.shown.is_none());
-        let untried = (pairs.count() + rings.count() + self.undecided_stalls(judged)) as u32;
-        let quiet = self.search.is_quiet(phase) || self.baseline.has_one_schedule();
-        let untested = self.search.untested();
-        let reasons = [
-            (untried > 0, Remaining::UntriedCandidates { count: untried }),
-            (
-                // An interrupt stops the runs under way too; a higher limit would not help them.
-                stats.inconclusive > 0 && !self.interrupted(),
-                Remaining::StoppedRuns {
-                    count: stats.inconclusive,
-                },
-            ),
-            (self.is_disturbed(), Remaining::SharedFiles),
-            (self.baseline.is_bounded(), Remaining::BoundedRuns),
-            (self.weak.is_cut && !self.has_enough(), Remaining::StaleReads),
-            (untested > 0, Remaining::UntestedEdges { count: untested }),
-            (!quiet, Remaining::NotQuiet { quiet: phase.barren }),
-            (phase.limits.cut_detection(), Remaining::DetectionLimit),
-            (phase.limits.lost_control(), Remaining::UncontrolledExec),
-            (self.interrupted(), Remaining::Interrupted),
-            (self.has_enough(), Remaining::FailFast),
-            (self.trouble.is_some(), Remaining::Error),
-        ];
-        reasons
-            .into_iter()
-            .filter_map(|(applies, reason)| applies.then_some(reason))
-            .collect()
-    }
-
-    fn harmless(&self, judged: &Judged, phase: &PhaseOne) -> Vec<AtomicityCandidate> {
-        let context = Context::of(&self.baseline.run.records, 0);
-        let mut names = Names::new(&phase.sites);
-        let named = judged.harmless.iter().map(|(stack, tries)| AtomicityCandidate {
-            stack: names.of(&context).stack(stack, false),
-            tries: *tries,
-        });
-        named.collect()
-    }
-
-    /// The first run that ended badly, whatever other schedules lead to.
-    pub(super) fn first_failure(&self) -> Option<u64> {
-        // An exit status that all ordinary runs have may be the one that is meant.
-        let always = self
-            .baseline
-            .always_fails()
-            .filter(|end| !matches!(end, Outcome::Exit(_)));
-        self.stage.ends.first(|end| match end {
-            Outcome::Deadlock => true,
-            Outcome::Hang => self.stage.hangs_for_good(),
-            _ => self.baseline.harm(end).is_some() || always.is_some_and(|bad| bad.alike(end)),
-        })
     }
 }
 

@@ -3,13 +3,13 @@
 //! The runtime records each flagged granule, precise pair and observation at once, with the time. So the runs that follow
 //! a stopped one need to last only about that long, and a proof ends at its last observation.
 
-use super::{Collector, Extent, Hunt, Options, Work, hunt_one};
+use super::Work;
 use crate::predict::detection::Detection;
 use crate::predict::phase_one::PhaseOne;
-use deadheat_confirm::{Baseline, Outcome, Program, Run, RunError, Stage};
+use deadheat_confirm::{Baseline, Outcome, Run, RunError, Stage};
 use deadheat_report::notice::Limit;
 use deadheat_wire::extension::Ending;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// A repetition may take this many times as long to get as far, and [`SLACK`] more.
 const SLOWDOWN: u32 = 3;
@@ -18,25 +18,9 @@ const SLACK: Duration = Duration::from_secs(1);
 const SLACKS: u32 = 4;
 /// A run of a program that does not end may take 1/N of the remaining budget.
 const ENDLESS_DIVISOR: u32 = 8;
-/// The largest budget for the beginning of a test.
-const BEGINNING_BUDGET: Duration = Duration::from_secs(16);
-
-/// Hunts in the beginning of a test whose whole runs do not fit into `time`. Returns the hunt if it has findings.
-pub(in crate::session) fn hunt_beginning(program: &Program, options: &Options, time: Duration) -> Option<Hunt> {
-    let budget = time.clamp(SLACK * SLACKS, BEGINNING_BUDGET);
-    let options = Options {
-        extent: Extent::Hunt,
-        budget: Some(budget),
-        limit: Some(budget / ENDLESS_DIVISOR),
-        previous_run: None,
-        ..options.clone()
-    };
-    let hunt = hunt_one(program.clone(), &options, &Collector::new(&options));
-    hunt.ok().filter(|hunt| !hunt.report.findings.is_empty())
-}
 
 /// The part of the remaining time that a run leaves for examining what it showed.
-pub(super) fn reserve(remaining: Duration) -> Duration {
+pub(in crate::session) fn reserve(remaining: Duration) -> Duration {
     (remaining / SLACKS).min(SLACK * SLACKS)
 }
 
@@ -60,20 +44,29 @@ impl Drop for LowerLimit<'_> {
     }
 }
 
-impl<'a> Work<'a> {
-    fn remaining_time(&self) -> Duration {
-        let budget = self.options.budget.filter(|_| self.options.runs.is_none());
-        budget.map_or(Duration::MAX, |budget| budget.saturating_sub(self.begun.elapsed()))
-    }
+fn remaining_time(deadline: Option<Instant>) -> Duration {
+    deadline.map_or(Duration::MAX, |deadline| {
+        deadline.saturating_duration_since(Instant::now())
+    })
+}
 
-    /// Stops runs early enough that the budget has room for what they showed.
+/// Stops runs early enough that the budget has room for what they showed.
+pub(super) fn leave_reserve(stage: &Stage, deadline: Option<Instant>, is_endless: bool) -> LowerLimit<'_> {
+    let remaining = remaining_time(deadline);
+    LowerLimit::new(
+        stage,
+        if is_endless {
+            remaining / ENDLESS_DIVISOR
+        } else {
+            remaining - reserve(remaining)
+        },
+    )
+}
+
+impl<'a> Work<'a> {
+    /// See [`leave_reserve`].
     pub(super) fn leave_reserve(&self) -> LowerLimit<'a> {
-        let remaining = self.remaining_time();
-        let limit = match self.endless {
-            Some(_) => remaining / ENDLESS_DIVISOR,
-            None => remaining - reserve(remaining),
-        };
-        LowerLimit::new(self.stage, limit)
+        leave_reserve(self.stage, self.deadline, self.state.endless.is_some())
     }
 
     /// Stops runs soon after the time at which this one last showed something new.
@@ -81,11 +74,19 @@ impl<'a> Work<'a> {
         let news = run
             .elapsed
             .saturating_sub(run.records.since_news.unwrap_or(run.elapsed));
-        LowerLimit::new(self.stage, news * SLOWDOWN + SLACK.min(self.remaining_time() / SLACKS))
+        LowerLimit::new(
+            self.stage,
+            news * SLOWDOWN + SLACK.min(remaining_time(self.deadline) / SLACKS),
+        )
     }
 
-    /// Lists the pairs of a schedule whose first run was stopped, and proves them.
-    pub(super) fn examine_stopped(&mut self, mut detection: Detection, phase: &mut PhaseOne) -> Result<(), RunError> {
+    /// Lists the pairs of a schedule whose first run was stopped, and proves them. Returns the number of news.
+    pub(super) fn examine_stopped(
+        &mut self,
+        mut detection: Detection,
+        default: bool,
+        phase: &mut PhaseOne,
+    ) -> Result<usize, RunError> {
         let _limit = self.limit_to_news_of(&detection.first);
         let has_flags = detection.list_until_stopped(self.stage)?;
         let has_pairs = detection.runs().any(|run| !run.records.pairs.is_empty());
@@ -95,8 +96,8 @@ impl<'a> Work<'a> {
         if !detection.first.records.misuses.is_empty() {
             self.judge.repeat_with_end(&detection.plan, &detection.first.records)?;
         }
-        phase.take_in(self.stage, detection, 0)?;
-        self.prove_stopped(phase)
+        let news = phase.take_in(self.stage, detection, default)?;
+        self.prove_stopped(phase).map(|()| news)
     }
 
     /// Gives the judge the misuses of a baseline run that was stopped.

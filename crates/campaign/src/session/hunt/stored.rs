@@ -15,7 +15,6 @@ use deadheat_confirm::deadlock::CycleCase;
 use deadheat_model::Verdict;
 use deadheat_report::Notice;
 use deadheat_report::cause::{self, Sources};
-use std::collections::HashSet;
 use std::sync::Arc;
 
 /// Whether every label names a suspicion of this program and input.
@@ -51,7 +50,7 @@ impl Work<'_> {
             .find(|all| !all.is_empty());
         let stored = stored.unwrap_or_default();
         if stored.is_empty() {
-            self.notices.push(Notice::NoStoredCandidates);
+            self.state.notices.push(Notice::NoStoredCandidates);
         }
         let (mut wanted, mut cycles) = (Vec::new(), Vec::new());
         let prints = labels
@@ -88,7 +87,7 @@ impl Work<'_> {
 
     /// The case of a cycle, going on from what the store knows of it.
     pub(super) fn cycle_case(&self, cycle: &WaitingCycle) -> CycleCase {
-        if let Some(case) = self.rings.get(&cycle.fingerprint) {
+        if let Some(case) = self.state.rings.get(&cycle.fingerprint) {
             return case.clone();
         }
         let mut case = CycleCase::new(cycle.places.clone());
@@ -115,13 +114,15 @@ impl Work<'_> {
     /// The case of a candidate, going on from what the store knows of it.
     pub(super) fn case(&self, candidate: &Candidate, phase: &PhaseOne) -> Case {
         let print = candidate.fingerprint();
-        if let Some(case) = self.cases.get(&print) {
+        // A case without a proof starts again if its candidate has become precise.
+        let kept = self.state.cases.get(&print);
+        if let Some((case, _)) = kept.filter(|(case, precise)| case.shown.is_some() || *precise == candidate.precise) {
             return case.clone();
         }
         let mut targets = candidate.targets.clone();
         targets.unordered = phase.sites.unordered_proves();
         let mut case = Case::new(targets);
-        // That schedule shows the pair as unordered, which is no proof beside opaque code.
+        // That schedule shows the pair as unordered, which proves it if the runtime can follow all code.
         if candidate.precise && case.targets.unordered {
             case.seen = candidate.context.schedule.clone();
         }
@@ -134,7 +135,7 @@ impl Work<'_> {
         if let Some(t) = known.filter(|t| t.tries > 0 && self.options.oracle.is_empty()) {
             let done = t.is_done(self.judge.rules.tries);
             // The store does not say why the tries of an unordered race failed.
-            if (t.settled || done) && (t.hits > 0 || candidate.precise) && !self.stored_as_real(&print) {
+            if (t.hits > 0 || candidate.precise) && !((t.settled || done) && self.stored_as_real(&print)) {
                 return case;
             }
             (case.tries, case.met, case.hits) = (t.tries, t.met, t.hits);
@@ -147,14 +148,9 @@ impl Work<'_> {
     }
 
     /// Keeps how far each candidate was tried, and what was shown meanwhile: whoever ends this process, it is not lost.
-    pub(super) fn save_round(
-        &self,
-        candidates: &[Candidate],
-        cases: &[Case],
-        shown: Vec<Found>,
-    ) -> Result<(), StoreError> {
+    pub(super) fn save_round(&self, tried: &[(&Candidate, &Case)], shown: Vec<Found>) -> Result<(), StoreError> {
         self.store.together(|| {
-            for (candidate, case) in candidates.iter().zip(cases).filter(|(_, case)| case.tries > 0) {
+            for (candidate, case) in tried.iter().filter(|(_, case)| case.tries > 0) {
                 let tried = Tried {
                     tries: case.tries,
                     met: case.met,
@@ -185,30 +181,30 @@ impl Work<'_> {
         Ok(())
     }
 
-    /// Findings of the candidates that are shown and not in `saved`, to which they are added.
-    pub(super) fn newly_shown(
-        &self,
-        candidates: &[Candidate],
-        cases: &[Case],
-        phase: &PhaseOne,
-        saved: &mut HashSet<usize>,
-    ) -> Vec<Found> {
+    /// Findings of the candidates that are shown.
+    pub(super) fn shown_races<'c>(&self, cases: impl Iterator<Item = (&'c Candidate, &'c Case)>, phase: &PhaseOne) -> Vec<Found> {
         let mut names = Names::new(&phase.sites);
-        let mut found = Vec::new();
-        for (n, (candidate, case)) in candidates.iter().zip(cases).enumerate() {
-            if let Some(shown) = &case.shown
-                && saved.insert(n)
-            {
-                found.push((names.race(candidate, case), Some(self.execution(shown))));
-            }
-        }
-        found
+        let found = |(candidate, case): (_, &Case)| {
+            let execution = self.execution(case.shown.as_ref()?);
+            Some((names.race(candidate, case), Some(execution)))
+        };
+        cases.filter_map(found).collect()
     }
 
-    /// Findings of the cycles of waiting that happened.
-    pub(super) fn shown_cycles(&self, cycles: &[WaitingCycle], cases: &[CycleCase], phase: &PhaseOne) -> Vec<Found> {
-        let mut names = Names::new(&phase.sites);
-        let all = cycles.iter().zip(cases).filter(|(_, case)| case.shown.is_some());
-        all.map(|(cycle, case)| self.cycle(&mut names, cycle, case)).collect()
+    /// Keeps how far a cycle was tried, and its deadlock if that happened.
+    pub(super) fn save_cycle_round(&self, cycle: &WaitingCycle, case: &CycleCase, phase: &PhaseOne) -> Result<(), StoreError> {
+        let tried = Tried {
+            tries: case.tries,
+            met: case.hits,
+            hits: case.hits,
+            settled: case.settled.is_some(),
+            allowed: self.judge.rules.tries,
+        };
+        let shown = Vec::from_iter(case.shown.as_ref().map(|_| self.cycle(&mut Names::new(&phase.sites), cycle, case)));
+        self.found(shown.iter().map(|(finding, _)| finding));
+        self.store.together(|| {
+            self.store.save_tried(&cycle.fingerprint, self.input.program, self.input.hash(), &tried)?;
+            self.save_shown(shown)
+        })
     }
 }

@@ -9,11 +9,11 @@ use crate::predict::candidate::Candidate;
 use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
 use crate::program::exemptions;
-use crate::prove::confirmation;
+use crate::prove::workers::Workers;
 use deadheat_confirm::Case;
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_model::{FindingKind, Verdict};
-use deadheat_report::{Finding, Notice, Trouble, cause};
+use deadheat_report::{Finding, Notice, cause};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of suppressed races that are tried as causes of failures.
@@ -96,8 +96,8 @@ impl Work<'_> {
             let Some(rule) = self.options.suppressions.suppresses(&race) else {
                 return true;
             };
-            self.suppressed.note(rule.clone(), &race);
-            self.suppressed
+            self.state.suppressed.note(rule.clone(), &race);
+            self.state.suppressed
                 .candidates
                 .insert(race.fingerprint, (candidate.clone(), rule));
             false
@@ -108,21 +108,21 @@ impl Work<'_> {
     /// Takes out the findings that are suppressed, since a run may show other stacks than were predicted, and the failures
     /// that a suppressed race causes. Notes the functions that the compiler exempted.
     pub(super) fn suppress_found(&mut self, found: &mut Vec<Found>, names: &mut Names<'_>, phase: &PhaseOne) {
-        self.notices
+        self.state.notices
             .extend(exemptions::notice(&self.baseline.run.records.modules));
         if self.options.suppressions.is_empty() {
             return;
         }
         found.retain(|(finding, _)| !self.suppresses(finding));
-        if found.iter().any(|(finding, _)| self.suppressed.may_explain(finding)) {
+        if found.iter().any(|(finding, _)| self.state.suppressed.may_explain(finding)) {
             self.try_suppressed(names, phase);
         }
-        found.retain(|(finding, _)| !self.suppressed.explains(finding));
+        found.retain(|(finding, _)| !self.state.suppressed.explains(finding));
     }
 
     /// Directs runs at the suppressed races, to learn which failures they cause. Nothing is stored.
     fn try_suppressed(&mut self, names: &mut Names<'_>, phase: &PhaseOne) {
-        let mut all: Vec<_> = self.suppressed.candidates.values().cloned().collect();
+        let mut all: Vec<_> = self.state.suppressed.candidates.values().cloned().collect();
         all.sort_by_key(|(candidate, _)| (!candidate.precise, candidate.is_ordered));
         let (candidates, rules): (Vec<Candidate>, Vec<String>) = all.into_iter().take(MAX_TRIED).unzip();
         let case = |candidate: &Candidate| {
@@ -131,27 +131,18 @@ impl Work<'_> {
             case
         };
         let mut cases: Vec<Case> = candidates.iter().map(case).collect();
-        let order = crate::predict::cause::order(&candidates, &phase.sites);
-        let stop = self.until(None);
-        let result = confirmation::settle(
-            self.judge,
-            &mut cases,
-            &order,
-            self.jobs(),
-            &stop,
-            &self.progress,
-            &mut |_| (),
-        );
-        self.progress.finish();
-        self.trouble = self.trouble.take().or(result.err().map(Trouble::of));
+        let (judge, stop) = (self.judge, self.stopper());
+        let workers = Workers { stage: self.stage, count: self.jobs(), stop: &stop };
+        let results = workers.map(cases.iter_mut().collect(), |case| judge.advance(case, judge.rules.tries, &stop));
+        results.into_iter().filter_map(Result::err).for_each(|error| self.note_error(error));
         for ((candidate, case), rule) in candidates.iter().zip(&cases).zip(rules) {
-            self.suppressed.note(rule, &names.race(candidate, case));
+            self.state.suppressed.note(rule, &names.race(candidate, case));
         }
     }
 
     /// Whether a finding is suppressed, which is counted.
     pub(super) fn suppresses(&mut self, finding: &Finding) -> bool {
         let rule = self.options.suppressions.suppresses(finding);
-        rule.map(|rule| self.suppressed.note(rule, finding)).is_some()
+        rule.map(|rule| self.state.suppressed.note(rule, finding)).is_some()
     }
 }

@@ -6,18 +6,15 @@
 //! What no run showed stays suspected, with how far it was tried.
 
 use super::Work;
-use crate::findings::describe::Names;
 use crate::predict::candidate::Candidate;
 use crate::predict::cause::Order;
 use crate::predict::phase_one::PhaseOne;
 use crate::program::site_index::SiteIndex;
 use crate::program::statement::Statement;
-use crate::prove::confirmation;
 use deadheat_confirm::Case;
 use deadheat_confirm::candidate::BadRun;
 use deadheat_model::{AccessKind, FindingKind, SiteKind};
 use deadheat_report::Finding;
-use deadheat_report::Trouble;
 use deadheat_report::finding::Access;
 use deadheat_report::notice::{Notice, StaticWarnings};
 use deadheat_report::words::count;
@@ -36,6 +33,8 @@ pub(super) struct Suspects {
     findings: Vec<Finding>,
     /// One each.
     pub cases: Vec<Case>,
+    /// Which of them are tried together.
+    pub order: Order,
     /// Warnings one of whose places has no site.
     without_sites: Vec<Finding>,
     /// Warnings that phase 1 predicted too.
@@ -187,7 +186,7 @@ impl Suspects {
 }
 
 /// A case that a run showed, as the candidate that it is.
-fn shown_as(case: &Case, sites: &SiteIndex) -> Option<(Candidate, Case)> {
+pub(super) fn shown_as(case: &Case, sites: &SiteIndex) -> Option<(Candidate, Case)> {
     let candidate = Candidate::shown_by(case, sites)?;
     let mut case = case.clone();
     // From now on it is about the two statements that were shown.
@@ -202,56 +201,26 @@ fn shown_as(case: &Case, sites: &SiteIndex) -> Option<(Candidate, Case)> {
 impl Work<'_> {
     /// What the static stage warned of, joined with the sites of phase 1's runs.
     pub(super) fn suspects(&mut self, candidates: &[Candidate], phase: &PhaseOne) -> Suspects {
+        if self.options.warnings.is_empty() {
+            return Suspects::default();
+        }
         let mut warnings = self.options.warnings.to_vec();
         warnings.retain(|w| !self.suppresses(w));
         let unordered = phase.sites.unordered_proves();
-        Suspects::of(&warnings, &phase.sites, candidates, unordered)
+        let mut suspects = Suspects::of(&warnings, &phase.sites, candidates, unordered);
+        let confident = suspects.findings.iter().take_while(|warning| warning.confident).count();
+        suspects.order = order(suspects.cases.len(), confident, self.options.runs.is_some());
+        suspects
     }
 
-    /// Tries the warnings; with a budget, for at most half of what is left of it. What is shown joins the candidates.
-    pub(super) fn confirm_suspects(
-        &mut self,
+    /// The warnings that were shown join the candidates, and the failures of the others join `bad`.
+    pub(super) fn adopt_suspects(
         suspects: &mut Suspects,
         candidates: &mut Vec<Candidate>,
         cases: &mut Vec<Case>,
         bad: &mut Vec<BadRun>,
         phase: &PhaseOne,
     ) {
-        if suspects.cases.is_empty() {
-            return;
-        }
-        let judge = self.judge;
-        let budget = self.options.budget.filter(|_| self.options.runs.is_none());
-        let until = budget.map(|b| self.begun + (self.begun.elapsed() + b) / 2);
-        let stop = self.until(until);
-        let (mut unsaved, mut names) = (None, Names::new(&phase.sites));
-        let mut saved = HashSet::new();
-        let mut keep = |cases: &[Case]| {
-            let real = cases.iter().filter_map(|c| shown_as(c, &phase.sites));
-            self.found(real.map(|(candidate, case)| names.race(&candidate, &case)));
-            let shown = cases.iter().filter_map(|c| shown_as(c, &phase.sites));
-            let found = shown.filter(|(candidate, _)| saved.insert(candidate.fingerprint()));
-            let found = found.map(|(candidate, case)| {
-                let execution = case.shown.as_ref().map(|s| self.execution(s));
-                (names.race(&candidate, &case), execution)
-            });
-            let found = found.collect();
-            let kept = self.store.together(|| self.save_shown(found));
-            unsaved = kept.err().map(Trouble::of);
-        };
-        let confident = suspects.findings.iter().take_while(|warning| warning.confident).count();
-        let order = order(suspects.cases.len(), confident, self.options.runs.is_some());
-        let result = confirmation::settle(
-            judge,
-            &mut suspects.cases,
-            &order,
-            self.jobs(),
-            &stop,
-            &self.progress,
-            &mut keep,
-        );
-        let trouble = result.err().map(Trouble::of).or(unsaved);
-        self.trouble = self.trouble.take().or(trouble);
         for (candidate, case) in suspects.take_shown(&phase.sites) {
             candidates.push(candidate);
             cases.push(case);

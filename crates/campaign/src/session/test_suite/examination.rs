@@ -1,31 +1,33 @@
 //! One test from its first run to its result.
 
-use super::first_run::{FirstRun, Next};
-use crate::options::{Extent, Hunt, HuntError, Options};
+use super::first_run::{Common, FirstRun, Next};
+use crate::options::{Hunt, HuntError, Options};
+use crate::search::cache::Clean;
+use crate::session::cache_notice;
 use crate::session::collector::Collector;
-use crate::session::hunt::{hunt_beginning, hunt_one};
+use crate::session::continuation::Continuation;
+use crate::session::hunt::{Given, InSuite, Searched, hunt_one, reported};
 use crate::suite::discovery::Executed;
 use crate::suite::test_case::Test;
 use deadheat_model::{FindingKind, Verdict};
+use deadheat_planner::{EdgeCode, Effort};
 use deadheat_report::notice::BaselineNotice;
-use deadheat_report::test_result::{Reason, TestResult, TestStatus};
+use deadheat_report::test_result::{Reason, Reused, TestResult, TestStatus};
 use deadheat_report::{Notice, Remaining, cause};
 use std::ops::RangeInclusive;
 use std::time::Instant;
-
-/// A hunt needs time for at least this many runs to get as far as detection.
-const RUNS_TO_DETECTION: u32 = 3;
-/// If the budget is shorter than this many first runs, one run may take all of it. The hunt's own limit would stop every
-/// run with detection.
-const RUNS_OF_A_SLOW_TEST: u32 = 40;
 
 /// What is known about a test so far.
 #[derive(Debug)]
 pub(super) struct Examination {
     pub result: TestResult,
-    /// Its first run, if it is to be hunted.
+    /// Its first run, while it waits for its hunt.
     pub first: Option<FirstRun>,
-    /// Its latest hunt, with the notices that concern the whole suite.
+    /// Its first run has ended, and no hunt has counted it.
+    pub has_only_first_run: bool,
+    /// The edges that its search has tested, now or in an earlier run of the suite.
+    pub tested: Vec<EdgeCode>,
+    /// Its hunt, with the notices that concern the whole suite.
     pub hunt: Option<Hunt>,
     /// It should have had detection, and an error or its budget prevented that.
     pub lacks_detection: bool,
@@ -49,6 +51,8 @@ impl Examination {
                 ..TestResult::default()
             },
             first: None,
+            has_only_first_run: false,
+            tested: Vec::new(),
             hunt: None,
             lacks_detection: false,
             needs_real_system: false,
@@ -93,47 +97,66 @@ impl Examination {
         (result.reason, result.output, self.lacks_detection) = (Some(reason), output, false);
     }
 
-    fn give_up(&mut self, error: &HuntError) {
+    fn give_up(&mut self, error: &HuntError, first: Option<&FirstRun>) {
         self.leave_out(match error {
             HuntError::Interrupted => Reason::NotStarted,
             HuntError::Endless(limit) => Reason::Stopped(*limit),
-            HuntError::Spent => Reason::TooSlow(self.first.as_ref().map(|first| first.elapsed).unwrap_or_default()),
+            HuntError::Spent => Reason::TooSlow(first.map(|first| first.elapsed).unwrap_or_default()),
             error => Reason::Text(error.to_string()),
         });
     }
 
     /// Makes the first run. Afterwards `first` is set if the test is to be hunted.
-    pub fn begin(&mut self, test: &Test, options: &Options, measures_pairs: bool) {
+    pub fn begin(&mut self, test: &Test, options: &Options, common: Common<'_>, continuation: Option<Continuation>) {
         let begun = Instant::now();
-        match self.first_run(test, options, measures_pairs) {
-            Err(error) => self.give_up(&error),
-            Ok(first) => {
+        match self.first_run(test, options, common, continuation) {
+            Err(error) => self.give_up(&error, None),
+            Ok(mut first) => {
                 self.modules.clone_from(&first.modules);
                 self.result.threaded = first.threaded;
                 match (&first.next, &first.failure) {
-                    (Next::Hunt, _) => self.first = Some(first),
-                    (Next::Stopped(limit), _) | (_, Some(Reason::TimedOut(limit)))
-                        if let Some(hunt) = hunt_beginning(&test.program, options, *limit) =>
-                    {
-                        self.result.runs += hunt.report.stats.runs;
-                        let mut options = options.clone();
-                        options.extent = Extent::Hunt;
-                        self.take_in(hunt, &first, &options);
+                    (Next::Hunt, _) => {
+                        self.conclude(TestStatus::Incomplete, vec![Remaining::NotQuiet { quiet: 0 }]);
+                        (self.result.reason, self.has_only_first_run) = (Some(Reason::DetectionOnly), true);
                     }
                     (Next::Stopped(limit), _) => self.leave_out(Reason::Stopped(*limit)),
-                    (_, Some(reason)) => self.fail(reason.clone(), first.output),
-                    (_, None) => {
-                        self.conclude(TestStatus::SingleThreaded, Vec::new());
-                        self.note_executed(first.executed);
-                    }
+                    (_, Some(reason)) => self.fail(reason.clone(), first.output.clone()),
+                    (_, None) => self.conclude_single_threaded(&mut first, test, options, common),
                 }
+                // A run that was stopped may still have shown a bug.
+                let was_stopped = first
+                    .detection
+                    .as_ref()
+                    .is_some_and(|detection| detection.was_stopped());
+                self.first = (first.next == Next::Hunt || was_stopped).then_some(first);
             }
         }
         self.result.seconds += begun.elapsed().as_secs_f64();
     }
 
-    fn first_run(&mut self, test: &Test, options: &Options, measures_pairs: bool) -> Result<FirstRun, HuntError> {
-        let first = FirstRun::of(test, options, measures_pairs)?;
+    fn conclude_single_threaded(&mut self, first: &mut FirstRun, test: &Test, options: &Options, common: Common<'_>) {
+        self.conclude(TestStatus::SingleThreaded, Vec::new());
+        self.note_executed(first.executed);
+        if first.is_reused() {
+            self.result.reused = Some(Reused::Result);
+        } else if let Some(continuation) = &first.continuation {
+            let mut searched = Searched {
+                footprint: first.footprint.take(),
+                ..Searched::default()
+            };
+            let saved = continuation.save(&mut searched, Some(Clean::default()), &test.program, common.footprints);
+            self.result.notices.extend(cache_notice(options, saved));
+        }
+    }
+
+    fn first_run(
+        &mut self,
+        test: &Test,
+        options: &Options,
+        common: Common<'_>,
+        continuation: Option<Continuation>,
+    ) -> Result<FirstRun, HuntError> {
+        let first = FirstRun::of(test, options, common, continuation)?;
         self.result.runs += first.runs;
         if first.failure.is_none() || first.passes_natively || test.relations.requires.is_empty() || !options.isolate {
             return Ok(first);
@@ -143,7 +166,7 @@ impl Examination {
             isolate: false,
             ..options.clone()
         };
-        let again = FirstRun::of(test, &unisolated, measures_pairs)?;
+        let again = FirstRun::of(test, &unisolated, common, None)?;
         self.result.runs += again.runs;
         self.needs_real_system = again.failure.is_none();
         Ok(if self.needs_real_system { again } else { first })
@@ -172,26 +195,44 @@ impl Examination {
         }
     }
 
-    /// Hunts in the test, or only detects, as the options say. If that gets nowhere, an earlier result stands.
-    pub fn hunt(&mut self, test: &Test, mut options: Options) {
-        let Some(first) = self.first.clone() else { return };
+    /// Hunts in the test. If an earlier search still holds, that only proves what the first run has shown.
+    pub fn hunt(&mut self, test: &Test, options: &Options, common: Common<'_>, mut suite: InSuite<'_>) {
+        let Some(mut first) = self.first.take() else { return };
         let begun = Instant::now();
-        let budget = options.budget.filter(|_| options.runs.is_none());
-        options.previous_run = Some(first.summary.clone());
-        options.isolate &= !self.needs_real_system;
-        options.limit = options
-            .limit
-            .or(budget.filter(|budget| *budget < first.elapsed * RUNS_OF_A_SLOW_TEST));
-        let hunt = match budget.is_some_and(|budget| budget < first.elapsed * RUNS_TO_DETECTION) {
-            true => hunt_beginning(&test.program, &options, budget.unwrap_or_default()).ok_or(HuntError::Spent),
-            false => hunt_one(test.program.clone(), &options, &Collector::new(&options)),
+        let own = Options {
+            effort: if first.is_reused() {
+                Effort::Quick
+            } else {
+                options.effort
+            },
+            previous_run: Some(first.summary.clone()),
+            isolate: options.isolate && !self.needs_real_system,
+            ..options.clone()
         };
+        suite.first = first.detection.take();
+        let journal = first
+            .continuation
+            .as_mut()
+            .map(Continuation::take_journal)
+            .unwrap_or_default();
+        let given = Given {
+            journal,
+            footprints: common.footprints,
+            suite: Some(suite),
+        };
+        let result = hunt_one(test.program.clone(), &own, &Collector::new(&own), given);
         self.result.seconds += begun.elapsed().as_secs_f64();
-        self.result.runs += hunt.as_ref().map_or(0, |hunt| hunt.report.stats.runs);
-        let is_useful = |hunt: &Hunt| hunt.trouble.is_none() || hunt.report.count(Verdict::Real) > 0;
-        match hunt {
-            Ok(hunt) if self.hunt.is_none() || is_useful(&hunt) => self.take_in(hunt, &first, &options),
-            Err(error) if self.hunt.is_none() => match first.failure.filter(|_| !first.passes_natively) {
+        self.result.runs += result.as_ref().map_or(0, |(hunt, _)| hunt.report.stats.runs);
+        match result {
+            // The result of a test that was stopped says more than a hunt without findings.
+            Ok((hunt, _)) if first.next != Next::Hunt && hunt.report.findings.is_empty() => {}
+            Err(_) if first.next != Next::Hunt => {}
+            Ok((hunt, searched)) => {
+                self.take_in(hunt, &first, &own);
+                self.update_cache(test, &first, searched, options, common);
+            }
+            Err(HuntError::Interrupted) => {}
+            Err(error) => match first.failure.take().filter(|_| !first.passes_natively) {
                 Some(reason) => {
                     self.fail(reason, first.output);
                     // It may fail because of a race, for which no run has looked.
@@ -199,14 +240,59 @@ impl Examination {
                     let unsearched = self.lacks_detection.then_some(Remaining::InputsNotHunted { count: 1 });
                     self.result.remaining.extend(unsearched);
                 }
-                None => self.give_up(&error),
+                None => self.give_up(&error, Some(&first)),
             },
-            _ => {}
         }
     }
 
+    /// Completes the result with what the cache knows, or gives the cache what the hunt has found.
+    fn update_cache(
+        &mut self,
+        test: &Test,
+        first: &FirstRun,
+        mut searched: Searched,
+        options: &Options,
+        common: Common<'_>,
+    ) {
+        self.tested = std::mem::take(&mut searched.tested);
+        let (Some(hunt), Some(continuation)) = (&mut self.hunt, &first.continuation) else {
+            return;
+        };
+        let has_findings = hunt
+            .report
+            .findings
+            .iter()
+            .any(|finding| finding.verdict > Verdict::Suspected);
+        let is_clean = !has_findings && matches!(self.result.status, TestStatus::Clean | TestStatus::SingleThreaded);
+        let stats = &mut hunt.report.stats;
+        let saved = match continuation.clean().filter(|_| first.is_reused()) {
+            Some(_) if has_findings => continuation.forget(),
+            Some(clean) => {
+                (stats.search, stats.disabled) = (clean.search.clone(), clean.disabled.clone());
+                (stats.search.schedules_reused, stats.effort) = (0, Some(reported(options.effort)));
+                stats
+                    .commands
+                    .iter_mut()
+                    .for_each(|(_, is_complete)| *is_complete = stats.complete);
+                (self.result.reused, self.tested) = (Some(Reused::Result), clean.tested.clone());
+                Ok(())
+            }
+            None => {
+                self.result.reused = (stats.search.schedules_reused > 0).then_some(Reused::Progress);
+                // What a suppression has matched must be counted again in each run.
+                let clean = (is_clean && stats.suppressed == 0).then(|| Clean {
+                    search: stats.search.clone(),
+                    disabled: stats.disabled.clone(),
+                    tested: self.tested.clone(),
+                });
+                continuation.save(&mut searched, clean, &test.program, common.footprints)
+            }
+        };
+        hunt.report.notices.extend(cache_notice(options, saved));
+    }
+
     fn take_in(&mut self, mut hunt: Hunt, first: &FirstRun, options: &Options) {
-        let extent = &options.extent;
+        self.has_only_first_run = false;
         drop_own_crash(&mut hunt);
         let report = &mut hunt.report;
         let mut shown = report.findings.iter().filter(|f| f.verdict >= Verdict::Timing);
@@ -224,10 +310,7 @@ impl Examination {
         };
         self.result.timing = ids(Verdict::Timing..=Verdict::Timing);
         let ids = ids(Verdict::Real..=Verdict::Harmful);
-        let mut remaining = report.stats.remaining.clone();
-        if *extent == Extent::Detect {
-            remaining.push(Remaining::NotQuiet { quiet: 0 });
-        }
+        let remaining = report.stats.remaining.clone();
         let status = match (!has_findings, remaining.is_empty()) {
             (false, _) => TestStatus::Findings,
             (true, false) => TestStatus::Incomplete,
@@ -235,7 +318,6 @@ impl Examination {
             (true, true) => TestStatus::SingleThreaded,
         };
         self.conclude(status, remaining);
-        self.result.reason = (*extent == Extent::Detect).then_some(Reason::DetectionOnly);
         self.note_executed(first.executed);
         let is_own = |notice: &mut Notice| matches!(notice, Notice::Baseline(_) | Notice::MinimisationCut);
         self.result.notices = report.notices.extract_if(.., is_own).filter(is_worth_noting).collect();

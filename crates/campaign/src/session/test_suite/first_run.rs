@@ -1,23 +1,24 @@
-//! The first run of a test: whether it passes, and whether it has anything to hunt in.
+//! The first run of a test, with detection on: whether it passes, and whether it has anything to hunt in.
 //!
-//! A passing test without threads costs this run and one that looks for uses after free. A failure or a timeout is
-//! checked by a native run, so that a test is not blamed for something that only happens under the scheduler.
+//! A passing test without threads costs this run and one that looks for uses after free. A failure is checked by a run without
+//! detection and a native one, so that a test is not blamed for something that only happens under deadheat.
 
-use super::priority::Pairs;
 use crate::options::{HuntError, Options, PreviousRun};
+use crate::predict::detection::Detection;
+use crate::program::footprint::{Footprint, Footprints};
+use crate::session::continuation::Continuation;
+use crate::session::hunt::{DEFAULT_TIMEOUT, first_detection, is_usable};
 use crate::suite::discovery::Executed;
 use crate::suite::test_case::Test;
-use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::harness::{Judgement, Printed, Rejection};
-use deadheat_confirm::{Baseline, End, Oracle, Outcome, Run, Stage, StageOptions};
+use deadheat_confirm::{Baseline, End, Host, Oracle, Outcome, Run, Stage, StageOptions};
+use deadheat_planner::Effort;
 use deadheat_report::test_result::Reason;
 use deadheat_wire::extension::Ending;
-use deadheat_wire::plan::{Mode, Plan, Policy};
 use deadheat_wire::record::Module;
+use std::sync::Arc;
 use std::time::Duration;
 
-/// The limit of a run if neither the user nor the build system gives one, and there is no budget.
-const DEFAULT_LIMIT: Duration = Duration::from_secs(60);
 /// Lines that are kept of a failing test's output.
 const OUTPUT_LINES: usize = 12;
 /// Characters that are kept of each of them.
@@ -51,20 +52,50 @@ pub(super) struct FirstRun {
     pub runs: u64,
     /// The instrumented files that it loaded.
     pub modules: Vec<Module>,
-    /// Empty unless they were asked for.
-    pub pairs: Pairs,
+    /// The run itself, if the test's hunt can build on it.
+    pub detection: Option<Detection>,
+    /// The test's entry in the cache; none at the quick effort.
+    pub continuation: Option<Continuation>,
+    /// The footprint of all its runs, if the test needs no hunt.
+    pub footprint: Option<Footprint>,
     pub summary: PreviousRun,
 }
 
+/// What the tests of a suite have in common.
+#[derive(Clone, Copy)]
+pub(super) struct Common<'a> {
+    pub host: &'a Arc<Host>,
+    pub footprints: &'a Footprints,
+    /// What is left of the total budget for one run.
+    pub time_left: Option<Duration>,
+}
+
 impl FirstRun {
-    /// Runs a test once. The options hold its budget and its limit.
-    pub fn of(test: &Test, options: &Options, measures_pairs: bool) -> Result<FirstRun, HuntError> {
-        let budget = options.budget.filter(|_| options.runs.is_none());
+    /// Runs a test once. Only the user's limit, the test's own timeout and the total budget stop it.
+    pub fn of(
+        test: &Test,
+        options: &Options,
+        common: Common<'_>,
+        mut continuation: Option<Continuation>,
+    ) -> Result<FirstRun, HuntError> {
         let timeout = test.timeout.filter(|_| options.limit.is_none());
-        let limits = [options.limit, timeout, budget].into_iter().flatten();
-        let limit = limits.min().unwrap_or(DEFAULT_LIMIT);
-        let stage = Stage::new(test.program.clone(), stage_options(options, limit))?;
-        let mut run = stage.run(&plan(options, measures_pairs).with_ending(Ending::after(0)))?;
+        let limits = [
+            Some(options.limit.unwrap_or(DEFAULT_TIMEOUT)),
+            timeout,
+            common.time_left,
+        ];
+        let limit = limits.into_iter().flatten().min().unwrap_or(DEFAULT_TIMEOUT);
+        let stage = Stage::new(test.program.clone(), stage_options(options, limit, common.host))?;
+        let detection = Some(first_detection(&stage)?).filter(|detection| is_usable(&detection.first));
+        let mut run = match &detection {
+            Some(detection) => detection.first.clone(),
+            None => stage.run(&Baseline::plan().with_ending(Ending::after(0)))?,
+        };
+        if let Some(continuation) = &mut continuation {
+            continuation.check_first_run(common.footprints.of(&stage), run.records.schedule_hash().or(Some(0)));
+        }
+        let is_searched =
+            options.effort != Effort::Quick && continuation.as_ref().is_none_or(|known| known.clean().is_none());
         // The child of a death test dies on purpose.
         stage.ordinary_ends.learn(&mut run);
         let has_own_findings = !run.records.misuses.is_empty() || !run.records.freed_uses.is_empty();
@@ -80,7 +111,9 @@ impl FirstRun {
             elapsed: run.elapsed,
             runs: 0,
             modules: run.records.modules.clone(),
-            pairs: Pairs::default(),
+            detection,
+            continuation,
+            footprint: None,
             summary: PreviousRun {
                 threads: run.records.started_threads(),
                 harness_threads: test.has_harness_thread.into(),
@@ -96,12 +129,14 @@ impl FirstRun {
         let saw_every_thread = run.records.ended.as_ref().is_some_and(|e| options.follow || !e.others);
         let is_alone = !first.threaded && saw_every_thread && run.records.uncontrolled.is_empty();
         let has_one_schedule =
-            is_alone && !has_own_findings && (outcome.inconclusive() || !may_use_freed_blocks(&stage)?);
+            is_alone && !has_own_findings && (outcome.inconclusive() || !is_searched || !may_use_freed_blocks(&stage)?);
 
         if may_time_out && Outcome::of(&stage.run_natively()?).inconclusive() {
             (first.next, first.failure) = (Next::Failed, Some(Reason::TimedOut(limit)));
         } else if outcome.inconclusive() {
             first.next = if may_time_out { Next::Hunt } else { Next::Stopped(limit) };
+            // The test's own timeout is not meant for a run with detection, so the hunt makes that run again.
+            first.detection.take_if(|_| may_time_out);
         } else if !run.records.has_stalled() && !run.records.ended_early {
             let output = output_of(&run);
             first.executed = executed(test, &run, &outcome, &output);
@@ -124,15 +159,27 @@ impl FirstRun {
         if stage.interrupted() {
             return Err(HuntError::Interrupted);
         }
-        if measures_pairs && first.next == Next::Hunt {
-            first.pairs = Pairs::of(&run.records);
+        if is_searched && first.next == Next::SingleThreaded {
+            first.footprint = common.footprints.of(&stage);
         }
         first.runs = stage.runs();
         Ok(first)
     }
+
+    /// Whether it showed something that further runs must examine.
+    pub fn is_suspicious(&self) -> bool {
+        self.failure.is_some() || self.detection.as_ref().is_none_or(Detection::has_flags)
+    }
+
+    /// Whether an earlier search of the test still holds.
+    pub fn is_reused(&self) -> bool {
+        self.next != Next::Failed
+            && self.failure.is_none()
+            && self.continuation.as_ref().is_some_and(|known| known.clean().is_some())
+    }
 }
 
-fn stage_options(options: &Options, limit: Duration) -> StageOptions {
+fn stage_options(options: &Options, limit: Duration, host: &Arc<Host>) -> StageOptions {
     StageOptions {
         isolate: options.isolate,
         setup: options.setup.clone(),
@@ -142,17 +189,7 @@ fn stage_options(options: &Options, limit: Duration) -> StageOptions {
         limit,
         deadline: None,
         interrupted: options.interrupted.clone(),
-        host: None,
-    }
-}
-
-fn plan(options: &Options, measures_pairs: bool) -> Plan {
-    if !measures_pairs {
-        return Baseline::plan();
-    }
-    Plan {
-        hang_yields: Rules::new(options.seed).plan.hang_yields,
-        ..Plan::new(Mode::Functions, Policy::Fifo)
+        host: Some(host.clone()),
     }
 }
 

@@ -72,14 +72,11 @@ impl<'a> Recorder<'a> {
     }
 
     /// Stores what is known about a test. If that fails, the test stays unfinished until [`Recorder::finish`].
-    pub fn record(&self, test: &Examination, is_final: bool) {
+    pub fn record(&self, test: &Examination) {
         if test.result.reason == Some(Reason::NotStarted) {
             return;
         }
-        let stored = StoredTest {
-            unfinished: !is_final,
-            ..self.stored(test)
-        };
+        let stored = self.stored(test);
         let store = self.store();
         let _ = store.together(|| {
             if let Some((hunt, input)) = test.hunt.as_ref().zip(stored.input) {
@@ -154,6 +151,11 @@ impl<'a> Recorder<'a> {
 
     fn build_of(&self, test: &Examination) -> u64 {
         let file = Path::new(test.result.command.first().map_or("", String::as_str));
+        self.build(file)
+    }
+
+    /// The hash of an executable when the suite began.
+    pub fn build(&self, file: &Path) -> u64 {
         self.builds.get(file).copied().unwrap_or_default()
     }
 }

@@ -2,8 +2,8 @@
 
 use crate::cli::duration;
 use clap::Args;
-use deadheat_campaign::MemoryModel;
 use deadheat_campaign::report::Format;
+use deadheat_campaign::{Effort, MemoryModel};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -117,6 +117,10 @@ fn prune(name: &str) -> Result<deadheat_campaign::explore::Prune, String> {
 /// How the program is run.
 #[derive(Debug, Args)]
 pub struct Runs {
+    /// How far to search: one detection run and its proofs (quick), every edge between threads (normal), or also as many further
+    /// runs as show something new (thorough). The default is normal, or thorough with a budget over a minute
+    #[arg(long, value_name = "EFFORT", value_parser = effort(), help_heading = "Search")]
+    pub effort: Option<Effort>,
     /// Make exactly N runs per candidate and ignore the time, so the result is the same at any -j
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..), help_heading = "Search")]
     pub runs: Option<u32>,
@@ -155,7 +159,7 @@ pub struct Runs {
     /// Run on the real file system. Exit statuses are then not attributed to schedules
     #[arg(long, help_heading = "Running the program")]
     pub no_isolation: bool,
-    /// Wall-clock limit of a run; derived from the baseline runs by default
+    /// Wall-clock limit of a run; by default 60s for the first run, and derived from its time for later ones
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, help_heading = "Running the program")]
     pub timeout: Option<Duration>,
     /// File for the program's standard input; deadheat's own standard input by default
@@ -172,6 +176,12 @@ pub struct Runs {
     /// Directory that keeps findings and schedules; .deadheat beside the program by default
     #[arg(long, value_name = "DIR")]
     pub store: Option<PathBuf>,
+    /// Directory that keeps searches for the next run, safe to save in CI; `coverage` in the store by default
+    #[arg(long, value_name = "DIR", help_heading = "Search")]
+    pub cache: Option<PathBuf>,
+    /// Search from scratch: neither continue unfinished searches nor skip unchanged tests
+    #[arg(long, help_heading = "Search")]
+    pub no_reuse: bool,
 }
 
 /// Programs that serve, and programs of several processes.
@@ -276,6 +286,24 @@ fn usual_exit_code() -> u8 {
 
 fn verdict(name: &str) -> Result<deadheat_campaign::report::exit::Threshold, String> {
     name.parse()
+}
+
+/// The efforts by name.
+pub const EFFORTS: [(&str, Effort); 3] = [
+    ("quick", Effort::Quick),
+    ("normal", Effort::Normal),
+    ("thorough", Effort::Thorough),
+];
+
+fn effort() -> impl clap::builder::TypedValueParser<Value = Effort> {
+    use clap::builder::TypedValueParser;
+    let named = |given: String| {
+        EFFORTS
+            .into_iter()
+            .find(|(name, _)| *name == given)
+            .map_or(Effort::Normal, |(_, effort)| effort)
+    };
+    clap::builder::PossibleValuesParser::new(EFFORTS.map(|(name, _)| name)).map(named)
 }
 
 fn memory_model() -> impl clap::builder::TypedValueParser<Value = MemoryModel> {

@@ -1,6 +1,7 @@
 //! From the text of `deadheat.toml` to a [`Config`]. Every error has a line, and an unknown key gets a suggestion.
 
 use super::{Config, Override, Scope};
+use crate::cli::arguments::EFFORTS;
 use crate::cli::duration;
 use regex_lite::Regex;
 use std::ops::Range;
@@ -9,7 +10,7 @@ use std::time::Duration;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-const SCOPE_KEYS: [&str; 4] = ["budget", "timeout", "suppressions", "baseline"];
+const SCOPE_KEYS: [&str; 5] = ["budget", "effort", "timeout", "suppressions", "baseline"];
 const TOP_KEYS: [&str; 6] = [
     "total-budget",
     "jobs",
@@ -114,6 +115,12 @@ impl Parser<'_> {
         };
         match key {
             "budget" => scope.budget = Some(self.duration(value)?),
+            "effort" => {
+                let name = self.string(value, "an effort in quotes, such as \"quick\"")?;
+                let known = EFFORTS.into_iter().find(|(known, _)| *known == name);
+                let unknown = || self.error(value.span(), "the efforts are quick, normal and thorough");
+                scope.effort = Some(known.ok_or_else(unknown)?.1);
+            }
             "timeout" => scope.timeout = Some(self.duration(value)?),
             "suppressions" => scope.suppressions = Some(file()?),
             "baseline" => scope.baseline = Some(file()?),

@@ -7,37 +7,57 @@
 use crate::findings::bad_end;
 use crate::findings::describe::Names;
 use crate::predict::phase_one::PhaseOne;
-use crate::search::exploration::{self, Allowed, Explored};
-use crate::session::hunt::results::{Found, Judged};
+use crate::session::hunt::proving::Trials;
+use crate::session::hunt::results::{Found, Judged, proven_ends};
 use crate::session::hunt::{Extent, Work};
-use deadheat_confirm::candidate::{BadRun, Rules, Shown};
+use deadheat_confirm::candidate::{BadRun, Shown};
 use deadheat_confirm::ends::stalled::{Search, StalledFailure, has_long_stall};
-use deadheat_confirm::judge::Judge;
 use deadheat_confirm::minimise::Minimiser;
-use deadheat_confirm::{BadEnd, Outcome, RunError};
-use deadheat_report::Trouble;
+use deadheat_confirm::{BadEnd, Outcome};
+use deadheat_planner::Allowance;
 
 /// The most runs of one minimisation, before the minimiser extends them.
 const MINIMISING_RUNS: u32 = 32;
 
 impl Work<'_> {
-    /// Examines the stalled failures that are new, and adds to `found` what needs no long stall.
-    pub(super) fn examine_new_stalls(&mut self, found: &mut Vec<BadRun>, phase: &PhaseOne) {
-        let known = found.iter().chain(&self.early.explored.bad).map(BadRun::end).collect();
-        let mut explored = self.examine_stalls(known, phase, |failure| failure.search == Search::Due);
-        found.append(&mut explored.bad);
-        self.early.explored.take_in(explored);
+    /// Whether [`Work::shorten_new_stalls`] has work.
+    pub(in crate::session::hunt) fn has_new_stalls(&self, trials: &Trials) -> bool {
+        !self.stalls(trials, |failure| failure.search == Search::Due).is_empty()
     }
 
-    /// The same at the end of a hunt, with all the examples that it has seen.
-    pub(in crate::session::hunt) fn conclude_stalls(&mut self, judged: &mut Judged, phase: &PhaseOne) {
-        let mut explored = self.examine_stalls(judged.ends(), phase, |failure| !failure.examples.is_empty());
-        if !explored.bad.is_empty() {
-            self.minimise(&mut [], &mut [], &mut explored.bad);
-            self.progress.finish();
+    /// Reduces the new stalled failures to their shortest stall. Those that still have a long one need the search without stalls.
+    pub(in crate::session::hunt) fn shorten_new_stalls(
+        &mut self,
+        trials: &Trials,
+        allowance: Allowance,
+        phase: &PhaseOne,
+    ) {
+        let new = self.stalls(trials, |failure| failure.search == Search::Due);
+        new.iter()
+            .for_each(|(index, _)| self.stage.ends.stalled.all()[*index].search = Search::Cut);
+        let still_long = self.shorten(&new, allowance, phase);
+        self.state.stall_searches.extend(still_long);
+    }
+
+    /// The search without stalls is finished.
+    pub(in crate::session::hunt) fn end_stall_search(&mut self) {
+        for index in self.state.stall_searches.drain(..) {
+            self.stage.ends.stalled.all()[index].search = Search::Done;
         }
-        judged.bad.append(&mut explored.bad);
-        judged.inconclusive += explored.inconclusive;
+    }
+
+    /// Examines the examples that later runs have added, at the end of a hunt.
+    pub(in crate::session::hunt) fn conclude_stalls(
+        &mut self,
+        trials: &Trials,
+        allowance: Allowance,
+        phase: &PhaseOne,
+    ) {
+        self.shorten(
+            &self.stalls(trials, |failure| !failure.examples.is_empty()),
+            allowance,
+            phase,
+        );
     }
 
     /// The findings of the failures that were shown only with a long stall.
@@ -77,100 +97,44 @@ impl Work<'_> {
         })
     }
 
-    /// The failures without a long stall that come of examining those stalled ones which are `wanted`.
-    fn examine_stalls(
-        &mut self,
-        known: Vec<BadEnd>,
-        phase: &PhaseOne,
-        wanted: fn(&StalledFailure) -> bool,
-    ) -> Explored {
-        let stalled = &self.stage.ends.stalled;
-        if self.options.extent == Extent::Detect || !stalled.all().iter().any(wanted) {
-            return Explored::default();
+    /// The `wanted` stalled failures that no run has shown without a long stall.
+    fn stalls(&self, trials: &Trials, wanted: fn(&StalledFailure) -> bool) -> Vec<(usize, StalledFailure)> {
+        if self.options.extent == Extent::Detect || !self.stage.ends.stalled.all().iter().any(wanted) {
+            return Vec::new();
         }
-        let mut failures = self.open_stalls(&known);
+        let mut failures = self.open_stalls(&proven_ends(&self.state.failures, &trials.cases, &trials.rings));
         failures.retain(|(_, failure)| wanted(failure));
-        self.try_without_stalls(&failures, known, phase)
-            .unwrap_or_else(|error| {
-                self.trouble = self.trouble.take().or(Some(Trouble::of(error)));
-                Explored::default()
-            })
+        failures
     }
 
-    fn try_without_stalls(
-        &self,
-        failures: &[(usize, StalledFailure)],
-        mut known: Vec<BadEnd>,
-        phase: &PhaseOne,
-    ) -> Result<Explored, RunError> {
+    /// Keeps the failures that need no long stall after all. Returns the indices of the others.
+    fn shorten(&mut self, failures: &[(usize, StalledFailure)], allowance: Allowance, phase: &PhaseOne) -> Vec<usize> {
         let (stalled, baseline) = (&self.stage.ends.stalled, self.baseline);
         let minimiser = Minimiser {
             stage: self.stage,
-            runs: self.search.effort().at_most(MINIMISING_RUNS),
-            stop: &self.until(self.after_share(1, 4)),
+            runs: allowance.at_most(MINIMISING_RUNS),
+            stop: &self.stopper(),
             harm: &|outcome| baseline.harm(outcome),
         };
-        let (mut explored, mut due) = (Explored::default(), Vec::new());
+        let mut still_long = Vec::new();
         for (index, failure) in failures {
-            let shortest = minimiser.shortest_stall(self.judge, failure)?;
-            let mut all = stalled.all();
-            all[*index].examples.clear();
+            let shortest = minimiser.shortest_stall(self.judge, failure).unwrap_or_else(|error| {
+                self.note_error(error);
+                None
+            });
+            stalled.all()[*index].examples.clear();
             match shortest {
                 Some(shown) if !has_long_stall(&shown.run) => {
-                    known.push(failure.end.clone());
-                    explored.bad.extend(self.bad_run(shown));
+                    let bad = self.bad_run(shown);
+                    self.found_ends(bad.as_slice(), phase);
+                    self.state.failures.extend(bad);
                 }
                 shortest => {
-                    all[*index].shortest = shortest;
-                    due.extend((failure.search == Search::Due).then_some(*index));
+                    stalled.all()[*index].shortest = shortest;
+                    still_long.push(*index);
                 }
             }
         }
-        if !due.is_empty() {
-            let stop = self.until(self.after_share(1, 3));
-            if self.options.extent == Extent::Hunt && !stop() {
-                explored.take_in(self.explore_without_stalls(known, phase, &stop)?);
-            }
-            let search = if stop() { Search::Cut } else { Search::Done };
-            due.into_iter().for_each(|index| stalled.all()[index].search = search);
-        }
-        Ok(explored)
-    }
-
-    /// The hunt's random schedules, with stalls limited.
-    fn explore_without_stalls(
-        &self,
-        known: Vec<BadEnd>,
-        phase: &PhaseOne,
-        stop: &(dyn Fn() -> bool + Sync),
-    ) -> Result<Explored, RunError> {
-        let (usual, ordinary) = (self.judge.rules, &self.baseline.run);
-        let rules = &Rules {
-            plan: usual.plan.clone().with_stall_limit(self.judge.stall_limit(ordinary)),
-            ..usual.clone()
-        };
-        let allowed = Allowed {
-            undirected: self.walks(exploration::runs(&ordinary.records, None)),
-            at_accesses: 0,
-            races: 0,
-            effort: self.search.effort(),
-        };
-        let unordered = phase.candidates.iter().filter(|candidate| !candidate.is_ordered);
-        let explored = exploration::explore(
-            Judge { rules, ..self.judge },
-            &exploration::watched(unordered.map(|candidate| &candidate.targets)),
-            &phase.sites,
-            &self.options.earlier.places,
-            (allowed, known),
-            self.jobs(),
-            stop,
-        )?;
-        // The hunt's own exploration reports what was tried.
-        Ok(Explored {
-            runs: explored.runs,
-            inconclusive: explored.inconclusive,
-            bad: explored.bad,
-            ..Explored::default()
-        })
+        still_long
     }
 }

@@ -4,8 +4,7 @@
 //! `docs/figures.md`: SURW shows most failures soonest, overtaking those that no other
 //! shows, late changes those of algorithms without locks.
 
-use deadheat_confirm::Records;
-use deadheat_wire::plan::{Policy, ProcessName, Switch};
+use deadheat_wire::plan::{Policy, Switch};
 use deadheat_wire::record::Busy;
 
 /// Ordered events that PCT looks for.
@@ -27,14 +26,14 @@ pub struct Policies {
 }
 
 impl Policies {
-    /// For a program that does this in an ordinary run. `switch` is the usual probability of a switch, in 1/1024.
-    pub fn new(seed: u64, switch: u32, ordinary: &Records) -> Policies {
-        let steps = ordinary.ended.as_ref().map_or(1, |e| e.steps);
+    /// For a program whose threads have these scheduling points. `switch` is the usual probability of a switch, in 1/1024.
+    pub fn new(seed: u64, switch: u32, thread_steps: &[u64]) -> Policies {
+        let steps = thread_steps.iter().sum::<u64>().max(1);
         Policies {
             seed,
             switch,
             steps,
-            counts: counts(ordinary.switches_of(ProcessName::FIRST), steps),
+            counts: thread_steps.to_vec(),
             busy: Vec::new(),
         }
     }
@@ -51,11 +50,6 @@ impl Policies {
             5 => self.pct(number),
             _ => self.random(number, EVEN),
         }
-    }
-
-    /// Of one of many short runs: SURW, with a number, and so a seed, that no other run has.
-    pub fn apart(&self, number: u32) -> Policy {
-        self.surw(!number)
     }
 
     /// Operations at these places, or at some if there are none, are overtaken.
@@ -120,7 +114,7 @@ impl Policies {
 }
 
 /// Scheduling points of each thread in a recorded run of so many.
-fn counts<'a>(switches: impl Iterator<Item = &'a Switch>, steps: u64) -> Vec<u64> {
+pub fn thread_steps<'a>(switches: impl Iterator<Item = &'a Switch>, steps: u64) -> Vec<u64> {
     let mut counts = vec![0];
     let (mut running, mut since) = (0, 0);
     for (step, to) in switches.map(|s| (s.step, s.to.index())).chain([(steps, 0)]) {
@@ -137,6 +131,7 @@ fn counts<'a>(switches: impl Iterator<Item = &'a Switch>, steps: u64) -> Vec<u64
 mod tests {
     use super::*;
     use deadheat_model::ThreadId;
+    use deadheat_wire::plan::ProcessName;
 
     #[test]
     fn each_thread_has_the_points_between_its_switches() {
@@ -150,7 +145,7 @@ mod tests {
             point: 0,
             waits: false,
         };
-        assert_eq!(counts([to(4, 2), to(9, 0), to(10, 1)].iter(), 16), [5, 6, 5]);
-        assert_eq!(counts([].iter(), 7), [7]);
+        assert_eq!(thread_steps([to(4, 2), to(9, 0), to(10, 1)].iter(), 16), [5, 6, 5]);
+        assert_eq!(thread_steps([].iter(), 7), [7]);
     }
 }

@@ -1,16 +1,15 @@
 //! The sequence of schedules of one search.
 //!
-//! Four fixed schedules come first: newest thread first, oldest thread first, short time slices, and all threads at
+//! Four fixed schedules come first: oldest thread first, newest thread first, short time slices, and all threads at
 //! their first lock together. Then untested edges are tested, then pairs of locations while runs are cheap, and then
 //! random schedules fill the time until nothing new appears. Every second random schedule pauses at known edges, which
 //! samples further occurrences and combinations of them.
 
-use super::frontier::{Frontier, Test};
-use super::own_code::OwnEdges;
-use super::policies::Policies;
-use crate::program::site_index::SiteIndex;
-use deadheat_confirm::Records;
-use deadheat_model::search::{FULL_STACK, Observed, PauseLength, Reversals};
+use crate::frontier::{Frontier, Test};
+use crate::item::RunSummary;
+use crate::own_code::OwnEdges;
+use crate::policies::Policies;
+use deadheat_model::search::{FULL_STACK, Observed, PauseLength, Prefix, Reversals};
 use deadheat_schedule::Rng;
 use deadheat_wire::plan::{Base, Plan, Policy, ProcessName, Search};
 
@@ -26,8 +25,7 @@ const MAX_SWITCHES: u64 = 4000;
 /// Stack frames that tell locations apart. When there are too many edges to test, the search starts again with the next
 /// smaller number.
 const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
-/// Edges are too many beyond this multiple of the runs that may test a single one, and beyond [`MIN_EDGE_LIMIT`].
-const EDGES_PER_SINGLE_RUN: usize = 1;
+/// Edges are too many if they outnumber the runs that may test a single one, within these limits.
 const MIN_EDGE_LIMIT: usize = 128;
 const MAX_EDGE_LIMIT: usize = 256;
 /// Random schedules switch with these multiples of the requested probability in turn, in tenths.
@@ -36,7 +34,7 @@ const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
 const SAMPLED_EDGES: u64 = 4;
 
 /// A schedule to run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, serde::Serialize)]
 pub struct Schedule {
     base: Base,
     test: Test,
@@ -45,6 +43,35 @@ pub struct Schedule {
 }
 
 impl Schedule {
+    /// The schedule of every test's first run: the oldest thread first, with edges observed.
+    pub fn first() -> Schedule {
+        let mut schedule = Schedule::of(Base::Fifo);
+        schedule.reversals.frames = FULL_STACK;
+        schedule
+    }
+
+    /// A schedule that observes no edges.
+    pub(crate) fn of(base: Base) -> Schedule {
+        Schedule { base, test: Test::default(), reversals: Reversals::default(), quantum: None }
+    }
+
+    /// The time slices that a run of this schedule recorded, which runs in other modes can follow.
+    pub(crate) fn as_recorded(&self, run: &RunSummary) -> Schedule {
+        if run.processes.is_empty() || run.processes.iter().any(|(_, observed)| observed.truncated) {
+            return self.clone();
+        }
+        let prefix = |observed: &Observed| Prefix { slices: observed.slices.clone(), reverse: None };
+        let mut recorded = Schedule::of(Base::Fifo);
+        recorded.test.prefixes = run.processes.iter().map(|(name, observed)| (*name, prefix(observed))).collect();
+        recorded.quantum = self.quantum;
+        recorded
+    }
+
+    /// Whether its locations are made of full stacks.
+    pub(crate) fn has_full_stacks(&self) -> bool {
+        self.reversals.frames == FULL_STACK
+    }
+
     /// Whether it is the default schedule, except that threads are paused at edges.
     pub fn tests_edges(&self) -> bool {
         self.base == Base::Fifo && !(self.test.sources.is_empty() && self.test.prefixes.is_empty())
@@ -65,6 +92,13 @@ impl Schedule {
     }
 }
 
+/// The numbers of schedules up to which a run may test a single edge, and a single pair.
+#[derive(Clone, Copy, Debug)]
+pub struct Singles {
+    pub edges: u32,
+    pub pairs: u32,
+}
+
 /// See the module.
 #[derive(Debug)]
 pub struct Schedules {
@@ -79,8 +113,6 @@ pub struct Schedules {
     reversals: Reversals,
     /// The time slice of all further schedules, if the program polls.
     quantum: Option<u32>,
-    /// The number of the schedule that runs the newest thread first.
-    newest_at: u32,
     made: u32,
     random: u32,
     /// Whether the last random walk with all untested edges tested several.
@@ -88,23 +120,20 @@ pub struct Schedules {
 }
 
 impl Schedules {
-    /// For a program with this `baseline` run. With `accesses`, the watched accesses have edges too.
-    pub fn new(frontier: Frontier, seed: u64, switch: u32, baseline: &Records, accesses: bool) -> Schedules {
-        let policies = Policies::new(seed, switch, baseline);
+    /// For a program with this `first` run. With `accesses`, the watched accesses have edges too.
+    pub fn new(seed: u64, switch: u32, first: &RunSummary, accesses: bool) -> Schedules {
+        let policies = Policies::new(seed, switch, &first.thread_steps);
         Schedules {
-            frontier,
+            frontier: Frontier::default(),
             own: None,
             switch,
             rng: Rng::new(seed),
             reversals: Reversals {
                 frames: FRAMES[0],
                 accesses,
-                patience: (policies.steps, 0),
+                patience: (policies.steps, first.processes.iter().map(|(_, observed)| observed.yields).sum()),
                 ..Reversals::default()
             },
-            // The baseline runs have not failed under the other order. A long run begins with that one all the same, since its
-            // length is known.
-            newest_at: u32::from(policies.steps > MAX_SWITCHES),
             policies,
             quantum: None,
             made: 0,
@@ -113,9 +142,9 @@ impl Schedules {
         }
     }
 
-    /// Makes the baseline's schedule the first.
-    pub fn begin_with_baseline(&mut self) {
-        self.newest_at = 1;
+    /// Leaves out the first schedule, which has run already.
+    pub fn skip_first(&mut self) {
+        self.made = 1;
     }
 
     /// The number of schedules made so far.
@@ -133,27 +162,27 @@ impl Schedules {
         self.own.iter().map(OwnEdges::frontier).chain([&self.frontier])
     }
 
-    /// Whether fixed schedules or tests are left. Only the first `single` schedules may test a single edge or pair.
-    pub fn has_tests(&self, single: u32) -> bool {
-        let own = self.own.as_ref().is_some_and(|own| own.has_tests(single));
-        own || self.made < FIXED || self.frontier.open() > 0 || self.made < single && self.frontier.has_pairs()
+    /// Whether fixed schedules or tests are left.
+    pub fn has_tests(&self, singles: Singles) -> bool {
+        let own = self.own.as_ref().is_some_and(|own| own.has_tests(singles.pairs));
+        own || self.made < FIXED || self.frontier.open() > 0 || self.made < singles.pairs && self.frontier.has_pairs()
     }
 
-    /// The next schedule; `single` is as in [`Schedules::has_tests`].
-    pub fn next(&mut self, single: u32) -> Schedule {
+    /// The next schedule.
+    pub fn next(&mut self, singles: Singles) -> Schedule {
         let number = self.made;
         self.made += 1;
         let own = self.own.as_mut().filter(|_| number >= FIXED);
-        if let Some(test) = own.and_then(|own| own.next(single)) {
+        if let Some(test) = own.and_then(|own| own.next(singles.pairs)) {
             let mut schedule = self.schedule(number, Base::Fifo, test);
             schedule.reversals.frames = FULL_STACK;
             return schedule;
         }
         let (base, test) = match number {
-            _ if number == self.newest_at => (Base::Newest, Test::default()),
-            0..=2 => (Base::Fifo, Test::default()),
+            1 => (Base::Newest, Test::default()),
+            0 | 2 => (Base::Fifo, Test::default()),
             3 => (Base::Abreast, Test::default()),
-            _ => self.next_test(single).unwrap_or_else(|| self.next_random()),
+            _ => self.next_test(singles).unwrap_or_else(|| self.next_random()),
         };
         self.schedule(number, base, test)
     }
@@ -163,6 +192,13 @@ impl Schedules {
         let (base, test) = self.next_random();
         self.made += 1;
         self.schedule(self.made, base, test)
+    }
+
+    /// A schedule that pauses at all these locations, ascending. The one with `number` 0 is the default schedule otherwise.
+    pub fn pausing_at(&mut self, sources: Vec<u64>, number: u32) -> Schedule {
+        let base = if number == 0 { Base::Fifo } else { self.walk(self.switch / 8) };
+        self.made += 1;
+        self.schedule(self.made, base, Test { sources, ..Test::default() })
     }
 
     fn schedule(&mut self, number: u32, base: Base, test: Test) -> Schedule {
@@ -182,9 +218,9 @@ impl Schedules {
         }
     }
 
-    fn next_test(&mut self, single: u32) -> Option<(Base, Test)> {
+    fn next_test(&mut self, singles: Singles) -> Option<(Base, Test)> {
         // Half of the single runs are kept for pairs.
-        let (left, open) = ((single + 1).saturating_sub(self.made), self.frontier.open());
+        let (left, open) = ((singles.edges + 1).saturating_sub(self.made), self.frontier.open());
         let alone = open <= left as usize / 2;
         if !alone && open > 1 && self.made.is_multiple_of(if self.walks_pay { 2 } else { 8 }) {
             // Pauses are one at a time, so a test hides those that fall into it. Another base reaches those first.
@@ -193,7 +229,7 @@ impl Schedules {
         if let Some(test) = self.frontier.test_source(!alone) {
             return Some((Base::Fifo, test));
         }
-        let test = (left > 0).then(|| self.frontier.test_pair())??;
+        let test = (self.made <= singles.pairs).then(|| self.frontier.test_pair())??;
         Some((Base::Fifo, test))
     }
 
@@ -229,23 +265,16 @@ impl Schedules {
         (base, test)
     }
 
-    /// Takes in the run of a schedule. Returns the number of new edges. With `sites`, it can tell the user's code from
-    /// that of dependencies.
-    pub fn observe(&mut self, schedule: &Schedule, records: &Records, single: u32, sites: Option<&SiteIndex>) -> usize {
-        let processes = records.searches.iter().map(|of| (records.name(of.process), &of.record));
-        let processes: Vec<(ProcessName, &Observed)> = processes.collect();
-        if self.made == 1 {
-            self.reversals.patience.1 = processes.iter().map(|(_, observed)| observed.yields).sum();
-        }
-        let steps = records.ended.as_ref().map_or(u64::MAX, |ended| ended.steps);
+    /// Takes in the run of a schedule. Returns the number of new edges.
+    pub fn observe(&mut self, schedule: &Schedule, run: &RunSummary, singles: Singles) -> usize {
+        let processes: Vec<(ProcessName, &Observed)> = run.processes.iter().map(|(name, seen)| (*name, seen)).collect();
+        let steps = if run.thread_steps.is_empty() { u64::MAX } else { run.steps() };
         if schedule.quantum.is_some() && self.quantum.is_none() && steps < self.policies.steps / POLLING_FACTOR {
             (self.quantum, self.policies.steps, self.reversals.patience.0) = (schedule.quantum, steps, steps);
         }
         if schedule.reversals.frames != self.reversals.frames {
-            if let Some((own, sites)) = self.own.as_mut().zip(sites)
-                && schedule.reversals.frames == FULL_STACK
-            {
-                own.observe(&schedule.test, records, sites);
+            if let Some(own) = self.own.as_mut().filter(|_| schedule.has_full_stacks()) {
+                own.observe(&schedule.test, run);
             }
             return 1;
         }
@@ -254,11 +283,11 @@ impl Schedules {
         if schedule.test.prefixes.is_empty() && matches!(schedule.base, Base::Random { .. }) && open > 0 {
             self.walks_pay = tested + 1 < self.frontier.tested().count();
         }
-        let limit = (EDGES_PER_SINGLE_RUN * single as usize).clamp(MIN_EDGE_LIMIT, MAX_EDGE_LIMIT);
+        let limit = (singles.edges as usize).clamp(MIN_EDGE_LIMIT, MAX_EDGE_LIMIT);
         let coarser = FRAMES.into_iter().find(|frames| *frames < self.reversals.frames);
         if let Some(frames) = coarser.filter(|_| self.frontier.locations().count() > limit) {
-            if let Some(sites) = sites.filter(|_| self.has_full_stacks()) {
-                self.own = OwnEdges::of(&schedule.test, records, sites);
+            if self.has_full_stacks() {
+                self.own = OwnEdges::of(&schedule.test, run);
             }
             (self.reversals.frames, self.walks_pay) = (frames, true);
             self.frontier.restart();

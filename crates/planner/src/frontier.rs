@@ -10,8 +10,8 @@
 //! one, pairs are tested again in each run whose set of pairs is new. That combines reversals, and visits every order of
 //! a small program.
 
+use crate::edge_search::EdgeCounts;
 use deadheat_model::search::{Edge, Observed, PauseLength, Prefix, Slice};
-use deadheat_report::completeness;
 use deadheat_wire::plan::ProcessName;
 use rustc_hash::FxHasher;
 use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
@@ -63,7 +63,7 @@ struct Source {
 }
 
 /// The part of a run's plan that tests edges.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize)]
 pub struct Test {
     /// The schedule up to the first pause.
     pub prefixes: Vec<(ProcessName, Prefix)>,
@@ -87,19 +87,16 @@ pub struct Frontier {
     queued: usize,
     /// Hashes of the sets of pairs that runs have shown.
     seen_orders: HashSet<u64>,
-    /// Sources that hunts with other inputs have tested.
-    tested_earlier: BTreeSet<u64>,
+    /// Sources that need no test here.
+    ignored: BTreeSet<u64>,
     occurrences: u64,
     occurrences_tested: u64,
 }
 
 impl Frontier {
-    /// A frontier that ignores these locations.
-    pub fn after(tested_earlier: BTreeSet<u64>) -> Frontier {
-        Frontier {
-            tested_earlier,
-            ..Frontier::default()
-        }
+    /// Ignores the edges from this location.
+    pub fn ignore(&mut self, location: u64) {
+        self.ignored.insert(location);
     }
 
     /// Takes in what the processes of a run observed during `test`. Returns the number of new edges.
@@ -157,7 +154,7 @@ impl Frontier {
 
     fn add(&mut self, witness: Witness, observed: &Observed, priority: Option<Priority>) {
         let location = witness.edge.source.location;
-        if self.tested_earlier.contains(&location) {
+        if self.ignored.contains(&location) {
             return;
         }
         let recorded = (witness.edge.source.slice as usize) < observed.slices.len();
@@ -246,7 +243,7 @@ impl Frontier {
 
     /// Forgets all edges, because their locations are made differently from now on.
     pub fn restart(&mut self) {
-        *self = Frontier::after(std::mem::take(&mut self.tested_earlier));
+        *self = Frontier::default();
     }
 
     /// The test of the next pair of locations.
@@ -274,21 +271,26 @@ impl Frontier {
         self.with_status(|status| status != Status::Untested)
     }
 
+    /// The locations of those that were reversed.
+    pub fn reversed(&self) -> impl Iterator<Item = u64> {
+        self.with_status(|status| status == Status::Reversed)
+    }
+
     fn with_status(&self, wanted: impl Fn(Status) -> bool) -> impl Iterator<Item = u64> {
         let sources = self.sources.iter().filter(move |(_, source)| wanted(source.status));
         sources.map(|(location, _)| *location)
     }
 
     /// The figures for the report.
-    pub fn coverage(&self) -> completeness::Search {
+    pub fn coverage(&self) -> EdgeCounts {
         let count = |status| self.with_status(|found| found == status).count() as u32;
-        completeness::Search {
+        EdgeCounts {
             edges: self.sources.len() as u32,
-            edges_reversed: count(Status::Reversed),
-            edges_forced: count(Status::Forced),
+            reversed: count(Status::Reversed),
+            forced: count(Status::Forced),
             occurrences: self.occurrences,
             occurrences_tested: self.occurrences_tested,
-            ..completeness::Search::default()
+            ..EdgeCounts::default()
         }
     }
 }

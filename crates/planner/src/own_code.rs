@@ -5,13 +5,10 @@
 //! keep their full stacks here, and each gets a run of its own before the merged ones are tested. A complete hunt needs those
 //! runs, however long they take. Only the tests of pairs depend on the price of a run.
 
-use super::frontier::{Frontier, Test};
-use crate::findings::describe::Names;
-use crate::program::context::Context;
-use crate::program::site_index::SiteIndex;
-use deadheat_confirm::Records;
+use crate::coverage::{EdgeClass, Novelty};
+use crate::frontier::{Frontier, Test};
+use crate::item::RunSummary;
 use deadheat_model::search::Observed;
-use deadheat_report::finding::Frame;
 use deadheat_wire::plan::ProcessName;
 use std::collections::HashMap;
 
@@ -30,30 +27,21 @@ pub struct OwnEdges {
 
 impl OwnEdges {
     /// The user's edges in this run; none if they are no minority.
-    pub fn of(test: &Test, records: &Records, sites: &SiteIndex) -> Option<OwnEdges> {
+    pub fn of(test: &Test, run: &RunSummary) -> Option<OwnEdges> {
         let mut own = OwnEdges::default();
-        own.observe(test, records, sites);
+        own.observe(test, run);
         let count = own.frontier.locations().count();
         (count > 0 && count * MINORITY <= own.is_own.len()).then_some(own)
     }
 
     /// Takes in a run whose locations have full stacks.
-    pub fn observe(&mut self, test: &Test, records: &Records, sites: &SiteIndex) {
-        let mut names = Names::new(sites);
-        for of in &records.edge_stacks {
-            let context = Context::of(records, of.process);
-            let mut described = names.of(&context);
-            for (location, stack) in &of.record {
-                let has_user_frame = || described.stack(stack, false).iter().any(Frame::of_user);
-                self.is_own.entry(*location).or_insert_with(has_user_frame);
-            }
-        }
-        let mut processes: Vec<(ProcessName, Observed)> = Vec::new();
-        for of in &records.searches {
-            let mut observed = of.record.clone();
+    pub fn observe(&mut self, test: &Test, run: &RunSummary) {
+        let is_new = |class: &EdgeClass| class.is_own && class.novelty != Novelty::Shared;
+        self.is_own.extend(run.classes.iter().map(|(location, class)| (*location, is_new(class))));
+        let mut processes: Vec<(ProcessName, Observed)> = run.processes.clone();
+        for (_, observed) in &mut processes {
             let is_own = |location| self.is_own.get(&location) == Some(&true);
             observed.edges.retain(|edge| is_own(edge.source.location));
-            processes.push((records.name(of.process), observed));
         }
         let processes: Vec<_> = processes.iter().map(|(name, observed)| (*name, observed)).collect();
         self.frontier.observe(test, &processes);

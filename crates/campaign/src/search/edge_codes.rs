@@ -1,0 +1,171 @@
+//! Names edges by their source code, so that tests and executables can share them.
+
+use crate::findings::describe::Names;
+use crate::program::context::Context;
+use crate::program::hash::Fnv;
+use crate::program::site_index::SiteIndex;
+use deadheat_confirm::Records;
+use deadheat_planner::{EdgeCode, Origin};
+use deadheat_report::finding::Frame;
+use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
+
+/// The directories of async runtimes in cargo's registry, without their versions.
+const RUNTIMES: [&str; 7] = [
+    "tokio",
+    "mio",
+    "async-std",
+    "async-executor",
+    "async-io",
+    "async-task",
+    "polling",
+];
+/// The part of a runtime that is a library of locks and channels.
+const RUNTIME_LIBRARY: &str = "/src/sync/";
+/// Parts of the names that test frameworks give to test functions.
+const TEST_FUNCTIONS: [&str; 6] = [
+    "TestBody",
+    "CATCH2_INTERNAL_TEST",
+    "C_A_T_C_H_T_E_S_T",
+    "DOCTEST_ANON",
+    "::tests::",
+    "::test::",
+];
+/// Parts of the paths of test frameworks' own files.
+const FRAMEWORK_FILES: [&str; 6] = [
+    "/gtest/",
+    "/gmock/",
+    "/googletest/src/",
+    "catch_amalgamated",
+    "/catch.hpp",
+    "/doctest.h",
+];
+
+/// The codes that are known, by the files that a process has loaded and by location. The tests of a suite share it.
+#[derive(Debug, Default)]
+pub struct EdgeCodes(Mutex<HashMap<(u64, u64), EdgeCode>>);
+
+impl EdgeCodes {
+    /// The code of each location that has an edge in this run.
+    pub fn of(&self, records: &Records, sites: &SiteIndex) -> Vec<(u64, EdgeCode)> {
+        // Holding the lock keeps two threads from reading the same debug information.
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (mut names, mut codes) = (Names::new(sites), Vec::new());
+        for of in &records.edge_stacks {
+            let mut files = Fnv::default();
+            for (path, bias) in records.loaded(of.process) {
+                files.text(path).bytes(&bias.to_le_bytes());
+            }
+            let (files, context) = (
+                files.number(),
+                std::cell::LazyCell::new(|| Context::of(records, of.process)),
+            );
+            for (location, stack) in &of.record {
+                let new = || code(&names.of(&context).stack(stack, false), *location);
+                codes.push((*location, *known.entry((files, *location)).or_insert_with(new)));
+            }
+        }
+        codes
+    }
+}
+
+/// The code of a stack, innermost frame first.
+fn code(frames: &[Frame], location: u64) -> EdgeCode {
+    let hash = |frames: &[Frame]| {
+        let mut hash = Fnv::default();
+        for frame in frames {
+            hash.text(&frame.function)
+                .text(&frame.file)
+                .bytes(&frame.line.to_le_bytes())
+                .bytes(&frame.column.to_le_bytes());
+        }
+        // Without line numbers, only the address tells two operations of a function apart.
+        if frames.iter().all(|frame| frame.line == 0) {
+            hash.bytes(&location.to_le_bytes());
+        }
+        hash.number()
+    };
+    let origin = match () {
+        () if frames.iter().any(|frame| frame.of_user() && !is_framework(frame)) => Origin::User,
+        () if frames.iter().any(is_runtime) => Origin::Runtime,
+        () if frames.iter().all(|frame| frame.line > 0 && is_system(frame)) => Origin::System,
+        () => Origin::Library,
+    };
+    // A test that synchronises by itself is the code under test.
+    let inner = frames.iter().position(is_test).map_or(frames.len(), |test| {
+        test + usize::from(frames[..test].iter().all(is_system))
+    });
+    EdgeCode {
+        stack: hash(frames),
+        inner: hash(&frames[..inner]),
+        origin,
+    }
+}
+
+fn is_framework(frame: &Frame) -> bool {
+    FRAMEWORK_FILES.iter().any(|part| frame.file.contains(part))
+}
+
+fn is_system(frame: &Frame) -> bool {
+    frame.of_system() && !frame.of_user() || is_framework(frame) || frame.file.contains("/include/c++/")
+}
+
+fn is_runtime(frame: &Frame) -> bool {
+    let path = frame.path();
+    let is_crate = |directory: &str| {
+        let version = |name| directory.strip_prefix(name)?.strip_prefix('-');
+        RUNTIMES
+            .into_iter()
+            .filter_map(version)
+            .any(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+    };
+    path.iter().filter_map(|part| part.to_str()).any(is_crate) && !path.to_string_lossy().contains(RUNTIME_LIBRARY)
+}
+
+/// Whether the frame is in a test, by the name of its function, its file or that file's directory.
+fn is_test(frame: &Frame) -> bool {
+    let path = frame.path();
+    let names = path.iter().rev().take(2).filter_map(|part| part.to_str());
+    let mut words = names.flat_map(|name| name.split(|c: char| !c.is_ascii_alphabetic()));
+    let is_test_file =
+        words.any(|word| ["test", "tests", "testing", "unittest"].contains(&&*word.to_ascii_lowercase()));
+    !is_system(frame) && (is_test_file || TEST_FUNCTIONS.iter().any(|part| frame.function.contains(part)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(frames: &[(&str, &str)]) -> EdgeCode {
+        let frame = |(function, file): &(&str, &str)| Frame {
+            function: (*function).into(),
+            file: (*file).into(),
+            line: 1,
+            column: 1,
+            inlined: false,
+            module: String::new(),
+            directory: String::new(),
+        };
+        code(&frames.iter().map(frame).collect::<Vec<_>>(), 1)
+    }
+
+    const LOCK: (&str, &str) = ("std::mutex::lock", "/usr/include/c++/12/mutex");
+
+    #[test]
+    fn two_tests_share_the_inner_code_of_a_library_but_not_their_own_locks() {
+        let tests = [("A::TestBody", "/p/queue.cc"), ("b", "/p/test/queue.cc")];
+        let through_library = tests.map(|test| of(&[LOCK, ("push", "/p/src/queue.h"), test]));
+        assert_eq!(through_library[0].inner, through_library[1].inner);
+        assert_ne!(through_library[0].stack, through_library[1].stack);
+        assert_ne!(of(&[LOCK, tests[0]]).inner, of(&[LOCK, tests[1]]).inner);
+    }
+
+    #[test]
+    fn only_the_scheduler_of_an_async_runtime_counts_as_runtime() {
+        let origin = |file: &str| of(&[("f", &format!("/h/.cargo/registry/src/index/{file}"))]).origin;
+        assert_eq!(origin("tokio-1.40.0/src/runtime/park.rs"), Origin::Runtime);
+        assert_eq!(origin("tokio-1.40.0/src/sync/mutex.rs"), Origin::Library);
+        assert_eq!(origin("tokio-util-0.7.1/src/lib.rs"), Origin::Library);
+        assert_eq!(of(&[LOCK]).origin, Origin::System);
+    }
+}

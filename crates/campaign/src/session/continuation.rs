@@ -1,0 +1,109 @@
+//! Takes a search up where the cache has it, and puts the result back.
+
+use super::hunt::Searched;
+use crate::program::footprint::{Footprint, Footprints};
+use crate::search::cache::{Cache, Clean, Entry};
+use crate::search::journal::Journal;
+use deadheat_confirm::Program;
+use std::io;
+
+/// The cache's entry of one test or hunt.
+#[derive(Clone, Debug)]
+pub(super) struct Continuation {
+    cache: Cache,
+    name: String,
+    settings: String,
+    /// The hash of the executable.
+    build: u64,
+    /// The stored entry, if it still holds.
+    entry: Option<Entry>,
+    /// The cache had an entry that no longer holds.
+    pub has_changed: bool,
+    /// The footprint and the schedule hash of a first run that had its own stage.
+    first_run: (Option<Footprint>, Option<u64>),
+}
+
+impl Continuation {
+    /// One that starts from nothing, and replaces the entry with this name.
+    pub fn new(cache: Cache, name: String, settings: String, build: u64) -> Continuation {
+        Continuation {
+            cache,
+            name,
+            settings,
+            build,
+            entry: None,
+            has_changed: false,
+            first_run: (None, None),
+        }
+    }
+
+    /// Reads the entry, and keeps it if nothing that its runs depended on has changed.
+    pub fn load(&mut self, program: &Program, footprints: &Footprints) {
+        let stored = self.cache.load(&self.name);
+        self.has_changed = stored.is_some();
+        self.entry = stored
+            .filter(|entry| entry.settings == self.settings && footprints.is_unchanged(&entry.footprint, program));
+        self.has_changed &= self.entry.is_none();
+    }
+
+    /// Drops the entry unless the first run is the one that it knows. That catches changes which the footprint cannot see.
+    pub fn check_first_run(&mut self, footprint: Option<Footprint>, schedule: Option<u64>) {
+        let differs = |entry: &mut Entry| {
+            entry.first_run != schedule || footprint.as_ref().is_none_or(|now| !entry.footprint.covers(now))
+        };
+        self.has_changed |= self.entry.take_if(differs).is_some();
+        self.first_run = (footprint, schedule);
+    }
+
+    /// The complete search that need not be repeated.
+    pub fn clean(&self) -> Option<&Clean> {
+        self.entry.as_ref()?.clean.as_ref()
+    }
+
+    /// The search to continue. It has addresses, so it holds for one build only.
+    pub fn take_journal(&mut self) -> Journal {
+        let entry = self.entry.as_mut().filter(|entry| entry.build == self.build);
+        entry.and_then(|entry| entry.journal.take()).unwrap_or_default()
+    }
+
+    /// Stores a `clean` search, or else the journal. Without either, or without a footprint, the entry is removed.
+    pub fn save(
+        &self,
+        searched: &mut Searched,
+        clean: Option<Clean>,
+        program: &Program,
+        footprints: &Footprints,
+    ) -> io::Result<()> {
+        let journal = searched.journal.take().filter(|_| clean.is_none());
+        let earlier = self.entry.iter().map(|entry| &entry.footprint).chain(&self.first_run.0);
+        let own = searched
+            .footprint
+            .take()
+            .filter(|_| clean.is_some() || journal.is_some());
+        let merge = |all: Footprint, more| footprints.merged(&all, more, program);
+        let is_known = self.first_run.0.is_some() || self.first_run.1.is_none();
+        let Some(footprint) = own
+            .filter(|_| is_known)
+            .and_then(|own| earlier.into_iter().try_fold(own, merge))
+        else {
+            return self.forget();
+        };
+        let (settings, first_run) = (self.settings.clone(), self.first_run.1);
+        self.cache.save(
+            &self.name,
+            &Entry {
+                settings,
+                footprint,
+                first_run,
+                clean,
+                build: self.build,
+                journal,
+            },
+        )
+    }
+
+    /// Removes the entry.
+    pub fn forget(&self) -> io::Result<()> {
+        self.cache.remove(&self.name)
+    }
+}

@@ -1,0 +1,360 @@
+//! Takes the tests of a suite through their first runs and then, wave by wave, through their searches.
+
+use super::examination::Examination;
+use super::first_run::Common;
+use super::queue::{self, Graph, Turn};
+use super::recorder::Recorder;
+use super::sharing::Sharing;
+use super::{Observer, Settings, TestSuite, fixtures, lock};
+use crate::budget::Budget;
+use crate::options::Options;
+use crate::predict::earlier::Earlier;
+use crate::program::site_index::SiteIndex;
+use crate::progress::SuiteProgress;
+use crate::search::edge_codes::EdgeCodes;
+use crate::search::summary;
+use crate::session::Session;
+use crate::session::continuation::Continuation;
+use crate::session::hunt::{InSuite, reserve};
+use crate::session::unstored::Unstored;
+use crate::suite::test_case::Test;
+use deadheat_confirm::Host;
+use deadheat_planner::{Effort, suite};
+use deadheat_report::test_result::{Reason, TestStatus};
+use deadheat_wire::record::Module;
+use std::collections::HashMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+/// A test may always have 1/N of what is left of the total budget. Most need far less than an equal share, and a few
+/// endless ones still leave time for the others.
+const SHARE_DIVISOR: u32 = 4;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    FirstRuns,
+    Searches,
+    /// Both at once, so that a fixture is set up once.
+    Whole,
+}
+
+pub(super) struct Runner<'a> {
+    session: &'a Session<'a>,
+    suite: &'a TestSuite,
+    graph: Graph,
+    workers: usize,
+    examinations: Vec<Mutex<Examination>>,
+    /// Whether each test's real run succeeded in this pass; absent if it has had none.
+    applied: Mutex<HashMap<usize, bool>>,
+    /// The sites of each executable, so that they are read once.
+    sites: Mutex<HashMap<PathBuf, Arc<OnceLock<Arc<SiteIndex>>>>>,
+    host: Arc<Host>,
+    codes: EdgeCodes,
+    /// It changes only between waves.
+    sharing: Sharing,
+    progress: SuiteProgress,
+    observer: &'a Observer<'a>,
+    recorder: &'a Recorder<'a>,
+    unstored: Mutex<Unstored>,
+}
+
+impl<'a> Runner<'a> {
+    pub fn new(
+        session: &'a Session<'a>,
+        suite: &'a TestSuite,
+        workers: usize,
+        examinations: Vec<Examination>,
+        observer: &'a Observer<'a>,
+        recorder: &'a Recorder<'a>,
+    ) -> Runner<'a> {
+        Runner {
+            session,
+            suite,
+            graph: Graph::of(&suite.tests),
+            workers,
+            examinations: examinations.into_iter().map(Mutex::new).collect(),
+            applied: Mutex::default(),
+            sites: Mutex::default(),
+            host: Arc::default(),
+            codes: EdgeCodes::default(),
+            sharing: Sharing::default(),
+            progress: SuiteProgress::new(suite.settings.iter().flatten().count(), session.options.quiet),
+            observer,
+            recorder,
+            unstored: Mutex::default(),
+        }
+    }
+
+    /// Examines these tests. Returns what is known about all tests, and the findings that the store could not take.
+    pub fn run_all(mut self, selected: &[usize]) -> (Vec<Examination>, Unstored) {
+        let is_related = |test: &usize| {
+            let relations = &self.suite.tests[*test].relations;
+            relations.has_effect() || !relations.requires.is_empty() || !relations.depends.is_empty()
+        };
+        let (related, independent): (Vec<usize>, Vec<usize>) = selected.iter().partition(|test| is_related(test));
+        // A total budget may end at any test, so then even fixtures are set up twice.
+        if self.budget().deadline().is_some() {
+            self.run(Pass::FirstRuns, selected);
+            self.run(Pass::Searches, &self.waiting(&related));
+        } else {
+            self.run(Pass::FirstRuns, &independent);
+            self.run(Pass::Whole, &related);
+        }
+        selected
+            .iter()
+            .for_each(|test| self.sharing.add(&lock(&self.examinations[*test])));
+        for wave in self.waves(&self.waiting(&independent)) {
+            self.run(Pass::Searches, &wave);
+            wave.iter()
+                .for_each(|test| self.sharing.add(&lock(&self.examinations[*test])));
+        }
+        self.progress.finish();
+        let examinations = self
+            .examinations
+            .into_iter()
+            .map(|test| test.into_inner().unwrap_or_else(PoisonError::into_inner));
+        (
+            examinations.collect(),
+            self.unstored.into_inner().unwrap_or_else(PoisonError::into_inner),
+        )
+    }
+
+    /// Those of the tests that wait for their hunts.
+    fn waiting(&self, tests: &[usize]) -> Vec<usize> {
+        tests
+            .iter()
+            .copied()
+            .filter(|test| lock(&self.examinations[*test]).first.is_some())
+            .collect()
+    }
+
+    fn waves(&self, tests: &[usize]) -> Vec<Vec<usize>> {
+        let describe = |number: &usize| {
+            let examination = lock(&self.examinations[*number]);
+            let Some(first) = &examination.first else {
+                return suite::FirstRun::default();
+            };
+            let records = first.detection.as_ref().map(|detection| &detection.first.records);
+            let is_searched = first.continuation.is_some() && !first.is_reused() && !self.is_over();
+            let edges = records.filter(|_| is_searched).map(|records| {
+                self.codes
+                    .of(records, &self.sites(&self.suite.tests[*number], &first.modules))
+            });
+            suite::FirstRun {
+                cost: records.map_or(0, |records| summary::counts(records).detection_cost()),
+                edges: edges.into_iter().flatten().map(|(_, code)| code).collect(),
+                is_suspicious: first.is_suspicious(),
+                has_changed: first.continuation.as_ref().is_some_and(|known| known.has_changed),
+            }
+        };
+        let waves = suite::waves(&tests.iter().map(describe).collect::<Vec<_>>());
+        waves
+            .into_iter()
+            .map(|wave| wave.into_iter().map(|at| tests[at]).collect())
+            .collect()
+    }
+
+    fn run(&self, pass: Pass, wanted: &[usize]) {
+        lock(&self.applied).clear();
+        let mut is_wanted = vec![false; self.suite.tests.len()];
+        wanted.iter().for_each(|test| is_wanted[*test] = true);
+        let order = self.graph.with_prerequisites(wanted);
+        // Later waves need time too.
+        let later = if pass == Pass::Searches {
+            self.waiting(&Vec::from_iter(0..is_wanted.len())).len() - wanted.len()
+        } else {
+            0
+        };
+        queue::run(&self.suite.tests, &self.graph, order, self.workers, &|turn| {
+            let (test, settings) = (&self.suite.tests[turn.test], &self.suite.settings[turn.test]);
+            let settings = settings.as_ref().filter(|_| is_wanted[turn.test]);
+            let mut examination = lock(&self.examinations[turn.test]);
+            self.progress.start(&test.name);
+            let failed_setup = self.failed_setup(turn.test);
+            match (settings, &failed_setup) {
+                (Some(settings), None) => self.examine(
+                    pass,
+                    test,
+                    &self.options(turn, later, settings),
+                    settings.skip,
+                    &mut examination,
+                ),
+                (Some(_), Some(name)) if pass != Pass::Searches && !self.is_over() => {
+                    examination.leave_out(Reason::SetupFailed(name.clone()));
+                }
+                _ => {}
+            }
+            if test.relations.has_effect() {
+                self.apply(turn.test, failed_setup.is_some(), &mut examination);
+            }
+            let is_final = settings.is_some() && (pass != Pass::FirstRuns || examination.first.is_none());
+            if is_final {
+                examination.first = None;
+                self.recorder.record(&examination);
+            }
+            self.progress.end(&test.name, is_final);
+            if is_final && examination.result.reason != Some(Reason::NotStarted) {
+                self.progress.suspend(|| (self.observer)(&examination.result));
+            }
+        });
+    }
+
+    fn budget(&self) -> &Budget {
+        &self.session.budget
+    }
+
+    fn is_over(&self) -> bool {
+        self.budget().is_over() || self.session.collector.has_enough()
+    }
+
+    fn failed_setup(&self, test: usize) -> Option<String> {
+        let applied = lock(&self.applied);
+        let failed = self.graph.setups[test]
+            .iter()
+            .find(|setup| applied.get(setup) == Some(&false));
+        failed.map(|setup| self.suite.tests[*setup].name.clone())
+    }
+
+    /// Runs a test for its effect. A fixture that was set up is cleaned up even after an interrupt.
+    fn apply(&self, number: usize, lacks_fixture: bool, examination: &mut Examination) {
+        let (tests, test) = (&self.suite.tests, &self.suite.tests[number]);
+        let cleans_up = |setup: &usize| {
+            let fixtures = &tests[*setup].relations.sets_up;
+            fixtures
+                .iter()
+                .any(|fixture| test.relations.cleans_up.contains(fixture))
+        };
+        let must_run = lock(&self.applied).keys().any(cleans_up);
+        let must_stop = || !must_run && self.is_over();
+        if test.obstacle == Some(Reason::Disabled) || must_stop() {
+            return;
+        }
+        let outcome = (!lacks_fixture).then(|| fixtures::apply(test, &must_stop));
+        lock(&self.applied).insert(number, outcome == Some(Ok(())));
+        if let Some(Err((reason, output))) = outcome.filter(|_| !must_stop()) {
+            examination.fail(reason, output);
+        }
+    }
+
+    fn examine(&self, pass: Pass, test: &Test, options: &Options, is_skipped: bool, examination: &mut Examination) {
+        let obstacle = match &test.obstacle {
+            _ if is_skipped => Some(Reason::Configured),
+            Some(Reason::NotInstrumented(_)) if test.relations.is_fixture() => Some(Reason::Fixture),
+            obstacle => obstacle.clone(),
+        };
+        if let Some(reason) = obstacle {
+            return examination.leave_out(reason);
+        }
+        if self.is_over() {
+            return;
+        }
+        let common = Common {
+            host: &self.host,
+            footprints: &self.session.footprints,
+            time_left: self.budget().share(1).map(|left| left - reserve(left)),
+        };
+        if pass != Pass::Searches {
+            examination.begin(test, options, common, self.continuation(test, options));
+        }
+        let Some(first) = &examination.first else { return };
+        // Such a hunt only describes the first run, so it need not wait.
+        let needs_no_run = (options.effort == Effort::Quick || first.is_reused()) && !first.is_suspicious();
+        if pass == Pass::FirstRuns && !needs_no_run {
+            return;
+        }
+        let earlier = Earlier {
+            sites: self.sites(test, &first.modules),
+            assigned: self.sharing.tried_candidates().map(|print| (print, false)).collect(),
+            ..Earlier::default()
+        };
+        let options = Options {
+            earlier: earlier.into(),
+            ..options.clone()
+        };
+        let suite = InSuite {
+            host: self.host.clone(),
+            first: None,
+            deadline: self.budget().deadline(),
+            coverage: self
+                .sharing
+                .coverage(first.continuation.as_ref().is_some_and(|known| known.has_changed)),
+            codes: &self.codes,
+            known_races: self.sharing.known_races().collect(),
+        };
+        let input = options.input_with_outputs(&test.program);
+        examination.hunt(test, &options, common, suite);
+        if let Some(hunt) = &mut examination.hunt {
+            if let Ok(input) = &input {
+                let unstored = lock(&self.unstored).take_in(hunt, Some(&self.recorder.store()), input);
+                // These ids are not final yet.
+                examination.result.findings.retain(|id| !unstored.contains(id));
+            }
+            // A test that loads further libraries has an index of its own, which is large.
+            hunt.handed_on.sites = Arc::default();
+            if examination.result.status == TestStatus::Findings {
+                self.session.collector.known(&hunt.report.findings);
+            }
+        }
+    }
+
+    /// The test's entry in the cache. The quick effort searches nothing, so it leaves the cache alone.
+    fn continuation(&self, test: &Test, options: &Options) -> Option<Continuation> {
+        let (own, _) = Some(options)
+            .filter(|options| options.effort != Effort::Quick)?
+            .with_suppressions_of(&test.program)
+            .ok()?;
+        let settings = blake3::hash(format!("{:?}", (own.search_settings(), &test.expected)).as_bytes()).to_string();
+        let (name, build) = (
+            format!("{:?}", (&test.group, &test.name)),
+            self.recorder.build(&test.program.file),
+        );
+        let mut continuation = Continuation::new(options.cache_of(&self.suite.store), name, settings, build);
+        if options.reuse {
+            continuation.load(&test.program, &self.session.footprints);
+        }
+        Some(continuation)
+    }
+
+    /// The sites of a test's executable. For a large one this takes seconds, so one worker reads them for all tests, and
+    /// no test's budget pays for it.
+    fn sites(&self, test: &Test, modules: &[Module]) -> Arc<SiteIndex> {
+        let cell = lock(&self.sites).entry(test.program.file.clone()).or_default().clone();
+        cell.get_or_init(|| SiteIndex::read(modules).into()).clone()
+    }
+
+    /// The options of one test's hunt, with this many tests in `later` waves.
+    fn options(&self, turn: Turn, later: usize, settings: &Settings) -> Options {
+        let (tests, test) = (&self.suite.tests, &self.suite.tests[turn.test]);
+        let shares = (turn.unfinished + later)
+            .div_ceil(self.workers)
+            .min(SHARE_DIVISOR as usize);
+        let share = self.budget().share(shares as u32);
+        let is_cleaned_up = |setup: &&Test| {
+            let mut cleanups = tests.iter().flat_map(|test| &test.relations.cleans_up);
+            setup.obstacle != Some(Reason::Disabled) && cleanups.any(|f| setup.relations.sets_up.contains(f))
+        };
+        let setups = self.graph.setups[turn.test].iter().map(|setup| &tests[*setup]);
+        let setups: Vec<&Test> = setups.filter(is_cleaned_up).collect();
+        let runs_alone = test.serial || !test.locks.is_empty();
+        Options {
+            effort: settings.effort,
+            budget: Some(share.map_or(settings.budget, |share| share.min(settings.budget))),
+            limit: settings.limit,
+            warnings: settings.warnings.clone(),
+            suppressions: settings.suppressions.clone(),
+            baseline: settings.baseline.clone().or(self.session.options.baseline.clone()),
+            // The last tests use the cores that the others have left.
+            jobs: if runs_alone {
+                1
+            } else {
+                (self.workers / turn.unfinished).max(1)
+            },
+            quiet: true,
+            announce: false,
+            store: Some(self.suite.store.clone()),
+            store_is_locked: true,
+            replay_setup: fixtures::replay_setup(test, &setups),
+            ..self.session.options.clone()
+        }
+    }
+}

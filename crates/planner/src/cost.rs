@@ -1,0 +1,60 @@
+//! The cost of a run: a fixed linear function of what it counted.
+//!
+//! The weights approximate nanoseconds of CPU time on a current x86-64 machine. They need not be accurate. A weight that
+//! is too low makes a hunt take longer, one that is too high gives it fewer optional runs, and neither changes between machines.
+
+use deadheat_model::work::Work;
+use serde::{Deserialize, Serialize};
+
+/// A cost, in units of about a microsecond.
+pub type Cost = u64;
+
+/// What all processes of a run did.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counts {
+    /// Threads, main threads included.
+    pub threads: u64,
+    /// Scheduling points.
+    pub steps: u64,
+    /// Thread switches.
+    pub switches: u64,
+    /// Loop iterations.
+    pub back_edges: u64,
+    /// Instrumented statements in the program. A larger program takes longer to start.
+    pub sites: u64,
+    /// The rest.
+    pub work: Work,
+}
+
+impl Counts {
+    /// The cost of such a run with detection.
+    pub fn detection_cost(&self) -> Cost {
+        self.cost(1)
+    }
+
+    /// The cost of such a run without detection.
+    pub fn plain_cost(&self) -> Cost {
+        self.cost(0)
+    }
+
+    fn cost(&self, column: usize) -> Cost {
+        let work = &self.work;
+        // Each count with its weight in a plain run and in a detection run.
+        let terms: [(u64, [u64; 2]); 12] = [
+            (1, [1_000_000, 1_100_000]),
+            (self.threads, [70_000, 80_000]),
+            (self.steps, [60, 200]),
+            (self.switches, [500, 1_500]),
+            (self.back_edges, [8, 16]),
+            (self.sites, [10, 20]),
+            (work.allocations, [80, 200]),
+            (work.allocated_bytes / 16, [3, 10]),
+            (work.slow_checks, [3, 30]),
+            (work.range_bytes / 16, [1, 3]),
+            (work.transfers, [2_000, 2_000]),
+            (work.read_bytes, [60, 60]),
+        ];
+        let products = terms.map(|(count, weights)| count.saturating_mul(weights[column]));
+        products.into_iter().fold(0, u64::saturating_add) / 1000
+    }
+}

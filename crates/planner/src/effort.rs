@@ -1,0 +1,260 @@
+//! What the user asks of a hunt, and how many runs that gives each step.
+//!
+//! A complete hunt tests every edge and tries every candidate, whatever that costs. The other steps are optional: tests of
+//! pairs, directed runs at hand-offs, random schedules, the search for a proven race's failures, and minimisation. Each of them
+//! gets the runs that fit into the effort's allowance.
+
+use crate::cost::Cost;
+use deadheat_model::weak::MemoryModel;
+use serde::{Deserialize, Serialize};
+
+/// How far a hunt searches.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Effort {
+    /// One detection run, and proofs of what it shows.
+    Quick,
+    /// Also tests every edge, and makes the optional runs that are cheap.
+    #[default]
+    Normal,
+    /// No step is limited by its cost, and random schedules go on while they show new orders.
+    Thorough,
+}
+
+/// The constants of one effort.
+pub(crate) struct Table {
+    /// The cost of one optional step. The normal one lets a tiny program have [`MAX_RUNS`].
+    pub allowance: Cost,
+    /// Directed runs of all unproven candidates together, however costly. To miss a real race costs more than the runs.
+    pub min_directed_runs: u32,
+    /// Directed runs of one candidate, however costly. A true race usually shows in the first two.
+    pub min_tries: u32,
+    /// Schedules in a row without news that end the search. With 20, news that one schedule in seven shows is missed once in 20 hunts.
+    pub quiet: u32,
+    /// Multiplies the runs with stale reads.
+    pub stale_factor: u32,
+}
+
+impl Effort {
+    pub(crate) const fn table(self) -> Table {
+        match self {
+            Effort::Quick => Table {
+                allowance: 60_000,
+                min_directed_runs: 4,
+                min_tries: 2,
+                quiet: 0,
+                stale_factor: 0,
+            },
+            Effort::Normal => Table {
+                allowance: 500_000,
+                min_directed_runs: 64,
+                min_tries: 3,
+                quiet: 20,
+                stale_factor: 1,
+            },
+            Effort::Thorough => Table {
+                allowance: 500_000,
+                min_directed_runs: 64,
+                min_tries: 3,
+                quiet: 100,
+                stale_factor: 8,
+            },
+        }
+    }
+}
+
+/// The part of a hunt that a command wants.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Goal {
+    /// All of it.
+    #[default]
+    Hunt,
+    /// The first run's candidates, without proofs.
+    Detect,
+    /// Directed runs at stored candidates.
+    Confirm,
+}
+
+/// What a planner is given at its start.
+#[derive(Clone, Debug, Default)]
+pub struct Settings {
+    /// The part of a hunt to plan.
+    pub goal: Goal,
+    /// How far to search.
+    pub effort: Effort,
+    /// The seed of all random choices.
+    pub seed: u64,
+    /// The usual probability of a thread switch, in 1/1024.
+    pub switch: u32,
+    /// The directed runs of a candidate, if cost does not limit them.
+    pub tries: u32,
+    /// The user gave a number of runs or tries, so cost limits no step.
+    pub has_fixed_tries: bool,
+    /// The user's maximum of the runs that no verdict needs.
+    pub max_optional_runs: Option<u32>,
+    /// The weakest model to try.
+    pub memory_model: MemoryModel,
+    /// The first run may end at a bound. A program that does not end is then searched without waiting for the time limit.
+    pub probes_length: bool,
+    /// The baseline runs come first, as a program with a client needs.
+    pub starts_with_baseline: bool,
+    /// The first proof ends the hunt.
+    pub fails_fast: bool,
+    /// Schedules without news at the end of the hunts with earlier inputs.
+    pub earlier_quiet: u32,
+    /// The places of the object groups that hunts with earlier inputs have tried, ascending.
+    pub earlier_places: Vec<u64>,
+}
+
+impl Settings {
+    /// The allowance of runs that cost `price` each.
+    pub(crate) fn allowance(&self, price: Cost) -> Allowance {
+        match self.effort == Effort::Thorough || self.has_fixed_tries {
+            true => Allowance::Unlimited,
+            false => Allowance::of(self.effort.table().allowance, price),
+        }
+    }
+
+    /// `wanted` optional runs, or the user's maximum.
+    pub(crate) fn optional(&self, wanted: u32) -> u32 {
+        self.max_optional_runs.map_or(wanted, |max| max.min(wanted))
+    }
+
+    /// The limits of directed runs, with the allowances for unproven candidates and for proven ones.
+    pub(crate) fn tries(&self, unproven: (Allowance, usize), proven: Allowance) -> Tries {
+        let table = self.effort.table();
+        let max = match unproven {
+            (Allowance::Limited(runs), candidates) => {
+                let runs = (8 * runs).max(table.min_directed_runs) as usize;
+                ((runs / candidates.max(1)) as u32).max(table.min_tries).min(self.tries)
+            }
+            (Allowance::Unlimited, _) => self.tries,
+        };
+        Tries {
+            max,
+            if_proven: match proven {
+                Allowance::Limited(runs) => (runs / 8).max(table.min_tries),
+                Allowance::Unlimited => u32::MAX,
+            },
+            both_orders: proven.runs_per_object() >= RUNS_PER_ORDER_TRY,
+        }
+    }
+}
+
+/// The limits of a candidate's directed runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Tries {
+    /// Tries after which it is resolved.
+    pub max: u32,
+    /// The same for a proven race, whose tries only look for failures.
+    pub if_proven: u32,
+    /// Whether the first tries run both orders of a race.
+    pub both_orders: bool,
+}
+
+/// The runs of an optional step for the cheapest programs.
+const MAX_RUNS: u32 = 256;
+/// Runs count as cheap if a step gets this many.
+const CHEAP_RUNS: u32 = 32;
+/// The runs of one try that takes both orders of a race.
+const RUNS_PER_ORDER_TRY: u32 = 8;
+
+/// A fraction in 1/1024.
+pub(crate) type Share = u32;
+pub(crate) const WHOLE_SHARE: Share = 1024;
+
+/// The runs that an optional step may have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum Allowance {
+    /// This many, a power of two. With 1, most optional steps are left out.
+    Limited(u32),
+    /// Cost limits no step.
+    Unlimited,
+}
+
+impl Allowance {
+    /// The runs at `price` each that fit into `total`. The rounding keeps a small change of the program from changing the search.
+    pub(crate) fn of(total: Cost, price: Cost) -> Allowance {
+        let runs = (total / price.max(1)).clamp(1, MAX_RUNS.into());
+        Allowance::Limited(1 << runs.ilog2())
+    }
+
+    /// This share of the allowance.
+    pub(crate) fn scaled(self, share: Share) -> Allowance {
+        match self {
+            Allowance::Limited(runs) => Allowance::of((runs * share).into(), WHOLE_SHARE.into()),
+            Allowance::Unlimited => self,
+        }
+    }
+
+    /// The runs of one step.
+    pub fn runs(self) -> u32 {
+        match self {
+            Allowance::Limited(runs) => runs,
+            Allowance::Unlimited => MAX_RUNS,
+        }
+    }
+
+    pub(crate) fn is_cheap(self) -> bool {
+        self.runs() >= CHEAP_RUNS
+    }
+
+    /// The schedules of the edge search that may test a single edge or pair. With `few_edges`, cheap runs can visit a good part of all orders.
+    pub(crate) fn search_runs(self, few_edges: bool) -> u32 {
+        match few_edges && self.is_cheap() {
+            true => (4 * self.runs()).min(2 * MAX_RUNS),
+            false => 2 * self.runs(),
+        }
+    }
+
+    /// `wanted` runs, or as many as a step may have. The cheapest programs get all.
+    pub fn at_most(self, wanted: u32) -> u32 {
+        match self {
+            Allowance::Limited(runs) if runs < MAX_RUNS => wanted.min(runs),
+            _ => wanted,
+        }
+    }
+
+    /// The runs that look for the failures of the races on one object, in each of the steps that do.
+    pub fn runs_per_object(self) -> u32 {
+        2 * self.runs()
+    }
+
+    /// How many proven races on one object get directed runs.
+    pub fn races_per_object(self) -> usize {
+        match self {
+            Allowance::Limited(_) => (self.runs_per_object() / RUNS_PER_ORDER_TRY).max(1) as usize,
+            Allowance::Unlimited => usize::MAX,
+        }
+    }
+
+    /// Whether this many more runs fit into one step.
+    pub fn affords(self, runs: usize) -> bool {
+        self == Allowance::Unlimited || runs <= self.runs() as usize
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn costlier_runs_are_fewer_but_every_candidate_is_tried() {
+        let settings = |tries| Settings {
+            tries,
+            ..Settings::default()
+        };
+        let at = |millis: u64| settings(20).allowance(millis * 1000);
+        assert_eq!(
+            [0, 1, 10, 100, 60_000].map(|price| at(price).runs()),
+            [256, 256, 32, 4, 1]
+        );
+        let tries = |usual, unproven| settings(usual).tries((at(60_000), unproven), at(60_000)).max;
+        assert_eq!([1, 8, 1000].map(|unproven| tries(20, unproven)), [20, 8, 3]);
+        assert_eq!(tries(1, 1000), 1, "never more than the user asked for");
+        assert_eq!(
+            [at(1), at(10), Allowance::Unlimited].map(|a| a.at_most(800)),
+            [800, 32, 800]
+        );
+        assert_eq!([0, 256, 1024].map(|share| at(1).scaled(share).runs()), [1, 64, 256]);
+    }
+}

@@ -1,0 +1,55 @@
+//! The Good-Turing estimate of whether another random schedule shows a new order of events.
+//!
+//! The share of the orders that were seen once, among all runs, is about the probability that the next run shows a new one.
+//! Those seen twice are counted too, to be on the safe side.
+
+use std::collections::HashMap;
+
+/// Runs go on while the probability of a new order is above 1/N.
+const NEW_ORDER_DIVISOR: usize = 50;
+
+/// How often each order was seen.
+#[derive(Debug, Default)]
+pub(super) struct Orders {
+    times: HashMap<u64, usize>,
+    runs: usize,
+    /// The orders that were seen once or twice.
+    rare: usize,
+}
+
+impl Orders {
+    pub fn add(&mut self, order: u64) {
+        let times = self.times.entry(order).or_default();
+        *times += 1;
+        self.runs += 1;
+        match *times {
+            1 => self.rare += 1,
+            3 => self.rare -= 1,
+            _ => {}
+        }
+    }
+
+    /// Whether a further run is likely enough to show a new order.
+    pub fn are_promising(&self) -> bool {
+        self.rare * NEW_ORDER_DIVISOR > self.runs
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeated_orders_end_the_search() {
+        let promises = |orders: &mut dyn Iterator<Item = u64>| {
+            let mut all = Orders::default();
+            orders.for_each(|order| all.add(order));
+            all.are_promising()
+        };
+        assert!(!promises(&mut [1; 40].into_iter()));
+        assert!(promises(&mut (0..40).map(|run| run / 39)));
+        assert!(promises(&mut (0..40).map(|run| run / 38)));
+        assert!(!promises(&mut (0..100).map(|run| run / 97)));
+        assert!(promises(&mut (0..320)));
+    }
+}

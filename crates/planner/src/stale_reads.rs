@@ -1,0 +1,162 @@
+//! The runs that look for failures and races that need stale reads.
+//!
+//! Each run detects under a random schedule or one that tested an edge, and makes some or all loads stale that may be. The first
+//! runs use `tso`, so that a bug which x86-64 can show is found as that.
+
+use crate::cost::Cost;
+use crate::effort::{Allowance, Settings};
+use crate::item::{Facts, Item, Observation, Scope};
+use crate::schedules::Schedule;
+use deadheat_model::weak::MemoryModel;
+use deadheat_schedule::Rng;
+use deadheat_wire::plan::Base;
+use deadheat_wire::weak::{Choices, Weak};
+
+/// The runs of a batch.
+const BATCH: u32 = 8;
+/// Under `c11`, this many runs use `tso` first, or a third of all if that is fewer.
+const TSO_RUNS: u32 = 2 * BATCH;
+/// The search ends if no load could be stale in this many runs.
+const BARREN_RUNS: u32 = 16;
+/// These runs as a percentage of the other schedules. They detect, so each costs more than most of those.
+const PERCENT: u32 = 30;
+/// Their number at least, if runs are cheap, and at most.
+const MIN_RUNS: u32 = 40;
+const MAX_RUNS: u32 = 240;
+/// The probabilities of a stale read, in 1/1024, which alternate. 0 stands for about [`FEW`] stale reads in a run.
+const CHANCES: [u32; 5] = [512, 1024, 0, 512, 256];
+const FEW: u64 = 8;
+/// Under `c11`, every second run follows a [`Choices::Pattern`]. These are the shapes of common bugs, lowest bit first: a flag is seen
+/// and its data missed; one of a sequence lock's data is seen; everything is missed; the data is missed after two hops.
+const PATTERNS: [u8; 4] = [0b1010_1010, 0b1101_1101, 0b1111_1111, 0b0010_0100];
+/// The first of those runs give each pattern the two orders in which threads run without preemption.
+const UNPREEMPTED_RUNS: u32 = 8 * PATTERNS.len() as u32;
+/// The probabilities of a switch, in 1/1024.
+const SWITCHES: [u32; 3] = [100, 300, 500];
+/// A run should not switch threads much more often than this.
+const MAX_SWITCHES: u64 = 2000;
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(crate) struct StaleReads {
+    /// The runs whose results are known.
+    pub runs: u32,
+    /// The stale reads and spurious failures in them.
+    pub stale_reads: u64,
+    /// Their cost.
+    pub spent: Cost,
+    /// How many of the first runs use `tso`, once that is decided.
+    tso_runs: Option<u32>,
+    /// The runs that had been made when a failure was found that x86-64 cannot show.
+    failed_at: Option<u32>,
+    /// The most choices that a run had.
+    opportunities: u64,
+}
+
+/// What the rest of the search gives these runs.
+pub(crate) struct Context<'a> {
+    pub settings: &'a Settings,
+    pub scope: Scope,
+    /// The scheduling points of a run.
+    pub steps: u64,
+    /// Schedules that pause a thread between two of its operations, where most bugs of this kind need a switch.
+    pub edge_tests: &'a [Schedule],
+    /// The other schedules so far.
+    pub other_runs: u32,
+    pub allowance: Allowance,
+}
+
+impl Context<'_> {
+    fn wanted(&self) -> u32 {
+        let share = (self.other_runs.saturating_mul(PERCENT) / 100).min(MAX_RUNS);
+        let runs = share.max(self.allowance.at_most(MIN_RUNS).min(2 * share));
+        self.settings.optional(runs * self.settings.effort.table().stale_factor)
+    }
+}
+
+impl StaleReads {
+    /// Whether runs are left. Where the program fails without stale reads, most of these runs would too.
+    pub fn is_due(&self, context: &Context<'_>, facts: &Facts) -> bool {
+        let is_barren = self.opportunities == 0 && self.runs >= BARREN_RUNS.max(self.tso_runs.unwrap_or(0) + BATCH);
+        let is_wanted = facts.can_read_stale && !facts.has_failure && !facts.has_harmful_race;
+        is_wanted && !is_barren && facts.stale_failure_on_x86.is_none() && self.runs < context.wanted()
+    }
+
+    /// The next batch, if any is due.
+    pub fn next(&mut self, context: &Context<'_>, facts: &Facts) -> Option<Vec<Item>> {
+        if !self.is_due(context, facts) {
+            return None;
+        }
+        let wanted = context.wanted();
+        let tso_runs = *self.tso_runs.get_or_insert(TSO_RUNS.min(wanted / 3));
+        let item = |number: u32| match number.checked_sub(tso_runs) {
+            None => self.item(context, number, true),
+            Some(later) => self.item(context, later, false),
+        };
+        Some((self.runs..wanted.min(self.runs + BATCH)).map(item).collect())
+    }
+
+    /// The next runs that look for a failure under `tso` after it was found under `c11`.
+    pub fn next_on_x86(&mut self, context: &Context<'_>, facts: &Facts) -> Option<Vec<Item>> {
+        if facts.stale_failure_on_x86 != Some(false) || self.runs == 0 {
+            return None;
+        }
+        let end = *self.failed_at.get_or_insert(self.runs) + context.wanted();
+        let numbers = self.runs..end.min(self.runs + BATCH);
+        (!numbers.is_empty()).then(|| numbers.map(|number| self.item(context, number, true)).collect())
+    }
+
+    /// Takes in the result of a run.
+    pub fn apply(&mut self, result: &Observation) {
+        self.runs += 1;
+        self.spent += result.cost;
+        self.stale_reads += result.run.stale_reads;
+        self.opportunities = self.opportunities.max(result.run.stale_opportunities);
+    }
+
+    fn item(&self, context: &Context<'_>, number: u32, is_tso: bool) -> Item {
+        let settings = context.settings;
+        let seed = Rng::new(settings.seed ^ u64::from(number) << 32 ^ u64::from(is_tso) << 31).bits();
+        let max_switch = (1024 * MAX_SWITCHES / context.steps).clamp(1, 1024) as u32;
+        let switch = SWITCHES[number as usize % SWITCHES.len()].min(max_switch);
+        let is_c11 = !is_tso && settings.memory_model == MemoryModel::C11;
+        let base = match number % BATCH {
+            0 if is_c11 && number < UNPREEMPTED_RUNS => Base::Fifo,
+            4 if is_c11 && number < UNPREEMPTED_RUNS => Base::Newest,
+            0 if number.is_multiple_of(2 * BATCH) => Base::Fifo,
+            0 => Base::Newest,
+            2 | 4 | 6 if context.steps <= MAX_SWITCHES => Base::Pos { seed },
+            _ => Base::Random { seed, switch },
+        };
+        let chance = match CHANCES[number as usize % CHANCES.len()] {
+            0 => (1024 * FEW / self.opportunities.max(1)).clamp(1, 512) as u32,
+            chance => chance,
+        };
+        // Three of four runs under `tso` repeat an edge test, and half of the others.
+        let test = match (is_c11, number % 4) {
+            (_, 0) | (true, 3) => None,
+            (true, _) => Some(number / 4),
+            (false, _) => Some(number - number / 4 - 1),
+        };
+        let tests = context.edge_tests;
+        let test = test.and_then(|n| tests.get((n as usize).checked_rem(tests.len())?));
+        let choices = match is_c11 && number.is_multiple_of(2) {
+            true => Choices::Pattern(PATTERNS[(number / BATCH + number % 4) as usize % PATTERNS.len()]),
+            false if test.is_some() && !is_c11 => Choices::Random { seed, chance: 1024 },
+            false => Choices::Random { seed, chance },
+        };
+        Item::StaleReads {
+            scope: context.scope,
+            schedule: test.cloned().unwrap_or_else(|| Schedule::of(base)),
+            weak: Weak {
+                model: if is_tso {
+                    MemoryModel::Tso
+                } else {
+                    settings.memory_model
+                },
+                choices,
+                strengthened: Vec::new(),
+            },
+        }
+    }
+}
