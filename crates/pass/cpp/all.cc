@@ -13,5 +13,9 @@
 #include "suspensions.cc"
 #include "sync_builtins.cc"
 #include "variable_lifetime.cc"
+// Each of these uses those before it.
+#include "source_lines.cc"
+#include "ir_hash.cc"
+#include "footprint.cc"
 // Last, since it calls the others.
 #include "registration.cc"

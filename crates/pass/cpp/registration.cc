@@ -120,7 +120,14 @@ struct Instrument : PassInfoMixin<Instrument> {
       F.removeFnAttr(Attribute::SanitizeThread);
     if (NoDebugValues)
       for_each(M, dropDebugValues);
+    // A module has its unit row once it is instrumented, and never gets one on another target.
+    auto IsInstrumented = [&] { return M.getNamedGlobal("dh_unit") != nullptr; };
+    std::optional<Footprint> Hashes;
+    if (!IsInstrumented() && !dh_symbolic())
+      Hashes.emplace(M);
     dh_instrument(wrap(&M));
+    if (Hashes && IsInstrumented())
+      Hashes->write();
     unmarkLoads(M);
     return PreservedAnalyses::none();
   }

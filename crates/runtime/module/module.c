@@ -35,6 +35,7 @@ TABLE(dh_descs);
 TABLE(dh_sites);
 TABLE(dh_variants);
 TABLE(dh_units);
+TABLE(dh_marks);
 
 // The module's first byte, from the linker.
 extern const char __ehdr_start[] __attribute__((weak, visibility("hidden")));
@@ -71,10 +72,12 @@ static const struct dh_module module = {
 };
 
 extern void dh_register_module(const struct dh_module *) __attribute__((weak));
+extern void dh_register_marks(const void *self, const char *start, const char *end) __attribute__((weak));
 
 static void enter(void)
 {
     if (dh_register_module) dh_register_module(&module);
+    if (dh_register_marks) dh_register_marks(__ehdr_start, __start_dh_marks, __stop_dh_marks);
 }
 
 // Ahead of the program's own constructors, whatever their priority.

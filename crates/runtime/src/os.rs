@@ -12,3 +12,4 @@ pub mod peer;
 pub mod rest;
 pub mod signals;
 pub mod timers;
+pub mod usage;

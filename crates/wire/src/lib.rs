@@ -10,6 +10,7 @@
 //! - [`lowering`]: what the tool and the worker that lowers bitcode say to each other;
 //! - [`flow`]: how control gets from branches to lines, as a symbolic flavour tells it;
 //! - [`unseen`]: where uninstrumented code lies in a linked file;
+//! - [`usage`]: the functions, files and variables that a run used;
 //! - [`channel`]: the file through which records pass, safe against a process that dies at any point.
 //!
 //! Architecture invariant: no unsafe and no I/O here; `no_std` with `alloc`.
@@ -31,6 +32,7 @@ pub mod server;
 pub mod sites;
 pub mod trace;
 pub mod unseen;
+pub mod usage;
 pub mod weak;
 
 /// Version of the layouts by which tool and runtime talk; parts that disagree refuse to work together by name. What the

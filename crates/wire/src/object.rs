@@ -12,6 +12,7 @@
 //! | `dh_units` | [`UNIT_SIZE`] | one row per translation unit: version, counts, source name |
 //! | `dh_meta` | – | strings, [`LOCATION_SIZE`] locations, groups |
 //! | `dh_unseen` | – | where uninstrumented code was linked in, see [`crate::unseen`] |
+//! | `dh_marks`, `.dh.functions`, `.dh.globals` | – | optional, with other rules: see [`crate::usage`] |
 //! | `.dh.bc` | – | the kept front-end bitcode, see [`BITCODE_MAGIC`] |
 
 use deadheat_model::{MemoryOrder, SiteKind};

@@ -107,6 +107,8 @@ pub enum Record {
     Uncontrolled(String),
     /// What the process did, written at its end.
     Work(deadheat_model::work::Work),
+    /// Something that the process used.
+    Used(crate::usage::Use),
 }
 
 /// A program that a run starts.

@@ -1,48 +1,269 @@
-//! The footprint of a test: everything that its runs depended on, as names and one hash.
+//! The footprint of a test: everything that its runs depended on, as names and one hash. See `docs/cache.md`.
 //!
-//! This form covers the executable, the arguments, the standard input and the whole environment.
+//! The names are of the loaded files, the entered functions, the paths and the environment variables. The hash is of what
+//! they stood for, and of the arguments and the standard input. If it is the same for the program as it is now, the same
+//! plans give the same runs: a run can only come to changed code through something that one of those runs used.
+//!
+//! Invariant: a footprint holds no value of a variable or an argument and no contents of a file, so it can be shared.
 
-use deadheat_confirm::{Program, Stage};
+mod code;
+mod digest;
+mod files;
+pub mod link_digest;
+mod linked_file;
+mod searches;
+
+use code::{Code, Functions};
+use deadheat_confirm::stage::usage::Usage;
+use deadheat_confirm::{PerFile, Program, Stage};
+use deadheat_wire::usage::FileUse;
+use digest::Digest;
+use files::Files;
+use link_digest::Reach;
+use linked_file::LinkedFile;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::SystemTime;
+
+/// The starts of the names of variables that the C library, the loader or deadheat read without calling `getenv`.
+const ALWAYS_READ: [&str; 16] = [
+    "DATEMSK",
+    "DEADHEAT_",
+    "GCONV_PATH",
+    "GLIBC_",
+    "HOSTALIASES",
+    "LANG",
+    "LC_",
+    "LD_",
+    "LOCALDOMAIN",
+    "LOCPATH",
+    "MALLOC_",
+    "NLSPATH",
+    "POSIXLY_CORRECT",
+    "RES_OPTIONS",
+    "TSAN_OPTIONS",
+    "TZ",
+];
 
 /// What some runs of a program used, and a hash of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Footprint {
-    digest: String,
+    names: Names,
+    /// In hexadecimal digits.
+    hash: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Names {
+    /// Executables and shared libraries.
+    loaded: BTreeSet<String>,
+    functions: Functions,
+    files: BTreeMap<String, FileUse>,
+    variables: BTreeSet<String>,
+    /// Whether a run read its environment from `/proc`.
+    has_all_variables: bool,
+    /// Libraries that were asked for by name, whether or not they were found.
+    libraries: BTreeSet<String>,
+    /// Programs that a run tried to start.
+    programs: BTreeSet<String>,
 }
 
 impl Footprint {
-    /// Whether the runs of `other` used nothing that those of this footprint did not.
+    /// Whether the runs of `other` used no code and no variable that those of this footprint did not.
+    ///
+    /// Paths are not compared, since those of temporary files differ from run to run.
     pub fn covers(&self, other: &Footprint) -> bool {
-        self == other
+        let (own, other) = (&self.names, &other.names);
+        own.loaded.is_superset(&other.loaded)
+            && own.variables.is_superset(&other.variables)
+            && own.functions.union(&other.functions) == own.functions
     }
 }
 
-/// Makes and checks footprints.
+impl Names {
+    fn add_file(&mut self, path: String, how: FileUse) {
+        let known = self.files.entry(path).or_insert(how);
+        *known = how.max(*known);
+    }
+
+    fn union(&self, other: &Names) -> Names {
+        let mut all = Names {
+            loaded: &self.loaded | &other.loaded,
+            functions: self.functions.union(&other.functions),
+            files: self.files.clone(),
+            variables: &self.variables | &other.variables,
+            has_all_variables: self.has_all_variables || other.has_all_variables,
+            libraries: &self.libraries | &other.libraries,
+            programs: &self.programs | &other.programs,
+        };
+        for (path, how) in &other.files {
+            all.add_file(path.clone(), *how);
+        }
+        all
+    }
+}
+
+/// Makes and checks footprints. It keeps what it has read of each version of a file, so one should serve a whole suite.
 #[derive(Debug, Default)]
-pub struct Footprints {}
+pub struct Footprints {
+    linked: PerFile<Option<Arc<LinkedFile>>>,
+    contents: PerFile<Option<u128>>,
+    /// By the identities of the files.
+    code: Mutex<BTreeMap<Vec<u128>, Arc<Code>>>,
+    processors: OnceLock<Option<usize>>,
+}
 
 impl Footprints {
     /// All that the controlled runs of the stage have used so far; none if that cannot be known.
     pub fn of(&self, stage: &Stage) -> Option<Footprint> {
-        self.now(&stage.program)
+        let usage = stage.usage()?;
+        let (footprint, last_change) = self.now(self.names(&usage, &stage.program)?, &stage.program)?;
+        // The runs may have seen an earlier version of a file that has changed since.
+        (last_change <= usage.since).then_some(footprint)
     }
 
     /// The footprint of the runs of both; none if either has changed.
     pub fn merged(&self, first: &Footprint, second: &Footprint, program: &Program) -> Option<Footprint> {
-        self.now(program).filter(|now| now == first && now == second)
+        let (merged, _) = self.now(first.names.union(&second.names), program)?;
+        (self.is_unchanged(first, program) && self.is_unchanged(second, program)).then_some(merged)
     }
 
     /// Whether everything in the footprint is as it was, for the program as it is now on disk.
     pub fn is_unchanged(&self, footprint: &Footprint, program: &Program) -> bool {
-        self.now(program).as_ref() == Some(footprint)
+        let now = self.now(footprint.names.clone(), program);
+        now.is_some_and(|(now, _)| now.hash == footprint.hash)
     }
 
-    fn now(&self, program: &Program) -> Option<Footprint> {
-        let mut hash = blake3::Hasher::new();
-        hash.update(&std::fs::read(&program.file).ok()?);
-        hash.update(format!("{program:?}").as_bytes());
-        let digest = hash.finalize().to_string();
-        Some(Footprint { digest })
+    fn linked(&self, path: &Path) -> Option<Arc<LinkedFile>> {
+        self.linked.get(path, || LinkedFile::read(path).map(Arc::new))
     }
+
+    fn names(&self, usage: &Usage, program: &Program) -> Option<Names> {
+        let mut names = Names {
+            loaded: texts(&usage.loaded)?,
+            functions: self.entered(usage)?,
+            variables: texts(&usage.variables)?,
+            libraries: texts(&usage.libraries)?,
+            programs: texts(&usage.programs)?,
+            ..Names::default()
+        };
+        for (path, how) in &usage.files {
+            if !files::is_kernels(path) {
+                names.add_file(path.to_str()?.into(), *how);
+            } else if path.starts_with("/proc") && *how >= FileUse::Contents {
+                names.has_all_variables |= path.ends_with("environ");
+                if path.ends_with("exe") {
+                    names.add_file(program.file.to_str()?.into(), *how);
+                }
+                if path.iter().any(|part| part == "cwd" || part == "root") {
+                    return None;
+                }
+            }
+        }
+        // A shell or a script may start an instrumented program in its own process, after reading anything.
+        let is_controlled = |name: &PathBuf| {
+            let mut paths = searches::program_paths(name, program).into_iter();
+            let found = paths.find_map(|path| path.canonicalize().ok());
+            found.map_or(name.is_absolute(), |path| usage.loaded.contains(&path))
+        };
+        usage.programs.iter().all(is_controlled).then_some(names)
+    }
+
+    /// The functions that the runs entered. Of a file without complete marks, that is all.
+    fn entered(&self, usage: &Usage) -> Option<Functions> {
+        let marks = usage.marks.iter();
+        let marks: Vec<_> = marks.map(|(path, bits)| (path.canonicalize().ok(), bits)).collect();
+        let mut keys = Vec::new();
+        for path in &usage.loaded {
+            let (file, canonical) = (self.linked(path)?, path.canonicalize().ok());
+            let own = marks.iter().filter(|(path, _)| *path == canonical);
+            let entered: Option<Vec<_>> = own.map(|(_, bits)| file.entered(bits.as_deref()?)).collect();
+            match entered.filter(|entered| !entered.is_empty()) {
+                Some(entered) => keys.extend(entered.into_iter().flatten()),
+                None => keys.extend(file.functions.iter().map(|function| function.key)),
+            }
+        }
+        Some(Functions::of_keys(keys))
+    }
+
+    /// The footprint with these names as things are now, and the time of the last change of its files.
+    fn now(&self, names: Names, program: &Program) -> Option<(Footprint, SystemTime)> {
+        let mut digest = Digest::default();
+        let (chosen, processors) = (&program.chosen, self.processors());
+        digest.add((&program.file, &program.name, &program.args, &program.directory));
+        digest.add((
+            digest::of_bytes(&program.stdin),
+            &chosen.values,
+            &chosen.files,
+            processors,
+        ));
+
+        let mut files = Files::new(&self.contents);
+        let loaded = names.loaded.iter().map(Path::new);
+        loaded.clone().try_for_each(|path| files.add_loaded(path))?;
+        let linked: Vec<_> = loaded.clone().map(|path| self.linked(path)).collect::<Option<_>>()?;
+        let reach = self.code(&linked)?.add_to(&mut digest, &names.functions);
+        if reach == Reach::Unknown {
+            return None;
+        }
+        digest.add(variables(&names, reach, program));
+
+        for (path, how) in &names.files {
+            files.add_to(&mut digest, path.as_ref(), *how)?;
+        }
+        for name in &names.programs {
+            let paths = searches::program_paths(name.as_ref(), program);
+            digest.add(
+                paths
+                    .iter()
+                    .filter_map(|path| path.canonicalize().ok())
+                    .collect::<Vec<_>>(),
+            );
+        }
+        let directories = searches::library_directories(program, loaded.clone().zip(linked.iter().map(Arc::as_ref)));
+        let libraries = loaded.filter_map(Path::file_name);
+        for name in libraries.chain(names.libraries.iter().map(OsStr::new)) {
+            let paths = directories.iter().map(|directory| directory.join(name));
+            digest.add(paths.filter(|path| path.exists()).collect::<Vec<_>>());
+        }
+
+        let hash = format!("{:032x}", digest.value());
+        Some((Footprint { names, hash }, files.last_change))
+    }
+
+    fn code(&self, files: &[Arc<LinkedFile>]) -> Option<Arc<Code>> {
+        let identities = files.iter().map(|file| file.identity).collect();
+        let mut known = self.code.lock().ok()?;
+        let code = known.entry(identities).or_insert_with(|| Arc::new(Code::of(files)));
+        Some(code.clone())
+    }
+
+    /// Programs choose their number of threads by this.
+    fn processors(&self) -> Option<usize> {
+        let count = || std::thread::available_parallelism().ok().map(usize::from);
+        *self.processors.get_or_init(count)
+    }
+}
+
+/// The variables that the runs may have read, with their values, by name.
+fn variables<'a>(names: &Names, reach: Reach, program: &'a Program) -> Vec<(&'a OsStr, &'a OsStr)> {
+    let has_all = names.has_all_variables || reach >= Reach::Environment;
+    let is_read =
+        |name: &str| names.variables.contains(name) || ALWAYS_READ.iter().any(|start| name.starts_with(start));
+    let all = program.environment.iter().map(|(name, value)| (&**name, &**value));
+    // Each run gets a temporary directory of its own.
+    let all = all.filter(|(name, _)| *name != "TMPDIR");
+    let mut read: Vec<_> = all
+        .filter(|(name, _)| has_all || name.to_str().is_some_and(is_read))
+        .collect();
+    read.sort_by_key(|(name, _)| *name);
+    read
+}
+
+/// None if a name is not UTF-8.
+fn texts(names: &BTreeSet<impl AsRef<OsStr>>) -> Option<BTreeSet<String>> {
+    names.iter().map(|name| Some(name.as_ref().to_str()?.into())).collect()
 }

@@ -13,6 +13,7 @@ use deadheat_wire::record::{
     Busy, Contended, Snapshot, Stack, CycleLink, Deadlock, EndKind, Ended, FreedUse, Functions, Granules, HandOffs, Hang, Held, Launch, Meeting, Memory,
     Misuse, Module, Notice, Pair, Reached, Record, Started, Step, ThreadCreated, Unordered, Visited,
 };
+use deadheat_wire::usage::Use;
 use deadheat_wire::weak::{AtomicOperation, WeakRun};
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -158,6 +159,8 @@ pub struct Records {
     pub uncontrolled: Vec<String>,
     /// The work of each process that ended.
     pub work: Vec<deadheat_model::work::Work>,
+    /// The functions, files and variables that its processes used.
+    pub used: Vec<Of<Use>>,
     /// What stopped the reading short.
     pub damage: Option<Damage>,
 }
@@ -295,6 +298,7 @@ impl Records {
             Record::ExecFailed => seen.launches.exec_failed(id),
             Record::Uncontrolled(program) => self.uncontrolled.push(program),
             Record::Work(work) => self.work.push(work),
+            Record::Used(record) => self.used.push(Of { process, record }),
             Record::Functions(f) => self.functions.push(f),
             Record::Reached(r) => self.reached.push(r),
             Record::Pair(record) => self.pairs.push(Of { process, record }),

@@ -1,19 +1,140 @@
-//! What the controlled runs of a stage have used so far.
+//! What the controlled runs of a stage have used so far: functions, files and environment variables.
 
-use crate::run::Run;
+use super::Stage;
+use crate::run::records::Records;
+use crate::run::{End, Run, StopReason};
+use deadheat_wire::record::Notice;
+use deadheat_wire::usage::{FileUse, Use};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::sync::PoisonError;
+use std::time::SystemTime;
 
-/// The union over all runs.
-#[derive(Clone, Debug, Default)]
+/// A stage whose runs use more paths than this has no usage.
+const MAX_FILES: usize = 10_000;
+
+/// The union over all runs. Paths are those of the real file system; the files that belong to single runs are left out.
+#[derive(Clone, Debug)]
 pub struct Usage {
-    /// The number of runs.
-    pub runs: u64,
+    /// A time before the first run.
+    pub since: SystemTime,
+    /// The executables and libraries of all processes.
+    pub loaded: BTreeSet<PathBuf>,
+    /// For each instrumented one, the marks of the functions that were entered; none if a process did not report them.
+    pub marks: BTreeMap<PathBuf, Option<Vec<u8>>>,
+    /// Other paths.
+    pub files: BTreeMap<PathBuf, FileUse>,
+    /// The names of environment variables.
+    pub variables: BTreeSet<OsString>,
+    /// The names of libraries that were searched for.
+    pub libraries: BTreeSet<OsString>,
+    /// The programs that processes tried to start: paths, or names to search for.
+    pub programs: BTreeSet<PathBuf>,
+    has_runs: bool,
+    is_incomplete: bool,
 }
 
-impl super::Stage {
-    /// Adds what a controlled run used.
-    pub(super) fn note_usage(&self, _run: &Run) {
-        if let Ok(mut usage) = self.usage.lock() {
-            usage.runs += 1;
+impl Default for Usage {
+    fn default() -> Usage {
+        Usage {
+            since: SystemTime::now(),
+            loaded: BTreeSet::new(),
+            marks: BTreeMap::new(),
+            files: BTreeMap::new(),
+            variables: BTreeSet::new(),
+            libraries: BTreeSet::new(),
+            programs: BTreeSet::new(),
+            has_runs: false,
+            is_incomplete: false,
         }
     }
+}
+
+impl Stage {
+    /// What the runs have used; none if there was no run, or if something outside deadheat's control took part.
+    pub fn usage(&self) -> Option<Usage> {
+        let options = &self.options;
+        let has_commands = options.client.is_some() || options.setup.is_some() || options.oracle.check.is_some();
+        let usage = self.usage.lock().ok()?;
+        (usage.has_runs && !usage.is_incomplete && !has_commands).then(|| usage.clone())
+    }
+
+    /// Adds what a controlled run used. A run that the end of the search cut short counts for nothing.
+    pub(super) fn note_usage(&self, run: &Run) {
+        if matches!(run.end, End::Stopped(StopReason::TimeLimit | StopReason::Interrupted)) && self.stopped() {
+            return;
+        }
+        let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        usage.has_runs = true;
+        usage.is_incomplete |= hides_something(&run.records);
+        if !usage.is_incomplete {
+            usage.add(&run.records, self.scratch.root());
+        }
+    }
+}
+
+fn hides_something(records: &Records) -> bool {
+    let depends_on_outside = |notice: &Notice| matches!(notice, Notice::NotReplayable { .. });
+    records.started.is_none()
+        || records.lost > 0
+        || records.damage.is_some()
+        || !records.helpers.is_empty()
+        || !records.uncontrolled.is_empty()
+        || records.notices.iter().any(depends_on_outside)
+}
+
+impl Usage {
+    fn add(&mut self, records: &Records, scratch: &Path) {
+        let real = |path: &[u8]| real_path(Path::new(OsStr::from_bytes(path)), scratch);
+        let mut marks = BTreeMap::<_, Vec<_>>::new();
+        for used in &records.used {
+            match &used.record {
+                Use::Marks { bias, bits } => marks.entry((used.process, *bias)).or_default().push(bits.as_deref()),
+                Use::File(how, path) => {
+                    if let Some(path) = real(path) {
+                        let known = self.files.entry(path).or_insert(*how);
+                        *known = (*how).max(*known);
+                    }
+                }
+                Use::Variable(name) => self.variables.extend([OsStr::from_bytes(name).into()]),
+                Use::Library(name) => self.libraries.extend([OsStr::from_bytes(name).into()]),
+                Use::Loaded(path) => self.loaded.extend(real(path)),
+                Use::Program(path) => match real(path) {
+                    Some(path) => self.programs.extend([path]),
+                    None => self.is_incomplete = true,
+                },
+                Use::Unknown => self.is_incomplete = true,
+            }
+        }
+        for (index, process) in records.processes.iter().enumerate() {
+            let libraries = process.libraries.iter().map(|(path, _)| path);
+            let loaded = libraries.chain([&process.program]);
+            self.loaded.extend(loaded.filter_map(|path| real(path.as_bytes())));
+            for (path, bias) in records.loaded(index) {
+                let Some(path) = real(path.as_bytes()) else { continue };
+                let known = self.marks.entry(path).or_insert(Some(Vec::new()));
+                for bits in marks.get(&(index, bias)).map_or(&[None][..], Vec::as_slice) {
+                    *known = known.take().zip(*bits).map(|(known, bits)| union(known, bits));
+                }
+            }
+        }
+        self.is_incomplete |= self.files.len() > MAX_FILES;
+    }
+}
+
+fn union(mut bits: Vec<u8>, more: &[u8]) -> Vec<u8> {
+    bits.resize(bits.len().max(more.len()), 0);
+    bits.iter_mut().zip(more).for_each(|(byte, more)| *byte |= more);
+    bits
+}
+
+/// The path that a run's path stands for. In a run's own directory only the working copy has one.
+fn real_path(path: &Path, scratch: &Path) -> Option<PathBuf> {
+    let Ok(own) = path.strip_prefix(scratch) else {
+        return Some(path.into());
+    };
+    let mut parts = own.components();
+    (parts.nth(1)?.as_os_str() == "work").then(|| Path::new("/").join(parts))
 }

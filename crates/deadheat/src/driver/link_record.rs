@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use deadheat_campaign::linked_files;
 use deadheat_campaign::program::embedded_suppressions::SANITIZE_THREAD;
+use deadheat_campaign::program::footprint::link_digest;
 use object::read::archive::ArchiveFile;
 use object::{
     FileFlags, Object, ObjectSection, ObjectSymbol, ReadCache, ReadRef, SectionFlags, SectionKind, SymbolKind,
@@ -116,8 +117,9 @@ impl LinkRecord {
             e_flags: Default::default(),
         };
         let read = (linked_files::SECTION, linked_files::empty());
+        let inputs = (link_digest::SECTION, vec![0; link_digest::SIZE]);
         // Without .note.GNU-stack the linker would make the program's stack executable.
-        let sections = [(SECTION, data), read, (".note.GNU-stack", Vec::new())];
+        let sections = [(SECTION, data), read, inputs, (".note.GNU-stack", Vec::new())];
         let mark = for_thread_sanitizer.then(|| (SANITIZE_THREAD, vec![1]));
         for (name, data) in sections.into_iter().chain(mark) {
             let id = file.add_section(Vec::new(), name.as_bytes().to_vec(), SectionKind::Other);

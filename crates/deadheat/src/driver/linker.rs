@@ -14,11 +14,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, ExitStatus, Stdio};
 
 use deadheat_campaign::linked_files;
+use deadheat_campaign::program::footprint::link_digest;
 use object::{Object, ObjectSection, ReadCache};
 
 use super::command_line::CommandLine;
 use super::installation::{self, Parts};
 use super::invoke::{memory_file, path_of};
+use super::link_inputs;
 use super::link_record::{self, LinkRecord};
 use super::prefix_map;
 use super::response_file;
@@ -80,7 +82,10 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
             again
         };
         // A block that could not be written says that nothing is known.
-        let _ = std::fs::read(list).map(|list| note(Path::new(&output), &files(&list), &link));
+        if let Ok(files) = std::fs::read(list).map(|list| files(&list)) {
+            let _ = note(Path::new(&output), &files, &link);
+            let _ = write_digest(Path::new(&output), &words, &files);
+        }
     }
     ended(status)
 }
@@ -172,6 +177,18 @@ fn note(output: &Path, files: &[PathBuf], link: &dyn Fn() -> Command) -> std::io
         file.write_all(&block[..range.len()])?;
     }
     Ok(())
+}
+
+/// Writes the hash of all that went into the linked file beside the pass's objects.
+fn write_digest(output: &Path, words: &[OsString], files: &[PathBuf]) -> std::io::Result<()> {
+    let mut file = OpenOptions::new().read(true).write(true).open(output)?;
+    let Some((start, section)) = section(&file, link_digest::SECTION) else {
+        return Ok(());
+    };
+    let block = link_inputs::digest(words, files)?.encode();
+    // An object that was linked before brings a block of its own.
+    file.seek(SeekFrom::Start(start))?;
+    file.write_all(&block.repeat(section.len() / block.len()))
 }
 
 /// Where the unseen code lies in the output, if that can be found out.

@@ -20,6 +20,7 @@ mod gcc_only;
 mod ignorelist;
 pub mod installation;
 mod invoke;
+mod link_inputs;
 pub mod link_record;
 pub mod linker;
 pub mod llvm_parts;

@@ -126,6 +126,8 @@ pub unsafe extern "C" fn _Exit(status: c_int) -> ! {
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn quick_exit(status: c_int) {
     if token::active() {
+        // The handlers run after the last record.
+        crate::os::usage::lose_marks(|_| true);
         ending::finish(EndKind::Exit(status & 255), None);
     }
     // SAFETY: does not return.

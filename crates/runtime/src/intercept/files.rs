@@ -8,6 +8,7 @@ use crate::base::sys::{c_result, fail, sys};
 use crate::detect::observe;
 use crate::os::file_changes::{self, Change};
 use crate::os::descriptors::{self, tells};
+use crate::os::usage;
 use crate::sched::thread::{NEVER, Thread};
 use crate::sched::token::{point, wait};
 use crate::sched::wait::{Outcome, Wait};
@@ -71,6 +72,7 @@ unsafe fn open_at(t: &mut Thread, directory: c_int, path: *const c_char, flags: 
     if writes && !path.is_null() && unsafe { c_string(path) } != b"/dev/null" {
         file_changes::attempt();
     }
+    usage::file(usage::of_open(flags), directory, path);
     // SAFETY: the caller's path.
     unsafe {
         let call = |flags: c_int| sys!(libc::SYS_openat, directory, path, flags, mode);
@@ -139,6 +141,8 @@ interpose! {
     fn openat64(t; directory: c_int, path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
         open_at(t, directory, path, flags, mode)
     }
+    fn __openat_2(t; directory: c_int, path: *const c_char, flags: c_int) -> c_int { open_at(t, directory, path, flags, 0) }
+    fn __openat64_2(t; directory: c_int, path: *const c_char, flags: c_int) -> c_int { open_at(t, directory, path, flags, 0) }
     fn close(t; fd: c_int) -> c_int {
         note(fd, false);
         crate::os::timers::closes(fd);

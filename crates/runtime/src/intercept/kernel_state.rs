@@ -8,19 +8,23 @@ use crate::base::bytes::c_string;
 use crate::base::real::real;
 use crate::detect::observe;
 use crate::os::file_changes::{self, Change};
+use crate::os::usage;
 use alloc::format;
 use alloc::string::String;
 use core::ffi::c_void;
 use deadheat_model::ObjectKind;
+use deadheat_wire::usage::FileUse;
 use libc::{AT_FDCWD, c_char, c_int, c_uint, c_ulong, iovec, off_t, size_t, ssize_t};
 
 type Path = *const c_char;
 type Buffer = *mut c_void;
 type File = *mut c_void;
 
+/// What follows `=>` says how the call uses a path.
 macro_rules! told {
-    ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty;)*) => { interpose! { $(
+    ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty $(=> $use:ident($at:expr, $path:expr))?;)*) => { interpose! { $(
         fn $name(t; $($p: $ty),*) -> $r {
+            $(usage::file(FileUse::$use, $at, $path);)?
             let result = real!($name: fn($($ty),*) -> $r)($($p),*);
             observe::told(t.id, ObjectKind::Descriptor, None);
             result
@@ -29,9 +33,9 @@ macro_rules! told {
 }
 
 told! {
-    fn access(path: Path, mode: c_int) -> c_int;
+    fn access(path: Path, mode: c_int) -> c_int => Existence(AT_FDCWD, path);
     fn epoll_ctl(epoll: c_int, what: c_int, fd: c_int, event: Buffer) -> c_int;
-    fn faccessat(directory: c_int, path: Path, mode: c_int, flags: c_int) -> c_int;
+    fn faccessat(directory: c_int, path: Path, mode: c_int, flags: c_int) -> c_int => Existence(directory, path);
     fn ftruncate(fd: c_int, len: off_t) -> c_int;
     fn ftruncate64(fd: c_int, len: off_t) -> c_int;
     fn getpeername(fd: c_int, address: Buffer, len: Buffer) -> c_int;
@@ -47,21 +51,29 @@ told! {
     fn preadv64v2(fd: c_int, vector: *const iovec, count: c_int, offset: off_t, flags: c_int) -> ssize_t;
     fn pwritev2(fd: c_int, vector: *const iovec, count: c_int, offset: off_t, flags: c_int) -> ssize_t;
     fn pwritev64v2(fd: c_int, vector: *const iovec, count: c_int, offset: off_t, flags: c_int) -> ssize_t;
-    fn readlink(path: Path, buffer: *mut c_char, len: size_t) -> ssize_t;
-    fn readlinkat(directory: c_int, path: Path, buffer: *mut c_char, len: size_t) -> ssize_t;
+    fn readlink(path: Path, buffer: *mut c_char, len: size_t) -> ssize_t => Existence(AT_FDCWD, path);
+    fn readlinkat(directory: c_int, path: Path, buffer: *mut c_char, len: size_t) -> ssize_t
+        => Existence(directory, path);
     fn semctl(set: c_int, number: c_int, command: c_int, argument: Buffer) -> c_int;
     fn setsockopt(fd: c_int, level: c_int, name: c_int, value: *const c_void, len: c_uint) -> c_int;
     fn shmctl(segment: c_int, command: c_int, buffer: Buffer) -> c_int;
-    fn statx(directory: c_int, path: Path, flags: c_int, mask: c_uint, status: Buffer) -> c_int;
+    fn statx(directory: c_int, path: Path, flags: c_int, mask: c_uint, status: Buffer) -> c_int
+        => Status(directory, path);
     fn umask(mask: c_uint) -> c_uint;
 }
 
-/// The same for calls that change files. The brackets say what a successful call has changed.
+/// The same for calls that change files. The brackets say what a successful call has changed. What follows `=>`
+/// records the use of more than the existence of those paths.
 macro_rules! changing {
-    ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty [$($change:ident($at:expr, $path:expr)),*];)*) => { interpose! { $(
+    ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty [$($change:ident($at:expr, $path:expr)),*] $(=> $uses:expr)?;)*) => { interpose! { $(
         fn $name(t; $($p: $ty),*) -> $r {
             file_changes::attempt();
+            $($uses;)?
             let result = real!($name: fn($($ty),*) -> $r)($($p),*);
+            $(match Change::$change {
+                Change::Temporary => usage::temporary($path),
+                _ => usage::file(FileUse::Existence, $at, $path),
+            })*
             $(if result as isize != -1 {
                 file_changes::changed(Change::$change, $at, $path);
             })*
@@ -74,11 +86,13 @@ macro_rules! changing {
 changing! {
     fn creat(path: Path, mode: c_uint) -> c_int [Contents(AT_FDCWD, path)];
     fn creat64(path: Path, mode: c_uint) -> c_int [Contents(AT_FDCWD, path)];
-    fn freopen(path: Path, mode: Path, file: File) -> File [Contents(AT_FDCWD, if_written(path, mode))];
-    fn freopen64(path: Path, mode: Path, file: File) -> File [Contents(AT_FDCWD, if_written(path, mode))];
-    fn link(from: Path, to: Path) -> c_int [Entry(AT_FDCWD, to)];
+    fn freopen(path: Path, mode: Path, file: File) -> File [Contents(AT_FDCWD, if_written(path, mode))]
+        => usage::file(of_stream(mode), AT_FDCWD, path);
+    fn freopen64(path: Path, mode: Path, file: File) -> File [Contents(AT_FDCWD, if_written(path, mode))]
+        => usage::file(of_stream(mode), AT_FDCWD, path);
+    fn link(from: Path, to: Path) -> c_int [Entry(AT_FDCWD, to)] => usage::file(FileUse::Tree, AT_FDCWD, from);
     fn linkat(from_directory: c_int, from: Path, to_directory: c_int, to: Path, flags: c_int) -> c_int
-        [Entry(to_directory, to)];
+        [Entry(to_directory, to)] => usage::file(FileUse::Tree, from_directory, from);
     fn mkdir(path: Path, mode: c_uint) -> c_int [Entry(AT_FDCWD, path)];
     fn mkdirat(directory: c_int, path: Path, mode: c_uint) -> c_int [Entry(directory, path)];
     fn mkdtemp(template: Path) -> Path [Temporary(AT_FDCWD, template)];
@@ -93,19 +107,24 @@ changing! {
     fn mkstemps(template: Path, suffix: c_int) -> c_int [Temporary(AT_FDCWD, template)];
     fn mkstemps64(template: Path, suffix: c_int) -> c_int [Temporary(AT_FDCWD, template)];
     fn mq_unlink(name: Path) -> c_int [];
-    fn remove(path: Path) -> c_int [Entry(AT_FDCWD, path)];
-    fn rename(from: Path, to: Path) -> c_int [Entry(AT_FDCWD, from), Entry(AT_FDCWD, to)];
+    fn remove(path: Path) -> c_int [Entry(AT_FDCWD, path)] => usage::file(FileUse::Contents, AT_FDCWD, path);
+    fn rename(from: Path, to: Path) -> c_int [Entry(AT_FDCWD, from), Entry(AT_FDCWD, to)]
+        => usage::file(FileUse::Tree, AT_FDCWD, from);
     fn renameat(from_directory: c_int, from: Path, to_directory: c_int, to: Path) -> c_int
-        [Entry(from_directory, from), Entry(to_directory, to)];
+        [Entry(from_directory, from), Entry(to_directory, to)] => usage::file(FileUse::Tree, from_directory, from);
     fn renameat2(from_directory: c_int, from: Path, to_directory: c_int, to: Path, flags: c_uint) -> c_int
-        [Entry(from_directory, from), Entry(to_directory, to)];
-    fn rmdir(path: Path) -> c_int [Entry(AT_FDCWD, path)];
+        [Entry(from_directory, from), Entry(to_directory, to)] => usage::file(FileUse::Tree, from_directory, from);
+    fn rmdir(path: Path) -> c_int [Entry(AT_FDCWD, path)] => usage::file(FileUse::Contents, AT_FDCWD, path);
     fn sem_unlink(name: Path) -> c_int [];
     fn shm_unlink(name: Path) -> c_int [];
-    fn symlink(target: Path, path: Path) -> c_int [Entry(AT_FDCWD, path)];
-    fn symlinkat(target: Path, directory: c_int, path: Path) -> c_int [Entry(directory, path)];
-    fn truncate(path: Path, len: off_t) -> c_int [Contents(AT_FDCWD, path)];
-    fn truncate64(path: Path, len: off_t) -> c_int [Contents(AT_FDCWD, path)];
+    fn symlink(target: Path, path: Path) -> c_int [Entry(AT_FDCWD, path)]
+        => usage::link_target(target, AT_FDCWD, path);
+    fn symlinkat(target: Path, directory: c_int, path: Path) -> c_int [Entry(directory, path)]
+        => usage::link_target(target, directory, path);
+    fn truncate(path: Path, len: off_t) -> c_int [Contents(AT_FDCWD, path)]
+        => usage::file(FileUse::Contents, AT_FDCWD, path);
+    fn truncate64(path: Path, len: off_t) -> c_int [Contents(AT_FDCWD, path)]
+        => usage::file(FileUse::Contents, AT_FDCWD, path);
     fn unlink(path: Path) -> c_int [Entry(AT_FDCWD, path)];
     fn unlinkat(directory: c_int, path: Path, flags: c_int) -> c_int [Entry(directory, path)];
 }
@@ -165,6 +184,9 @@ interpose! {
             file_changes::attempt();
             file_changes::shared(named("/dev/shm/", name));
         }
+        if !is_openmp {
+            usage::path(FileUse::Contents, AT_FDCWD, named("/dev/shm/", name).as_bytes());
+        }
         let result = real!(shm_open: fn(Path, c_int, c_uint) -> c_int)(name, flags, mode);
         // `libomp` removes this file only at a normal exit, and a hunt stops many runs before that.
         if result >= 0 && is_openmp {
@@ -182,6 +204,18 @@ unsafe fn writes(mode: Path) -> bool {
     !mode.is_null() && unsafe { c_string(mode) }.iter().any(|letter| b"wa+".contains(letter))
 }
 
+/// How a stream of this mode uses its file.
+///
+/// # Safety
+/// As for [`writes`].
+unsafe fn of_stream(mode: Path) -> FileUse {
+    // SAFETY: the caller's promise.
+    match !mode.is_null() && unsafe { c_string(mode) }.starts_with(b"w") {
+        true => FileUse::Existence,
+        false => FileUse::Contents,
+    }
+}
+
 /// The path if a stream of this mode can write, else null.
 ///
 /// # Safety
@@ -195,6 +229,7 @@ macro_rules! opens {
     ($($name:ident),*) => { interpose! { $(
         fn $name(t; path: Path, mode: Path) -> File {
             super::thread_state::looks_at(t, path);
+            usage::file(of_stream(mode), AT_FDCWD, path);
             if writes(mode) {
                 file_changes::attempt();
             }

@@ -11,6 +11,7 @@ use crate::base::{images, report};
 use crate::detect::{observe, unseen};
 use crate::hooks::start;
 use crate::memory::unwind;
+use crate::os::usage;
 use crate::sched::switching;
 use crate::sched::thread::{NEVER, Thread};
 use crate::sched::token::{self, point, wait};
@@ -69,6 +70,7 @@ fn rescan() {
     start::self_check(&images);
     super::new_delete::rebind();
     start::libraries(&images);
+    usage::relative_libraries();
     site::attach_all();
     unwind::modules_changed();
     let opaque = crate::base::system_libraries::opaque(&images);
@@ -95,6 +97,7 @@ fn unloaded(before: Vec<Range<u64>>) {
     let now = images::extents();
     let gone: Vec<Range<u64>> = before.into_iter().filter(|range| !now.contains(range)).collect();
     site::detach(&gone);
+    usage::lose_marks(|module| gone.iter().any(|range| range.contains(&module)));
     unwind::modules_changed();
     for range in gone {
         observe::unmapped(range.start, range.end - range.start);
@@ -130,6 +133,7 @@ interpose! {
             // What is in the library nobody has looked at.
             switching::stop();
             switching::go_home(t);
+            usage::library(file);
         }
         let caller = t.frame.pc;
         // SAFETY: the caller's arguments.

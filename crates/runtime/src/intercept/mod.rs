@@ -31,6 +31,8 @@ mod closing;
 pub mod crash_handlers;
 mod cxx_library;
 mod daemon;
+mod directories;
+mod environment;
 pub mod exec;
 mod exits;
 mod exported;

@@ -6,10 +6,12 @@ use crate::base::bytes::c_string;
 use crate::base::real::real;
 use crate::base::sys::{c_result, sys};
 use crate::detect::observe;
+use crate::os::usage;
 use crate::sched::token;
 use core::ffi::c_void;
 use deadheat_model::ObjectKind;
-use libc::{c_char, c_int};
+use deadheat_wire::usage::FileUse;
+use libc::{AT_FDCWD, c_char, c_int};
 
 /// Asks for the version, since a failed look-up would leave a message for the program's `dlerror`.
 fn is_exported() -> bool {
@@ -19,16 +21,17 @@ fn is_exported() -> bool {
 }
 
 macro_rules! system_calls {
-    ($($number:ident: $first:ident $second:ident $parameters:tt;)*) => { $(
-        system_calls!(@one $number $first $parameters);
-        system_calls!(@one $number $second $parameters);
+    ($($number:ident: $first:ident $second:ident $parameters:tt $file:tt;)*) => { $(
+        system_calls!(@one $number $first $parameters $file);
+        system_calls!(@one $number $second $parameters $file);
     )* };
-    (@one $number:ident $name:ident ($($p:ident: $ty:ty),*)) => {
+    (@one $number:ident $name:ident ($($p:ident: $ty:ty),*) [$($at:expr, $path:expr)?]) => {
         /// As the C library's function of this name.
         #[unsafe(no_mangle)]
         pub unsafe extern "C" fn $name($($p: $ty),*) -> c_int {
             if let Some(t) = token::me() {
                 observe::told(t.id, ObjectKind::Descriptor, None);
+                $(usage::file(FileUse::Status, $at, $path);)?
             }
             // SAFETY: the caller's arguments; the kernel's structure is the C library's.
             unsafe {
@@ -42,8 +45,9 @@ macro_rules! system_calls {
 }
 
 system_calls! {
-    SYS_stat: stat stat64 (path: *const c_char, status: *mut c_void);
-    SYS_lstat: lstat lstat64 (path: *const c_char, status: *mut c_void);
-    SYS_fstat: fstat fstat64 (fd: c_int, status: *mut c_void);
-    SYS_newfstatat: fstatat fstatat64 (directory: c_int, path: *const c_char, status: *mut c_void, flags: c_int);
+    SYS_stat: stat stat64 (path: *const c_char, status: *mut c_void) [AT_FDCWD, path];
+    SYS_lstat: lstat lstat64 (path: *const c_char, status: *mut c_void) [AT_FDCWD, path];
+    SYS_fstat: fstat fstat64 (fd: c_int, status: *mut c_void) [];
+    SYS_newfstatat: fstatat fstatat64 (directory: c_int, path: *const c_char, status: *mut c_void, flags: c_int)
+        [directory, path];
 }

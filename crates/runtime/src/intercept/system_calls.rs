@@ -17,6 +17,7 @@ use libc::{c_char, c_int, c_long};
 pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
     let [a, b, c, d, e, f] = arguments;
     let (fd, at) = (a as c_int, b as *mut c_void);
+    crate::os::usage::system_call(number, arguments);
     // SAFETY: the caller's arguments, which have these types for these numbers.
     Some(unsafe {
         match number {

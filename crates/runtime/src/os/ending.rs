@@ -214,6 +214,7 @@ pub fn finish(how: EndKind, place: Option<Place>) {
         Some(place) => (Some(place.at), place.fault),
         None => (None, None),
     };
+    crate::os::usage::finish();
     report::write(&Record::Work(crate::base::work::total()));
     report::write(&Record::Ended(Ended {
         how,

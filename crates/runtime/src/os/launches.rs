@@ -29,6 +29,7 @@ pub unsafe fn describe(directory: c_int, file: *const c_char, arguments: *const 
         // SAFETY: the caller's promise.
         false => String::from_utf8_lossy(unsafe { c_string(string) }).into_owned(),
     };
+    crate::os::usage::program(directory, file);
     let mut program = text(file);
     if directory != libc::AT_FDCWD && !program.starts_with('/') {
         let base = link(&alloc::format!("/proc/thread-self/fd/{directory}\0"));

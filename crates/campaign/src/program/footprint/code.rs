@@ -1,0 +1,149 @@
+//! The code of all files that a test loads, by the names of its functions.
+//!
+//! A footprint names a function by a *bucket*, a short hash of its name. The hash of a bucket covers every definition in
+//! it, in all files. So a new definition that overrides an old one changes it, and a collision only costs precision.
+
+use super::digest::Digest;
+use super::link_digest::Reach;
+use super::linked_file::{self, Description, Key, LinkedFile};
+use rustc_hash::{FxHashMap, FxHashSet};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// With this many bits, a changed function falls into a bucket of a test that entered 2,000 others once in 8,000 times.
+const BUCKET_BITS: u32 = 24;
+
+type Bucket = u32;
+
+fn bucket(key: Key) -> Bucket {
+    (key >> (Key::BITS - BUCKET_BITS)) as Bucket
+}
+
+/// A set of buckets, as the gaps between them in ascending order. Small numbers are short in every format.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Functions(Vec<u32>);
+
+impl Functions {
+    pub(super) fn of_keys(keys: impl IntoIterator<Item = Key>) -> Functions {
+        Functions::of_buckets(keys.into_iter().map(bucket).collect())
+    }
+
+    fn of_buckets(mut buckets: Vec<Bucket>) -> Functions {
+        buckets.sort_unstable();
+        buckets.dedup();
+        for at in (1..buckets.len()).rev() {
+            buckets[at] -= buckets[at - 1];
+        }
+        Functions(buckets)
+    }
+
+    fn buckets(&self) -> impl Iterator<Item = Bucket> {
+        self.0.iter().scan(0, |bucket: &mut Bucket, gap| {
+            *bucket = bucket.wrapping_add(*gap);
+            Some(*bucket)
+        })
+    }
+
+    pub(super) fn union(&self, other: &Functions) -> Functions {
+        Functions::of_buckets(self.buckets().chain(other.buckets()).collect())
+    }
+}
+
+/// The hashes of a set of linked files.
+#[derive(Debug)]
+pub(super) struct Code {
+    /// What every run depends on.
+    common: (u128, Reach),
+    buckets: FxHashMap<Bucket, (u128, Reach)>,
+}
+
+/// Where the symbols that descriptions refer to are defined.
+struct Definitions {
+    functions: FxHashSet<Key>,
+    reaches: FxHashMap<Key, Reach>,
+}
+
+impl Definitions {
+    /// Which of the symbols are described functions. That changes when a program starts to define what it took from a
+    /// library, or a weak symbol that was missing.
+    fn defined(&self, description: &Description) -> impl Iterator<Item = Key> {
+        let symbols = description.symbols.iter().copied();
+        symbols.filter(|key| self.functions.contains(key))
+    }
+
+    fn reach(&self, description: &Description) -> Reach {
+        let imports = description.symbols.iter().filter(|key| !self.functions.contains(key));
+        let reaches = imports.filter_map(|key| self.reaches.get(key).copied());
+        reaches.fold(description.reach(), Reach::max)
+    }
+}
+
+impl Code {
+    pub(super) fn of(files: &[Arc<LinkedFile>]) -> Code {
+        let functions = files.iter().flat_map(|file| &file.functions);
+        let reaches = Reach::imports().map(|(name, reach)| (linked_file::key(name.as_bytes()), reach));
+        let definitions = Definitions {
+            functions: functions.map(|function| function.key).collect(),
+            reaches: reaches.collect(),
+        };
+        Code {
+            common: common(files, &definitions),
+            buckets: buckets(files, &definitions),
+        }
+    }
+
+    /// Hashes all code that a run of these functions depends on, and returns its reach.
+    pub(super) fn add_to(&self, digest: &mut Digest, functions: &Functions) -> Reach {
+        let (hash, mut reach) = self.common;
+        digest.add(hash);
+        for bucket in functions.buckets() {
+            let (hash, own) = self.buckets.get(&bucket).copied().unwrap_or_default();
+            digest.add(hash);
+            reach = reach.max(own);
+        }
+        reach
+    }
+}
+
+fn common(files: &[Arc<LinkedFile>], definitions: &Definitions) -> (u128, Reach) {
+    let (mut digest, mut reach) = (Digest::default(), Reach::Recorded);
+    let (described, others): (Vec<_>, Vec<_>) = files.iter().partition(|file| file.is_described);
+    // Other libraries call these in place of their own functions, as when a program brings its own `malloc`.
+    let is_interposed = |key: &&Key| others.iter().any(|file| file.dynamic_symbols.contains(key));
+    let exports = described.iter().flat_map(|file| &file.dynamic_symbols);
+    let mut bound: Vec<Key> = exports.filter(is_interposed).copied().collect();
+    for file in files {
+        digest.add(file.common);
+        reach = reach.max(file.reach);
+        for unit in &file.units {
+            bound.extend(definitions.defined(unit));
+            reach = reach.max(definitions.reach(unit));
+        }
+    }
+    bound.sort_unstable();
+    bound.dedup();
+    (digest.add(bound).value(), reach)
+}
+
+fn buckets(files: &[Arc<LinkedFile>], definitions: &Definitions) -> FxHashMap<Bucket, (u128, Reach)> {
+    // The order of a name's definitions decides which is used. The number and order of Rust's copies vary between builds.
+    let mut all = Vec::new();
+    for (number, file) in files.iter().enumerate() {
+        for (position, function) in file.functions.iter().enumerate() {
+            let description = &function.description;
+            let position = if description.is_copy() { 0 } else { position };
+            all.push(((function.key, number, position, description.hash), description));
+        }
+    }
+    all.sort_unstable_by_key(|(order, _)| *order);
+    all.dedup_by_key(|(order, _)| *order);
+    let hashed = all.chunk_by(|a, b| bucket(a.0.0) == bucket(b.0.0)).map(|members| {
+        let (mut digest, mut reach) = (Digest::default(), Reach::Recorded);
+        for ((key, number, _, hash), description) in members {
+            digest.add((key, number, hash, definitions.defined(description).collect::<Vec<_>>()));
+            reach = reach.max(definitions.reach(description));
+        }
+        (bucket(members[0].0.0), (digest.value(), reach))
+    });
+    hashed.collect()
+}

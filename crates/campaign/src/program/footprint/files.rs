@@ -1,0 +1,104 @@
+//! The state of the file system, as far as runs could observe it. Times and owners are left out.
+
+use super::digest::{self, Digest};
+use deadheat_confirm::PerFile;
+use deadheat_wire::usage::FileUse;
+use std::fs::{File, Metadata};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+/// A footprint that covers more files than this costs too much to check.
+const MAX_FILES: usize = 20_000;
+/// The file type, and the owner's permissions. The others depend on the umask of the checkout.
+const MODE: u32 = 0o170_700;
+
+/// Hashes the files of one footprint.
+pub(super) struct Files<'a> {
+    contents: &'a PerFile<Option<u128>>,
+    /// The canonical paths of the loaded files.
+    loaded: Vec<PathBuf>,
+    /// The time of the last change of a file whose contents were used.
+    pub last_change: SystemTime,
+    visited: usize,
+}
+
+impl<'a> Files<'a> {
+    /// `contents` caches the hashes of regular files.
+    pub(super) fn new(contents: &'a PerFile<Option<u128>>) -> Files<'a> {
+        Files {
+            contents,
+            loaded: Vec::new(),
+            last_change: UNIX_EPOCH,
+            visited: 0,
+        }
+    }
+
+    /// The runs have loaded this file, and it has a hash of its own.
+    pub(super) fn add_loaded(&mut self, path: &Path) -> Option<()> {
+        self.note_change(&path.metadata().ok()?);
+        self.loaded.push(path.canonicalize().ok()?);
+        Some(())
+    }
+
+    fn note_change(&mut self, metadata: &Metadata) {
+        let changed = UNIX_EPOCH + Duration::new(metadata.ctime().max(0) as u64, metadata.ctime_nsec() as u32);
+        self.last_change = self.last_change.max(changed);
+    }
+
+    /// Hashes what this use of a path shows; none if that can be anything, as with a pipe.
+    pub(super) fn add_to(&mut self, digest: &mut Digest, path: &Path, how: FileUse) -> Option<()> {
+        self.visited += 1;
+        if self.visited > MAX_FILES {
+            return None;
+        }
+        digest.add((path, path.read_link().ok()));
+        let metadata = match path.metadata() {
+            Ok(metadata) => metadata,
+            Err(error) => {
+                digest.add(error.raw_os_error());
+                return Some(());
+            }
+        };
+        let canonical = path.canonicalize().ok()?;
+        digest.add((&canonical, metadata.mode() & MODE));
+        if how >= FileUse::Contents {
+            self.note_change(&metadata);
+        }
+        match how {
+            FileUse::Existence => {}
+            FileUse::Status => {
+                // A program that looks for itself would otherwise depend on all its functions.
+                let has_size = metadata.is_file() && !self.loaded.contains(&canonical);
+                digest.add(has_size.then_some(metadata.len()));
+            }
+            _ if metadata.is_file() => {
+                digest.add(self.contents.get(path, || contents(path))?);
+            }
+            _ if metadata.is_dir() => {
+                let entries = path.read_dir().ok()?.map(|entry| Some(entry.ok()?.path()));
+                let mut entries = entries.collect::<Option<Vec<_>>>()?;
+                entries.sort();
+                digest.add(entries.len());
+                let inner = if how == FileUse::Tree { how } else { FileUse::Existence };
+                for entry in entries {
+                    self.add_to(digest, &entry, inner)?;
+                }
+            }
+            _ if is_kernels(&canonical) => {}
+            _ => return None,
+        }
+        Some(())
+    }
+}
+
+fn contents(path: &Path) -> Option<u128> {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update_reader(File::open(path).ok()?).ok()?;
+    Some(digest::shortened(hasher.finalize()))
+}
+
+/// Whether the path is a device, or describes a process or the machine.
+pub(super) fn is_kernels(path: &Path) -> bool {
+    ["/proc", "/sys", "/dev"].iter().any(|root| path.starts_with(root)) && !path.starts_with("/dev/shm")
+}

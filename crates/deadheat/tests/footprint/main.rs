@@ -1,0 +1,7 @@
+//! The footprint of a test changes with everything that its runs used, and with little else.
+
+mod code;
+mod inputs;
+#[path = "../programs/mod.rs"]
+mod programs;
+mod project;

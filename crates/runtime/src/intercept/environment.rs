@@ -1,0 +1,47 @@
+//! `getenv`: records the names that a run asks for.
+//!
+//! Allocators call it while they start, when looking up the C library's function could allocate. So it is implemented here.
+
+use crate::base::bytes::c_string;
+use crate::os::usage;
+use crate::sched::token;
+use core::ptr::null_mut;
+use libc::c_char;
+
+unsafe extern "C" {
+    static mut environ: *const *mut c_char;
+}
+
+/// As the C library's function of this name.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn getenv(name: *const c_char) -> *mut c_char {
+    // SAFETY: the caller's string, and a list of C strings that is null or ends in a null pointer.
+    unsafe {
+        let name = c_string(name);
+        if token::me_unsettled().is_some() {
+            usage::variable(name);
+        }
+        let mut entry = environ;
+        while !name.is_empty() && !entry.is_null() && !(*entry).is_null() {
+            let text = *entry;
+            let matches = |(at, byte): (usize, &u8)| *text.add(at) as u8 == *byte;
+            if name.iter().chain(b"=").enumerate().all(matches) {
+                return text.add(name.len() + 1);
+            }
+            entry = entry.add(1);
+        }
+    }
+    null_mut()
+}
+
+/// As the C library's function of this name.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn secure_getenv(name: *const c_char) -> *mut c_char {
+    // SAFETY: the caller's string.
+    unsafe {
+        match libc::getauxval(libc::AT_SECURE) {
+            0 => getenv(name),
+            _ => null_mut(),
+        }
+    }
+}

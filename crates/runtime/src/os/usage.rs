@@ -1,0 +1,259 @@
+//! Records what a process uses, for the footprint of a test: the functions that it entered, paths, and variables.
+//!
+//! A name is recorded once, when it is first used. The marks of the functions are recorded at the end of the process.
+
+use crate::base::bytes::c_string;
+use crate::base::held::Held;
+use crate::base::sys::sys;
+use crate::base::{images, report, settings};
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::ffi::{c_long, c_void};
+use deadheat_wire::record::Record;
+use deadheat_wire::usage::{FileUse, Use};
+use libc::{AT_FDCWD, c_char, c_int};
+
+/// A process that uses more names than this has no footprint.
+const MAX_NAMES: usize = 10_000;
+const PATH_MAX: usize = libc::PATH_MAX as usize;
+const PAGE: usize = 4096;
+
+/// The marks of a loaded module.
+struct Marks {
+    /// The address of the module's first byte, which is its load bias.
+    module: u64,
+    start: *const u8,
+    len: usize,
+}
+
+struct Usage {
+    marks: Vec<Marks>,
+    recorded: BTreeSet<Use>,
+    /// Paths that the C library made unique. They differ in each run, and no earlier contents can be in them.
+    temporary: BTreeSet<Vec<u8>>,
+}
+
+static USAGE: Held<Usage> = Held::new(Usage {
+    marks: Vec::new(),
+    recorded: BTreeSet::new(),
+    temporary: BTreeSet::new(),
+});
+
+/// Announces the marks of the module that starts at `module`.
+///
+/// # Safety
+/// The range is a section of that module, or both ends are null.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn dh_register_marks(module: *const u8, start: *const u8, end: *const u8) {
+    if settings::mode().is_none() {
+        return;
+    }
+    if USAGE.get().marks.is_empty() {
+        relative_libraries();
+    }
+    let (module, len) = (module as u64, end as usize - start as usize);
+    USAGE.get().marks.push(Marks { module, start, len });
+}
+
+/// Gives up the marks of the modules whose addresses are chosen. All their functions then count as used.
+pub fn lose_marks(is_chosen: impl Fn(u64) -> bool) {
+    for marks in USAGE.get().marks.extract_if(.., |marks| is_chosen(marks.module)) {
+        let bias = marks.module;
+        report::write(&Record::Used(Use::Marks { bias, bits: None }));
+    }
+}
+
+/// Records the marks of all modules.
+pub fn finish() {
+    /// Gathers the lowest bits of 8 bytes in the highest byte of the product.
+    const GATHER: u64 = 0x0102_0408_1020_4080;
+    let pack = |bytes: [u8; 8]| (u64::from_le_bytes(bytes).wrapping_mul(GATHER) >> 56) as u8;
+    for marks in &USAGE.get().marks {
+        let mut bits = Vec::new();
+        if marks.len > 0 {
+            // SAFETY: a section of a loaded module, which only the holder of the token writes.
+            let (words, rest) = unsafe { core::slice::from_raw_parts(marks.start, marks.len) }.as_chunks::<8>();
+            let last = core::array::from_fn(|at| rest.get(at).copied().unwrap_or(0));
+            bits.extend(words.iter().copied().chain([last]).map(pack));
+        }
+        let (bias, bits) = (marks.module, Some(bits));
+        report::write(&Record::Used(Use::Marks { bias, bits }));
+    }
+}
+
+fn record(used: Use) {
+    let recorded = &mut USAGE.get().recorded;
+    if recorded.contains(&used) {
+        return;
+    }
+    let used = if recorded.len() < MAX_NAMES { used } else { Use::Unknown };
+    if recorded.insert(used.clone()) {
+        report::write(&Record::Used(used));
+    }
+}
+
+/// The process reads an environment variable.
+pub fn variable(name: &[u8]) {
+    record(Use::Variable(name.into()));
+}
+
+/// How a call of `open` with these flags uses its file.
+pub fn of_open(flags: c_int) -> FileUse {
+    match flags & (libc::O_TRUNC | libc::O_EXCL) != 0 || flags & libc::O_TMPFILE == libc::O_TMPFILE {
+        true => FileUse::Existence,
+        false if flags & libc::O_PATH != 0 => FileUse::Status,
+        false => FileUse::Contents,
+    }
+}
+
+/// The process uses the path at `name`, which may be an invalid pointer.
+pub fn file(how: FileUse, directory: c_int, name: *const c_char) {
+    if let Some(name) = readable(name) {
+        path(how, directory, name);
+    }
+}
+
+/// The process uses a path that is absolute or relative to the descriptor `directory`.
+pub fn path(how: FileUse, directory: c_int, name: &[u8]) {
+    // An empty path stands for the descriptor, whose file was recorded when it was opened.
+    if name.is_empty() {
+        return;
+    }
+    match absolute(directory, name) {
+        Some(path) if is_temporary(&path) => {}
+        path => record(path.map_or(Use::Unknown, |path| Use::File(how, path))),
+    }
+}
+
+/// The process makes a symbolic link, through which it can read all that `target` leads to.
+pub fn link_target(target: *const c_char, directory: c_int, link: *const c_char) {
+    let Some((target, link)) = readable(target).zip(readable(link)) else {
+        return;
+    };
+    let parent = match target.starts_with(b"/") {
+        true => 0,
+        false => link.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1),
+    };
+    path(FileUse::Tree, directory, &[&link[..parent], target].concat());
+}
+
+/// The C library has made a unique name in `template`.
+pub fn temporary(template: *const c_char) {
+    let temporary = &mut USAGE.get().temporary;
+    if temporary.len() < MAX_NAMES {
+        temporary.extend(readable(template).and_then(|name| absolute(AT_FDCWD, name)));
+    }
+}
+
+fn is_temporary(path: &[u8]) -> bool {
+    let temporary = &USAGE.get().temporary;
+    let mut ends = (1..=path.len()).filter(|end| matches!(path.get(*end), None | Some(b'/')));
+    !temporary.is_empty()
+        && ends.any(|end| temporary.contains(&path[..end]) && !path[end..].windows(2).any(|pair| pair == b".."))
+}
+
+/// The process asks the loader for a library.
+pub fn library(name: *const c_char) {
+    let Some(name) = readable(name) else { return };
+    if name.contains(&b'/') {
+        path(FileUse::Existence, AT_FDCWD, name);
+    } else {
+        record(Use::Library(name.into()));
+    }
+}
+
+/// Records the libraries that have no [`Record::Library`], because their paths are relative.
+pub fn relative_libraries() {
+    unsafe extern "C" fn visit(info: *mut libc::dl_phdr_info, _: usize, _: *mut c_void) -> c_int {
+        // SAFETY: the loader's structure.
+        let name = unsafe { c_string((*info).dlpi_name) };
+        if !name.is_empty() && !name.starts_with(b"/") && !name.starts_with(b"linux-vdso") {
+            record(absolute(AT_FDCWD, name).map_or(Use::Unknown, Use::Loaded));
+        }
+        0
+    }
+    // SAFETY: the function needs no argument.
+    unsafe { images::each(visit, core::ptr::null_mut()) };
+}
+
+/// The process tries to start a program. Without a name it is the file of the descriptor `directory`.
+pub fn program(directory: c_int, name: *const c_char) {
+    let program = match readable(name).unwrap_or_default() {
+        [] => descriptor_path(directory),
+        name if directory == AT_FDCWD && !name.contains(&b'/') => Some(name.into()),
+        name => absolute(directory, name),
+    };
+    record(program.map_or(Use::Unknown, Use::Program));
+}
+
+/// The process makes a system call by its number.
+pub fn system_call(number: c_long, [a, b, c, ..]: [usize; 6]) {
+    let (first, second) = ((AT_FDCWD, a), (a as c_int, b));
+    let (how, (directory, name)) = match number {
+        libc::SYS_open => (of_open(b as c_int), first),
+        libc::SYS_openat => (of_open(c as c_int), second),
+        libc::SYS_openat2 => (FileUse::Contents, second),
+        libc::SYS_stat | libc::SYS_lstat => (FileUse::Status, first),
+        libc::SYS_newfstatat | libc::SYS_statx => (FileUse::Status, second),
+        libc::SYS_access | libc::SYS_readlink | libc::SYS_chdir => (FileUse::Existence, first),
+        libc::SYS_faccessat | libc::SYS_faccessat2 | libc::SYS_readlinkat => (FileUse::Existence, second),
+        libc::SYS_mkdir | libc::SYS_unlink => (FileUse::Existence, first),
+        libc::SYS_mkdirat | libc::SYS_unlinkat => (FileUse::Existence, second),
+        libc::SYS_link | libc::SYS_rename => (FileUse::Tree, first),
+        libc::SYS_linkat | libc::SYS_renameat | libc::SYS_renameat2 => (FileUse::Tree, second),
+        libc::SYS_symlink | libc::SYS_symlinkat | libc::SYS_io_uring_setup | libc::SYS_mount | libc::SYS_chroot => {
+            return record(Use::Unknown);
+        }
+        _ => return,
+    };
+    file(how, directory, name as *const c_char);
+}
+
+/// The string at an address that the program passes to the kernel; none if the kernel could not read it either.
+fn readable<'a>(name: *const c_char) -> Option<&'a [u8]> {
+    let mut len = 0;
+    while !name.is_null() && len < PATH_MAX {
+        let at = name as usize + len;
+        if (len == 0 || at.is_multiple_of(PAGE)) && !is_mapped(at) {
+            break;
+        }
+        // SAFETY: the byte's page is readable, and so are the bytes before it.
+        unsafe {
+            if *name.add(len) == 0 {
+                return Some(core::slice::from_raw_parts(name.cast(), len));
+            }
+        }
+        len += 1;
+    }
+    None
+}
+
+/// Whether the page of an address is readable. The kernel reads the new signal mask before it rejects the operation.
+fn is_mapped(address: usize) -> bool {
+    let word = address & !7;
+    // SAFETY: the call fails in either case.
+    word != 0 && unsafe { sys!(libc::SYS_rt_sigprocmask, -1i32, word, 0usize, 8usize) } != -(libc::EFAULT as isize)
+}
+
+fn absolute(directory: c_int, name: &[u8]) -> Option<Vec<u8>> {
+    match name.starts_with(b"/") {
+        true => Some(name.into()),
+        false => Some([&descriptor_path(directory)?, &b"/"[..], name].concat()),
+    }
+}
+
+/// The path of an open file, or of the working directory.
+fn descriptor_path(descriptor: c_int) -> Option<Vec<u8>> {
+    let mut path = Vec::<u8>::with_capacity(PATH_MAX);
+    // SAFETY: the kernel fills as many bytes of our buffer as it returns; `getcwd` counts a final NUL.
+    unsafe {
+        let len = if descriptor == AT_FDCWD {
+            sys!(libc::SYS_getcwd, path.as_mut_ptr(), PATH_MAX) - 1
+        } else {
+            let link = alloc::format!("/proc/thread-self/fd/{descriptor}\0");
+            sys!(libc::SYS_readlink, link.as_ptr(), path.as_mut_ptr(), PATH_MAX)
+        };
+        path.set_len(usize::try_from(len).ok()?);
+    }
+    path.starts_with(b"/").then_some(path)
+}
