@@ -2,6 +2,7 @@
 
 pub(crate) mod asleep;
 pub mod client;
+pub(crate) mod command;
 pub mod harness;
 pub mod isolation;
 pub(crate) mod launch;
@@ -11,6 +12,7 @@ pub mod oracle;
 pub(crate) mod output;
 pub mod per_file;
 pub(crate) mod plans;
+pub mod pool;
 pub(crate) mod processes;
 pub mod program;
 pub mod records;

@@ -20,6 +20,7 @@ pub use crate::run::{End, Run, RunError, StageError, StopReason};
 use checkpoints::Checkpoints;
 pub use host::Host;
 use place::Prepared;
+use serving::Serving;
 use shared_files::SharedFiles;
 
 use crate::outcome::Outcome;
@@ -37,7 +38,6 @@ use crate::run::output::{Growing, Output};
 use crate::run::program::Program;
 use crate::run::records::Records;
 use crate::run::scratch::{Input, Scratch};
-use crate::run::server::Servers;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 use deadheat_wire::record::{Module, Notice};
 use std::collections::BTreeMap;
@@ -115,10 +115,13 @@ pub struct Stage {
     stdin: Input,
     /// [`Plan::exchanges`] of the runs.
     exchanges: Option<String>,
-    /// Before `scratch`, so that none outlives its directory.
-    servers: Arc<Servers>,
-    /// The same. They have read the standard input, so stages do not share them.
+    /// Where threads are exchanged on trial: whether all code of the file at a path is known.
+    is_known: Option<fn(&str) -> bool>,
+    serving: Arc<Serving>,
+    /// Before `scratch`, so that none outlives its directory. They have read the standard input, so stages do not share them.
     checkpoints: Checkpoints,
+    /// That of the options, or one of its own.
+    host: Arc<Host>,
     scratch: Arc<Scratch>,
     /// The modules with sites that runs had so far: a module has one number in all of them.
     modules: Arc<Mutex<Vec<Module>>>,
@@ -131,7 +134,7 @@ pub struct Stage {
 }
 
 /// What stages of one program share.
-type Shared = (Arc<Scratch>, Arc<Servers>, Arc<Mutex<Vec<Module>>>);
+type Shared = (Arc<Host>, Arc<Serving>, Arc<Mutex<Vec<Module>>>);
 
 /// Where a run may begin.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -151,15 +154,19 @@ const STUCK_FACTOR: u64 = 4;
 impl Stage {
     /// Makes a stage; tries out how runs can be kept apart.
     pub fn new(program: Program, options: StageOptions) -> Result<Stage, StageError> {
-        let scratch = options.host.clone().unwrap_or_default().scratch().map_err(StageError::Scratch)?;
+        let host = options.host.clone().unwrap_or_default();
         let isolation = if options.isolate {
-            Isolation::choose(&program, scratch.run().map_err(StageError::Scratch)?.path())
+            host.isolation(&program).map_err(StageError::Scratch)?
         } else {
             Isolation::Shared("--no-isolation".into())
         };
         let limit = options.limit;
-        let shared = (scratch, Arc::default(), Arc::default());
-        Stage::of(program, isolation, options, limit, shared)
+        let stage = Stage::of(program, isolation, options, limit, (host, Arc::default(), Arc::default()))?;
+        if stage.options.host.is_some() {
+            stage.serve_at_once();
+            stage.checkpoints.delay(checkpoints::LEAST_RUN_TIME);
+        }
+        Ok(stage)
     }
 
     fn of(
@@ -167,8 +174,9 @@ impl Stage {
         isolation: Isolation,
         options: StageOptions,
         limit: Duration,
-        (scratch, servers, modules): Shared,
+        (host, serving, modules): Shared,
     ) -> Result<Stage, StageError> {
+        let scratch = host.scratch().map_err(StageError::Scratch)?;
         Ok(Stage {
             stdin: scratch.input(&program.stdin).map_err(StageError::Scratch)?,
             harness: Harness::of(&program.environment),
@@ -185,8 +193,10 @@ impl Stage {
             longest_micros: AtomicU64::new(0),
             shared_files: SharedFiles::default(),
             exchanges: None,
-            servers,
+            is_known: None,
+            serving,
             checkpoints: Checkpoints::default(),
+            host,
             scratch,
             modules,
             misuses: Mutex::default(),
@@ -203,13 +213,13 @@ impl Stage {
                 && a.environment == b.environment
                 && a.chosen.files == b.chosen.files
         };
-        let servers = if begins_alike(&self.program, &program) {
-            self.servers.clone()
+        let serving = if begins_alike(&self.program, &program) {
+            self.serving.clone()
         } else {
             Arc::default()
         };
         let exchanges = self.exchanges.clone().filter(|_| program.file == self.program.file);
-        let shared = (self.scratch.clone(), servers, self.modules.clone());
+        let shared = (self.host.clone(), serving, self.modules.clone());
         let stage = Stage::of(
             program,
             self.isolation.clone(),
@@ -219,6 +229,7 @@ impl Stage {
         )?;
         Ok(Stage {
             exchanges,
+            is_known: self.is_known,
             shared_files: self.shared_files.for_another_input(),
             ..stage
         })
@@ -332,6 +343,12 @@ impl Stage {
                 .start(Some(given))
                 .inspect(|run| self.checkpoints.note_fresh(given, run))?,
         };
+        if self.fails_trial(given, &run) {
+            // How often this happens depends on the order of tests, so the run does not count.
+            self.runs.fetch_sub(1, Ordering::Relaxed);
+            let exchanges = None;
+            return self.controlled(plan, &Plan { exchanges, ..given.clone() }, begin);
+        }
         let micros = run.elapsed.as_micros() as u64;
         if !matches!(run.end, End::Stopped(_)) {
             self.longest_micros.fetch_max(micros, Ordering::Relaxed);
@@ -396,15 +413,14 @@ impl Stage {
             plan.values.clone_from(&self.program.chosen.values);
         }
         plan.follow &= self.options.follow;
-        plan.exchanges.clone_from(&self.exchanges);
+        plan.exchanges = self.exchanges.clone().filter(|_| !self.has_failed_trial());
         plan
     }
 
     fn start(&self, plan: Option<&Plan>) -> Result<Run, RunError> {
         self.runs.fetch_add(1, Ordering::Relaxed);
         if let Some(plan) = plan
-            && let Some(server) = self.servers.take(|| self.server())
-            && let Some(run) = self.by_server(server, plan)?
+            && let Some(run) = self.by_server(plan)?
         {
             return Ok(run);
         }

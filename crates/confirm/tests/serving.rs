@@ -3,11 +3,13 @@
 //!
 //! Needs an installation in `dist` (`cargo xtask build`).
 
-use deadheat_confirm::{End, Program, Records, Run, Stage, StageOptions, StopReason};
+use deadheat_confirm::run::pool;
+use deadheat_confirm::{End, Host, Program, Records, Run, Stage, StageOptions, StopReason};
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 
 /// What a program finds of itself: addresses, mappings, descriptors, signals, its place among processes, its input.
 const ITSELF: &str = r#"
@@ -17,13 +19,31 @@ const ITSELF: &str = r#"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/resource.h>
 #include <unistd.h>
 extern char **environ;
 static int data;
 static void *thread(void *a) { int here; data++; printf("thread's stack %p\n", (void *)&here); return a; }
+/* The strings of a file of /proc, but for the names of the run's directory, which it compares with its own. */
+static void strings(const char *path, char **own) {
+    FILE *file = fopen(path, "r"); char *text = 0; size_t room = 0;
+    for (; getdelim(&text, &room, 0, file) > 0 && *own; own++)
+        printf("%d %s\n", strstr(text, "TUNABLES") ? 0 : strcmp(text, *own), strstr(text, "/dh-") ? "" : text);
+    printf("%d %d\n", feof(file), !*own); fclose(file);
+}
+/* Which words deep in the stack were ever written. */
+__attribute__((noinline)) static long residue(void) {
+    volatile long *frame = __builtin_frame_address(0); long used = 0;
+    for (int i = 1024; i < 8192; i++) used += frame[-i] != 0;
+    return used;
+}
 int main(int argc, char **argv) {
     int here; char line[4096]; sigset_t mask; struct sigaction action; struct rlimit limit;
+    printf("residue %ld\n", residue());
+    for (int i = 0; i <= argc; i++) printf("%p\n", (void *)argv[i]);
+    printf("%lx %lx %s\n", getauxval(AT_RANDOM), getauxval(AT_EXECFN), getenv("TEST"));
+    strings("/proc/self/cmdline", argv); strings("/proc/self/environ", environ);
     while (fgets(line, sizeof line, stdin)) printf("input %s", line);
     printf("%p %p %p %p %p %s %s\n", (void *)&here, malloc(10), (void *)&data, (void *)printf, (void *)argv, argv[0], argv[1]);
     for (int fd = 0; fd < 64; fd++) printf("%d", fcntl(fd, F_GETFL));
@@ -121,19 +141,27 @@ impl Place {
     }
 
     fn stage(&self, source: &str, stdin: &[u8]) -> Stage {
+        let stdin = stdin.to_vec();
+        Stage::new(Program { stdin, ..self.build(source) }, StageOptions::default()).expect("a stage")
+    }
+
+    fn compile(&self, arguments: &[&str]) {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let dist = std::env::var_os("DEADHEAT_DIST").map_or_else(|| root.join("dist"), PathBuf::from);
         let tool = dist.join("bin/deadheat");
         assert!(tool.exists(), "run `cargo xtask build` first");
-        std::fs::write(self.0.join("program.c"), source).expect("a source");
         let mut compiler = Command::new(tool);
-        compiler.args(["cc", "-g", "-O1", "-pthread", "-w", "program.c", "-o", "program"]);
+        compiler.args(["cc", "-g", "-O1", "-pthread", "-w", "program.c"]).args(arguments);
         assert!(compiler.current_dir(&self.0).status().expect("a compiler").success());
+    }
+
+    fn build(&self, source: &str) -> Program {
+        std::fs::write(self.0.join("program.c"), source).expect("a source");
+        self.compile(&["-o", "program"]);
         let name = self.0.join("program").into_os_string();
         let mut program = Program::find(&name, vec![OsString::from("word")]).expect("a program");
         program.directory.clone_from(&self.0);
-        program.stdin = stdin.to_vec();
-        Stage::new(program, StageOptions::default()).expect("a stage")
+        program
     }
 }
 
@@ -288,6 +316,129 @@ fn a_schedule_is_the_same_wherever_the_allocator_puts_its_locks() {
     });
     assert_eq!((again.end, elsewhere.end), (End::Exit(1), End::Exit(0)));
     assert_eq!(again.records.schedule_hash(), elsewhere.records.schedule_hash());
+}
+
+/// A stage that starts each run by itself, and one of this host.
+fn stages(program: &Program, host: &Arc<Host>) -> [Stage; 2] {
+    [None, Some(host.clone())].map(|host| {
+        let options = StageOptions {
+            host,
+            ..StageOptions::default()
+        };
+        Stage::new(program.clone(), options).expect("a stage")
+    })
+}
+
+fn detection() -> Plan {
+    Plan::new(Mode::Granules { per_signature: 16 }, Policy::Fifo)
+}
+
+#[test]
+fn the_tests_of_an_executable_share_its_servers_and_find_themselves_as_if_started_alone() {
+    let place = Place::new("suite");
+    let built = place.build(ITSELF);
+    let host = Arc::new(Host::default());
+    let test = |arguments: &[&str], variables: &[(&str, &str)]| {
+        let program = Program {
+            args: arguments.iter().map(Into::into).collect(),
+            environment: variables.iter().map(|(k, v)| (k.into(), v.into())).collect(),
+            stdin: arguments.concat().into(),
+            ..built.clone()
+        };
+        for plan in [detection(), Plan::new(Mode::Schedule, Policy::Pos { seed: 1 })] {
+            let stages = stages(&program, &host);
+            let [alone, served] = stages.each_ref().map(|stage| stage.run(&plan).expect("a run"));
+            assert_eq!(alone.end, End::Exit(1 + arguments.len() as i32));
+            assert_eq!(shown(alone), shown(served), "{arguments:?} {variables:?}");
+            assert_eq!(stages[1].served(), 1);
+        }
+        host.servers_started()
+    };
+    assert_eq!(test(&["first", "a"], &[("TEST", "1"), ("A", "x")]), 2);
+    assert_eq!(test(&[&"long".repeat(40), ""], &[("TEST", ""), ("Z", "é")]), 2);
+    assert_eq!(test(&["", "b"], &[("TEST", &"long".repeat(40)), ("B", "=")]), 2);
+    // The stack of these has another layout, or the dynamic loader acts on their variables.
+    assert_eq!(test(&["one"], &[("TEST", "1"), ("A", "x")]), 4);
+    assert_eq!(test(&[&"long".repeat(4000), ""], &[("TEST", "1"), ("A", "x")]), 6);
+    assert_eq!(test(&["a", "b"], &[("TEST", "1"), ("LD_PRELOAD", "libm.so.6")]), 8);
+    let tunables = ("GLIBC_TUNABLES", "glibc.malloc.perturb=1");
+    assert_eq!(test(&["a", "b"], &[("TEST", "1"), tunables]), 10);
+    assert_eq!(test(&["longer", "b"], &[("TEST", "22"), tunables]), 10);
+
+    // An overlay remembers that a file was missing. This is here because it ends the servers of every host.
+    let place = Place::new("fixture");
+    let program = place.build("int access(const char *, int); int main(void) { return !access(\"fixture\", 0); }");
+    let end = || stages(&program, &host)[1].run(&detection()).expect("a run").end;
+    assert_eq!(end(), End::Exit(0));
+    std::fs::write(place.0.join("fixture"), "").expect("a file");
+    pool::files_changed();
+    assert_eq!(end(), End::Exit(1));
+}
+
+/// Starts processes in the way that its argument names.
+const PROCESSES: &str = r#"
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+static int x;
+static void *f(void *v) { x++; return v; }
+int main(int argc, char **argv) {
+    pthread_t t; int status = 0; char line[4096];
+    if (!access("made", F_OK)) return 9;
+    switch (argv[1][0]) {
+    case 's': status = system("echo shell; : > made; exit 3"); break;
+    case 'f': if (!fork()) break; wait(&status); break;
+    case 'e': if (!fork()) execl(argv[0], argv[0], "none", (char *)0); wait(&status); break;
+    case 'd': if (!fork()) { setsid(); usleep(1000); } break;
+    case 'c': snprintf(line, sizeof line, "env -i %s none", argv[0]); return system(line);
+    }
+    pthread_create(&t, 0, f, 0); x++; pthread_join(t, 0);
+    printf("%p %d\n", (void *)&t, status);
+    return 0;
+}
+"#;
+
+#[test]
+fn a_forked_run_starts_processes_as_one_that_was_started_alone() {
+    let place = Place::new("processes");
+    let built = place.build(PROCESSES);
+    let host = Arc::new(Host::default());
+    let ways = [("none", 1), ("system", 1), ("fork", 2), ("exec", 3), ("daemon", 2), ("cleared", 1), ("none", 1)];
+    for (way, processes) in ways {
+        let args = vec![way.into()];
+        let stages = stages(&Program { args, ..built.clone() }, &host);
+        let [alone, served] = stages.each_ref().map(|stage| {
+            let run = stage.run(&detection()).expect("a run");
+            assert_eq!((run.end, run.records.processes.len()), (End::Exit(0), processes), "{way}");
+            assert_eq!(run.records.uncontrolled.is_empty(), way != "cleared", "{way}");
+            let records = &run.records;
+            let seen = format!("{:?} {:?}", records.granules, records.schedule_hash());
+            (run.stdout.text().into_owned(), records.helpers.len(), seen)
+        });
+        assert_eq!(alone, served, "{way}");
+        assert_eq!(stages[1].served(), 1, "{way}");
+    }
+}
+
+#[test]
+fn a_run_that_should_not_have_exchanged_threads_is_made_again_and_counts_once() {
+    let place = Place::new("trial");
+    let source = r#"
+#include <dlfcn.h>
+int main(int argc, char **argv) { return argv[1][0] == 'l' && !dlopen("./unknown.so", RTLD_NOW); }
+"#;
+    let built = place.build(source);
+    place.compile(&["-shared", "-fPIC", "-o", "unknown.so"]);
+    let host = Arc::new(Host::default());
+    for (argument, forks) in [("none", 1), ("load", 2), ("load", 1)] {
+        let args = vec![argument.into()];
+        let [_, mut stage] = stages(&Program { args, ..built.clone() }, &host);
+        stage.try_exchanging_threads(|path| !path.ends_with("unknown.so"));
+        assert_eq!(stage.run(&detection()).expect("a run").end, End::Exit(0));
+        assert_eq!((stage.runs(), stage.served()), (1, forks), "{argument}");
+    }
 }
 
 mod libc_signal {

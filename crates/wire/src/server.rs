@@ -1,18 +1,20 @@
 //! What the tool and a server of runs say to each other.
 //!
 //! A server is the program itself, linked and not yet begun: its file of [`crate::plan::PLAN_VARIABLE`] begins with
-//! [`MAGIC`] in the place of a plan. Its descriptor 0 is a stream socket to the tool; at the start of the file on its
-//! descriptor 1 stands the process id of the run that goes on (`u32`), or 0.
+//! [`MAGIC`] and [`Patches`] in the place of a plan. Its descriptor 0 is a stream socket to the tool; at the start of the
+//! file on its descriptor 1 stands the process id of the run that goes on (`u32`), or 0.
 //!
-//! The server says [`HELLO`] once. For each run the tool then sends the length of what follows (`u32`), the run's
-//! directory and the path of its standard input, each with a NUL at its end; the server answers with the status of the
-//! run's first process, as `waitpid` has it (`i32`), when all its processes are gone. A directory is as long as that
-//! which the server was started in: it takes its place in the environment. When the socket is closed the server ends.
+//! The server says [`HELLO`] once. For each run the tool then sends two parts, each after its length (`u32`) and each made
+//! of strings that end in NUL: the run's directory and the path of its standard input; then its arguments and its
+//! environment. Those must have the counts and the total length of the server's own, whose place they take. The server
+//! answers with the status of the run's first process, as `waitpid` has it (`i32`), when all its processes are gone. When
+//! the socket is closed the server ends.
 //!
 //! A *checkpoint* is a server that first runs the program's single-threaded start-up. Its plan file holds
 //! [`CHECKPOINT_MAGIC`] and then the [`start_up_plan`]. It has the descriptors of an ordinary run, connects to
 //! [`SOCKET_FILE`] in its directory when it is about to create its first thread, and notes process ids in [`NOTE_FILE`].
-//! The messages are the same. Its runs use its own directory, whose plan the tool replaces before each of them.
+//! The messages are the same, with an empty second part. Its runs use its own directory, whose plan the tool replaces
+//! before each of them.
 
 use crate::plan::{Mode, Plan, Policy, Targets};
 use alloc::vec::Vec;
@@ -20,12 +22,12 @@ use alloc::vec::Vec;
 /// First bytes of the file that makes a program a server.
 pub const MAGIC: [u8; 8] = *b"DHSERVE\x01";
 /// The server is ready.
-pub const HELLO: [u8; 8] = *b"DHREADY\x01";
+pub const HELLO: [u8; 8] = *b"DHREADY\x02";
 /// Descriptor of the socket.
 pub const SOCKET: i32 = 0;
 /// Descriptor of the file with the process id.
 pub const NOTE: i32 = 1;
-/// Most bytes of what follows the length.
+/// Most bytes of the first part of a request.
 pub const LONGEST: usize = 8000;
 /// First bytes of the plan file of a checkpoint.
 pub const CHECKPOINT_MAGIC: [u8; 8] = *b"DHCHECK\x01";
@@ -33,6 +35,48 @@ pub const CHECKPOINT_MAGIC: [u8; 8] = *b"DHCHECK\x01";
 pub const SOCKET_FILE: &str = "socket";
 /// Name of a checkpoint's file with the process id.
 pub const NOTE_FILE: &str = "note";
+
+/// The code of the executable that a server patches once for all its runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Patches {
+    /// Each run patches its own.
+    None,
+    /// The jumps to all detecting bodies.
+    DetectingBodies,
+    /// The sites that synchronise.
+    Synchronisation,
+    /// Those, and the entries to unseen code.
+    WithUnseenCode,
+    /// Those, and the sites that stale reads need.
+    WithStaleReads,
+}
+
+impl Patches {
+    /// What every run of this plan patches, apart from its targets.
+    pub fn of(plan: &Plan) -> Patches {
+        let (synchronises, proves) = match &plan.mode {
+            Mode::Functions => return Patches::None,
+            Mode::Schedule => (true, false),
+            Mode::Confirm(targets) => (targets.atomics, targets.unordered),
+            _ if plan.functions.is_none() => return Patches::DetectingBodies,
+            _ => return Patches::None,
+        };
+        match (synchronises, plan.extension.weak.is_some(), proves) {
+            (false, ..) => Patches::None,
+            (true, true, _) => Patches::WithStaleReads,
+            (true, false, true) => Patches::WithUnseenCode,
+            (true, false, false) => Patches::Synchronisation,
+        }
+    }
+
+    /// The value that `as u8` gave this byte.
+    pub fn from_u8(byte: u8) -> Option<Patches> {
+        use Patches::{DetectingBodies, Synchronisation, WithStaleReads, WithUnseenCode};
+        let all = [Patches::None, DetectingBodies, Synchronisation, WithUnseenCode, WithStaleReads];
+        all.into_iter().find(|patches| *patches as u8 == byte)
+    }
+}
 
 /// The plan without what only matters once the program has a second thread. Runs whose plans agree in this can be forked
 /// from one checkpoint. The runtime must apply what is cleared here at the end of the start-up and no earlier

@@ -12,12 +12,17 @@ pub fn exchange_threads(stage: &mut Stage, ordinary: &Records) {
     let paths: Vec<String> = ordinary.modules.iter().map(|module| module.path.clone()).collect();
     let Some(program) = paths.first().cloned() else { return };
     let calls = ordinary.modules.iter().any(|module| module.calls);
-    if !calls && started.opaque_libraries.is_empty() && !paths.iter().any(has_opaque_code) {
+    if !calls && started.opaque_libraries.is_empty() && !paths.iter().any(|path| has_opaque_code(path)) {
         stage.exchange_threads(program);
     }
 }
 
-fn has_opaque_code(path: &String) -> bool {
+/// The same for a stage that has made no run yet. Its runs are repeated if they load code that is not known.
+pub fn try_exchanging_threads(stage: &mut Stage) {
+    stage.try_exchanging_threads(|path| !has_opaque_code(path));
+}
+
+fn has_opaque_code(path: &str) -> bool {
     static OPAQUE: PerFile<bool> = PerFile::new();
-    OPAQUE.get(path.as_ref(), || SiteIndex::of_paths(std::slice::from_ref(path)).opaque_code())
+    OPAQUE.get(path.as_ref(), || SiteIndex::of_paths(&[path.into()]).opaque_code())
 }

@@ -52,6 +52,7 @@ pub fn run(program: &Program, must_stop: &dyn Fn() -> bool) -> io::Result<Finish
         std::thread::sleep(poll);
         poll = MAX_POLL.min(poll * 3 / 2);
     };
+    deadheat_confirm::run::pool::files_changed();
     let read = |mut file: std::fs::File| -> io::Result<String> {
         let mut bytes = Vec::new();
         file.rewind()?;

@@ -30,54 +30,36 @@ pub enum Isolation {
 }
 
 impl Isolation {
-    /// The best way that works here for this program. `probe` is a directory for mount points.
-    pub fn choose(program: &Program, probe: &Path) -> Isolation {
-        let mut last = String::from("the working directory is the root directory");
-        if program.directory != Path::new("/") {
-            let wanted = directories(program);
-            for namespaces in [
-                Namespaces {
-                    user: false,
-                    network: true,
-                },
-                Namespaces {
-                    user: false,
-                    network: false,
-                },
-                Namespaces {
-                    user: true,
-                    network: true,
-                },
-                Namespaces {
-                    user: true,
-                    network: false,
-                },
-            ] {
-                let usable = |d: &&PathBuf| launch::probe(namespaces, std::slice::from_ref(d), probe).is_ok();
-                match launch::probe(namespaces, &wanted, probe) {
-                    Ok(()) => {
-                        return Isolation::Overlay {
-                            directories: wanted,
-                            namespaces,
-                        };
-                    }
-                    Err(e) => last = format!("namespaces: {e}"),
-                }
-                // One odd directory must not cost the isolation of the others.
-                let some: Vec<PathBuf> = wanted.iter().filter(usable).cloned().collect();
-                let covers = some.iter().any(|d| program.directory.starts_with(d));
-                if covers && launch::probe(namespaces, &some, probe).is_ok() {
-                    return Isolation::Overlay {
-                        directories: some,
-                        namespaces,
-                    };
-                }
+    /// The best way that works here for this program. `overlays` is [`Isolation::overlays`], or remembers its results.
+    pub(crate) fn choose(program: &Program, overlays: impl FnOnce(Vec<PathBuf>) -> Result<Isolation, String>) -> Isolation {
+        if program.directory == Path::new("/") {
+            return Isolation::Shared("the working directory is the root directory".into());
+        }
+        overlays(directories(program)).unwrap_or_else(|why| {
+            Copied::choose(&program.directory, &program.args).map_or(Isolation::Shared(why), Isolation::Copy)
+        })
+    }
+
+    /// Overlays of as many of the `wanted` directories as can have one, or why the working directory cannot. `probe` is a
+    /// directory for mount points.
+    pub(crate) fn overlays(wanted: &[PathBuf], working_directory: &Path, probe: &Path) -> Result<Isolation, String> {
+        let mut last = String::new();
+        for (user, network) in [(false, true), (false, false), (true, true), (true, false)] {
+            let namespaces = Namespaces { user, network };
+            let overlay = |directories| Ok(Isolation::Overlay { directories, namespaces });
+            match launch::probe(namespaces, wanted, probe) {
+                Ok(()) => return overlay(wanted.to_vec()),
+                Err(e) => last = format!("namespaces: {e}"),
             }
-            if let Some(copied) = Copied::choose(&program.directory, &program.args) {
-                return Isolation::Copy(copied);
+            // One odd directory must not cost the isolation of the others.
+            let usable = |d: &&PathBuf| launch::probe(namespaces, std::slice::from_ref(d), probe).is_ok();
+            let some: Vec<PathBuf> = wanted.iter().filter(usable).cloned().collect();
+            let covers = some.iter().any(|d| working_directory.starts_with(d));
+            if covers && launch::probe(namespaces, &some, probe).is_ok() {
+                return overlay(some);
             }
         }
-        Isolation::Shared(last)
+        Err(last)
     }
 
     /// Whether every run starts from the same files.
@@ -175,7 +157,7 @@ fn directories(program: &Program) -> Vec<PathBuf> {
     }
     let inner: Vec<PathBuf> = mount_points()
         .into_iter()
-        .filter(|m| m.is_dir() && outer.iter().any(|o| m.starts_with(o) && m != o))
+        .filter(|m| outer.iter().any(|o| m.starts_with(o) && m != o) && m.is_dir())
         .collect();
     outer.extend(inner);
     outer.truncate(launch::MOST_OVERLAYS);

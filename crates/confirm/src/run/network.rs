@@ -43,7 +43,7 @@ pub(crate) fn is_wanted(program: &Path, records: &Records) -> bool {
 }
 
 /// Whether it may start other processes.
-pub(crate) fn may_start_processes(program: &Path, records: &Records) -> bool {
+fn may_start_processes(program: &Path, records: &Records) -> bool {
     let others = records.ended.as_ref().is_none_or(|ended| ended.others);
     records.processes.len() != 1 || others || imports_any(program, records, &STARTS)
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
 /// A file at one time: device, inode, length and change time.
@@ -16,9 +16,12 @@ const MAX_FILES: usize = 256;
 /// Two changes within this time may have the same timestamp, so a younger file is not cached.
 const TICK: Duration = Duration::from_millis(100);
 
+/// Locked while its value is computed, so that other threads wait for that instead of computing it too.
+type Slot<T> = Arc<Mutex<Option<T>>>;
+
 /// One value for each version of a file.
 #[derive(Debug, Default)]
-pub struct PerFile<T>(Mutex<BTreeMap<Version, T>>);
+pub struct PerFile<T>(Mutex<BTreeMap<Version, Slot<T>>>);
 
 impl<T: Clone> PerFile<T> {
     /// An empty cache.
@@ -37,21 +40,25 @@ impl<T: Clone> PerFile<T> {
         let Some(version) = settled_version(path) else {
             return compute();
         };
-        if let Some(value) = self.values().get(&version) {
-            return Ok(value.clone());
+        let slot = self.slot(version);
+        let mut slot = lock(&slot);
+        match &*slot {
+            Some(value) => Ok(value.clone()),
+            None => Ok(slot.insert(compute()?).clone()),
         }
-        let value = compute()?;
-        let mut values = self.values();
-        if values.len() >= MAX_FILES {
-            values.clear();
-        }
-        values.insert(version, value.clone());
-        Ok(value)
     }
 
-    fn values(&self) -> MutexGuard<'_, BTreeMap<Version, T>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn slot(&self, version: Version) -> Slot<T> {
+        let mut slots = lock(&self.0);
+        if slots.len() >= MAX_FILES && !slots.contains_key(&version) {
+            slots.clear();
+        }
+        slots.entry(version).or_default().clone()
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn settled_version(path: &Path) -> Option<Version> {

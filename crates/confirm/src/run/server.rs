@@ -1,7 +1,7 @@
 //! A server of runs: the program, started once in the namespaces of a run, forks a process for each run.
 //!
-//! It is used where that changes nothing but the time: the program starts no other process, has no
-//! client and is not prepared by a command, and the files and the network that it sees are those of every run. The last is looked at
+//! It is used where that changes nothing but the time: the program has no client and is not prepared by a command, and
+//! the files and the network that it sees are those of every run. The last is looked at
 //! after each run: no packet may have passed, and what a program creates, changes or removes below an overlaid directory makes an entry in the
 //! overlay's upper directory, or changes that itself, and then its time of change is another. Such a server is ended.
 //! Without overlays, the server has one working copy for its runs, which is made again after a change ([`Watch`]).
@@ -23,8 +23,6 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Child, ExitStatus};
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 /// Most time until a server is ready.
@@ -35,10 +33,6 @@ pub(crate) const LONGEST_WAIT: Duration = Duration::from_millis(25);
 const LEFT_BEHIND: Duration = Duration::from_secs(2);
 /// And then to do as it is asked.
 const ASKED: Duration = Duration::from_secs(1);
-/// So many servers are started in any case.
-const FREE_STARTS: u64 = 4;
-/// A further one for so many runs.
-const RUNS_PER_START: u64 = 8;
 
 /// A process that forks runs.
 #[derive(Debug)]
@@ -156,16 +150,17 @@ impl Server {
         })
     }
 
-    /// Has a run made in this directory. `stop` says why it should be stopped, if it should; `tick` is called while the
-    /// run goes on.
+    /// Has a run made in this directory, with the strings of this command. `stop` says why it should be stopped, if it
+    /// should; `tick` is called while the run goes on.
     pub(crate) fn run(
         &mut self,
         directory: &RunDirectory,
         input: &Path,
+        command: &[u8],
         stop: impl Fn() -> Option<StopReason>,
         mut tick: impl FnMut(),
     ) -> Served {
-        if self.ask(directory, input).is_err() {
+        if self.ask(directory, input, command).is_err() {
             return Served::Lost;
         }
         let supervisor = self.child.id();
@@ -211,7 +206,7 @@ impl Server {
         Served::Ended(ExitStatus::from_raw(status), stopped.map(|(reason, _)| reason))
     }
 
-    fn ask(&mut self, directory: &RunDirectory, input: &Path) -> io::Result<()> {
+    fn ask(&mut self, directory: &RunDirectory, input: &Path, command: &[u8]) -> io::Result<()> {
         let mut text = Vec::new();
         for path in [directory.path(), input] {
             text.extend_from_slice(path.as_os_str().as_bytes());
@@ -220,8 +215,8 @@ impl Server {
         if text.len() > LONGEST {
             return Err(io::Error::from(io::ErrorKind::InvalidFilename));
         }
-        let mut request = (text.len() as u32).to_ne_bytes().to_vec();
-        request.append(&mut text);
+        let length = |part: &[u8]| (part.len() as u32).to_ne_bytes();
+        let request = [&length(&text), &text[..], &length(command), command].concat();
         self.socket.write_all(&request)
     }
 
@@ -271,68 +266,4 @@ pub(crate) fn readable(socket: &impl AsFd, most: Duration) -> bool {
         tv_nsec: i64::from(most.subsec_nanos()),
     };
     rustix::event::poll(&mut polled, Some(&timeout)).is_ok_and(|n| n > 0)
-}
-
-/// The servers of a stage.
-#[derive(Debug, Default)]
-pub(crate) struct Servers {
-    /// Those that have nothing to do; none if runs are started one by one.
-    idle: Mutex<Option<Vec<Server>>>,
-    started: AtomicU64,
-    served: AtomicU64,
-}
-
-impl Servers {
-    /// From now on there are servers.
-    pub(crate) fn open(&self) {
-        if let Ok(mut idle) = self.idle.lock() {
-            idle.get_or_insert_default();
-        }
-    }
-
-    /// Whether there are any.
-    pub(crate) fn are_open(&self) -> bool {
-        self.idle.lock().is_ok_and(|idle| idle.is_some())
-    }
-
-    /// From now on there are none.
-    pub(crate) fn close(&self) {
-        let ended = self.idle.lock().ok().and_then(|mut idle| idle.take());
-        drop(ended);
-    }
-
-    /// One for the next run, made if there is none and it pays; none if the run is to be started by itself.
-    pub(crate) fn take(&self, make: impl FnOnce() -> io::Result<Server>) -> Option<Server> {
-        let ready = self.idle.lock().ok()?.as_mut()?.pop();
-        if ready.is_some() {
-            return ready;
-        }
-        if self.started.load(Relaxed) >= FREE_STARTS + self.served.load(Relaxed) / RUNS_PER_START {
-            return None;
-        }
-        self.started.fetch_add(1, Relaxed);
-        let made = make();
-        if made.is_err() {
-            self.close();
-        }
-        made.ok()
-    }
-
-    /// Runs that were served.
-    pub(crate) fn served(&self) -> u64 {
-        self.served.load(Relaxed)
-    }
-
-    /// One has served a run; it serves others, if they find the same files.
-    /// `restore` may undo changes to them.
-    pub(crate) fn give_back(&self, server: Server, restore: impl FnOnce(Server) -> Option<Server>) {
-        self.served.fetch_add(1, Relaxed);
-        let usable = if server.unchanged() { Some(server) } else { restore(server) };
-        let Some(server) = usable else { return };
-        if let Ok(mut idle) = self.idle.lock()
-            && let Some(idle) = idle.as_mut()
-        {
-            idle.push(server);
-        }
-    }
 }

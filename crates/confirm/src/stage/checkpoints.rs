@@ -25,6 +25,9 @@ use std::time::{Duration, Instant};
 
 /// A start-up that takes less processor time than this is not worth a checkpoint.
 const SHORTEST_START_UP: Duration = Duration::from_millis(4);
+/// Among the many stages of a suite, one starts checkpoints only after its runs have taken this long. Most make too few
+/// runs to pay for the start of another process.
+pub(super) const LEAST_RUN_TIME: Duration = Duration::from_millis(80);
 /// Maximum of idle checkpoints, each of which holds the memory of its start-up.
 const MAX_IDLE: usize = 8;
 /// Maximum of bytes that a start-up may have written to one output.
@@ -53,6 +56,8 @@ struct Pool {
     open: bool,
     /// The shortest controlled run from scratch, which no start-up is longer than.
     shortest_run: Option<Duration>,
+    /// The time that runs have yet to take before the first checkpoint is started.
+    delay: Duration,
     /// The least recently used first.
     idle: Vec<Checkpoint>,
     /// The keys of those that are starting or have a run going on.
@@ -84,6 +89,11 @@ impl Checkpoints {
         self.pool.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Starts none until other runs have taken this long.
+    pub(super) fn delay(&self, delay: Duration) {
+        self.pool().delay = delay;
+    }
+
     /// Allows checkpoints from now on.
     pub(super) fn open(&self) {
         self.pool().open = true;
@@ -103,6 +113,7 @@ impl Checkpoints {
             return;
         }
         let mut pool = self.pool();
+        pool.delay = pool.delay.saturating_sub(run.elapsed);
         pool.shortest_run = Some(pool.shortest_run.map_or(run.elapsed, |known| known.min(run.elapsed)));
         if pool.open && !pool.recent.is_empty() {
             let fresh = summary(plan, run);
@@ -166,7 +177,7 @@ impl Stage {
     /// Makes the run from a checkpoint; `None` if it is to be started in another way.
     pub(super) fn by_checkpoint(&self, plan: &Plan) -> Result<Option<Run>, RunError> {
         let pool = self.checkpoints.pool();
-        let may_pay = pool.open && pool.shortest_run.is_none_or(|run| run >= SHORTEST_START_UP);
+        let may_pay = pool.open && pool.delay.is_zero() && pool.shortest_run.is_none_or(|run| run >= SHORTEST_START_UP);
         drop(pool);
         let modules = self.modules.lock().map_or(0, |modules| modules.len());
         let Some(key) = may_pay.then(|| start_up_plan(plan)).flatten().zip(Some(modules)) else {
@@ -246,7 +257,13 @@ impl Stage {
         let Checkpoint { server, place, .. } = checkpoint;
         let begun = Instant::now();
         let trim = || outputs.iter_mut().for_each(Growing::trim);
-        match server.run(&place.directory, self.stdin.path(), || self.reason_to_stop(begun), trim) {
+        match server.run(
+            &place.directory,
+            self.stdin.path(),
+            &[],
+            || self.reason_to_stop(begun),
+            trim,
+        ) {
             Served::Ended(status, stopped) => {
                 let end = End::of(status, stopped);
                 self.conclude(place, Some(plan), end, begun.elapsed(), outputs)

@@ -1,22 +1,71 @@
 //! What the stages of a suite share.
 
+use crate::run::isolation::Isolation;
+use crate::run::pool::Pool;
+use crate::run::program::Program;
 use crate::run::scratch::Scratch;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Owns what stages can share. A suite makes one and passes it to each of its stages.
+/// A working directory, and the directories that are to have overlays.
+type Wanted = (PathBuf, Vec<PathBuf>);
+
+/// Owns what stages can share. A suite makes one and passes it to each of its stages, whose runs are then forked from
+/// servers from the first on. It changes the cost of runs, and nothing else.
 #[derive(Debug, Default)]
 pub struct Host {
+    /// Before `scratch`, so that no server outlives its directory.
+    pub(super) servers: Pool,
     scratch: Mutex<Option<Arc<Scratch>>>,
+    probes: Mutex<BTreeMap<Wanted, Result<Isolation, String>>>,
+    /// Executables that did not start as servers.
+    pub(super) unserved: Executables,
+    /// Executables that have loaded code in which threads cannot be exchanged.
+    pub(super) with_unknown_code: Executables,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Executables(Mutex<BTreeSet<PathBuf>>);
+
+impl Executables {
+    pub(super) fn add(&self, file: &Path) {
+        lock(&self.0).insert(file.into());
+    }
+
+    pub(super) fn contains(&self, file: &Path) -> bool {
+        lock(&self.0).contains(file)
+    }
 }
 
 impl Host {
+    /// The fork servers that were started so far.
+    pub fn servers_started(&self) -> u64 {
+        self.servers.started()
+    }
+
     /// The scratch directory, which is made on first use.
     pub(super) fn scratch(&self) -> io::Result<Arc<Scratch>> {
-        let mut scratch = self.scratch.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut scratch = lock(&self.scratch);
         match &*scratch {
             Some(made) => Ok(made.clone()),
             None => Ok(scratch.insert(Arc::new(Scratch::new()?)).clone()),
         }
     }
+
+    /// The best isolation for a program. Each set of directories is tried out once.
+    pub(super) fn isolation(&self, program: &Program) -> io::Result<Isolation> {
+        let probe = self.scratch()?.run()?;
+        Ok(Isolation::choose(program, |wanted| {
+            let mut probes = lock(&self.probes);
+            let entry = probes.entry((program.directory.clone(), wanted));
+            let tried = |(directory, wanted): &Wanted| Isolation::overlays(wanted, directory, probe.path());
+            entry.or_insert_with_key(tried).clone()
+        }))
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

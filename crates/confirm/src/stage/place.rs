@@ -2,6 +2,7 @@
 
 use super::{RunError, Stage};
 use crate::run::client::Peer;
+use crate::run::command;
 use crate::run::isolation::Isolation;
 use crate::run::launch::{self, Launch};
 use crate::run::scratch::RunDirectory;
@@ -88,11 +89,12 @@ impl Stage {
                 .write_all_at(&keys, channel::MODULES_AT as u64)
                 .map_err(RunError::Files)?;
         }
+        let work = self.directory(&directory);
         Ok(Prepared {
             modules,
-            work: self.directory(&directory),
             record,
-            environment: self.environment(&directory, plan.is_some()),
+            environment: self.environment(&directory, &work, plan.map(|plan| plan.version)),
+            work,
             stdout: Self::output(&directory, "stdout")?,
             stderr: Self::output(&directory, "stderr")?,
             directory,
@@ -148,22 +150,26 @@ impl Stage {
         Ok(Some(record))
     }
 
-    /// Environment of a run.
-    pub(super) fn environment(&self, run: &RunDirectory, plan: bool) -> Vec<(OsString, OsString)> {
+    /// Environment of a run that works in `work`. `layout` is the version of its plan, if it has one.
+    pub(super) fn environment(&self, run: &RunDirectory, work: &Path, layout: Option<u32>) -> Vec<(OsString, OsString)> {
         let mut environment = self.program.environment.clone();
         let mut set = |key: &str, value: PathBuf| {
             environment.retain(|(k, _)| k != key);
             environment.push((OsString::from(key), value.into_os_string()));
         };
         if matches!(self.isolation, Isolation::Copy(_)) {
-            set("PWD", self.directory(run));
+            set("PWD", work.into());
         }
         set("TMPDIR", run.join("tmp"));
-        if plan {
+        if layout.is_some() {
             set(PLAN_VARIABLE, run.join("plan"));
             set(RECORD_VARIABLE, run.join("record"));
         }
-        environment
+        // An execution of an earlier release is replayed at the addresses that it had.
+        match layout == Some(deadheat_wire::VERSION) {
+            true => command::padded(&self.program, environment),
+            false => environment,
+        }
     }
 
     /// Working directory of a run.

@@ -1,50 +1,84 @@
 //! Runs that a server forks ([`crate::run::server`]).
 
 use super::{End, Prepared, Run, RunError, Stage, StopReason};
+use crate::run::command::{self, Shape};
 use crate::run::isolation::Isolation;
-use crate::run::network;
 use crate::run::output::Growing;
+use crate::run::pool::{self, Kind};
 use crate::run::records::Records;
 use crate::run::server::{self, Served, Server};
 use crate::run::working_copy;
 use deadheat_wire::plan::Plan;
-use deadheat_wire::server::MAGIC;
+use deadheat_wire::server::{MAGIC, Patches};
 use std::fs::File;
 use std::io;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
+/// The runs of a stage may use up this many servers in any case.
+const FREE_LOSSES: u64 = 4;
+/// And a further one for this many runs.
+const RUNS_PER_LOSS: u64 = 8;
+
+/// How a stage uses the servers of its host.
+#[derive(Debug, Default)]
+pub(super) struct Serving {
+    is_open: AtomicBool,
+    served: AtomicU64,
+    /// The servers that a run left unusable.
+    lost: AtomicU64,
+}
+
+impl Serving {
+    fn pays(&self) -> bool {
+        self.lost.load(Relaxed) < FREE_LOSSES + self.served.load(Relaxed) / RUNS_PER_LOSS
+    }
+}
+
 impl Stage {
-    /// Has further runs forked from a program that was started once, if by its files and the records of an ordinary run
-    /// that changes nothing but the time. To be called after [`Stage::leave_network`].
+    /// Has further runs forked from a program that was started once, if by the records of an ordinary run that changes
+    /// nothing but the time. To be called after [`Stage::leave_network`].
     pub fn serve(&self, ordinary: &Records) {
-        let own_files = match &self.isolation {
-            Isolation::Overlay { directories, .. } => !directories.iter().any(|d| self.scratch.root().starts_with(d)),
-            Isolation::Copy(_) | Isolation::Shared(_) => true,
-        };
-        let fixed = ordinary.started.as_ref().is_some_and(|s| s.fixed_addresses);
-        let prepared = self.options.client.is_some() || self.options.setup.is_some();
-        if own_files && fixed && !prepared && !network::may_start_processes(&self.program.file, ordinary) {
-            self.servers.open();
-            if ordinary.ended.as_ref().is_some_and(|ended| ended.threads > 1) && self.shared_file().is_none() {
+        if ordinary.started.as_ref().is_some_and(|s| s.fixed_addresses) && self.can_be_served() {
+            self.serving.is_open.store(true, Relaxed);
+            let is_threaded_alone = ordinary.ended.as_ref().is_some_and(|ended| ended.threads > 1 && !ended.others);
+            if is_threaded_alone && ordinary.processes.len() == 1 && self.shared_file().is_none() {
                 self.checkpoints.open();
             }
         }
     }
 
+    /// Has even the first run forked. A file without the runtime would run instead of serving.
+    pub(super) fn serve_at_once(&self) {
+        if self.can_be_served() && self.program.check().is_ok() {
+            self.serving.is_open.store(true, Relaxed);
+        }
+    }
+
+    fn can_be_served(&self) -> bool {
+        let own_files = match &self.isolation {
+            Isolation::Overlay { directories, .. } => !directories.iter().any(|d| self.scratch.root().starts_with(d)),
+            Isolation::Copy(_) | Isolation::Shared(_) => true,
+        };
+        let prepared = self.options.client.is_some() || self.options.setup.is_some();
+        own_files && !prepared && !self.host.unserved.contains(&self.program.file)
+    }
+
     /// Whether further runs are forked.
     pub fn serves(&self) -> bool {
-        self.servers.are_open()
+        self.serving.is_open.load(Relaxed)
     }
 
     /// Further runs are started one by one.
     pub fn end_serving(&self) {
-        self.servers.close();
+        self.serving.is_open.store(false, Relaxed);
         self.checkpoints.close();
     }
 
     /// Runs that a server forked.
     pub fn served(&self) -> u64 {
-        self.servers.served() + self.forked_after_start_up()
+        self.serving.served.load(Relaxed) + self.forked_after_start_up()
     }
 
     /// Why a forked run that began at this moment is to be stopped now, if it is.
@@ -58,12 +92,56 @@ impl Stage {
         }
     }
 
-    /// Has a server make a run; none if that did not work and the run is to be started by itself.
-    pub(super) fn by_server(&self, mut server: Server, plan: &Plan) -> Result<Option<Run>, RunError> {
-        let mut place = self.place_without_copy(Some(plan))?;
-        if let Some(directory) = server.directory() {
-            place.work = self.directory(directory);
+    /// The kind of server that can make this run.
+    fn kind(&self, plan: &Plan, place: &Prepared) -> Kind {
+        let executable = place.modules.first();
+        let is_first = executable.is_none_or(|module| Path::new(&module.path) == self.program.file && !module.calls);
+        Kind {
+            patches: if is_first { Patches::of(plan) } else { Patches::None },
+            file: self.program.file.clone(),
+            directory: self.program.directory.clone(),
+            isolation: self.isolation.clone(),
+            shape: Shape::of(&self.program, &place.environment),
+            replaced: self.program.chosen.files.clone(),
+            file_changes: pool::file_changes(),
         }
+    }
+
+    /// An idle server of this kind, or a new one.
+    fn find_server(&self, kind: &Kind) -> Option<Server> {
+        // Where runs share their files, one may have replaced the working directory.
+        let is_in_place = |server: &Server| self.isolation.same_files() || server.works_in(&self.program.directory);
+        let idle = self.host.servers.take(kind).filter(is_in_place);
+        if idle.is_some() || !self.serving.pays() {
+            return idle;
+        }
+        self.host.servers.note_start();
+        let started = self.server(kind.patches);
+        if started.is_err() {
+            self.serving.is_open.store(false, Relaxed);
+            self.host.unserved.add(&self.program.file);
+        }
+        started.ok()
+    }
+
+    /// Has a server make a run; none if that did not work and the run is to be started by itself.
+    pub(super) fn by_server(&self, plan: &Plan) -> Result<Option<Run>, RunError> {
+        if !self.serves() || plan.version != deadheat_wire::VERSION {
+            return Ok(None);
+        }
+        self.check_files()?;
+        let mut place = self.place_without_copy(Some(plan))?;
+        let kind = self.kind(plan, &place);
+        let Some(mut server) = self.find_server(&kind) else {
+            return Ok(None);
+        };
+        if let (Isolation::Copy(_), Some(directory)) = (&self.isolation, server.directory()) {
+            place.work = self.directory(directory);
+            place.environment = self.environment(&place.directory, &place.work, Some(plan.version));
+        }
+        let Some(command) = command::strings(&self.program, &place.environment) else {
+            return Ok(None);
+        };
         let duplicate = |file: &File| file.try_clone().map_err(RunError::Files);
         let (mut stdout, mut stderr) = (
             Growing::new(duplicate(&place.stdout)?),
@@ -71,20 +149,30 @@ impl Stage {
         );
         let begun = Instant::now();
         let stop = || self.reason_to_stop(begun);
-        let served = server.run(&place.directory, self.stdin.path(), stop, || {
+        let served = server.run(&place.directory, self.stdin.path(), &command, stop, || {
             stdout.trim();
             stderr.trim();
         });
         let elapsed = begun.elapsed();
         let Served::Ended(status, stopped) = served else {
+            self.serving.lost.fetch_add(1, Relaxed);
             return Ok(None);
         };
         let run = self.conclude(&place, Some(plan), End::of(status, stopped), elapsed, [stdout, stderr])?;
-        // Not earlier: a check command reads the server's working copy, and may change it.
-        self.servers.give_back(server, |server| self.with_fresh_copy(server));
         if run.records.started.is_none() && stopped.is_none() {
-            self.servers.close();
+            self.serving.is_open.store(false, Relaxed);
             return Ok(None);
+        }
+        self.serving.served.fetch_add(1, Relaxed);
+        // Not earlier: a check command reads the server's working copy, and may change it.
+        let usable = match server.unchanged() {
+            true => Some(server),
+            false => self.with_fresh_copy(server),
+        };
+        // A program without control may have changed the server's mounts or network devices.
+        match usable.filter(|_| run.records.helpers.is_empty() && run.records.uncontrolled.is_empty()) {
+            Some(server) => self.host.servers.put(kind, server),
+            None => _ = self.serving.lost.fetch_add(1, Relaxed),
         }
         Ok(Some(run))
     }
@@ -104,17 +192,18 @@ impl Stage {
     }
 
     /// Starts the program as a server of runs.
-    pub(super) fn server(&self) -> io::Result<Server> {
+    fn server(&self, patches: Patches) -> io::Result<Server> {
         let directory = self.scratch.run()?;
         std::fs::create_dir(directory.join("tmp"))?;
-        std::fs::write(directory.join("plan"), MAGIC)?;
+        std::fs::write(directory.join("plan"), [&MAGIC[..], &[patches as u8]].concat())?;
         self.copy_files(&directory)?;
-        let environment = self.environment(&directory, true);
+        let work = self.directory(&directory);
+        let environment = self.environment(&directory, &work, Some(deadheat_wire::VERSION));
         let output = |name| Self::output(&directory, name).map_err(|e| io::Error::other(e.to_string()));
         let (stdout, stderr) = (output("stdout")?, output("stderr")?);
         let note = stdout.try_clone()?;
         let place = Prepared {
-            work: self.directory(&directory),
+            work,
             directory,
             record: None,
             modules: Vec::new(),

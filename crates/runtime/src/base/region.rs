@@ -10,8 +10,9 @@ use core::alloc::{GlobalAlloc, Layout};
 use core::cell::UnsafeCell;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::*};
 
-/// Where the region lies if the kernel grants it.
-const BASE: usize = 0x1000_0000_0000;
+/// Where the region lies if the kernel grants it. It does not touch the shadow below it: the kernel would list the two as
+/// one mapping in a fresh process and as two in a fork.
+const BASE: usize = 0x1000_4000_0000;
 /// Its reserved size; pages are used as touched.
 const SIZE: usize = 1 << 38;
 const CLASSES: usize = 40;

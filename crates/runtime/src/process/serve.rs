@@ -3,21 +3,22 @@
 //! What a run costs beyond its own work is mostly start: namespaces, mounts, exec, the loader. A program that is
 //! stopped at the start of its `.preinit_array` has that behind it, and has run no code of its own but the resolvers of
 //! indirect functions. (AFL's fork server stops there too; ours keeps the run's processes together as a supervisor
-//! does, see `confirm::processes`, and hands each run its own files and environment.)
+//! does, see `confirm::processes`, and hands each run its own files, arguments and environment.)
 //!
-//! Invariants: the server asks for no memory and works on a stack of its own, so that a run's process finds its memory,
-//! its stack below the present frame, its mappings and its descriptors as a program does that was started by itself.
+//! Invariants: the server takes none of the program's memory and works on a stack of its own, so that a run's process
+//! finds its memory, its mappings and its descriptors as a program does that was started by itself.
 //! All signals but [`TOOL_ENDED`] are blocked in the server: what the program sends to its process group is for the
 //! program. A server that is killed takes its run with it.
 
 pub mod checkpoint;
+mod command;
 
 use crate::base::real::real;
 use crate::base::sys::{exit_group, getpid, say, sys};
+use command::Command;
 use core::arch::asm;
 use core::sync::atomic::{AtomicI32, Ordering::Relaxed};
-use deadheat_wire::plan::{PLAN_VARIABLE, RECORD_VARIABLE};
-use deadheat_wire::server::{HELLO, LONGEST, MAGIC, NOTE, SOCKET};
+use deadheat_wire::server::{HELLO, LONGEST, MAGIC, NOTE, Patches, SOCKET};
 use libc::c_char;
 
 /// Tells the server that the tool was killed, as in `confirm::processes`.
@@ -31,30 +32,34 @@ const LONGEST_PATH: usize = LONGEST + 16;
 /// The tool's process id.
 static TOOL: AtomicI32 = AtomicI32::new(0);
 
-/// An environment, as the loader gives it.
-type Environment = *const *const c_char;
-
-/// Whether this process is to be a server; `path` is that of the plan and ends in NUL.
-pub fn asked(path: &[u8]) -> bool {
-    let mut begins = [0u8; MAGIC.len()];
+/// If this process is to be a server: what it is to patch. `path` is that of the plan and ends in NUL.
+pub fn asked(path: &[u8]) -> Option<Patches> {
+    let mut begins = [0u8; MAGIC.len() + 1];
     // SAFETY: plain file calls on a buffer of ours.
     unsafe {
         let fd = sys!(libc::SYS_open, path.as_ptr(), libc::O_RDONLY | libc::O_CLOEXEC, 0i32);
         if fd < 0 {
-            return false;
+            return None;
         }
         sys!(libc::SYS_read, fd, begins.as_mut_ptr(), begins.len());
         sys!(libc::SYS_close, fd);
     }
-    begins == MAGIC
+    Patches::from_u8(*begins.strip_prefix(&MAGIC)?.first()?)
 }
 
 /// Serves until the tool is gone. Returns in the process of a run, which goes on as if it had been started by itself.
-pub fn begin(environment: Environment) {
-    on_own_stack(&Connection {
+///
+/// # Safety
+/// `arguments` is the dynamic loader's list, and no code of the program has run.
+pub unsafe fn begin(patches: Patches, arguments: *const *const c_char) {
+    if !crate::site::ahead::patch(patches) {
+        exit_group(crate::base::settings::REFUSED);
+    }
+    on_own_stack(&mut Connection {
         socket: SOCKET,
         note: NOTE,
-        environment,
+        // SAFETY: the caller's promise.
+        command: Some(unsafe { Command::at(arguments) }),
     });
 }
 
@@ -63,12 +68,12 @@ struct Connection {
     socket: i32,
     /// The file that holds the process id of the present run.
     note: i32,
-    /// Where each run's directory is put; null if the runs keep the server's files ([`checkpoint`]).
-    environment: Environment,
+    /// Where each run's command is put; none if the runs keep the server's, and its files ([`checkpoint`]).
+    command: Option<Command>,
 }
 
 /// Serves on a stack of its own; returns in the process of a run.
-fn on_own_stack(connection: &Connection) {
+fn on_own_stack(connection: &mut Connection) {
     let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE | libc::MAP_FIXED_NOREPLACE;
     // SAFETY: a new mapping that replaces nothing; the stack is 16-byte aligned at the call, and the old one is not
     // touched until the call has returned, in a process that then has no use for the new one.
@@ -99,7 +104,7 @@ struct Before {
     child_action: libc::sigaction,
 }
 
-unsafe extern "C" fn serve(connection: &Connection) {
+unsafe extern "C" fn serve(connection: &mut Connection) {
     let socket = connection.socket;
     // SAFETY: system calls on buffers of this frame, in a process of one thread; the functions of the C library that are
     // asked for are those of `sigaction` and `_Fork`, which ask for no memory.
@@ -136,11 +141,19 @@ unsafe extern "C" fn serve(connection: &Connection) {
             let Some((directory, input)) = asked_for(socket, &mut request) else {
                 exit_group(0)
             };
+            let takes = |len| match &mut connection.command {
+                Some(command) => command.replace(len, |strings| receive(socket, strings)),
+                None => len == 0,
+            };
+            if !length(socket).is_some_and(takes) {
+                exit_group(crate::base::settings::REFUSED);
+            }
             let pid = fork();
             if pid == 0 {
                 set(TOOL_ENDED, &before.action, core::ptr::null_mut());
                 set(libc::SIGCHLD, &before.child_action, core::ptr::null_mut());
-                begin_run(connection.environment, directory, input, own, before.mask);
+                let files = connection.command.is_some().then_some((directory, input));
+                begin_run(files, own, before.mask);
                 return;
             }
             if pid < 0 {
@@ -224,13 +237,15 @@ fn receive(socket: i32, buffer: &mut [u8]) -> bool {
     true
 }
 
+/// The length of the next part of a request.
+fn length(socket: i32) -> Option<usize> {
+    let mut length = [0u8; 4];
+    receive(socket, &mut length).then(|| u32::from_ne_bytes(length) as usize)
+}
+
 /// The next run's directory, without its NUL, and the path of its standard input, with it; none if there is no more.
 fn asked_for(socket: i32, buffer: &mut [u8; LONGEST]) -> Option<(&[u8], &[u8])> {
-    let mut length = [0u8; 4];
-    if !receive(socket, &mut length) {
-        return None;
-    }
-    let text = buffer.get_mut(..u32::from_ne_bytes(length) as usize)?;
+    let text = buffer.get_mut(..length(socket)?)?;
     if !receive(socket, text) || text.last() != Some(&0) {
         return None;
     }
@@ -253,11 +268,8 @@ fn ended(first: i32) -> i32 {
     }
 }
 
-/// Makes a process that was just forked one that was started by itself with the files of its run.
-///
-/// # Safety
-/// The environment is the process's own.
-unsafe fn begin_run(environment: Environment, directory: &[u8], input: &[u8], server: i32, mask: u64) {
+/// Makes a process that was just forked one that was started by itself. `files` are its directory and its standard input.
+fn begin_run(files: Option<(&[u8], &[u8])>, server: i32, mask: u64) {
     // SAFETY: system calls on buffers of this frame.
     unsafe {
         sys!(libc::SYS_prctl, libc::PR_SET_PDEATHSIG, libc::SIGKILL, 0i32, 0i32, 0i32);
@@ -265,11 +277,11 @@ unsafe fn begin_run(environment: Environment, directory: &[u8], input: &[u8], se
             exit_group(crate::base::settings::REFUSED);
         }
         let both = libc::O_RDWR;
-        let made = environment.is_null()
-            || open_as(0, input, b"", libc::O_RDONLY)
+        let made = files.is_none_or(|(directory, input)| {
+            open_as(0, input, b"", libc::O_RDONLY)
                 && open_as(1, directory, b"/stdout\0", both)
                 && open_as(2, directory, b"/stderr\0", both)
-                && name(environment, directory);
+        });
         if !made {
             say("deadheat: the files of the run cannot be opened");
             exit_group(crate::base::settings::REFUSED);
@@ -303,32 +315,6 @@ fn open_as(number: i32, first: &[u8], second: &[u8], flags: i32) -> bool {
         sys!(libc::SYS_close, fd);
         made >= 0
     }
-}
-
-/// Puts the run's directory into the environment, in the place of the server's; whether all three paths were there.
-///
-/// # Safety
-/// The environment is the process's own, and nobody else looks at it.
-unsafe fn name(mut environment: Environment, directory: &[u8]) -> bool {
-    let mut named = 0;
-    // SAFETY: ends in a null pointer; strings end in NUL and are writable.
-    unsafe {
-        while !(*environment).is_null() {
-            let text = crate::base::bytes::c_string(*environment);
-            for variable in [PLAN_VARIABLE, RECORD_VARIABLE, "TMPDIR"] {
-                let value = text
-                    .strip_prefix(variable.as_bytes())
-                    .and_then(|v| v.strip_prefix(b"="));
-                if value.is_some_and(|v| v.get(directory.len()) == Some(&b'/')) {
-                    let to = (*environment).cast_mut().cast::<u8>().add(variable.len() + 1);
-                    core::ptr::copy_nonoverlapping(directory.as_ptr(), to, directory.len());
-                    named += 1;
-                }
-            }
-            environment = environment.add(1);
-        }
-    }
-    named == 3
 }
 
 /// Ends all that descends from the server, and the server: what loses its parent becomes its child. A signal that comes

@@ -45,8 +45,14 @@ unsafe extern "C" fn before_all(_count: c_int, arguments: *const *const c_char, 
             crate::process::reload::ensure_fixed_addresses(arguments);
         }
     }
-    if crate::process::serve::asked(path) {
-        crate::process::serve::begin(environment);
+    let (mut path, mut checked) = (path, None);
+    if let Some(patches) = crate::process::serve::asked(path) {
+        checked = Some(images::loaded()).inspect(|images| self_check(images));
+        // SAFETY: as above.
+        unsafe {
+            crate::process::serve::begin(patches, arguments);
+            path = variable(environment, plan::PLAN_VARIABLE).unwrap_or(b"\0");
+        }
     }
     let plan = read_plan(path);
     // SAFETY: as above.
@@ -57,7 +63,37 @@ unsafe extern "C" fn before_all(_count: c_int, arguments: *const *const c_char, 
     crate::os::file_changes::start(path);
     // SAFETY: the loader's environment.
     unsafe { crate::intercept::exec::start(environment) };
-    take_control(plan);
+    take_control(plan, checked);
+    clear_stack();
+}
+
+/// Zeroes the stack below the caller's frame. An uninitialised variable then holds the same whatever the runtime did there,
+/// which differs between plans, and between a fresh process and a fork.
+#[inline(always)]
+fn clear_stack() {
+    /// More than the dynamic loader and the runtime have used.
+    const DEPTH: usize = 128 << 10;
+    // SAFETY: nothing below the stack pointer is in use. The kernel drops the whole pages among those that are mapped.
+    unsafe {
+        core::arch::asm!(
+            "mov rdi, rsp",
+            "and rdi, -4096",
+            "lea r8, [rdi - {depth}]",
+            "mov rcx, rsp",
+            "sub rcx, rdi",
+            "xor eax, eax",
+            "rep stosb",
+            "mov rdi, r8",
+            "mov esi, {depth}",
+            "mov edx, {advice}",
+            "mov eax, {madvise}",
+            "syscall",
+            depth = const DEPTH,
+            advice = const libc::MADV_DONTNEED,
+            madvise = const libc::SYS_madvise,
+            clobber_abi("C"),
+        );
+    }
 }
 
 /// The plan in the file at `path`, which ends in NUL.
@@ -136,7 +172,9 @@ fn read(path: &[u8]) -> Option<Vec<u8>> {
     }
 }
 
-fn take_control(plan: Plan) {
+/// `checked` are the loaded files, if a server has listed and checked them.
+#[inline(never)]
+fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     crate::base::processor::start();
     if let Some(limit) = plan.stack_limit {
         restore_stack_limit(limit);
@@ -155,7 +193,8 @@ fn take_control(plan: Plan) {
     ending::start();
     crate::intercept::fork::start();
     crate::os::peer::start();
-    let images = images::loaded();
+    let is_checked = checked.is_some();
+    let images = checked.unwrap_or_else(images::loaded);
     let opaque = crate::base::system_libraries::opaque(&images);
     let seen = opaque.is_empty();
     if !seen {
@@ -163,7 +202,9 @@ fn take_control(plan: Plan) {
     }
     started(None, opaque.clone());
     libraries(&images);
-    self_check(&images);
+    if !is_checked {
+        self_check(&images);
+    }
     crate::intercept::new_delete::rebind();
     observe::start(plan);
     crate::detect::unseen::add_libraries(&images, &opaque);

@@ -5,6 +5,7 @@
 //! descriptor). The executable registers first. A module loaded later is switched on when it registers,
 //! before any of its code but that constructor ran.
 
+pub mod ahead;
 pub mod call_sites;
 mod decode;
 mod functions;
@@ -171,19 +172,26 @@ global_asm!(
 
 /// Registers the executable, ahead of the libraries, whose constructors run before its own.
 pub fn register_executable() {
+    register(executable_tables());
+}
+
+fn executable_tables() -> &'static ModuleTables {
     let tables: *const ModuleTables;
     // SAFETY: the address of the table above, which lies in the executable as the runtime does.
     unsafe {
         asm!("lea {}, [rip + dh_executable]", out(reg) tables, options(nomem, nostack, preserves_flags));
-        register(&*tables);
+        &*tables
     }
+}
+
+fn range(bounds: [u64; 2]) -> Range<u64> {
+    if bounds[0] == 0 { 0..0 } else { bounds[0]..bounds[1].max(bounds[0]) }
 }
 
 fn register(tables: &ModuleTables) {
     if let Some(objection) = layout_version::objection(tables) {
         return layout_version::object_to(tables as *const ModuleTables as u64, &objection);
     }
-    let range = |r: [u64; 2]| if r[0] == 0 { 0..0 } else { r[0]..r[1].max(r[0]) };
     let registry = REGISTRY.get();
     if registry.modules.iter().any(|m| m.own == tables.own && !m.calls) {
         return;
@@ -201,14 +209,7 @@ fn register(tables: &ModuleTables) {
                 crate::detect::unseen::add(traps::Region::new(region.name, loaded));
             }
         }
-        registry.modules.push(Module {
-            descs: range(tables.descs),
-            sites: range(tables.sites),
-            variants: range(tables.variants),
-            context: tables.context,
-            budget: tables.budget,
-            ..module
-        });
+        registry.modules.push(module.with(tables));
     }
 }
 
@@ -304,6 +305,10 @@ pub fn detach(gone: &[Range<u64>]) {
 fn attach(module: &mut Module, mode: &Mode) {
     crate::base::report::write(&Record::Module(module.number, module.record()));
     let outcome = match mode {
+        _ if ahead::take_over(module) => match mode {
+            Mode::Confirm(targets) => patch_targets(module, targets),
+            _ => patch::Outcome::default(),
+        },
         Mode::Granules { .. }
         | Mode::Statements { .. }
         | Mode::ReadsFromGranules { .. }
@@ -363,8 +368,11 @@ fn patch_targets(module: &mut Module, targets: &Targets) -> patch::Outcome {
     let named = targets.first.iter().chain(&targets.second);
     let mut named: Vec<u32> = named.filter(|id| id.module == number).map(|id| id.index).collect();
     named.sort_unstable();
-    // A checkpoint has switched on the synchronising sites already.
+    // A server or a checkpoint has switched on the synchronising sites already.
     let only_targets = !module.stubs.is_empty() && targets.stop.is_none();
+    if only_targets && named.is_empty() {
+        return patch::Outcome::default();
+    }
     let mut on = Vec::new();
     for site in &module.stubs {
         // SAFETY: leaked rows; no stub is running.
@@ -405,13 +413,18 @@ fn is_auxiliary(targets: &Targets, id: SiteId, kind: SiteKind) -> bool {
 
 /// Kinds that happens-before or the scheduler's liveness needs.
 fn synchronises(kind: SiteKind) -> bool {
+    synchronises_with(kind, crate::detect::unseen::is_followed, crate::detect::weak::is_planned)
+}
+
+/// The same in a run that follows unseen code or not, and that has stale reads or not.
+fn synchronises_with(kind: SiteKind, follows_unseen: impl Fn() -> bool, is_weak: impl Fn() -> bool) -> bool {
     kind.is_atomic()
         || matches!(
             kind,
             SiteKind::Fence | SiteKind::BackEdge | SiteKind::CompareExchangeResult
         )
-        || kind == SiteKind::UnseenCode && crate::detect::unseen::is_followed()
-        || matches!(kind, SiteKind::LoadResult | SiteKind::WeakExchange) && crate::detect::weak::is_planned()
+        || kind == SiteKind::UnseenCode && follows_unseen()
+        || matches!(kind, SiteKind::LoadResult | SiteKind::WeakExchange) && is_weak()
 }
 
 impl Module {
@@ -425,7 +438,11 @@ impl Module {
             }));
             return None;
         };
-        Some(Module {
+        Some(Module::new(number, path, bias, own, calls))
+    }
+
+    fn new(number: u16, path: String, bias: u64, own: u64, calls: bool) -> Module {
+        Module {
             number,
             path,
             bias,
@@ -441,7 +458,18 @@ impl Module {
             stubs: Vec::new(),
             calls,
             has_machine_accesses: false,
-        })
+        }
+    }
+
+    fn with(self, tables: &ModuleTables) -> Module {
+        Module {
+            descs: range(tables.descs),
+            sites: range(tables.sites),
+            variants: range(tables.variants),
+            context: tables.context,
+            budget: tables.budget,
+            ..self
+        }
     }
 
     /// The site of the descriptor at this address, its NOP unknown.

@@ -80,16 +80,16 @@ pub fn serve(main: &mut Thread) {
     let Some(files) = open_files(&outputs).filter(|_| can_be_forked()) else {
         exit_group(settings::REFUSED)
     };
-    let connection = Connection {
+    let mut connection = Connection {
         socket: connect(&path(SOCKET_FILE)),
         note: open(&path(NOTE_FILE), libc::O_WRONLY),
-        environment: core::ptr::null(),
+        command: None,
     };
     if connection.socket < 0 || connection.note < 0 {
         exit_group(settings::REFUSED);
     }
     let (server, pinned) = (crate::base::sys::getpid(), processor::unpin());
-    super::on_own_stack(&connection);
+    super::on_own_stack(&mut connection);
     // SAFETY: plain calls on descriptors that are open.
     unsafe {
         sys!(libc::SYS_close, connection.socket);

@@ -1,0 +1,77 @@
+//! The arguments and the environment of a controlled run, as the kernel puts them on its stack.
+//!
+//! Their total length decides all addresses on the main thread's stack. A padding variable rounds it up, so that the tests
+//! of an executable have the same addresses and one server can take the command of each.
+
+use crate::run::program::Program;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStrExt;
+
+const PADDING_VARIABLE: &str = "DEADHEAT_PADDING";
+/// The total length is a multiple of this.
+const UNIT: usize = 1024;
+/// The dynamic loader has acted on variables with these prefixes before a server stops.
+const LOADER_PREFIXES: [&str; 3] = ["LD_", "GLIBC_", "MALLOC_"];
+
+type Environment = Vec<(OsString, OsString)>;
+
+/// What the commands of one server must have in common.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Shape {
+    arguments: usize,
+    variables: usize,
+    bytes: usize,
+    /// The variables of the dynamic loader, with their positions.
+    loader: Vec<(usize, (OsString, OsString))>,
+}
+
+impl Shape {
+    pub(crate) fn of(program: &Program, environment: &Environment) -> Shape {
+        let is_the_loaders = |name: &OsString| {
+            let mut prefixes = LOADER_PREFIXES.iter();
+            prefixes.any(|prefix| name.as_bytes().starts_with(prefix.as_bytes()))
+        };
+        let loader = environment
+            .iter()
+            .enumerate()
+            .filter(|(_, (name, _))| is_the_loaders(name));
+        Shape {
+            arguments: program.args.len(),
+            variables: environment.len(),
+            bytes: length(program, environment),
+            loader: loader.map(|(at, variable)| (at, variable.clone())).collect(),
+        }
+    }
+}
+
+/// The environment with its padding. It is sorted and has each name once, as `std::process::Command` passes it on.
+pub(crate) fn padded(program: &Program, environment: Environment) -> Environment {
+    let padding = (PADDING_VARIABLE.into(), OsString::new());
+    let sorted: BTreeMap<OsString, OsString> = environment.into_iter().chain([padding]).collect();
+    let mut environment: Environment = sorted.into_iter().collect();
+    let bytes = length(program, &environment);
+    if let Some((_, value)) = environment.iter_mut().find(|(name, _)| name == PADDING_VARIABLE) {
+        value.push("-".repeat(bytes.next_multiple_of(UNIT) - bytes));
+    }
+    environment
+}
+
+/// The strings one after the other, each with its NUL. There are none if one holds a NUL itself, since no process can
+/// be given that.
+pub(crate) fn strings(program: &Program, environment: &Environment) -> Option<Vec<u8>> {
+    let bytes = parts(program, environment).collect::<Vec<_>>().concat();
+    let count = 1 + program.args.len() + environment.len();
+    (bytes.iter().filter(|byte| **byte == 0).count() == count).then_some(bytes)
+}
+
+fn length(program: &Program, environment: &Environment) -> usize {
+    parts(program, environment).map(<[u8]>::len).sum()
+}
+
+fn parts<'a>(program: &'a Program, environment: &'a Environment) -> impl Iterator<Item = &'a [u8]> {
+    let arguments = std::iter::once(&program.name).chain(&program.args);
+    let variables = environment.iter();
+    let variables = variables.flat_map(|(name, value)| [name.as_bytes(), b"=", value.as_bytes(), b"\0"]);
+    arguments.flat_map(|word| [word.as_bytes(), b"\0"]).chain(variables)
+}

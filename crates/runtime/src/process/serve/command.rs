@@ -1,0 +1,139 @@
+//! Puts the arguments and the environment of the next run in the place of the server's.
+//!
+//! The kernel lays these strings end to end at the top of the stack, and everything else below them. Other strings with the
+//! same counts and the same total length therefore give the very stack that a fresh process would have.
+
+use crate::base::bytes::c_string;
+use crate::base::sys::sys;
+use libc::c_char;
+
+/// `struct prctl_mm_map`, by which the kernel knows what `/proc/self/cmdline` and `/proc/self/environ` hold.
+#[repr(C)]
+struct MemoryMap {
+    /// The bounds of the code and of the data, and the start of the heap.
+    segments: [u64; 5],
+    heap_end: u64,
+    stack: u64,
+    arguments: [u64; 2],
+    environment: [u64; 2],
+    auxiliary: u64,
+    auxiliary_size: u32,
+    executable: i32,
+}
+
+/// The lists of arguments and of variables on the initial stack.
+pub struct Command {
+    /// Both lists, each of which ends in a null pointer.
+    lists: *mut *const c_char,
+    /// The first of the strings.
+    start: *mut u8,
+    /// The bytes of the arguments.
+    arguments_len: usize,
+    map: Option<MemoryMap>,
+}
+
+impl Command {
+    /// # Safety
+    /// `arguments` is the dynamic loader's list, and no code of the program has run.
+    pub unsafe fn at(arguments: *const *const c_char) -> Command {
+        // SAFETY: a list of strings that ends in a null pointer.
+        unsafe {
+            let strings = (0..).map(|n| *arguments.add(n)).take_while(|string| !string.is_null());
+            Command {
+                lists: arguments.cast_mut(),
+                start: (*arguments).cast_mut().cast(),
+                arguments_len: strings.map(|string| c_string(string).len() + 1).sum(),
+                map: memory_map(),
+            }
+        }
+    }
+
+    /// Has `fill` write `len` bytes of new strings, and makes the lists point to them. Returns whether that worked.
+    ///
+    /// # Safety
+    /// The new strings have the counts and the total length of the old ones.
+    pub unsafe fn replace(&mut self, len: usize, fill: impl FnOnce(&mut [u8]) -> bool) -> bool {
+        // SAFETY: the caller's promise. Nothing else refers to the strings yet.
+        let strings = unsafe { core::slice::from_raw_parts_mut(self.start, len) };
+        if !fill(strings) {
+            return false;
+        }
+        let area = strings.as_ptr_range();
+        let (mut entry, mut arguments_len) = (self.lists, 0);
+        for string in strings.split_inclusive(|byte| *byte == 0) {
+            // SAFETY: the lists have an entry for each string, and a null pointer between them.
+            unsafe {
+                if (*entry).is_null() {
+                    arguments_len = string.as_ptr() as usize - area.start as usize;
+                    entry = entry.add(1);
+                }
+                // The dynamic loader keeps its own copy of `GLIBC_TUNABLES`.
+                if area.contains(&(*entry).cast()) {
+                    *entry = string.as_ptr().cast();
+                }
+                entry = entry.add(1);
+            }
+        }
+        let has_moved = core::mem::replace(&mut self.arguments_len, arguments_len) != arguments_len;
+        let Some(map) = &mut self.map else {
+            return !has_moved;
+        };
+        // A program that has loaded itself again has left the kernel's strings on its first stack.
+        if map.arguments[0] != area.start as u64 && map.environment[1] - map.arguments[0] == len as u64 {
+            // SAFETY: those strings, which have this length.
+            unsafe { core::ptr::copy_nonoverlapping(area.start, map.arguments[0] as *mut u8, len) };
+        }
+        !has_moved || map.set(arguments_len as u64)
+    }
+}
+
+impl MemoryMap {
+    /// Tells the kernel where the arguments end. This needs no privilege.
+    fn set(&mut self, arguments_len: u64) -> bool {
+        self.arguments[1] = self.arguments[0] + arguments_len;
+        self.environment[0] = self.arguments[1];
+        // SAFETY: asks for the end of the heap, and passes a structure with its size.
+        unsafe {
+            self.heap_end = sys!(libc::SYS_brk, 0usize) as u64;
+            let (map, size) = (&raw const *self, size_of::<MemoryMap>());
+            sys!(libc::SYS_prctl, libc::PR_SET_MM, libc::PR_SET_MM_MAP, map, size, 0usize) == 0
+        }
+    }
+}
+
+/// The map as `/proc/self/stat` has it.
+fn memory_map() -> Option<MemoryMap> {
+    let mut text = [0u8; 2048];
+    // SAFETY: a terminated path, and a buffer and a descriptor of ours.
+    let len = unsafe {
+        let fd = sys!(
+            libc::SYS_open,
+            c"/proc/self/stat".as_ptr(),
+            libc::O_RDONLY | libc::O_CLOEXEC
+        );
+        let len = sys!(libc::SYS_read, fd, text.as_mut_ptr(), text.len());
+        sys!(libc::SYS_close, fd);
+        usize::try_from(len).ok()?
+    };
+    let after_name = text[..len].rsplit(|byte| *byte == b')').next()?;
+    let fields = core::str::from_utf8(after_name).ok()?.split_ascii_whitespace();
+    // The fields have the numbers of proc_pid_stat(5), where the name is the second.
+    let field = |number: usize| {
+        fields
+            .clone()
+            .nth(number - 3)?
+            .parse::<u64>()
+            .ok()
+            .filter(|at| *at != 0)
+    };
+    Some(MemoryMap {
+        segments: [field(26)?, field(27)?, field(45)?, field(46)?, field(47)?],
+        heap_end: 0,
+        stack: field(28)?,
+        arguments: [field(48)?, field(49)?],
+        environment: [field(50)?, field(51)?],
+        auxiliary: 0,
+        auxiliary_size: 0,
+        executable: -1,
+    })
+}

@@ -1,0 +1,48 @@
+//! Patches that a server makes in the executable before it forks, so that its runs neither read the tables nor copy the
+//! pages of the code.
+//!
+//! The executable is module 0 in every run of such a server, and each run's plan has the server's [`Patches`].
+
+use super::{Module, Site, executable_tables, layout_version, patch, synchronises_with};
+use crate::base::held::Held;
+use crate::base::settings;
+use alloc::string::String;
+use alloc::vec::Vec;
+use deadheat_wire::server::Patches;
+
+/// What was patched, and the sites that have stubs.
+static PATCHED: Held<Option<(Patches, Vec<*mut Site>)>> = Held::new(None);
+
+/// Patches the executable. Returns false if some of it failed, which only a run can report.
+pub fn patch(patches: Patches) -> bool {
+    let tables = executable_tables();
+    if layout_version::objection(tables).is_some() {
+        return false;
+    }
+    let module = Module::new(0, String::new(), 0, tables.own, false).with(tables);
+    let sites = |follows_unseen: bool, is_weak: bool| {
+        let is_on = |kind| synchronises_with(kind, || follows_unseen, || is_weak);
+        patch::sites(&module, |_, kind| is_on(kind).then_some(false))
+    };
+    let outcome = match patches {
+        Patches::None => return true,
+        Patches::DetectingBodies => patch::variants(&module, |_| true),
+        Patches::Synchronisation => sites(false, false),
+        Patches::WithUnseenCode => sites(true, false),
+        Patches::WithStaleReads => sites(true, true),
+    };
+    *PATCHED.get() = Some((patches, outcome.stubs));
+    outcome.skipped == 0
+}
+
+/// Hands the stubs to the first module of a run, which is the executable. Returns whether a server has patched it.
+pub(super) fn take_over(module: &mut Module) -> bool {
+    let Some((patches, stubs)) = PATCHED.get().take() else {
+        return false;
+    };
+    if module.number != 0 || settings::plan().map(Patches::of) != Some(patches) {
+        crate::os::ending::refuse("the run was forked from a server for other plans");
+    }
+    module.stubs = stubs;
+    true
+}
