@@ -164,7 +164,6 @@ impl Stage {
         let stage = Stage::of(program, isolation, options, limit, (host, Arc::default(), Arc::default()))?;
         if stage.options.host.is_some() {
             stage.serve_at_once();
-            stage.checkpoints.delay(checkpoints::LEAST_RUN_TIME);
         }
         Ok(stage)
     }

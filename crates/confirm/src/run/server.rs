@@ -6,6 +6,8 @@
 //! overlay's upper directory, or changes that itself, and then its time of change is another. Such a server is ended.
 //! Without overlays, the server has one working copy for its runs, which is made again after a change ([`Watch`]).
 //!
+//! A run of a server can become a server itself, at a checkpoint. Until it is left, that one makes the runs.
+//!
 //! The other side is `runtime::serve`. A server ends when its socket is closed, and with it all that it has started.
 
 use crate::run::StopReason;
@@ -16,10 +18,11 @@ use crate::run::watch::Watch;
 use deadheat_wire::server::{HELLO, LONGEST};
 use std::fs::File;
 use std::io::{self, Read, Write};
-use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::net::Shutdown;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, MetadataExt};
-use std::os::unix::net::UnixStream;
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Child, ExitStatus};
@@ -28,19 +31,27 @@ use std::time::{Duration, Instant};
 /// Most time until a server is ready.
 const READY: Duration = Duration::from_secs(10);
 /// Time between looks at a run that goes on.
-pub(crate) const LONGEST_WAIT: Duration = Duration::from_millis(25);
+const LONGEST_WAIT: Duration = Duration::from_millis(25);
 /// Time for what a program's first process has left behind, and for a server to tell of the end of a run.
 const LEFT_BEHIND: Duration = Duration::from_secs(2);
 /// And then to do as it is asked.
 const ASKED: Duration = Duration::from_secs(1);
 
+/// The connection to a process that forks runs.
+#[derive(Debug)]
+struct Link {
+    pid: u32,
+    socket: UnixStream,
+    /// Where it says which process the present run's first is.
+    note: File,
+}
+
 /// A process that forks runs.
 #[derive(Debug)]
 pub(crate) struct Server {
     child: Child,
-    socket: UnixStream,
-    /// Where it says which process the present run's first is.
-    note: File,
+    own: Link,
+    checkpoint: Option<Link>,
     /// What takes the place of the overlaid directories' contents, and how it was before the first run.
     uppers: Vec<(File, Stamp)>,
     /// Its working copy, where there are no overlays.
@@ -83,21 +94,19 @@ impl Server {
         };
         // Whatever fails from here on ends the process.
         let mut server = Server {
+            own: Link {
+                pid: child.id(),
+                socket,
+                note,
+            },
             child,
-            socket,
-            note,
+            checkpoint: None,
             uppers: Vec::new(),
             copy: None,
             own_network,
             directory: None,
         };
-        let mut said = [0; HELLO.len()];
-        server.socket.set_read_timeout(Some(READY))?;
-        server.socket.read_exact(&mut said)?;
-        server.socket.set_read_timeout(None)?;
-        if said != HELLO {
-            return Err(io::Error::from(io::ErrorKind::InvalidData));
-        }
+        server.own.wait_until_ready()?;
         let inside = directory.join("fs");
         let inside = Path::new("/proc")
             .join(server.child.id().to_string())
@@ -135,9 +144,14 @@ impl Server {
         self.directory.as_ref()
     }
 
-    /// The processor time that the server's own process has used, if the kernel tells.
+    /// The process that makes the next run.
+    fn link(&self) -> &Link {
+        self.checkpoint.as_ref().unwrap_or(&self.own)
+    }
+
+    /// The processor time that the process which makes the runs has used, if the kernel tells.
     pub(crate) fn processor_time(&self) -> Option<Duration> {
-        let counts = std::fs::read_to_string(format!("/proc/{}/schedstat", self.child.id())).ok()?;
+        let counts = std::fs::read_to_string(format!("/proc/{}/schedstat", self.link().pid)).ok()?;
         let nanoseconds = counts.split(' ').next()?.parse().ok().filter(|time| *time > 0)?;
         Some(Duration::from_nanos(nanoseconds))
     }
@@ -160,17 +174,16 @@ impl Server {
         stop: impl Fn() -> Option<StopReason>,
         mut tick: impl FnMut(),
     ) -> Served {
-        if self.ask(directory, input, command).is_err() {
+        if self.link().ask(directory, input, command).is_err() {
             return Served::Lost;
         }
-        let supervisor = self.child.id();
+        let supervisor = self.link().pid;
         let mut left_behind: Option<Instant> = None;
         let (mut stopped, mut asked) = (None, false);
         let status = loop {
-            if readable(&self.socket, LONGEST_WAIT) {
-                let mut status = [0; 4];
-                break match self.socket.read_exact(&mut status) {
-                    Ok(()) => i32::from_ne_bytes(status),
+            if are_readable([self.link().socket.as_fd()], LONGEST_WAIT) == [true] {
+                break match self.link().status() {
+                    Ok(status) => status,
                     Err(_) if stopped.is_some() => libc::SIGKILL,
                     Err(_) => return Served::Lost,
                 };
@@ -180,7 +193,7 @@ impl Server {
             {
                 stopped = Some((reason, Instant::now()));
             }
-            let first = self.first();
+            let first = self.link().first();
             if first.is_some_and(|first| !processes::children(supervisor).contains(&first)) {
                 left_behind.get_or_insert_with(Instant::now);
             }
@@ -206,25 +219,36 @@ impl Server {
         Served::Ended(ExitStatus::from_raw(status), stopped.map(|(reason, _)| reason))
     }
 
-    fn ask(&mut self, directory: &RunDirectory, input: &Path, command: &[u8]) -> io::Result<()> {
-        let mut text = Vec::new();
-        for path in [directory.path(), input] {
-            text.extend_from_slice(path.as_os_str().as_bytes());
-            text.push(0);
+    /// Starts a run whose plan makes it a checkpoint, and waits until it connects to `listener`. Returns false if the run
+    /// has ended instead. After an error the server is of no further use.
+    pub(crate) fn enter_checkpoint(
+        &mut self,
+        (directory, input, command): (&RunDirectory, &Path, &[u8]),
+        (listener, note): (UnixListener, File),
+        must_stop: impl Fn() -> bool,
+    ) -> io::Result<bool> {
+        self.own.ask(directory, input, command)?;
+        loop {
+            match are_readable([listener.as_fd(), self.own.socket.as_fd()], LONGEST_WAIT) {
+                [_, true] => return self.own.status().map(|_| false),
+                [true, false] => break,
+                _ if must_stop() => return Err(io::ErrorKind::TimedOut.into()),
+                _ => {}
+            }
         }
-        if text.len() > LONGEST {
-            return Err(io::Error::from(io::ErrorKind::InvalidFilename));
-        }
-        let length = |part: &[u8]| (part.len() as u32).to_ne_bytes();
-        let request = [&length(&text), &text[..], &length(command), command].concat();
-        self.socket.write_all(&request)
+        let (socket, _) = listener.accept()?;
+        let pid = *processes::children(self.own.pid).first().ok_or(io::ErrorKind::NotFound)?;
+        self.checkpoint.insert(Link { pid, socket, note }).wait_until_ready()?;
+        Ok(true)
     }
 
-    /// The first process of the present run, if it has begun.
-    fn first(&self) -> Option<u32> {
-        let mut pid = [0; 4];
-        self.note.read_exact_at(&mut pid, 0).ok()?;
-        Some(u32::from_ne_bytes(pid)).filter(|pid| *pid != 0)
+    /// Ends the checkpoint, so that the server makes the runs again.
+    pub(crate) fn leave_checkpoint(&mut self) -> io::Result<()> {
+        let Some(checkpoint) = self.checkpoint.take() else { return Ok(()) };
+        checkpoint.socket.shutdown(Shutdown::Both)?;
+        self.own.socket.set_read_timeout(Some(LEFT_BEHIND))?;
+        self.own.status()?;
+        self.own.socket.set_read_timeout(None)
     }
 
     /// Whether a further run would find the files and the network that the first one found.
@@ -236,6 +260,46 @@ impl Server {
     }
 }
 
+impl Link {
+    fn wait_until_ready(&self) -> io::Result<()> {
+        let mut said = [0; HELLO.len()];
+        self.socket.set_read_timeout(Some(READY))?;
+        (&self.socket).read_exact(&mut said)?;
+        if said != HELLO {
+            return Err(io::Error::from(io::ErrorKind::InvalidData));
+        }
+        self.socket.set_read_timeout(None)
+    }
+
+    fn ask(&self, directory: &RunDirectory, input: &Path, command: &[u8]) -> io::Result<()> {
+        let mut text = Vec::new();
+        for path in [directory.path(), input] {
+            text.extend_from_slice(path.as_os_str().as_bytes());
+            text.push(0);
+        }
+        if text.len() > LONGEST {
+            return Err(io::Error::from(io::ErrorKind::InvalidFilename));
+        }
+        let length = |part: &[u8]| (part.len() as u32).to_ne_bytes();
+        let request = [&length(&text), &text[..], &length(command), command].concat();
+        (&self.socket).write_all(&request)
+    }
+
+    /// Waits for the end of the present run.
+    fn status(&self) -> io::Result<i32> {
+        let mut status = [0; 4];
+        (&self.socket).read_exact(&mut status)?;
+        Ok(i32::from_ne_bytes(status))
+    }
+
+    /// The first process of the present run, if it has begun.
+    fn first(&self) -> Option<u32> {
+        let mut pid = [0; 4];
+        self.note.read_exact_at(&mut pid, 0).ok()?;
+        Some(u32::from_ne_bytes(pid)).filter(|pid| *pid != 0)
+    }
+}
+
 impl Drop for Server {
     fn drop(&mut self) {
         end(&mut self.child);
@@ -243,7 +307,7 @@ impl Drop for Server {
 }
 
 /// Ends a server and all that it has started.
-pub(crate) fn end(server: &mut Child) {
+fn end(server: &mut Child) {
     processes::end(server.id(), libc::SIGKILL);
     // What is left if it was killed itself.
     let group = rustix::process::Pid::from_child(server);
@@ -258,12 +322,13 @@ fn stamp(directory: &File) -> io::Result<Stamp> {
     Ok((is.ctime(), is.ctime_nsec(), is.nlink(), is.size(), is.mode(), uid, gid))
 }
 
-/// Whether something came, or the other side is gone, within this time.
-pub(crate) fn readable(socket: &impl AsFd, most: Duration) -> bool {
-    let mut polled = [rustix::event::PollFd::new(socket, rustix::event::PollFlags::IN)];
+/// Waits this long at most until something comes on one of the sockets, or its other side is gone.
+fn are_readable<const N: usize>(sockets: [BorrowedFd<'_>; N], most: Duration) -> [bool; N] {
+    let mut polled = sockets.map(|socket| rustix::event::PollFd::from_borrowed_fd(socket, rustix::event::PollFlags::IN));
     let timeout = rustix::event::Timespec {
         tv_sec: 0,
         tv_nsec: i64::from(most.subsec_nanos()),
     };
-    rustix::event::poll(&mut polled, Some(&timeout)).is_ok_and(|n| n > 0)
+    let _ = rustix::event::poll(&mut polled, Some(&timeout));
+    polled.map(|socket| !socket.revents().is_empty())
 }

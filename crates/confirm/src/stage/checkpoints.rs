@@ -1,15 +1,17 @@
 //! Runs that are forked at the end of the program's single-threaded start-up, so that a long start-up is paid for once.
 //!
-//! A checkpoint is a server ([`Server`]) that has run the start-up under one [`start_up_plan`], so there is one for each
-//! kind of mode in use. Its runs use its own directory, which is reset before each. The other side is
+//! A checkpoint is a run of a server that has gone through the start-up under one [`start_up_plan`] and then serves itself,
+//! so there is one for each kind of mode in use. Its server goes back to the host when it ends.
+//! Its runs use its own directory, which is reset before each. The other side is
 //! `runtime::serve::checkpoint`.
 //!
 //! Checkpoints are given up, and runs start from scratch again, when the start-up is short, writes files or leaves state
 //! that cannot be forked, when runs keep changing files, and when a repetition from scratch differs from its forked run.
 
-use super::{End, Prepared, Run, RunError, Stage};
+use super::serving::Hired;
+use super::{End, Host, Prepared, Run, RunError, Stage};
 use crate::run::output::Growing;
-use crate::run::server::{self, Served, Server};
+use crate::run::server::Served;
 use deadheat_wire::channel::HEADER_SIZE;
 use deadheat_wire::plan::Plan;
 use deadheat_wire::server::{CHECKPOINT_MAGIC, NOTE_FILE, SOCKET_FILE, start_up_plan};
@@ -18,16 +20,12 @@ use std::fs::File;
 use std::hash::{DefaultHasher, Hasher};
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::os::unix::net::{UnixListener, UnixStream};
-use std::process::Child;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::os::unix::net::UnixListener;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A start-up that takes less processor time than this is not worth a checkpoint.
-const SHORTEST_START_UP: Duration = Duration::from_millis(4);
-/// Among the many stages of a suite, one starts checkpoints only after its runs have taken this long. Most make too few
-/// runs to pay for the start of another process.
-pub(super) const LEAST_RUN_TIME: Duration = Duration::from_millis(80);
+const SHORTEST_START_UP: Duration = Duration::from_millis(2);
 /// Maximum of idle checkpoints, each of which holds the memory of its start-up.
 const MAX_IDLE: usize = 8;
 /// Maximum of bytes that a start-up may have written to one output.
@@ -42,9 +40,9 @@ type Key = (Plan, usize);
 
 /// A program that is stopped before its first thread, and what its files held then.
 struct Checkpoint {
-    /// Before `place`, so that it ends before its directory is removed.
-    server: Server,
-    place: Prepared,
+    /// It is taken only when the checkpoint ends.
+    hired: Option<Hired>,
+    host: Arc<Host>,
     key: Key,
     header: Vec<u8>,
     outputs: [Vec<u8>; 2],
@@ -56,8 +54,6 @@ struct Pool {
     open: bool,
     /// The shortest controlled run from scratch, which no start-up is longer than.
     shortest_run: Option<Duration>,
-    /// The time that runs have yet to take before the first checkpoint is started.
-    delay: Duration,
     /// The least recently used first.
     idle: Vec<Checkpoint>,
     /// The keys of those that are starting or have a run going on.
@@ -89,11 +85,6 @@ impl Checkpoints {
         self.pool.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Starts none until other runs have taken this long.
-    pub(super) fn delay(&self, delay: Duration) {
-        self.pool().delay = delay;
-    }
-
     /// Allows checkpoints from now on.
     pub(super) fn open(&self) {
         self.pool().open = true;
@@ -113,7 +104,6 @@ impl Checkpoints {
             return;
         }
         let mut pool = self.pool();
-        pool.delay = pool.delay.saturating_sub(run.elapsed);
         pool.shortest_run = Some(pool.shortest_run.map_or(run.elapsed, |known| known.min(run.elapsed)));
         if pool.open && !pool.recent.is_empty() {
             let fresh = summary(plan, run);
@@ -177,7 +167,7 @@ impl Stage {
     /// Makes the run from a checkpoint; `None` if it is to be started in another way.
     pub(super) fn by_checkpoint(&self, plan: &Plan) -> Result<Option<Run>, RunError> {
         let pool = self.checkpoints.pool();
-        let may_pay = pool.open && pool.delay.is_zero() && pool.shortest_run.is_none_or(|run| run >= SHORTEST_START_UP);
+        let may_pay = pool.open && pool.shortest_run.is_none_or(|run| run >= SHORTEST_START_UP);
         drop(pool);
         let modules = self.modules.lock().map_or(0, |modules| modules.len());
         let Some(key) = may_pay.then(|| start_up_plan(plan)).flatten().zip(Some(modules)) else {
@@ -210,51 +200,42 @@ impl Stage {
             // Nobody would notice that the start-up prepares files for its run.
             return Err(io::ErrorKind::Unsupported.into());
         }
-        let place = self.place(Some(&key.0)).map_err(io::Error::other)?;
-        let copy = self.watch_copy(&place.directory)?;
+        let hired = self.hire(&key.0).map_err(io::Error::other)?;
+        let mut hired = hired.ok_or(io::ErrorKind::Unsupported)?;
+        let Hired {
+            server, place, command, ..
+        } = &mut hired;
         let plan = place.directory.join("plan");
         std::fs::write(&plan, [&CHECKPOINT_MAGIC[..], &std::fs::read(&plan)?].concat())?;
         let note = Self::output(&place.directory, NOTE_FILE).map_err(io::Error::other)?;
         let listener = UnixListener::bind(place.directory.join(SOCKET_FILE))?;
-        let stdin = self.stdin_file().map_err(io::Error::other)?.into();
         let begun = Instant::now();
-        let mut child = self.spawn(&place, true, &stdin, false).map_err(io::Error::other)?;
-        let socket = self
-            .accept(&listener, &mut child)
-            .inspect_err(|_| server::end(&mut child))?;
-        let server = Server::new(child, socket, note, &place.directory, &self.isolation)?.watching(copy);
+        let run = (&place.directory, self.stdin.path(), &command[..]);
+        let serves = server.enter_checkpoint(run, (listener, note), || self.reason_to_stop(begun).is_some())?;
         let start_up = server.processor_time().unwrap_or_else(|| begun.elapsed());
         let mut header = vec![0; HEADER_SIZE];
-        record(&place)?.read_exact_at(&mut header, 0)?;
+        record(place)?.read_exact_at(&mut header, 0)?;
+        let is_usable = serves && start_up >= SHORTEST_START_UP && server.has_written_nothing();
         let checkpoint = Checkpoint {
             outputs: [contents(&place.stdout)?, contents(&place.stderr)?],
-            server,
-            place,
+            hired: Some(hired),
+            host: self.host.clone(),
             key: key.clone(),
             header,
             start_up,
         };
-        if start_up < SHORTEST_START_UP || !checkpoint.server.has_written_nothing() || !checkpoint.is_clean() {
+        if !is_usable || !checkpoint.is_clean() {
             return Err(io::ErrorKind::Unsupported.into());
         }
         Ok(checkpoint)
     }
 
-    /// Waits until the program connects; fails if it ends first or has to be stopped.
-    fn accept(&self, listener: &UnixListener, child: &mut Child) -> io::Result<UnixStream> {
-        let begun = Instant::now();
-        while !server::readable(listener, server::LONGEST_WAIT) {
-            if child.try_wait()?.is_some() || self.reason_to_stop(begun).is_some() {
-                return Err(io::ErrorKind::NotConnected.into());
-            }
-        }
-        Ok(listener.accept()?.0)
-    }
-
     /// Has the checkpoint fork a run; `None` if it died.
     fn fork(&self, checkpoint: &mut Checkpoint, plan: &Plan) -> Result<Option<Run>, RunError> {
-        let mut outputs = checkpoint.reset(plan).map_err(RunError::Files)?;
-        let Checkpoint { server, place, .. } = checkpoint;
+        let Some(Hired { server, place, .. }) = &mut checkpoint.hired else {
+            return Ok(None);
+        };
+        let mut outputs = reset(place, &checkpoint.header, &checkpoint.outputs, plan).map_err(RunError::Files)?;
         let begun = Instant::now();
         let trim = || outputs.iter_mut().for_each(Growing::trim);
         match server.run(
@@ -274,27 +255,39 @@ impl Stage {
     }
 }
 
-impl Checkpoint {
-    /// Makes the directory what it was at the end of the start-up, with the plan of the next run.
-    fn reset(&self, plan: &Plan) -> io::Result<[Growing; 2]> {
-        let place = &self.place;
-        std::fs::write(place.directory.join("plan"), plan.encode())?;
-        record(place)?.write_all_at(&self.header, 0)?;
-        let restore = |file: &File, contents: &[u8]| {
-            file.set_len(0)?;
-            file.write_all_at(contents, 0)?;
-            file.try_clone().map(Growing::new)
-        };
-        Ok([
-            restore(&place.stdout, &self.outputs[0])?,
-            restore(&place.stderr, &self.outputs[1])?,
-        ])
-    }
+/// Makes a checkpoint's directory what it was at the end of the start-up, with the plan of the next run.
+fn reset(place: &Prepared, header: &[u8], outputs: &[Vec<u8>; 2], plan: &Plan) -> io::Result<[Growing; 2]> {
+    std::fs::write(place.directory.join("plan"), plan.encode())?;
+    record(place)?.write_all_at(header, 0)?;
+    let restore = |file: &File, contents: &[u8]| {
+        file.set_len(0)?;
+        file.write_all_at(contents, 0)?;
+        file.try_clone().map(Growing::new)
+    };
+    Ok([
+        restore(&place.stdout, &outputs[0])?,
+        restore(&place.stderr, &outputs[1])?,
+    ])
+}
 
+impl Checkpoint {
     /// Whether the next run would find the files that the start-up found.
     fn is_clean(&self) -> bool {
-        let temporary = std::fs::read_dir(self.place.directory.join("tmp"));
-        self.server.unchanged() && temporary.is_ok_and(|mut files| files.next().is_none())
+        self.hired.as_ref().is_some_and(|Hired { server, place, .. }| {
+            let temporary = std::fs::read_dir(place.directory.join("tmp"));
+            server.unchanged() && temporary.is_ok_and(|mut files| files.next().is_none())
+        })
+    }
+}
+
+impl Drop for Checkpoint {
+    fn drop(&mut self) {
+        if let Some(mut hired) = self.hired.take()
+            && hired.server.leave_checkpoint().is_ok()
+            && hired.server.unchanged()
+        {
+            self.host.servers.put(hired.kind, hired.server);
+        }
     }
 }
 

@@ -30,6 +30,15 @@ pub(super) struct Serving {
     lost: AtomicU64,
 }
 
+/// A server that a stage has taken for one run.
+pub(super) struct Hired {
+    /// Before `place`, so that its runs end before their directory is removed.
+    pub server: Server,
+    pub kind: Kind,
+    pub place: Prepared,
+    pub command: Vec<u8>,
+}
+
 impl Serving {
     fn pays(&self) -> bool {
         self.lost.load(Relaxed) < FREE_LOSSES + self.served.load(Relaxed) / RUNS_PER_LOSS
@@ -124,22 +133,33 @@ impl Stage {
         started.ok()
     }
 
-    /// Has a server make a run; none if that did not work and the run is to be started by itself.
-    pub(super) fn by_server(&self, plan: &Plan) -> Result<Option<Run>, RunError> {
+    /// A server for a run of this plan, and the files of that run; none if the run is to be started by itself.
+    pub(super) fn hire(&self, plan: &Plan) -> Result<Option<Hired>, RunError> {
         if !self.serves() || plan.version != deadheat_wire::VERSION {
             return Ok(None);
         }
         self.check_files()?;
         let mut place = self.place_without_copy(Some(plan))?;
         let kind = self.kind(plan, &place);
-        let Some(mut server) = self.find_server(&kind) else {
+        let Some(server) = self.find_server(&kind) else {
             return Ok(None);
         };
         if let (Isolation::Copy(_), Some(directory)) = (&self.isolation, server.directory()) {
             place.work = self.directory(directory);
             place.environment = self.environment(&place.directory, &place.work, Some(plan.version));
         }
-        let Some(command) = command::strings(&self.program, &place.environment) else {
+        let command = command::strings(&self.program, &place.environment);
+        Ok(command.map(|command| Hired {
+            server,
+            kind,
+            place,
+            command,
+        }))
+    }
+
+    /// Has a server make a run; none if that did not work and the run is to be started by itself.
+    pub(super) fn by_server(&self, plan: &Plan) -> Result<Option<Run>, RunError> {
+        let Some(Hired { mut server, kind, place, command }) = self.hire(plan)? else {
             return Ok(None);
         };
         let duplicate = |file: &File| file.try_clone().map_err(RunError::Files);
