@@ -7,6 +7,7 @@
 use deadheat_confirm::{Copied, End, Isolation, Program, Run, Stage, StageOptions, replay};
 use deadheat_model::{SiteId, ThreadId};
 use deadheat_wire::plan::{Mode, Plan, Policy, ProcessName, Stop, Targets};
+use deadheat_wire::usage::Use;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -172,6 +173,12 @@ fn observable(run: &Run) -> String {
     records.ended.iter_mut().for_each(|ended| ended.record.pid = 0);
     records.started.iter_mut().for_each(|started| started.pid = 0);
     records.since_news = None;
+    // Each working copy has another path.
+    for used in &mut records.used {
+        if let Use::File(_, path) = &mut used.record {
+            path.drain(..path.windows(6).position(|part| part == b"/work/").unwrap_or(0));
+        }
+    }
     let outputs = (run.stdout.text(), run.stderr.text());
     format!("{:?}\n{outputs:?}\n{objects:?}\n{records:?}", run.end)
 }

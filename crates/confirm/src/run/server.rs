@@ -26,7 +26,7 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Child, ExitStatus};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 /// Most time until a server is ready.
 const READY: Duration = Duration::from_secs(10);
@@ -52,6 +52,8 @@ pub(crate) struct Server {
     child: Child,
     own: Link,
     checkpoint: Option<Link>,
+    /// Its runs may see files as they were at any time since then.
+    pub since: SystemTime,
     /// What takes the place of the overlaid directories' contents, and how it was before the first run.
     uppers: Vec<(File, Stamp)>,
     /// Its working copy, where there are no overlays.
@@ -87,6 +89,7 @@ impl Server {
         note: File,
         directory: &RunDirectory,
         isolation: &Isolation,
+        since: SystemTime,
     ) -> io::Result<Server> {
         let (overlays, own_network) = match isolation {
             Isolation::Overlay { directories, namespaces } => (directories.len(), namespaces.network),
@@ -101,6 +104,7 @@ impl Server {
             },
             child,
             checkpoint: None,
+            since,
             uppers: Vec::new(),
             copy: None,
             own_network,

@@ -14,7 +14,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
 /// The runs of a stage may use up this many servers in any case.
 const FREE_LOSSES: u64 = 4;
@@ -144,6 +144,9 @@ impl Stage {
         let Some(server) = self.find_server(&kind) else {
             return Ok(None);
         };
+        if let Ok(mut usage) = self.usage.lock() {
+            usage.since = usage.since.min(server.since);
+        }
         if let (Isolation::Copy(_), Some(directory)) = (&self.isolation, server.directory()) {
             place.work = self.directory(directory);
             place.environment = self.environment(&place.directory, &place.work, Some(plan.version));
@@ -213,6 +216,7 @@ impl Stage {
 
     /// Starts the program as a server of runs.
     fn server(&self, patches: Patches) -> io::Result<Server> {
+        let since = SystemTime::now();
         let directory = self.scratch.run()?;
         std::fs::create_dir(directory.join("tmp"))?;
         std::fs::write(directory.join("plan"), [&MAGIC[..], &[patches as u8]].concat())?;
@@ -235,7 +239,7 @@ impl Stage {
         let child = self.spawn(&place, true, &theirs, false);
         drop(theirs);
         let child = child.map_err(|e| io::Error::other(e.to_string()))?;
-        let server = Server::new(child, ours, note, &place.directory, &self.isolation)?;
+        let server = Server::new(child, ours, note, &place.directory, &self.isolation, since)?;
         Ok(server.watching(self.watch_copy(&place.directory)?).owning(place.directory))
     }
 }
