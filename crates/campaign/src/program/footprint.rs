@@ -224,10 +224,15 @@ impl Footprints {
             );
         }
         let directories = searches::library_directories(program, loaded.clone().zip(linked.iter().map(Arc::as_ref)));
-        let libraries = loaded.filter_map(Path::file_name);
-        for name in libraries.chain(names.libraries.iter().map(OsStr::new)) {
+        let loaded: BTreeSet<&OsStr> = loaded.filter_map(Path::file_name).collect();
+        for name in loaded.iter().copied().chain(names.libraries.iter().map(OsStr::new)) {
             let paths = directories.iter().map(|directory| directory.join(name));
-            digest.add(paths.filter(|path| path.exists()).collect::<Vec<_>>());
+            let found: Vec<_> = paths.filter(|path| path.exists()).collect();
+            // A library that was found and not loaded may have lacked any other.
+            if !found.is_empty() && !loaded.contains(name) {
+                return None;
+            }
+            digest.add(found);
         }
 
         let hash = format!("{:032x}", digest.value());

@@ -34,6 +34,7 @@ fn build(project: &Project) {
 }
 
 #[test]
+#[ignore = "slow; for make test-full"]
 fn a_changed_function_affects_only_the_tests_that_entered_it() {
     let project = project("functions");
     let changes = [
@@ -64,6 +65,7 @@ fn a_changed_function_affects_only_the_tests_that_entered_it() {
 }
 
 #[test]
+#[ignore = "slow; for make test-full"]
 fn data_and_uninstrumented_code_and_link_options_are_covered() {
     let project = project("data");
     let changes = [
@@ -98,6 +100,11 @@ fn libraries_and_child_programs_are_covered() {
         rebuild("plugin.c", "1", plugin)
     });
 
+    project.place.write("libplugin.so", "damaged");
+    for command in ["code plugin libplugin.so", "code plugin ./libplugin.so"] {
+        assert_eq!(project.first_run(&project.program(command)), None, "{command}");
+    }
+
     let child = "deadheat cc child.c -o child";
     project.shell(child);
     project.affects("code child", &["code function"], || rebuild("child.c", "0", child));
@@ -106,6 +113,7 @@ fn libraries_and_child_programs_are_covered() {
 }
 
 #[test]
+#[ignore = "slow; for make test-full"]
 fn what_only_a_rare_schedule_runs_is_covered_and_a_fresh_build_changes_nothing() {
     let project = project("rare");
     let first = project.test("code threads");
@@ -142,6 +150,7 @@ fn what_only_a_rare_schedule_runs_is_covered_and_a_fresh_build_changes_nothing()
 }
 
 #[test]
+#[ignore = "slow; for make test-full"]
 fn objects_of_the_sanitizer_front_end_count_as_a_whole() {
     let source = "int unused(void) { return 1; }\nint shared;\nint main(void) { return shared; }\n";
     let project = Project::new("sanitizer", &[("main.c", source)]);
@@ -180,7 +189,7 @@ fn virtual_tables_are_covered_and_registered_lines_are_not() {
 }
 
 #[test]
-#[ignore = "more of the same; for make test-full"]
+#[ignore = "slow; for make test-full"]
 fn other_linkers_and_levels_give_the_same() {
     for linker in ["bfd", "gold", "lld"] {
         check_cxx(&format!("-O2 -ffunction-sections -Wl,--gc-sections -fuse-ld={linker}"));
@@ -224,12 +233,13 @@ fn check_cargo(profile: &str) {
 }
 
 #[test]
+#[ignore = "slow; for make test-full"]
 fn the_tests_of_a_rust_package_are_told_apart() {
     check_cargo("dev");
 }
 
 #[test]
-#[ignore = "more of the same; for make test-full"]
-fn so_are_optimised_ones() {
+#[ignore = "slow; for make test-full"]
+fn the_tests_of_an_optimised_rust_package_are_told_apart() {
     check_cargo("release");
 }

@@ -140,6 +140,8 @@ interpose! {
         let handle = inside(t, || unsafe { super::library_search::open_for(caller, file, flags) });
         if !handle.is_null() && !file.is_null() {
             rescan();
+        } else if flags & libc::RTLD_NOLOAD == 0 {
+            usage::library_failed(file);
         }
         handle
     }

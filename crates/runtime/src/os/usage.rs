@@ -162,6 +162,15 @@ pub fn library(name: *const c_char) {
     }
 }
 
+/// The loader has not loaded a library. If its file exists, the cause may be any of the libraries that it needs.
+pub fn library_failed(name: *const c_char) {
+    let is_path = readable(name).is_some_and(|name| name.contains(&b'/'));
+    // SAFETY: a C string.
+    if is_path && unsafe { sys!(libc::SYS_access, name, libc::F_OK) } == 0 {
+        record(Use::Unknown);
+    }
+}
+
 /// Records the libraries that have no [`Record::Library`], because their paths are relative.
 pub fn relative_libraries() {
     unsafe extern "C" fn visit(info: *mut libc::dl_phdr_info, _: usize, _: *mut c_void) -> c_int {
