@@ -157,6 +157,7 @@ interpose! {
     }
     fn pread(t; fd: c_int, buffer: *mut c_void, len: usize, offset: i64) -> isize {
         let got = c_result(contents(t, fd, false, || sys!(libc::SYS_pread64, fd, buffer, len, offset)));
+        crate::base::work::transfer(got);
         input::was_read_at(fd, &[iovec { iov_base: buffer, iov_len: len }], got, offset);
         got
     }
@@ -169,6 +170,7 @@ interpose! {
     }
     fn preadv(t; fd: c_int, vector: *const iovec, count: c_int, offset: i64) -> isize {
         let got = c_result(contents(t, fd, false, || sys!(libc::SYS_preadv, fd, vector, count, offset, 0usize)));
+        crate::base::work::transfer(got);
         if got > 0 {
             input::was_read_at(fd, core::slice::from_raw_parts(vector, count as usize), got, offset);
         }
