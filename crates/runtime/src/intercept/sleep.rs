@@ -9,6 +9,17 @@ use crate::sched::wait::{Outcome, Wait};
 use deadheat_model::Operation;
 use libc::{c_int, c_uint, timespec};
 
+/// Linux wakes a sleeping thread up to this many nanoseconds late, so no sleep in a loop takes less.
+const TIMER_SLACK: u64 = 50_000;
+/// Short sleeps in a row that take only what they ask for. A thread that makes more of them polls.
+const EXACT_SLEEPS: u32 = 256;
+
+/// The deadline of a sleep of this length.
+fn deadline_after(t: &mut Thread, nanoseconds: u64) -> u64 {
+    t.short_sleeps = if nanoseconds < TIMER_SLACK { t.short_sleeps.saturating_add(1) } else { 0 };
+    clock::after(if t.short_sleeps > EXACT_SLEEPS { TIMER_SLACK } else { nanoseconds })
+}
+
 /// Sleeps until a moment; nanoseconds left if interrupted.
 fn until(t: &mut Thread, deadline: u64) -> Option<u64> {
     super::cancel::test(t);
@@ -23,13 +34,14 @@ fn until(t: &mut Thread, deadline: u64) -> Option<u64> {
 /// `nanosleep` with the error as result.
 pub unsafe fn relative(t: &mut Thread, time: *const timespec, left: *mut timespec) -> c_int {
     // SAFETY: the caller's time.
-    let Some(deadline) = (unsafe { clock::relative(time) }) else {
+    let Some(length) = (unsafe { clock::nanoseconds(time) }) else {
         return libc::EINVAL;
     };
+    let deadline = deadline_after(t, length);
     let Some(rest) = until(t, deadline) else { return 0 };
     if !left.is_null() {
         // SAFETY: the caller's buffer.
-        unsafe { *left = clock::timespec(rest) };
+        unsafe { *left = clock::timespec(rest.min(length)) };
     }
     libc::EINTR
 }
@@ -59,7 +71,8 @@ interpose! {
         }
     }
     fn usleep(t; microseconds: c_uint) -> c_int {
-        match until(t, clock::after(u64::from(microseconds) * 1_000)) {
+        let deadline = deadline_after(t, u64::from(microseconds) * 1_000);
+        match until(t, deadline) {
             None => 0,
             Some(_) => fail(libc::EINTR),
         }

@@ -148,6 +148,8 @@ pub struct State {
     pub computes: bool,
     /// Clock reads, or failed tries, in a row.
     pub idle_calls: u32,
+    /// Sleeps in a row that were shorter than the kernel's timer slack.
+    pub short_sleeps: u32,
     /// Where it left the program's code last.
     pub frame: Frame,
     /// Start routine.
@@ -252,6 +254,7 @@ impl Threads {
             spent: 0,
             computes: false,
             idle_calls: 0,
+            short_sleeps: 0,
             frame: Frame::default(),
             start: None,
             argument: core::ptr::null_mut(),
