@@ -37,10 +37,18 @@ unsafe extern "C" fn memmove(to: *mut c_void, from: *const c_void, n: usize) -> 
         // SAFETY: copying forwards reads each byte before it is overwritten.
         return unsafe { memcpy(to, from, n) };
     }
-    // SAFETY: backwards from the last byte; n > 0 here.
+    // SAFETY: backwards from the last byte. A string instruction is very slow in that direction.
     unsafe {
-        asm!("std", "rep movsb", "cld", inout("rcx") n => _, inout("rdi") to.byte_add(n - 1) => _,
-             inout("rsi") from.byte_add(n - 1) => _, options(nostack));
+        asm!(
+            "jmp 3f",
+            "2: mov rax, [rsi + rcx]; mov [rdi + rcx], rax",
+            "3: sub rcx, 8; jae 2b",
+            "add rcx, 8; jz 6f",
+            "5: mov al, [rsi + rcx - 1]; mov [rdi + rcx - 1], al; dec rcx; jnz 5b",
+            "6:",
+            inout("rcx") n => _, in("rdi") to, in("rsi") from, out("rax") _,
+            options(nostack),
+        );
     }
     to
 }
@@ -50,7 +58,18 @@ unsafe extern "C" fn memmove(to: *mut c_void, from: *const c_void, n: usize) -> 
 unsafe extern "C" fn memset(to: *mut c_void, byte: i32, n: usize) -> *mut c_void {
     // SAFETY: the caller's promise is memset's.
     unsafe {
-        asm!("rep stosb", inout("rcx") n => _, inout("rdi") to => _, in("al") byte as u8, options(nostack, preserves_flags));
+        asm!(
+            "cmp rcx, {short}; jbe 3f",
+            "rep stosb; jmp 6f",
+            "2: mov [rdi], rax; add rdi, 8",
+            "3: sub rcx, 8; jae 2b",
+            "add rcx, 8; jz 6f",
+            "5: mov [rdi], al; inc rdi; dec rcx; jnz 5b",
+            "6:",
+            short = const SHORT,
+            inout("rcx") n => _, inout("rdi") to => _, in("rax") u64::from(byte as u8) * 0x0101_0101_0101_0101,
+            options(nostack),
+        );
     }
     to
 }
@@ -59,7 +78,12 @@ unsafe extern "C" fn memset(to: *mut c_void, byte: i32, n: usize) -> *mut c_void
 #[unsafe(no_mangle)]
 unsafe extern "C" fn memcmp(a: *const c_void, b: *const c_void, n: usize) -> i32 {
     let (a, b) = (a as *const u8, b as *const u8);
-    for i in 0..n {
+    let mut equal = 0;
+    // SAFETY: whole words below n.
+    while equal + 8 <= n && unsafe { a.add(equal).cast::<u64>().read_unaligned() == b.add(equal).cast::<u64>().read_unaligned() } {
+        equal += 8;
+    }
+    for i in equal..n {
         // SAFETY: i < n; volatile keeps this loop from becoming a call of itself.
         let (x, y) = unsafe { (a.add(i).read_volatile(), b.add(i).read_volatile()) };
         if x != y {

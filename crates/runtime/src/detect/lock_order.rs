@@ -8,6 +8,7 @@
 //! like), the address that its caller returns to tells calls apart.
 
 use crate::base::frames::Frame;
+use crate::base::hash::FixedState;
 use crate::base::held::Held;
 use crate::base::images;
 use crate::detect::observe;
@@ -22,6 +23,7 @@ use deadheat_detect::{Hold, LockOrder, Resource, cycles};
 use deadheat_model::{CyclePart, LockMode, ObjectKind, Operation, ThreadId, Wanted};
 use deadheat_wire::plan::{CyclePlace, Spot};
 use deadheat_wire::record::{self, CycleLink, Notice, Record};
+use hashbrown::HashMap;
 
 /// Slots of the cache of places.
 const CACHE: usize = 256;
@@ -33,6 +35,8 @@ struct State {
     cache: [((u64, u64, u64), u32); CACHE],
     /// What each place's number stands for: the stack's number, and the spot.
     places: Vec<(u32, Spot)>,
+    /// The numbers of places, by the number of their stack.
+    numbers: HashMap<u32, u32, FixedState>,
     /// The cycle that the run is directed at.
     cycle: &'static [CyclePlace],
     /// Where the executable lies.
@@ -43,6 +47,7 @@ static STATE: Held<State> = Held::new(State {
     order: None,
     cache: [((0, 0, 0), 0); CACHE],
     places: Vec::new(),
+    numbers: HashMap::with_hasher(FixedState),
     cycle: &[],
     executable: 0..0,
 });
@@ -83,12 +88,11 @@ fn place(state: &mut State, t: &Thread) -> u32 {
     let slot = &mut state.cache[((key.0 ^ key.1 >> 4) as usize) % CACHE];
     if slot.0 != key || state.places.is_empty() {
         let stack = stacks::number(t.frame, false, t.stack);
-        let known = state.places.iter().position(|p| p.0 == stack);
-        let number = known.unwrap_or_else(|| {
+        let number = state.numbers.entry(stack).or_insert_with(|| {
             state.places.push((stack, spot(t)));
-            state.places.len() - 1
+            state.places.len() as u32 - 1
         });
-        *slot = (key, number as u32);
+        *slot = (key, *number);
     }
     slot.1
 }

@@ -87,7 +87,7 @@ pub fn covered() -> Covered {
 /// Each table with the context that it belongs to.
 static TABLES: Held<Vec<Option<(u32, Box<Table>)>>> = Held::new(Vec::new());
 /// Tables in a run with reads-from edges. Each critical section has a new context there, so they are reused.
-const REUSED_TABLES: usize = 256;
+const REUSED_TABLES: usize = 32;
 
 /// Makes this context's table the running one; its steps are good for this version of the thread's clock.
 pub fn enter(context: u32, version: u32) {
@@ -183,6 +183,8 @@ pub static KNOWN: Held<[Refused; REFUSED]> = Held::new(
         next_set: 0,
     }; REFUSED],
 );
+/// Whether there are any. Most runs have none, and need not touch the table.
+pub static HAS_KNOWN: Held<bool> = Held::new(false);
 /// How many were made.
 pub static CUT: Held<u64> = Held::new(0);
 
@@ -196,6 +198,7 @@ pub fn statement(site: u64, write: bool) -> u64 {
 pub fn refuse(site: u64, write: bool, step: &Step) {
     let statement = statement(site, write);
     let at = (step.cell as u32 ^ statement as u32).wrapping_mul(MIX) >> REFUSED_SHIFT;
+    *HAS_KNOWN.get() = true;
     KNOWN.get()[at as usize] = Refused {
         cell: step.cell,
         statement,

@@ -12,6 +12,9 @@ use crate::detect::{check, granules, memo};
 use core::arch::asm;
 use core::arch::x86_64::{__cpuid, __cpuid_count};
 
+/// From this length on, one system call for the cells of a range is cheaper than their page faults.
+const POPULATED: u64 = 1 << 20;
+
 /// Whether AVX2 may be used.
 static WIDE: Held<bool> = Held::new(false);
 
@@ -42,6 +45,9 @@ pub fn granules<const WRITE: bool>(address: u64, len: i64, site: u64) {
     let covered = shadow::covered(address, len as u64);
     if covered.end - covered.start < len as u64 {
         granules::outside(1);
+    }
+    if covered.end - covered.start >= POPULATED {
+        shadow::populate(covered.clone());
     }
     // SAFETY: the range has a shadow; AVX2 only where it is there.
     unsafe {

@@ -161,6 +161,18 @@ pub fn enter_thread() {
     unsafe { asm!("wrgsbase {}", in(reg) CELLS, options(nostack, nomem, preserves_flags)) };
 }
 
+/// The cells of this range, which has a shadow, are about to be read. Those of uniform blocks will not be.
+#[cold]
+pub fn populate(range: Range<u64>) {
+    let (low, high) = (cell(range.start) as u64 & !(PAGE - 1), cell(range.end - 1) as u64 & !(PAGE - 1));
+    // SAFETY: shadow; the advice changes no contents, and failure does not matter.
+    unsafe {
+        if *side(range.start.midpoint(range.end)) & IS_UNIFORM == 0 {
+            sys!(libc::SYS_madvise, low, high - low, libc::MADV_POPULATE_READ);
+        }
+    }
+}
+
 /// Makes the cells of a uniform block valid.
 #[cold]
 pub fn expand(address: u64) {

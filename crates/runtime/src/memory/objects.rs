@@ -16,7 +16,7 @@ pub struct Objects {
     generations: HashMap<u64, u32, FixedState>,
     /// Objects used last: address and generation, which is forgotten when it changes.
     recent: [(u64, u32); RECENT],
-    /// Number of objects per page, by hash; made with the first object.
+    /// Number of objects per line of 64 bytes, by hash; made with the first object.
     filter: alloc::vec::Vec<u32>,
 }
 
@@ -31,7 +31,7 @@ impl Objects {
     }
 
     fn bucket(address: u64) -> usize {
-        (address >> 12 ^ address >> 24) as usize & (FILTER - 1)
+        (address >> 6 ^ address >> 18) as usize & (FILTER - 1)
     }
 
     fn slot(address: u64) -> usize {
@@ -67,7 +67,7 @@ impl Objects {
             return;
         }
         let end = address.saturating_add(len.max(1));
-        if len / 4 > self.generations.len() as u64 {
+        if len / 64 > self.generations.len() as u64 {
             let mut hit: alloc::vec::Vec<u64> = self
                 .generations
                 .keys()
@@ -81,7 +81,7 @@ impl Objects {
         let mut at = address;
         while at < end {
             if self.filter[Self::bucket(at)] == 0 {
-                at = (at | 4095) + 1;
+                at = (at | 63) + 1;
                 continue;
             }
             self.next(at, &mut gone);

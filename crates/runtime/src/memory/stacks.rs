@@ -13,7 +13,7 @@ use hashbrown::HashMap;
 const DEPTH: usize = 24;
 
 /// Slots of the cache of walks.
-const WALKS: usize = 256;
+const WALKS: usize = 1024;
 
 /// A walk: where it began, the words that it went by, and what it came to. As long as they are the same, so is the
 /// stack.
@@ -28,6 +28,7 @@ struct Walk {
 }
 
 impl Walk {
+    #[inline(always)]
     fn holds(&self, at: Frame, exact: bool, bounds: (u64, u64)) -> bool {
         self.at == at
             && self.exact == exact
@@ -59,16 +60,23 @@ pub fn number(at: Frame, exact: bool, bounds: (u64, u64)) -> u32 {
     number_of_depth(at, exact, bounds, DEPTH)
 }
 
+#[inline(always)]
 fn number_of_depth(at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> u32 {
     let stacks = STACKS.get();
     let mixed = (at.pc ^ at.frame.rotate_left(23) ^ at.stack ^ depth as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    let slot = (mixed >> 56) as usize % WALKS;
+    let slot = (mixed >> (64 - WALKS.ilog2())) as usize;
     if let Some(Some(walk)) = stacks.walks.get(slot)
         && walk.depth == depth
         && walk.holds(at, exact, bounds)
     {
         return walk.number;
     }
+    walk_anew(slot, at, exact, bounds, depth)
+}
+
+#[inline(never)]
+fn walk_anew(slot: usize, at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> u32 {
+    let stacks = STACKS.get();
     stacks.walks.resize_with(WALKS, || None);
     let mut walk = stacks.walks[slot].take().unwrap_or_default();
     let mut frames = ([0; DEPTH], 0);
