@@ -3,10 +3,9 @@
 //! An operation has two halves, so that its own access can be checked between them: a load is ordered
 //! after what it acquires, and a store before what its thread does next.
 
-use crate::atomics::{AtomicEvent, AtomicKind, Granule, Release};
+use crate::atomics::{AtomicEvent, AtomicKind, Granule};
 use crate::happens_before::HappensBefore;
 use crate::lock_word::{Change, MARKS, Standing, TENTATIVE, Word};
-use crate::vector_clock::Clocks;
 use alloc::vec::Vec;
 use deadheat_model::{LockMode, MemoryOrder, ObjectId, ObjectKind, ThreadId};
 
@@ -16,64 +15,87 @@ const FREED_WORDS: usize = 1 << 16;
 impl HappensBefore {
     /// Both halves of an atomic operation whose access is not checked.
     pub fn atomic(&mut self, thread: ThreadId, event: AtomicEvent) {
-        self.atomic_begin(thread, event);
-        self.atomic_end(thread, event);
+        self.atomic_begin(thread, &event);
+        self.atomic_end(thread, &event);
     }
 
     /// The first half: what the operation acquires. Returns the context of its access.
-    pub fn atomic_begin(&mut self, thread: ThreadId, event: AtomicEvent) -> u32 {
+    #[inline(always)]
+    pub fn atomic_begin(&mut self, thread: ThreadId, event: &AtomicEvent) -> u32 {
         self.ensure(thread);
-        let change = self.observe_words(&event);
-        change.into_iter().for_each(|c| self.change_holds(thread, c));
+        if self.is_tracked(event) {
+            self.acquire_atomic(thread, event);
+        }
+        self.context(thread, true)
+    }
+
+    /// Whether there may be anything to read at the operation's location. Counters and flags that were only ever used with
+    /// relaxed order have nothing.
+    #[inline(always)]
+    fn is_tracked(&mut self, event: &AtomicEvent) -> bool {
+        let spans_granules = (event.address & 7) + u64::from(event.size) > 8;
+        spans_granules || self.histories.is_some() || self.unseen.is_some() || self.atomics.place(event.address & !7).is_some()
+    }
+
+    fn acquire_atomic(&mut self, thread: ThreadId, event: &AtomicEvent) {
+        self.observe_words(thread, event);
         if event.reads() {
-            match self.histories.is_some().then(|| self.note_read(thread, &event)).flatten() {
+            match self.histories.is_some().then(|| self.note_read(thread, event)).flatten() {
                 Some(older) if event.order.acquires() => drop(self.learn(thread, &older.clocks, None, true)),
-                Some(older) => keep_for_fence(&mut self.threads[thread.index()].unfenced, &older, true),
-                None => self.read_edges(thread, &event),
+                Some(older) => self.threads[thread.index()].keep_for_fence(&older, true),
+                None => self.read_edges(thread, event),
             }
             match &self.unseen {
                 Some(_) if event.effective_order().acquires() => self.acquire_unseen(thread),
-                Some(release) => keep_for_fence(&mut self.threads[thread.index()].unfenced, release, true),
+                Some(release) => self.threads[thread.index()].keep_for_fence(release, true),
                 None => {}
             }
         }
-        self.context(thread, true)
     }
 
     /// Both halves of an atomic operation that is ordered after what it reads only if its thread waited for that
     /// (`waited`): a counter that threads share orders nothing.
     pub fn atomic_waited(&mut self, thread: ThreadId, event: AtomicEvent, waited: bool) {
         self.ensure(thread);
-        let change = self.observe_words(&event);
-        change.into_iter().for_each(|c| self.change_holds(thread, c));
+        self.observe_words(thread, &event);
         if event.reads() && waited {
             self.read_edges(thread, &event);
         }
-        self.atomic_end(thread, event);
+        self.atomic_end(thread, &event);
     }
 
     /// The second half: what the operation gives.
-    pub fn atomic_end(&mut self, thread: ThreadId, event: AtomicEvent) {
+    #[inline(always)]
+    pub fn atomic_end(&mut self, thread: ThreadId, event: &AtomicEvent) {
         self.ensure(thread);
         if !event.writes() {
             return;
         }
+        let is_relaxed = !event.order.acquires() && !event.order.releases();
+        if !is_relaxed || self.threads[thread.index()].release_fence.is_some() || self.is_tracked(event) {
+            self.release_atomic(thread, event);
+        }
+    }
+
+    fn release_atomic(&mut self, thread: ThreadId, event: &AtomicEvent) {
+        self.changes += 1;
         if let Some(histories) = &mut self.histories {
             if core::mem::take(&mut histories.overtakes) {
-                self.note_overtaking_write(thread, &event);
+                self.note_overtaking_write(thread, event);
                 if event.order.releases() {
                     self.advance(thread, true);
                 }
                 return;
             }
-            self.note_write(thread, &event);
+            self.note_write(thread, event);
         }
         let releases = event.order.releases();
         let continues = event.kind != AtomicKind::Store;
-        let fence = self.threads[thread.index()].release_fence.take();
         // First, since a write that shows the word to be no lock gives its edge.
-        let change = self.act_on_words(thread, &event);
-        let silent = self.silent(&event);
+        let change = self.act_on_words(thread, event);
+        let silent = self.silent(event);
+        let t = &self.threads[thread.index()];
+        let fence = &t.release_fence;
         for (granule, mask) in event.parts() {
             let headed = |g: &mut Granule| g.is_headed_by(mask, thread);
             let continues = continues || !releases && self.atomics.get_mut(granule).is_some_and(headed);
@@ -92,12 +114,11 @@ impl HappensBefore {
             let (mask, continues) = if own { (mask, continues) } else { (0xff, true) };
             let release = g.write(mask, continues);
             release.headed_by(thread);
-            match &fence {
+            match fence {
                 Some(fence) if !releases => release.add_release(fence, !silent),
-                _ => release.add(&self.threads[thread.index()].clocks, thread, !silent),
+                _ => release.add(&t.clocks, thread, !silent),
             }
         }
-        self.threads[thread.index()].release_fence = fence;
         if releases {
             self.advance(thread, !silent);
         }
@@ -107,20 +128,23 @@ impl HappensBefore {
     /// A stand-alone fence.
     pub fn fence(&mut self, thread: ThreadId, order: MemoryOrder) {
         self.ensure(thread);
-        if order.acquires() {
-            let seen = core::mem::take(&mut self.threads[thread.index()].unfenced);
+        let t = &mut self.threads[thread.index()];
+        if order.acquires() && !(t.unfenced.hybrid.is_unused() && t.unfenced.full.is_unused()) {
+            let mut seen = core::mem::take(&mut t.unfenced);
             self.learn(thread, &seen, None, true);
+            seen.hybrid.clear();
+            seen.full.clear();
+            self.threads[thread.index()].unfenced = seen;
         }
         if order == MemoryOrder::SequentiallyConsistent {
             self.note_sc_fence(thread);
         }
         if order.releases() {
             let t = &mut self.threads[thread.index()];
-            let mut release = t.release_fence.take().unwrap_or_default();
+            let release = t.release_fence.get_or_insert_default();
             release.clocks.copy_from(&t.clocks);
             let epochs = (t.clocks.hybrid.get(thread), t.clocks.full.get(thread));
             release.owner = Some((thread, epochs.0, epochs.1));
-            t.release_fence = Some(release);
             self.advance(thread, true);
         }
     }
@@ -176,24 +200,23 @@ impl HappensBefore {
         self.learned_late
     }
 
+    #[inline(always)]
     fn read_edges(&mut self, thread: ThreadId, event: &AtomicEvent) {
         let acquires = event.effective_order().acquires();
         let hybrid = !self.silent(event);
         let mut learned = false;
         for (granule, mask) in event.parts() {
-            // Taken out for the time, so that the thread can be changed; a clock is not copied.
             let Some(place) = self.atomics.place(granule) else {
                 continue;
             };
-            let g = core::mem::take(self.atomics.at(place));
-            for release in g.releases(mask) {
+            let t = &mut self.threads[thread.index()];
+            for release in self.atomics.at(place).releases(mask) {
                 if acquires {
-                    learned |= self.learn(thread, &release.clocks, release.owner, hybrid);
+                    learned |= t.learn(&release.clocks, release.owner, hybrid, &mut self.versions, &mut self.changes);
                 } else {
-                    keep_for_fence(&mut self.threads[thread.index()].unfenced, release, hybrid);
+                    t.keep_for_fence(release, hybrid);
                 }
             }
-            *self.atomics.at(place) = g;
         }
         if learned
             && let Some(g) = self.atomics.get_mut(event.address & !7)
@@ -205,6 +228,7 @@ impl HappensBefore {
     }
 
     /// Whether the operation is on a hand-made lock, which gives no hybrid edge.
+    #[inline(always)]
     fn silent(&mut self, event: &AtomicEvent) -> bool {
         let granule = event.address & !7;
         let word = self
@@ -217,34 +241,38 @@ impl HappensBefore {
         }
     }
 
-    fn observe_words(&mut self, event: &AtomicEvent) -> Vec<Change> {
-        let mut changes = Vec::new();
+    #[inline(always)]
+    fn observe_words(&mut self, thread: ThreadId, event: &AtomicEvent) {
         for (granule, _) in event.parts() {
-            let Some(g) = self.atomics.get_mut(granule) else {
-                continue;
-            };
-            for word in g.words.iter_mut().filter(|w| w.overlaps(event)) {
+            let mut at = 0;
+            while let Some(word) = self.atomics.get_mut(granule).and_then(|g| g.words.get_mut(at)) {
+                at += 1;
+                if word.standing == Standing::Demoted || !word.overlaps(event) {
+                    continue;
+                }
                 let before = word.standing;
                 let change = word.observe(event);
-                if change != Change::None {
-                    changes.push(change);
-                }
                 if before == Standing::Tentative && word.standing == Standing::Confirmed {
                     self.learned_late += word.edges;
                 }
+                self.changes += u64::from(word.standing != before);
+                self.change_holds(thread, change);
             }
         }
-        changes
     }
 
+    #[inline]
     fn act_on_words(&mut self, thread: ThreadId, event: &AtomicEvent) -> Option<Change> {
         let granule = event.address & !7;
-        let known = self.known_words.contains(&event.address);
         if let Some(g) = self.atomics.get_mut(granule)
             && let Some(word) = g.words.iter_mut().find(|w| w.is_at(event))
         {
             return Some(word.act(event, thread)).filter(|c| *c != Change::None);
         }
+        if !event.order.acquires() {
+            return None;
+        }
+        let known = self.known_words.contains(&event.address);
         let object = ObjectId {
             address: event.address,
             generation: 0,
@@ -256,6 +284,7 @@ impl HappensBefore {
         if !own || g.words.iter().any(|w| w.overlaps(event)) {
             return None;
         }
+        g.words.reserve_exact(1);
         g.words.push(word);
         if tentative {
             self.note_tentative(thread, event.address);
@@ -289,18 +318,12 @@ impl HappensBefore {
         }
     }
 
+    #[inline(always)]
     fn change_holds(&mut self, thread: ThreadId, change: Change) {
         match change {
             Change::None => {}
             Change::Taken(lock) => drop(self.hold(thread, lock, LockMode::Write)),
             Change::Dropped(holder, lock) => drop(self.drop_hold(holder, lock, LockMode::Write)),
         }
-    }
-}
-
-fn keep_for_fence(unfenced: &mut Clocks, release: &Release, hybrid: bool) {
-    unfenced.full.join(&release.clocks.full);
-    if hybrid {
-        unfenced.hybrid.join(&release.clocks.hybrid);
     }
 }

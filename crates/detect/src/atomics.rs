@@ -64,11 +64,13 @@ pub struct AtomicEvent {
 
 impl AtomicEvent {
     /// Whether it reads.
+    #[inline]
     pub fn reads(&self) -> bool {
         self.kind != AtomicKind::Store
     }
 
     /// Whether it writes.
+    #[inline]
     pub fn writes(&self) -> bool {
         !matches!(
             self.kind,
@@ -77,6 +79,7 @@ impl AtomicEvent {
     }
 
     /// The order that it has in effect.
+    #[inline]
     pub fn effective_order(&self) -> MemoryOrder {
         match self.kind {
             AtomicKind::CompareExchange {
@@ -88,12 +91,14 @@ impl AtomicEvent {
     }
 
     /// The granules that it touches, each with the mask of its bytes.
+    #[inline]
     pub fn parts(&self) -> impl Iterator<Item = (u64, u8)> + use<> {
         parts(self.address, self.size as u64)
     }
 }
 
 /// The 8-byte granules of a range, each with the mask of the bytes that lie in the range.
+#[inline]
 pub fn parts(address: u64, len: u64) -> impl Iterator<Item = (u64, u8)> {
     let end = address.saturating_add(len);
     let mut at = address;
@@ -103,8 +108,8 @@ pub fn parts(address: u64, len: u64) -> impl Iterator<Item = (u64, u8)> {
         }
         let granule = at & !7;
         let stop = end.min(granule.saturating_add(8));
-        let mask = (0xff_u8 << (at - granule)) & (0xff_u16 >> (8 - (stop - granule).min(8))) as u8;
-        at = if stop <= at { end } else { stop };
+        let mask = ((1_u32 << (stop - granule)) - (1 << (at - granule))) as u8;
+        at = stop;
         Some((granule, mask))
     })
 }
@@ -124,6 +129,7 @@ impl Release {
     }
 
     /// The thread heads a part.
+    #[inline]
     pub fn headed_by(&mut self, thread: ThreadId) {
         self.heads |= Self::bit(thread);
     }
@@ -136,12 +142,15 @@ struct Slot {
 
 #[derive(Default)]
 pub(crate) struct Granule {
+    /// `None` while its place is vacant.
+    address: Option<u64>,
     slots: Vec<Slot>,
     pub words: Vec<Word>,
 }
 
 impl Granule {
     /// What a read of these bytes may learn from.
+    #[inline]
     pub fn releases(&self, mask: u8) -> impl Iterator<Item = &Release> {
         self.slots
             .iter()
@@ -150,6 +159,7 @@ impl Granule {
     }
 
     /// Whether the thread heads a part of a sequence of these bytes: its own stores continue that.
+    #[inline]
     pub fn is_headed_by(&self, mask: u8, thread: ThreadId) -> bool {
         self.releases(mask)
             .any(|release| release.heads & Release::bit(thread) != 0)
@@ -170,6 +180,8 @@ impl Granule {
                     slot.mask &= !mask;
                 }
                 self.slots.retain(|s| s.mask != 0);
+                // Most granules have one slot for good.
+                self.slots.reserve_exact(1);
                 self.slots.push(Slot { mask, release });
                 self.slots.len() - 1
             }
@@ -205,14 +217,14 @@ pub(crate) struct Atomics {
     index: HashMap<u64, u32, FxBuildHasher>,
     granules: Vec<Granule>,
     vacant: Vec<u32>,
-    /// Number of granules per 4 KiB page, by hash.
+    /// Number of granules per line of 64 bytes, by hash.
     filter: Vec<u32>,
     pub limit: usize,
     /// Operations on granules beyond the limit.
     pub overflowed: u64,
     overflow: Granule,
-    /// The granule looked up last, and its place.
-    last: (u64, u32),
+    /// The granule looked up last, and its place if it has one.
+    last: (u64, Option<u32>),
 }
 
 /// The place of all granules beyond the limit.
@@ -228,16 +240,16 @@ impl Atomics {
             limit: 1 << 21,
             overflowed: 0,
             overflow: Granule::default(),
-            last: (u64::MAX, SHARED),
+            last: (u64::MAX, None),
         }
     }
 
     fn bucket(granule: u64) -> usize {
-        (granule >> 12 ^ granule >> 24) as usize & (FILTER - 1)
+        (granule >> 6 ^ granule >> 18) as usize & (FILTER - 1)
     }
 
     /// Where what is known of the granule is.
-    #[inline]
+    #[inline(always)]
     pub fn place(&mut self, granule: u64) -> Option<u32> {
         if let Some(at) = self.own_place(granule) {
             return Some(at);
@@ -245,21 +257,29 @@ impl Atomics {
         (self.overflowed > 0).then_some(SHARED)
     }
 
-    #[inline]
+    #[inline(always)]
     fn own_place(&mut self, granule: u64) -> Option<u32> {
         if self.last.0 != granule {
-            self.last = (granule, *self.index.get(&granule)?);
+            self.look_up(granule);
         }
-        Some(self.last.1)
+        self.last.1
+    }
+
+    fn look_up(&mut self, granule: u64) {
+        // A loop over many locations finds them in the order in which they were added.
+        let is_it = |at: &u32| self.granules.get(*at as usize).is_some_and(|g| g.address == Some(granule));
+        let next = self.last.1.map(|at| at + 1).filter(is_it);
+        self.last = (granule, next.or_else(|| self.index.get(&granule).copied()));
     }
 
     /// The granule at a place.
+    #[inline]
     pub fn at(&mut self, place: u32) -> &mut Granule {
         self.granules.get_mut(place as usize).unwrap_or(&mut self.overflow)
     }
 
     /// The granule, unless nothing is known of it or it is beyond the limit.
-    #[inline]
+    #[inline(always)]
     pub fn get_mut(&mut self, granule: u64) -> Option<&mut Granule> {
         let at = self.own_place(granule)?;
         self.granules.get_mut(at as usize)
@@ -278,7 +298,9 @@ impl Atomics {
                     self.granules.push(Granule::default());
                     self.granules.len() as u32 - 1
                 });
+                self.granules[at as usize].address = Some(granule);
                 self.index.insert(granule, at);
+                self.last = (granule, Some(at));
                 self.filter[Self::bucket(granule)] += 1;
                 at
             }
@@ -295,7 +317,7 @@ impl Atomics {
         if self.index.is_empty() || len == 0 {
             return;
         }
-        if len / 8 > self.index.len() as u64 {
+        if len / 64 > self.index.len() as u64 {
             let end = address.saturating_add(len);
             let mut hit: Vec<u64> = self
                 .index
@@ -312,10 +334,13 @@ impl Atomics {
                 self.forget_bytes(granule, mask, dropped);
             }
         } else {
-            for (granule, mask) in parts(address, len) {
-                if self.filter[Self::bucket(granule)] > 0 {
-                    self.forget_bytes(granule, mask, dropped);
+            let (mut at, end) = (address, address.saturating_add(len));
+            while at < end {
+                let line_end = end.min((at | 63).saturating_add(1));
+                if self.filter[Self::bucket(at)] > 0 {
+                    parts(at, line_end - at).for_each(|(granule, mask)| self.forget_bytes(granule, mask, dropped));
                 }
+                at = line_end;
             }
         }
     }
@@ -334,8 +359,9 @@ impl Atomics {
             !gone
         });
         if entry.is_empty() {
+            entry.address = None;
             self.index.remove(&granule);
-            self.last = (u64::MAX, SHARED);
+            self.last = (u64::MAX, None);
             self.filter[Self::bucket(granule)] -= 1;
             self.vacant.push(at);
         }

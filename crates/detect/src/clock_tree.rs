@@ -3,8 +3,12 @@
 //! With thousands of threads most clocks are copies of another clock that differ in a few components. Clocks share
 //! the nodes in which they agree, so a copy costs one pointer, a changed component copies one path, and a join skips
 //! the shared nodes. A join keeps the other clock's node wherever that is the result, so that sharing is not lost.
+//!
+//! The component that was set last stays outside the tree. It is mostly the thread's own, which advances at every release,
+//! right after the tree has been shared with the release's clock.
 
 use crate::vector_clock::Epoch;
+use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
@@ -23,28 +27,130 @@ enum Node {
     Branch([Link; FAN_OUT]),
 }
 
-/// Epochs by index; missing ones are 0.
+/// Epochs by index; missing ones are 0. Most runs have few threads, so an unused one takes a single word.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ClockTree {
-    roots: Vec<Link>,
+pub(crate) struct ClockTree(Option<Box<Components>>);
+
+#[derive(Clone, Debug, Default)]
+struct Components {
+    tree: Tree,
+    /// An index and its epoch, which is not less than the tree's.
+    latest: Option<(usize, Epoch)>,
 }
 
 impl ClockTree {
     pub const fn new() -> ClockTree {
-        ClockTree { roots: Vec::new() }
+        ClockTree(None)
+    }
+
+    #[inline]
+    fn used(&self) -> Option<&Components> {
+        self.0
+            .as_deref()
+            .filter(|c| c.latest.is_some() || !c.tree.roots.is_empty())
     }
 
     /// Whether no component was set since the last [`clear`](Self::clear).
     #[inline]
     pub fn is_unused(&self) -> bool {
-        self.roots.is_empty()
+        self.used().is_none()
     }
 
     pub fn clear(&mut self) {
-        self.roots.clear();
+        if let Some(mine) = &mut self.0 {
+            mine.tree.roots.clear();
+            mine.latest = None;
+        }
     }
 
+    /// Becomes a copy of `other`, keeping its memory.
+    pub fn copy_from(&mut self, other: &ClockTree) {
+        let Some(theirs) = other.used() else {
+            return self.clear();
+        };
+        let mine = self.0.get_or_insert_default();
+        if !mine.tree.is_same(&theirs.tree) {
+            mine.tree.roots.clone_from(&theirs.tree.roots);
+        }
+        mine.latest = theirs.latest;
+    }
+
+    #[inline]
     pub fn get(&self, index: usize) -> Epoch {
+        self.0.as_ref().map_or(0, |mine| mine.get(index))
+    }
+
+    pub fn set(&mut self, index: usize, epoch: Epoch) {
+        let before = self.get(index);
+        if epoch == before {
+            return;
+        }
+        let mine = self.0.get_or_insert_default();
+        if let Some((at, epoch)) = mine.latest.replace((index, epoch)).filter(|(at, _)| *at != index) {
+            mine.tree.set(at, epoch);
+        }
+        if epoch < before {
+            mine.tree.set(index, epoch);
+        }
+    }
+
+    /// Takes the maximum of each component; returns whether any grew.
+    pub fn join(&mut self, other: &ClockTree) -> bool {
+        let Some(theirs) = other.used() else { return false };
+        let mine = self.0.get_or_insert_default();
+        let mut grew = false;
+        if !mine.tree.is_same(&theirs.tree) {
+            if let Some((at, epoch)) = mine.latest.take_if(|(at, _)| theirs.tree.get(*at) > mine.tree.get(*at)) {
+                mine.tree.set(at, epoch);
+            }
+            grew = mine.tree.join(&theirs.tree);
+        }
+        if let Some((index, epoch)) = theirs.latest.filter(|(index, epoch)| *epoch > mine.get(*index)) {
+            match mine.latest {
+                Some((at, _)) if at != index => mine.tree.set(index, epoch),
+                _ => mine.latest = theirs.latest,
+            }
+            grew = true;
+        }
+        grew
+    }
+
+    /// Whether no component of `other` is greater.
+    pub fn covers(&self, other: &ClockTree) -> bool {
+        !self.clone().join(other)
+    }
+
+    /// Whether all components are 0.
+    pub fn is_zero(&self) -> bool {
+        self.used().is_none_or(|mine| {
+            mine.latest.is_none_or(|(_, epoch)| epoch == 0) && mine.tree.roots.iter().all(|root| covers(&None, root))
+        })
+    }
+}
+
+impl Components {
+    #[inline]
+    fn get(&self, index: usize) -> Epoch {
+        match self.latest {
+            Some((at, epoch)) if at == index => epoch,
+            _ => self.tree.get(index),
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+struct Tree {
+    roots: Vec<Link>,
+}
+
+impl Tree {
+    /// Whether the two share all their nodes.
+    fn is_same(&self, other: &Tree) -> bool {
+        let node = |link: &Link| link.as_ref().map(Rc::as_ptr);
+        self.roots.iter().map(node).eq(other.roots.iter().map(node))
+    }
+
+    fn get(&self, index: usize) -> Epoch {
         let mut link = self.roots.get(index / ROOT).unwrap_or(&None);
         for span in [LEAF * FAN_OUT, LEAF] {
             let Some(Node::Branch(children)) = link.as_deref() else {
@@ -58,7 +164,7 @@ impl ClockTree {
         }
     }
 
-    pub fn set(&mut self, index: usize, epoch: Epoch) {
+    fn set(&mut self, index: usize, epoch: Epoch) {
         if self.get(index) == epoch {
             return;
         }
@@ -68,18 +174,11 @@ impl ClockTree {
         set(&mut self.roots[index / ROOT], ROOT, index % ROOT, epoch);
     }
 
-    /// Takes the maximum of each component; returns whether any grew.
-    pub fn join(&mut self, other: &ClockTree) -> bool {
+    fn join(&mut self, other: &Tree) -> bool {
         if self.roots.len() < other.roots.len() {
             self.roots.resize(other.roots.len(), None);
         }
         join_all(&mut self.roots, &other.roots)
-    }
-
-    /// Whether no component of `other` is greater.
-    pub fn covers(&self, other: &ClockTree) -> bool {
-        let mine = self.roots.iter().chain(core::iter::repeat(&None));
-        mine.zip(&other.roots).all(|(mine, theirs)| covers(mine, theirs))
     }
 }
 

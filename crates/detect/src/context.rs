@@ -16,6 +16,9 @@ use deadheat_model::ThreadId;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
+/// Uses below which a context is new.
+const NEW_USES: u8 = 16;
+
 /// What a context's number stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Context {
@@ -27,7 +30,16 @@ pub struct Context {
     pub lockset: Lockset,
     /// Whether the access is atomic.
     pub atomic: bool,
-    used: bool,
+    /// How often a transition or record used it, up to the maximum of the type.
+    uses: u8,
+}
+
+impl Context {
+    /// Whether so few accesses have used it that it may not last.
+    #[inline]
+    pub(crate) fn is_new(&self) -> bool {
+        self.uses < NEW_USES
+    }
 }
 
 /// Where a thread looks its contexts up: by lockset and atomicity, with the epoch they belong to.
@@ -60,7 +72,7 @@ impl Contexts {
             epoch: 0,
             lockset: Lockset::EMPTY,
             atomic: false,
-            used: true,
+            uses: 1,
         };
         Contexts {
             table: vec![none],
@@ -87,9 +99,10 @@ impl Contexts {
         self.table.len() as u32 - 1
     }
 
+    #[inline]
     pub(crate) fn mark_used(&mut self, context: u32) {
         if let Some(c) = self.table.get_mut(context as usize) {
-            c.used = true;
+            c.uses = c.uses.saturating_add(1);
         }
     }
 
@@ -122,13 +135,14 @@ impl Contexts {
         atomic: bool,
     ) -> u32 {
         let number = self.table.len();
-        if let Some(old) = cache.by_set.get(&key)
+        let old = cache.by_set.entry(key).or_insert(0);
+        if *old != 0
             && let Some(context) = self.table.get_mut(*old as usize)
         {
             if context.epoch == epoch {
                 return *old;
             }
-            if !context.used {
+            if context.uses == 0 {
                 context.epoch = epoch;
                 return *old;
             }
@@ -142,9 +156,9 @@ impl Contexts {
             epoch,
             lockset,
             atomic,
-            used: false,
+            uses: 0,
         });
-        cache.by_set.insert(key, number as u32);
+        *old = number as u32;
         number as u32
     }
 }

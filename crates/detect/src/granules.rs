@@ -18,7 +18,8 @@
 //! sees many of them in a row asks to *move*, which puts the context into the cell.
 //!
 //! A transition is a pure function of cell, set and context while the thread's clock version stands, so it
-//! is cached, direct-mapped. Cost: a hit is a few nanoseconds; a miss is linear in the history set.
+//! is cached, direct-mapped. The first transitions of a context are not: a thread that synchronises often has a new context
+//! for every few accesses, and each would only touch another line of the cache. Cost: a hit is a few nanoseconds; a miss is linear in the history set.
 
 use crate::happens_before::HappensBefore;
 use crate::history_set::{Entry, HistorySets};
@@ -101,7 +102,7 @@ impl Granules {
 
     /// The granule's next state when the thread of context `current` (which must be that thread's present
     /// context) accesses it; `covered` says what becomes of a state that stands for this access already.
-    #[inline]
+    #[inline(always)]
     #[allow(clippy::too_many_arguments)]
     pub fn transition(
         &mut self,
@@ -113,9 +114,38 @@ impl Granules {
         write: bool,
         covered: Covered,
     ) -> Transition {
+        let context = hb.contexts.get(current);
+        let (cell, set_to) = if context.is_new() {
+            self.compute(hb, context.thread, current, w, r, set, write, covered)
+        } else {
+            self.cached(hb, context.thread, current, w, r, set, write, covered)
+        };
+        let suspicious = set_to & WRITE != 0;
+        let set_to = set_to & !WRITE;
+        Transition {
+            w: cell as u32,
+            r: (cell >> 32) as u32,
+            set: set_to,
+            suspicious,
+            memo: !suspicious && set == 0 && set_to == 0,
+        }
+    }
+
+    #[inline(never)]
+    #[allow(clippy::too_many_arguments)]
+    fn cached(
+        &mut self,
+        hb: &mut HappensBefore,
+        thread: ThreadId,
+        current: u32,
+        w: u32,
+        r: u32,
+        set: u32,
+        write: bool,
+        covered: Covered,
+    ) -> (u64, u32) {
         let moves = if covered == Covered::Move { MOVE } else { 0 };
         let access = current | if write { WRITE } else { 0 } | moves;
-        let thread = hb.contexts.get(current).thread;
         let version = hb.version(thread);
         let mixed = (w as u64 | (r as u64) << 32).wrapping_mul(0x9E37_79B9_7F4A_7C15)
             ^ (set as u64 | (access as u64) << 32).wrapping_mul(0xC2B2_AE3D_27D4_EB4F);
@@ -134,21 +164,13 @@ impl Granules {
                 set,
                 access,
                 version,
-                to_w: next.0,
-                to_r: next.1,
-                to_set: next.2,
+                to_w: next.0 as u32,
+                to_r: (next.0 >> 32) as u32,
+                to_set: next.1,
             };
         }
         let c = &self.cache[slot];
-        let suspicious = c.to_set & WRITE != 0;
-        let to_set = c.to_set & !WRITE;
-        Transition {
-            w: c.to_w,
-            r: c.to_r,
-            set: to_set,
-            suspicious,
-            memo: !suspicious && set == 0 && to_set == 0,
-        }
+        (cell(c.to_w, c.to_r), c.to_set)
     }
 
     /// Flags a granule whose access was suspicious (the state before it, as given to
@@ -194,7 +216,7 @@ impl Granules {
         &mut self.sets
     }
 
-    #[cold]
+    #[inline(never)]
     #[allow(clippy::too_many_arguments)]
     fn compute(
         &mut self,
@@ -206,52 +228,70 @@ impl Granules {
         set: u32,
         write: bool,
         covered: Covered,
-    ) -> (u32, u32, u32) {
+    ) -> (u64, u32) {
         debug_assert_eq!(hb.contexts.get(current).thread, thread);
         hb.contexts.mark_used(current);
         let me = Accessor::new(hb, current);
-        let mut suspicious = present(w, r).any(|e| me.suspicious(hb, e, write));
+        let (old_w, old_r) = (Entry::new(w, true), Entry::new(r, false));
+        let has_read = r != 0 && r != w;
+        let mut suspicious = w != 0 && me.suspicious(hb, old_w, write) || has_read && me.suspicious(hb, old_r, write);
         let stands = |e: Entry| e.context() == current && (e.write() || !write);
         if covered == Covered::Stay
             && me.lockset != Lockset::EMPTY
             && !suspicious
-            && present(w, r).chain(self.sets.entries(set)).any(stands)
+            && (stands(old_w) || stands(old_r) || self.sets.entries(set).any(stands))
             && !self.sets.entries(set).any(|e| me.suspicious(hb, e, write))
         {
-            return (w, r, set);
+            return (cell(w, r), set);
         }
-        // The old set without what the new access dominates; its tail below the deepest such entry stays.
-        let mut seen = core::mem::take(&mut self.seen);
-        let (mut kept, mut tail, mut at) = (0, set, set);
-        while let Some((entry, rest)) = self.sets.split(at) {
+        // Mostly the new access dominates nothing in the set, which then stays as it is.
+        let changes = self.sets.entries(set).enumerate().any(|(before, entry)| {
             suspicious = suspicious || me.suspicious(hb, entry, write);
-            if me.dominates(hb, entry, write) {
-                tail = rest;
-                kept = seen.len();
-            } else {
-                seen.push(entry);
-            }
-            at = rest;
-        }
-        if seen.len() > widening::MAX_OWN && widening::widen(hb, &mut seen, thread) {
-            (kept, tail) = (seen.len(), 0);
-        }
-        let mut to = tail;
-        for entry in seen[..kept].iter().rev() {
-            to = self.sets.push(*entry, to);
-        }
-        seen.clear();
-        self.seen = seen;
+            before >= widening::MAX_OWN || me.dominates(hb, entry, write)
+        });
+        let mut to = match changes {
+            true => self.without_dominated(hb, &me, set, write, &mut suspicious),
+            false => set,
+        };
         // What the cell stood for and will no longer.
-        let (old_w, old_r) = (Entry::new(w, true), Entry::new(r, false));
         if write && w != 0 && !me.dominates(hb, old_w, true) {
             to = self.keep(old_w, to);
         }
-        if r != 0 && r != w && !me.dominates(hb, old_r, write) {
+        if has_read && !me.dominates(hb, old_r, write) {
             to = self.keep(old_r, to);
         }
         let to_w = if write { current } else { w };
-        (to_w, current, to | if suspicious { WRITE } else { 0 })
+        (cell(to_w, current), to | if suspicious { WRITE } else { 0 })
+    }
+
+    /// The set without what the new access dominates; its tail below the deepest such entry stays.
+    fn without_dominated(
+        &mut self,
+        hb: &mut HappensBefore,
+        me: &Accessor,
+        set: u32,
+        write: bool,
+        suspicious: &mut bool,
+    ) -> u32 {
+        let (mut kept, mut tail, mut at) = (0, set, set);
+        while let Some((entry, rest)) = self.sets.split(at) {
+            *suspicious = *suspicious || me.suspicious(hb, entry, write);
+            if me.dominates(hb, entry, write) {
+                tail = rest;
+                kept = self.seen.len();
+            } else {
+                self.seen.push(entry);
+            }
+            at = rest;
+        }
+        if self.seen.len() > widening::MAX_OWN && widening::widen(hb, &mut self.seen, me.thread) {
+            (kept, tail) = (self.seen.len(), 0);
+        }
+        for entry in self.seen[..kept].iter().rev() {
+            tail = self.sets.push(*entry, tail);
+        }
+        self.seen.clear();
+        tail
     }
 
     fn keep(&mut self, entry: Entry, set: u32) -> u32 {
@@ -260,6 +300,12 @@ impl Granules {
         }
         self.sets.push(entry, set)
     }
+}
+
+/// A cell in one word, so that a transition is returned in registers.
+#[inline]
+fn cell(w: u32, r: u32) -> u64 {
+    u64::from(r) << 32 | u64::from(w)
 }
 
 /// The entries that a cell stands for.
@@ -278,6 +324,7 @@ struct Accessor {
 }
 
 impl Accessor {
+    #[inline(always)]
     fn new(hb: &HappensBefore, context: u32) -> Accessor {
         let c = hb.contexts.get(context);
         Accessor {
@@ -288,6 +335,7 @@ impl Accessor {
         }
     }
 
+    #[inline(always)]
     fn suspicious(&self, hb: &mut HappensBefore, old: Entry, write: bool) -> bool {
         let c = hb.contexts.get(old.context());
         (write || old.write())
@@ -297,6 +345,7 @@ impl Accessor {
             && hb.locksets.disjoint(c.lockset, self.lockset)
     }
 
+    #[inline(always)]
     fn dominates(&self, hb: &mut HappensBefore, old: Entry, write: bool) -> bool {
         let c = hb.contexts.get(old.context());
         (write || !old.write())

@@ -71,6 +71,7 @@ pub struct HappensBefore {
     pub(crate) keep: Keep,
     pub(crate) threads: Vec<Thread>,
     pub(crate) versions: u32,
+    pub(crate) changes: u64,
     pub(crate) locks: LockTable,
     pub(crate) locksets: Locksets,
     pub(crate) contexts: Contexts,
@@ -94,6 +95,7 @@ impl HappensBefore {
             keep,
             threads: Vec::new(),
             versions: 0,
+            changes: 0,
             locks: LockTable::default(),
             locksets: Locksets::new(),
             contexts: Contexts::new(),
@@ -214,6 +216,7 @@ impl HappensBefore {
     }
 
     /// What a context's number stands for.
+    #[inline]
     pub fn context_of(&self, context: u32) -> Context {
         self.contexts.get(context)
     }
@@ -229,6 +232,7 @@ impl HappensBefore {
     }
 
     /// The thread's present lockset.
+    #[inline]
     pub fn lockset(&self, thread: ThreadId) -> Lockset {
         self.threads.get(thread.index()).map_or(Lockset::EMPTY, |t| t.lockset)
     }
@@ -238,6 +242,14 @@ impl HappensBefore {
     #[inline]
     pub fn version(&self, thread: ThreadId) -> u32 {
         self.threads.get(thread.index()).map_or(0, |t| t.version)
+    }
+
+    /// A number that grows whenever an atomic operation changes a clock, a lockset, a release sequence or a lock word.
+    /// While it stays the same, and one thread makes atomic operations only, a load that the thread has made before has no
+    /// effect if it finds the same value.
+    #[inline]
+    pub fn changes(&self) -> u64 {
+        self.changes
     }
 
     /// The thread's present epoch by the hybrid clock.
@@ -279,6 +291,7 @@ impl HappensBefore {
     }
 
     /// Whether the full clock is kept.
+    #[inline]
     pub fn keeps_full(&self) -> bool {
         self.keep.full()
     }
@@ -325,7 +338,9 @@ impl HappensBefore {
     }
 
     /// Begins the next epoch: always of the full clock, of the hybrid clock only after a hybrid edge.
+    #[inline]
     pub(crate) fn advance(&mut self, thread: ThreadId, hybrid: bool) {
+        self.changes += 1;
         let clocks = &mut self.threads[thread.index()].clocks;
         if self.keep.full() {
             clocks.full.advance(thread);
@@ -343,16 +358,44 @@ impl HappensBefore {
         owner: Option<(ThreadId, Epoch, Epoch)>,
         hybrid: bool,
     ) -> bool {
-        let t = &mut self.threads[thread.index()];
-        let clocks = &mut t.clocks;
-        if owner.is_some_and(|o| knows_owner(clocks, o, hybrid)) {
+        self.threads[thread.index()].learn(from, owner, hybrid, &mut self.versions, &mut self.changes)
+    }
+}
+
+impl Thread {
+    /// A relaxed load has read from this release: the next acquire fence learns it.
+    #[inline]
+    pub fn keep_for_fence(&mut self, release: &Release, hybrid: bool) {
+        if release.owner.is_some_and(|o| knows_owner(&self.clocks, o, hybrid)) {
+            return;
+        }
+        self.unfenced.full.join(&release.clocks.full);
+        if hybrid {
+            self.unfenced.hybrid.join(&release.clocks.hybrid);
+        }
+    }
+
+    /// See [`HappensBefore::learn`], whose counters these are.
+    #[inline]
+    pub fn learn(
+        &mut self,
+        from: &Clocks,
+        owner: Option<(ThreadId, Epoch, Epoch)>,
+        hybrid: bool,
+        versions: &mut u32,
+        changes: &mut u64,
+    ) -> bool {
+        if owner.is_some_and(|o| knows_owner(&self.clocks, o, hybrid)) {
             return false;
         }
-        if clocks.full.join(&from.full) {
-            t.learned += 1;
+        if self.clocks.full.join(&from.full) {
+            self.learned += 1;
+            *changes += 1;
         }
-        if hybrid && clocks.hybrid.join(&from.hybrid) {
-            self.new_version(thread);
+        if hybrid && self.clocks.hybrid.join(&from.hybrid) {
+            *versions = versions.wrapping_add(1);
+            self.version = *versions;
+            *changes += 1;
             return true;
         }
         false
@@ -360,6 +403,7 @@ impl HappensBefore {
 }
 
 /// Whether these clocks cover the release of this owner's epochs, and so all that it gave.
+#[inline]
 fn knows_owner(clocks: &Clocks, (owner, hybrid_epoch, full_epoch): (ThreadId, Epoch, Epoch), hybrid: bool) -> bool {
     clocks.full.get(owner) >= full_epoch && (!hybrid || clocks.hybrid.get(owner) >= hybrid_epoch)
 }
@@ -367,8 +411,8 @@ fn knows_owner(clocks: &Clocks, (owner, hybrid_epoch, full_epoch): (ThreadId, Ep
 impl Release {
     /// Adds a thread's clocks to what is given; without hybrid edge only the full clock.
     pub fn add(&mut self, from: &Clocks, thread: ThreadId, hybrid: bool) {
-        let empty = self.clocks.hybrid.is_empty() && self.clocks.full.is_empty();
-        if empty || self.owner.is_some_and(|o| knows_owner(from, o, true)) {
+        let empty = || self.clocks.hybrid.is_empty() && self.clocks.full.is_empty();
+        if self.owner.is_some_and(|o| knows_owner(from, o, true)) || empty() {
             self.clocks.full.copy_from(&from.full);
             if hybrid {
                 self.clocks.hybrid.copy_from(&from.hybrid);
@@ -388,7 +432,8 @@ impl Release {
 
     /// Adds what a fence gave.
     pub fn add_release(&mut self, from: &Release, hybrid: bool) {
-        if hybrid && self.clocks.hybrid.is_empty() && self.clocks.full.is_empty() {
+        let empty = || self.clocks.hybrid.is_empty() && self.clocks.full.is_empty();
+        if hybrid && (self.owner.is_some_and(|o| knows_owner(&from.clocks, o, true)) || empty()) {
             self.clocks.copy_from(&from.clocks);
             self.owner = from.owner;
         } else {

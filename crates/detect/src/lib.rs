@@ -24,8 +24,8 @@
 //! let store = AtomicEvent {
 //!     address: 0x2000, size: 4, kind: AtomicKind::Store, order: MemoryOrder::Release, before: Some(0),
 //! };
-//! let context = hb.atomic_begin(main, store); // what it acquires; check its access in this context;
-//! hb.atomic_end(main, store); // then what it gives. `atomic` does both when the access is not checked.
+//! let context = hb.atomic_begin(main, &store); // what it acquires; check its access in this context;
+//! hb.atomic_end(main, &store); // then what it gives. `atomic` does both when the access is not checked.
 //! hb.ended(child);
 //! hb.joined(main, child);
 //! hb.forgotten(0x2000, 64); // freed memory: atomics there are other objects from now on

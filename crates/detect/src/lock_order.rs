@@ -126,6 +126,7 @@ struct Thread {
 }
 
 impl Thread {
+    #[inline]
     fn remember(&mut self, wait: Hold, clock: &Rc<VectorClock>) {
         if self.recent.len() == RECENT {
             self.recent.pop_front();
@@ -156,14 +157,22 @@ impl LockOrder {
         &self.dependencies
     }
 
+    #[inline(always)]
     fn thread(&mut self, thread: ThreadId) -> &mut Thread {
+        if self.threads.len() <= thread.index() {
+            self.add_threads(thread);
+        }
+        &mut self.threads[thread.index()]
+    }
+
+    #[cold]
+    fn add_threads(&mut self, thread: ThreadId) {
         while self.threads.len() <= thread.index() {
             let own = ThreadId(self.threads.len() as u32);
             let mut new = Thread::default();
             new.clock.set(own, 1);
             self.threads.push(new);
         }
-        &mut self.threads[thread.index()]
     }
 
     /// `parent` creates `child`.
@@ -187,6 +196,7 @@ impl LockOrder {
         record.shared = None;
     }
 
+    #[inline]
     fn now(&mut self, thread: ThreadId) -> Rc<VectorClock> {
         let record = self.thread(thread);
         record
@@ -200,7 +210,6 @@ impl LockOrder {
     pub fn waits(&mut self, thread: ThreadId, wants: Resource, mode: LockMode, place: Place, but: Option<Resource>) {
         let clock = self.now(thread);
         let record = self.thread(thread);
-        let held = core::mem::take(&mut record.held);
         let hold = Hold {
             resource: wants,
             mode,
@@ -208,6 +217,10 @@ impl LockOrder {
             taken: true,
         };
         record.remember(hold, &clock);
+        if record.held.iter().all(|h| Some(h.resource) == but) {
+            return self.waits_holding_nothing(hold, Moment { thread, clock });
+        }
+        let held = core::mem::take(&mut record.held);
         let holds = held.iter().copied().filter(|h| Some(h.resource) != but);
         self.add(hold, holds, Moment { thread, clock });
         self.threads[thread.index()].held = held;
@@ -216,41 +229,31 @@ impl LockOrder {
     /// `thread` would have waited for a lock, took it, and gives it back before it waits for anything else: what
     /// [`waits`](Self::waits), [`took`](Self::took) and [`gave`](Self::gave) do together.
     pub fn passed_through(&mut self, thread: ThreadId, resource: Resource, mode: LockMode, place: Place) {
-        let record = self.thread(thread);
-        if !record.held.is_empty() {
-            self.waits(thread, resource, mode, place, None);
-            self.cut += u64::from(self.thread(thread).held.len() >= HELD);
+        self.waits(thread, resource, mode, place, None);
+        self.cut += u64::from(self.thread(thread).held.len() >= HELD);
+    }
+
+    /// Most waits are such, and repeat an earlier one.
+    #[inline]
+    fn waits_holding_nothing(&mut self, hold: Hold, moment: Moment) {
+        let slot = (hold.resource.object.address >> 3 ^ u64::from(hold.place) << 4) as usize % NOTED;
+        let index = moment.thread.index();
+        let record = &mut self.threads[index];
+        if let Some(Some((wait, then))) = record.noted.get(slot)
+            && *wait == hold
+            && Rc::ptr_eq(then, &moment.clock)
+        {
             return;
         }
-        let hold = Hold {
-            resource,
-            mode,
-            place,
-            taken: true,
-        };
-        if let Some(clock) = &record.shared {
-            let slot = (resource.object.address >> 3 ^ u64::from(place) << 4) as usize % NOTED;
-            if record.noted.is_empty() {
-                record.noted.resize(NOTED, None);
-            }
-            let clock = clock.clone();
-            record.remember(hold, &clock);
-            let noted = &record.noted[slot];
-            if noted
-                .as_ref()
-                .is_some_and(|(wait, then)| *wait == hold && Rc::ptr_eq(then, &clock))
-            {
-                return;
-            }
-            let moment = Moment {
-                thread,
-                clock: clock.clone(),
-            };
-            if self.add(hold, core::iter::empty(), moment) {
-                self.threads[thread.index()].noted[slot] = Some((hold, clock));
-            }
-        } else {
-            self.waits(thread, resource, mode, place, None);
+        // A thread that waits only a few times needs no table.
+        if record.noted.is_empty() && record.recent.len() == RECENT {
+            record.noted.resize(NOTED, None);
+        }
+        let clock = moment.clock.clone();
+        if self.add(hold, core::iter::empty(), moment)
+            && let Some(noted) = self.threads[index].noted.get_mut(slot)
+        {
+            *noted = Some((hold, clock));
         }
     }
 
@@ -272,7 +275,9 @@ impl LockOrder {
     /// `thread` gives a lock back.
     pub fn gave(&mut self, thread: ThreadId, resource: Resource) {
         let record = self.thread(thread);
-        if let Some(at) = record.held.iter().rposition(|h| h.resource == resource) {
+        if record.held.pop_if(|h| h.resource == resource).is_none()
+            && let Some(at) = record.held.iter().rposition(|h| h.resource == resource)
+        {
             record.held.remove(at);
         }
     }

@@ -97,6 +97,7 @@ impl HappensBefore {
     }
 
     /// What a lock's number stands for.
+    #[inline]
     pub fn lock_object(&self, lock: LockId) -> Option<(ObjectKind, ObjectId)> {
         self.locks.locks.get(lock.0 as usize).map(|l| (l.kind, l.object))
     }
@@ -112,6 +113,7 @@ impl HappensBefore {
     }
 
     /// The locks that a thread holds, in order of acquisition.
+    #[inline]
     pub fn held(&self, thread: ThreadId) -> &[Held] {
         self.threads.get(thread.index()).map_or(&[], |t| &t.held[..])
     }

@@ -22,6 +22,8 @@ use rustc_hash::FxBuildHasher;
 
 /// Unlocks kept per lock and thread. A value from an older section is taken to come from the oldest one kept.
 const MAX_UNLOCKS: usize = 1 << 16;
+/// Unlocks that are searched first.
+const RECENT_UNLOCKS: usize = 8;
 /// Locks of the writer that are compared with the reader's, and the reverse.
 const MAX_LOCKS: usize = 8;
 
@@ -39,7 +41,7 @@ pub(crate) struct Sections {
     /// In order of execution.
     unlocks: HashMap<(LockId, ThreadId), Vec<Unlock>, FxBuildHasher>,
     /// The latest copy of each thread's clock, with the version that it was made at.
-    copies: HashMap<ThreadId, (u32, Rc<Clocks>), FxBuildHasher>,
+    copies: Vec<Option<(u32, Rc<Clocks>)>>,
 }
 
 /// What a read means for the order of the run.
@@ -101,6 +103,9 @@ impl HappensBefore {
     /// The thread's first unlock of `lock` in or after `epoch`.
     fn unlock_after(&self, lock: LockId, thread: ThreadId, epoch: Epoch) -> Option<(Epoch, Rc<Clocks>)> {
         let unlocks = self.sections.as_ref()?.unlocks.get(&(lock, thread))?;
+        // Most values were written in one of the last sections.
+        let recent = unlocks.len().saturating_sub(RECENT_UNLOCKS);
+        let unlocks = &unlocks[if unlocks.get(recent)?.epoch < epoch { recent } else { 0 }..];
         let unlock = unlocks.get(unlocks.partition_point(|unlock| unlock.epoch < epoch))?;
         Some((unlock.epoch, unlock.others.clone()))
     }
@@ -116,14 +121,18 @@ impl HappensBefore {
     fn record_unlock(&mut self, thread: ThreadId, lock: LockId) {
         let Some(sections) = &mut self.sections else { return };
         let t = &mut self.threads[thread.index()];
-        let others = match sections.copies.get(&thread) {
+        if sections.copies.len() <= thread.index() {
+            sections.copies.resize(thread.index() + 1, None);
+        }
+        let latest = &mut sections.copies[thread.index()];
+        let others = match latest {
             Some((version, copy)) if *version == t.version => copy.clone(),
             _ => {
                 let copy = Rc::new(Clocks {
                     hybrid: t.clocks.hybrid.clone(),
                     ..Clocks::default()
                 });
-                sections.copies.insert(thread, (t.version, copy.clone()));
+                *latest = Some((t.version, copy.clone()));
                 copy
             }
         };

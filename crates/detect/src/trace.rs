@@ -163,7 +163,7 @@ pub fn replay(events: &[(ThreadId, Event)], detector: &mut impl Detector) {
             Event::Fence(order) => hb.fence(thread, order),
             Event::Atomic(site, mut atomic) => {
                 atomic.size = atomic.size.min(64);
-                let context = hb.atomic_begin(thread, atomic);
+                let context = hb.atomic_begin(thread, &atomic);
                 let flags = AccessFlags {
                     write: atomic.writes(),
                     atomic: true,
@@ -178,7 +178,7 @@ pub fn replay(events: &[(ThreadId, Event)], detector: &mut impl Detector) {
                     event: index,
                 };
                 detector.touch(touch, context);
-                detector.clocks().atomic_end(thread, atomic);
+                detector.clocks().atomic_end(thread, &atomic);
             }
             Event::Access {
                 site,

@@ -41,32 +41,49 @@ impl VectorClock {
     }
 
     /// Sets the component of one thread.
+    #[inline]
     pub fn set(&mut self, thread: ThreadId, epoch: Epoch) {
+        match self.epochs.get_mut(thread.index()) {
+            Some(known) => *known = epoch,
+            None => self.set_beyond(thread, epoch),
+        }
+    }
+
+    fn set_beyond(&mut self, thread: ThreadId, epoch: Epoch) {
         if let Some(at) = thread.index().checked_sub(DENSE) {
             return self.rest.set(at, epoch);
         }
-        if self.epochs.len() <= thread.index() {
-            self.epochs.resize(thread.index() + 1, 0);
-        }
+        self.epochs.resize(thread.index() + 1, 0);
         self.epochs[thread.index()] = epoch;
     }
 
     /// Begins the thread's next epoch.
+    #[inline]
     pub fn advance(&mut self, thread: ThreadId) {
         self.set(thread, self.get(thread).saturating_add(1));
     }
 
     /// Learns all that `other` knows; tells whether anything was new.
+    #[inline]
     pub fn join(&mut self, other: &VectorClock) -> bool {
+        // Most runs keep only one of the two clocks.
+        !other.is_unused() && self.join_used(other)
+    }
+
+    /// Whether no component was set since the last [`clear`](Self::clear).
+    #[inline]
+    pub(crate) fn is_unused(&self) -> bool {
+        self.epochs.is_empty() && self.rest.is_unused()
+    }
+
+    fn join_used(&mut self, other: &VectorClock) -> bool {
         if self.epochs.len() < other.epochs.len() {
             self.epochs.resize(other.epochs.len(), 0);
         }
         let mut changed = !other.rest.is_unused() && self.rest.join(&other.rest);
         for (mine, theirs) in self.epochs.iter_mut().zip(&other.epochs) {
-            if *theirs > *mine {
-                *mine = *theirs;
-                changed = true;
-            }
+            changed |= *theirs > *mine;
+            *mine = (*mine).max(*theirs);
         }
         changed
     }
@@ -82,22 +99,27 @@ impl VectorClock {
     }
 
     /// Becomes a copy of `other`, keeping its memory.
+    #[inline]
     pub fn copy_from(&mut self, other: &VectorClock) {
-        self.epochs.clone_from(&other.epochs);
+        if !(self.epochs.is_empty() && other.epochs.is_empty()) {
+            self.epochs.clone_from(&other.epochs);
+        }
         if !(self.rest.is_unused() && other.rest.is_unused()) {
-            self.rest.clone_from(&other.rest);
+            self.rest.copy_from(&other.rest);
         }
     }
 
     /// Forgets everything, keeping its memory.
+    #[inline]
     pub fn clear(&mut self) {
         self.epochs.clear();
         self.rest.clear();
     }
 
     /// Whether nothing is known.
+    #[inline]
     pub fn is_empty(&self) -> bool {
-        self.epochs.iter().all(|e| *e == 0) && (self.rest.is_unused() || ClockTree::new().covers(&self.rest))
+        self.epochs.iter().all(|e| *e == 0) && self.rest.is_zero()
     }
 }
 

@@ -19,6 +19,7 @@ pub mod observe;
 pub mod outside;
 pub mod range;
 pub mod reads_from;
+pub mod repeated_loads;
 pub mod shadow;
 pub mod spin;
 pub mod statements;

@@ -74,6 +74,9 @@ pub mod reads_from {
 pub mod reload {
     pub(crate) use crate::process::reload::{is_abandoned, map_stubs};
 }
+pub mod repeated_loads {
+    pub(crate) use crate::detect::repeated_loads::end;
+}
 pub mod serve {
     pub mod checkpoint {
         pub(crate) use crate::process::serve::checkpoint::system_call;

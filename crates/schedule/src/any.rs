@@ -193,8 +193,28 @@ impl AnyPolicy {
     }
 
     /// Whether there is a search layer.
+    #[inline]
     pub fn searches(&self) -> bool {
         self.search.is_some()
+    }
+
+    /// How many atomic loads in a row [`Policy::stays`] would let the running thread pass, if nobody needs to see them.
+    #[inline]
+    pub fn spare_loads(&self) -> Option<u32> {
+        let base = || matches!(self.one, One::Fifo(_)).then(|| self.spare()[0]);
+        match &self.search {
+            Some(search) => search.spare_loads(base),
+            None => base(),
+        }
+    }
+
+    /// The running thread has passed this many of them. `is_asked` is false if the policy would not have been asked.
+    #[inline]
+    pub fn passed_loads(&mut self, count: u32, is_asked: bool) {
+        let base_decides = self.search.as_mut().is_none_or(|search| search.passed_loads(count));
+        if is_asked && base_decides {
+            self.passed(count);
+        }
     }
 
     /// The threads that the next question must list if they can run, where it lists only some of very many threads.
@@ -288,7 +308,7 @@ impl Policy for AnyPolicy {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn stays(&mut self, step: u64, next: &Operation) -> bool {
         match &mut self.search {
             Some(search) => search.stays(step, next, || self.one.stays(step, next)),
@@ -296,6 +316,7 @@ impl Policy for AnyPolicy {
         }
     }
 
+    #[inline]
     fn spare(&self) -> [u32; 2] {
         match &self.one {
             One::Fifo(policy) => policy.spare(),
@@ -303,6 +324,7 @@ impl Policy for AnyPolicy {
         }
     }
 
+    #[inline]
     fn passed(&mut self, points: u32) {
         if let One::Fifo(policy) = &mut self.one {
             policy.passed(points);
@@ -311,8 +333,15 @@ impl Policy for AnyPolicy {
 }
 
 impl One {
-    #[inline]
+    #[inline(always)]
     fn stays(&mut self, step: u64, next: &Operation) -> bool {
+        match self {
+            One::Fifo(policy) => policy.stays(step, next),
+            _ => self.any_stays(step, next),
+        }
+    }
+
+    fn any_stays(&mut self, step: u64, next: &Operation) -> bool {
         match self {
             One::Fifo(policy) => policy.stays(step, next),
             One::Newest(policy) => policy.stays(step, next),

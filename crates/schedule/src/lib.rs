@@ -32,6 +32,7 @@ mod random;
 mod replay;
 mod rng;
 mod search;
+mod spin;
 mod stale;
 mod surw;
 
@@ -53,5 +54,6 @@ pub use random::Random;
 pub use replay::{Replay, Turn};
 pub use rng::Rng;
 pub use search::Search;
+pub use spin::{ROUNDS as SPIN_ROUNDS, Spin, SpinDetector};
 pub use stale::Stale;
 pub use surw::Surw;

@@ -8,7 +8,7 @@
 //! The runtime reports each operation that a thread reaches and each decision that takes effect. Watched plain accesses
 //! are not counted, so a schedule recorded during detection can be followed by a run that proves a race.
 //!
-//! Cost of an operation: one hash look-up, and one binary search if threads are paused.
+//! Cost of an operation: one or two hash look-ups, and one binary search if threads are paused.
 
 mod edges;
 mod follow;
@@ -92,7 +92,7 @@ impl Search {
     }
 
     /// The running thread reaches an operation. `location` gives `None` for one that is no part of an edge.
-    #[inline]
+    #[inline(always)]
     pub fn arrives(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
         self.execute(self.running);
         if self.counts(next) {
@@ -126,19 +126,43 @@ impl Search {
     }
 
     /// Whether the running thread goes on without a decision; see [`crate::Policy::stays`].
-    #[inline]
+    #[inline(always)]
     pub(crate) fn stays(&mut self, step: u64, next: &Operation, base: impl FnOnce() -> bool) -> bool {
         let (running, counts) = (self.running, self.counts(next));
-        let t = *self.progress(running);
+        self.progress(running);
+        let t = &self.threads[running.index()];
         let stays = if self.follower.is_active() {
             !counts || self.follower.continues(running, t.points) && !self.ends_prefix(running)
         } else {
-            !self.pauses.needs_decision(step, t.pending) && base()
+            !self.pauses.needs_decision(step, t.pending.as_ref()) && base()
         };
         if stays {
             self.execute(running);
         }
         stays
+    }
+
+    /// See [`crate::AnyPolicy::spare_loads`]; `base` is the answer of the base policy. A pause needs to see every load.
+    #[inline]
+    pub(crate) fn spare_loads(&self, base: impl FnOnce() -> Option<u32>) -> Option<u32> {
+        if self.follower.is_active() {
+            let points = self.threads.get(self.running.index())?.points;
+            return Some(self.follower.spare(self.running, points).try_into().unwrap_or(u32::MAX));
+        }
+        if self.pauses.has_sources() || self.pauses.paused().is_some() {
+            return None;
+        }
+        base()
+    }
+
+    /// The running thread has passed this many loads. Returns whether they count for the base policy.
+    #[inline]
+    pub(crate) fn passed_loads(&mut self, count: u32) -> bool {
+        if count > 0 {
+            let t = self.progress(self.running);
+            (t.points, t.yields) = (t.points + u64::from(count), 0);
+        }
+        !self.follower.is_active()
     }
 
     /// Picks the next thread; `base` is the base policy.
@@ -226,20 +250,25 @@ impl Search {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn progress(&mut self, thread: ThreadId) -> &mut Progress {
         if self.threads.len() <= thread.index() {
-            self.threads.resize(thread.index() + 1, Progress::default());
+            self.add_threads(thread);
         }
         &mut self.threads[thread.index()]
     }
 
-    #[inline]
+    #[cold]
+    fn add_threads(&mut self, last: ThreadId) {
+        self.threads.resize(last.index() + 1, Progress::default());
+    }
+
+    #[inline(always)]
     fn counts(&self, next: &Operation) -> bool {
         self.accesses || !matches!(next, Operation::Access(access) if !access.kind.is_atomic())
     }
 
-    #[inline]
+    #[inline(always)]
     fn reach(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
         let Some(touch) = touch(next).filter(|_| self.observes) else {
             return;
@@ -255,8 +284,14 @@ impl Search {
     }
 
     /// The thread executes the operation that it has reached.
-    #[inline]
+    #[inline(always)]
     fn execute(&mut self, thread: ThreadId) {
+        if self.progress(thread).pending.is_some() {
+            self.execute_pending(thread);
+        }
+    }
+
+    fn execute_pending(&mut self, thread: ThreadId) {
         let slice = self.observed.slices.len() as u32;
         let t = self.progress(thread);
         let Some(pending) = t.pending.take() else { return };
@@ -292,7 +327,7 @@ impl Search {
 }
 
 /// The object that an operation works on. An unlock has none: the order of critical sections is that of their locks.
-#[inline]
+#[inline(always)]
 fn touch(operation: &Operation) -> Option<Touch> {
     let (object, writes) = match operation {
         Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, _) => return None,

@@ -56,6 +56,8 @@ struct Run {
     /// Contexts by (thread, lockset, epoch).
     contexts: [((u32, u32, u32), u32); CONTEXTS],
     refused: [Refused; REFUSED],
+    /// Whether any of those is in use.
+    has_refused: bool,
     /// Statements by [`memo::statement`], and how often in a row they were asked for and flagged nothing.
     asked: [(u64, u32); ASKED],
     /// Suspicious steps made without asking.
@@ -76,6 +78,7 @@ static RUN: Held<Run> = Held::new(Run {
         next_set: 0,
         count: 0,
     }; REFUSED],
+    has_refused: false,
     asked: [(0, 0); ASKED],
     cut: 0,
     version: 0,
@@ -170,13 +173,7 @@ pub fn granule(at: u64, write: bool, site: u64) {
         }
         let key = (found, had, context, run.version, write, site);
         let refused = &mut run.refused[refused_slot(found, site)];
-        let statement = memo::statement(site, write);
-        let asked = &mut run.asked[(statement.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 52) as usize % ASKED];
-        if asked.0 != statement {
-            *asked = (statement, 0);
-        }
-        let late = asked.1 >= EXHAUSTED;
-        if refused.key == key && refused.count >= REFUSALS && !Flags::samples(at) {
+        if run.has_refused && refused.key == key && refused.count >= REFUSALS && !Flags::samples(at) {
             let Refused { next, next_set, .. } = *refused;
             memo::refuse(
                 site,
@@ -206,13 +203,16 @@ pub fn granule(at: u64, write: bool, site: u64) {
                         version: 0,
                     },
                 ),
-                Verdict::Flagged => (asked.1, refused.count) = (0, 0),
-                Verdict::Known if !late => {
-                    asked.1 += 1;
+                Verdict::Flagged => (*asked(site, write), refused.count) = (0, 0),
+                Verdict::Known if *asked(site, write) < EXHAUSTED => {
+                    *asked(site, write) += 1;
                     refused.count = 0;
                 }
                 Verdict::Known | Verdict::Cut => {
-                    asked.1 = asked.1.saturating_add(1);
+                    let asked = asked(site, write);
+                    let late = *asked >= EXHAUSTED;
+                    *asked = asked.saturating_add(1);
+                    run.has_refused = true;
                     let count = if refused.key == key { refused.count + 1 } else { 1 };
                     *refused = Refused {
                         key,
@@ -226,8 +226,18 @@ pub fn granule(at: u64, write: bool, site: u64) {
     }
 }
 
+/// How often in a row the statement was asked for and flagged nothing.
+fn asked(site: u64, write: bool) -> &'static mut u32 {
+    let statement = memo::statement(site, write);
+    let asked = &mut RUN.get().asked[(statement.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 52) as usize % ASKED];
+    if asked.0 != statement {
+        *asked = (statement, 0);
+    }
+    &mut asked.1
+}
+
 /// Takes the reads-from edge of an access that finds this cell; see [`reads_from::accessed`].
-#[inline]
+#[inline(always)]
 fn take_read_edge(at: u64, cell: u64, store: Option<u64>) {
     let context = check::context();
     if reads_from::accessed(at, context, cell as u32, store)
@@ -265,6 +275,7 @@ unsafe fn put(at: u64, next: u64, had: u32, next_set: u32) {
 ///
 /// # Safety
 /// The granule has a shadow with valid cells.
+#[inline(always)]
 #[allow(clippy::too_many_arguments)]
 unsafe fn step(
     detector: &mut Granules,
@@ -343,6 +354,7 @@ pub fn plain_successor(at: u64, word: u64, write: bool) -> Option<u64> {
 }
 
 /// The running thread's atomic operation, in its context for atomics.
+#[inline(always)]
 pub fn atomic(context: u32, event: &AtomicEvent, site: u64) {
     let run = RUN.get();
     if run.alone {

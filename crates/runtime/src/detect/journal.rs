@@ -187,7 +187,7 @@ static KNOWN: Held<[Change; CHANGES]> = Held::new(
 
 #[inline(always)]
 fn slot(address: u64, owner: u64) -> &'static mut Change {
-    let mixed = address >> 3 ^ address >> 13 ^ owner << 9;
+    let mixed = address >> 3 ^ address >> 13 ^ (owner & 1) << 9;
     &mut KNOWN.get()[mixed as usize % CHANGES]
 }
 
@@ -306,7 +306,7 @@ impl Before {
 
 /// The thread took the lock at this address the long way; what it did to the context is known from now on.
 pub fn learn(t: &Thread, address: u64, before: &Before) {
-    if check::purpose() != check::Use::Granules || token::scheduler().trail.switched != before.switched {
+    if !knows_changes() || token::scheduler().trail.switched != before.switched {
         return;
     }
     let Some(clocks) = observe::clocks() else { return };
@@ -320,9 +320,19 @@ pub fn learn(t: &Thread, address: u64, before: &Before) {
 
 /// The lock at this address is gone.
 pub fn forget(address: u64) {
-    for known in KNOWN.get().iter_mut().filter(|known| known.address == address) {
-        known.address = 0;
+    // Only the lowest bit of the owner enters a slot's number.
+    for owner in (0..2).filter(|_| knows_changes()) {
+        let known = slot(address, owner);
+        if known.address == address {
+            known.address = 0;
+        }
     }
+}
+
+/// Whether the table of known changes is used. With reads-from edges no context comes again.
+#[inline]
+fn knows_changes() -> bool {
+    check::purpose() == check::Use::Granules && !crate::detect::reads_from::enabled()
 }
 
 /// The count of a mutex of the default kind that the thread holds. The journal's thread finds its own mutexes by it.
@@ -338,6 +348,9 @@ fn owner(t: &Thread) -> u64 {
 pub fn open(t: &mut Thread) {
     let journal = JOURNAL.get();
     let locks = i64::from(token::scheduler().spare(t) / 2).min(CAPACITY as i64 - 1);
+    if locks == 0 {
+        return;
+    }
     let checks = match check::purpose() {
         check::Use::Nothing => Checks::None,
         // A thread that is alone has no context.
@@ -348,7 +361,7 @@ pub fn open(t: &mut Thread) {
     let alarm = crate::os::timers::signal_deadline().min(crate::os::timers::work_deadline());
     let quiet = alarm == crate::sched::thread::NEVER && meeting::none();
     let quiet = quiet && !lock_order::directed() && !event_trace::on();
-    if locks == 0 || !quiet {
+    if !quiet {
         return;
     }
     crate::detect::functions::unknown();
@@ -410,6 +423,8 @@ pub fn settle(t: &mut Thread) {
 
 /// Settles what a thread that is about to crash or exit has passed.
 pub fn settle_own() {
+    // Repeated loads too.
+    token::me();
     let thread = tls::thread();
     if is_open(thread) {
         // SAFETY: the running thread's own record.

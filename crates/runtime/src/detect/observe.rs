@@ -8,7 +8,7 @@ use crate::base::frames;
 use crate::base::frames::Frame;
 use crate::base::held::Held;
 use crate::detect::check::{self, Use};
-use crate::detect::{functions, granules, lock_order, range, shadow, statements, unseen, weak};
+use crate::detect::{functions, granules, lock_order, range, repeated_loads, shadow, statements, unseen, weak};
 use crate::direct::{event_trace, meeting, quarantine, targets, unordered};
 use crate::memory;
 use crate::memory::objects::Objects;
@@ -293,9 +293,13 @@ pub fn cancelled(t: ThreadId, other: ThreadId) {
     }
 }
 
+fn cache_slot(addr: u64) -> usize {
+    (addr >> 3 ^ addr >> 13) as usize & (CACHE - 1)
+}
+
 fn lock_id(clocks: &mut HappensBefore, kind: ObjectKind, addr: u64) -> LockId {
     let observer = OBSERVER.get();
-    let slot = &mut observer.cache[(addr >> 3 ^ addr >> 13) as usize & (CACHE - 1)];
+    let slot = &mut observer.cache[cache_slot(addr)];
     if (slot.0, slot.1) == (kind, addr) {
         return slot.2;
     }
@@ -413,10 +417,10 @@ fn gone(addr: u64, len: u64, freed: bool) {
         crate::detect::journal::forget(object.address);
         crate::sched::token::forget_passed(object.address);
         crate::detect::successions::forget(object.address);
-        cache
-            .iter_mut()
-            .filter(|slot| slot.1 == object.address)
-            .for_each(|slot| slot.1 = 0);
+        let slot = &mut cache[cache_slot(object.address)];
+        if slot.1 == object.address {
+            slot.1 = 0;
+        }
     });
     crate::detect::misuse::frees(held);
     crate::detect::annotations::forgotten(addr, len);
@@ -520,6 +524,7 @@ pub fn allocated(t: ThreadId, at: Frame, ptr: u64, size: u64) {
 /// The same for any allocator. `whole` gives the size with the rounding.
 #[inline]
 pub fn allocated_within(t: ThreadId, at: Frame, ptr: u64, size: u64, whole: impl Fn() -> u64) {
+    repeated_loads::end();
     match OBSERVER.get().purpose {
         Purpose::Schedule | Purpose::Functions => {}
         Purpose::Granules => {
@@ -605,6 +610,7 @@ pub fn unlisted_fence(t: ThreadId, order: MemoryOrder) {
 /// An atomic operation is made now (a compare-exchange: was made just before). `before` is the value
 /// that it finds.
 pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, success: bool) {
+    let changes = clocks().map_or(0, |clocks| clocks.changes());
     unseen::before_access(t);
     let Some(clocks) = clocks() else { return };
     if site.flags & deadheat_wire::object::FLAG_ASSEMBLY != 0 {
@@ -632,7 +638,7 @@ pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
         return functions::changed();
     }
     let is_fence = weak::before(clocks, t, site, &mut event);
-    let context = clocks.atomic_begin(t, event);
+    let context = clocks.atomic_begin(t, &event);
     match OBSERVER.get().purpose {
         Purpose::Granules => granules::atomic(context, &event, u64::from(site.id.index)),
         Purpose::Statements => statements::atomic(t, context, site, &event),
@@ -641,12 +647,14 @@ pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
     }
     // The access itself lies between what the operation acquires and what it gives.
     if let Some(clocks) = crate::detect::observe::clocks() {
-        clocks.atomic_end(t, event);
+        clocks.atomic_end(t, &event);
         if is_fence {
             clocks.fence(t, MemoryOrder::SequentiallyConsistent);
         }
+        if clocks.changes() != changes {
+            refresh(t);
+        }
     }
-    refresh(t);
 }
 
 /// A library call of `t` stores with release order into a word that instrumented code loads inline (the
@@ -661,8 +669,8 @@ pub fn library_store(t: ThreadId, address: u64, size: u32) {
             order,
             before: None,
         };
-        clocks.atomic_begin(t, event);
-        clocks.atomic_end(t, event);
+        clocks.atomic_begin(t, &event);
+        clocks.atomic_end(t, &event);
         refresh(t);
     }
 }
@@ -686,8 +694,8 @@ fn acquire_load(t: ThreadId, address: u64, size: u32, before: Option<u64>) {
             order: MemoryOrder::Acquire,
             before,
         };
-        clocks.atomic_begin(t, event);
-        clocks.atomic_end(t, event);
+        clocks.atomic_begin(t, &event);
+        clocks.atomic_end(t, &event);
         refresh(t);
     }
 }

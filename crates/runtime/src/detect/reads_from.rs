@@ -7,8 +7,8 @@ use crate::base::hash::FixedState;
 use crate::base::held::Held;
 use crate::detect::observe;
 use crate::site;
-use deadheat_detect::ReadEdge;
-use deadheat_model::SiteKind;
+use deadheat_detect::{HappensBefore, ReadEdge};
+use deadheat_model::{SiteKind, ThreadId};
 use hashbrown::HashSet;
 
 /// Granules of edges that were already known are kept up to this number. Run 2 may need them, because it knows the
@@ -39,10 +39,15 @@ pub fn reads(kind: SiteKind) -> bool {
 
 /// An access in context `current` finds a value written in context `writer`. `store` is the descriptor of a write check,
 /// which may stand for a read too. Returns whether the running thread's clock has advanced.
+#[inline(always)]
 pub fn accessed(granule: u64, current: u32, writer: u32, store: Option<u64>) -> bool {
     let Some(clocks) = observe::clocks() else { return false };
     let thread = clocks.context_of(current).thread;
-    if !clocks.may_read_from(thread, writer) || store.and_then(site::of_desc).is_some_and(|site| !reads(site.kind)) {
+    clocks.may_read_from(thread, writer) && read_from(clocks, granule, thread, writer, store)
+}
+
+fn read_from(clocks: &mut HappensBefore, granule: u64, thread: ThreadId, writer: u32, store: Option<u64>) -> bool {
+    if store.and_then(site::of_desc).is_some_and(|site| !reads(site.kind)) {
         return false;
     }
     let (edge, carriers) = (clocks.read_from(thread, writer), CARRIERS.get());

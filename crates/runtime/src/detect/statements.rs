@@ -117,7 +117,7 @@ fn decode(run: &mut Run, desc: u64) -> Option<Site> {
 
 /// A detecting body's check of bytes some of which lie in a flagged granule.
 pub fn check(address: u64, len: u64, desc: u64, frame: Frame) {
-    if !token::running() || shadow::covered(address, len).is_empty() {
+    if token::me_with_locks().is_none() || shadow::covered(address, len).is_empty() {
         return;
     }
     let run = RUN.get();
@@ -172,7 +172,7 @@ pub fn mask(bytes: ByteRange, granule: u64) -> u8 {
 
 fn record(run: &mut Run, site: &Site, extra: u8, granule: u64, mask: u8, bytes: ByteRange, frame: Frame) {
     let Some(clocks) = observe::clocks() else { return };
-    let thread = token::current();
+    let thread = token::me_unsettled().map_or(ThreadId::MAIN, |t| t.id);
     let context = clocks.context(thread, false);
     let flags = AccessFlags {
         write: site.kind.writes(),

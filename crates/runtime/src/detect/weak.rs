@@ -363,6 +363,13 @@ impl State {
 /// A detecting body has made an atomic load or store.
 #[unsafe(no_mangle)]
 extern "C" fn dh_loaded() {
+    if STATE.get().is_some() {
+        loaded_weakly();
+    }
+}
+
+#[inline(never)]
+fn loaded_weakly() {
     if token::me_unsettled().is_some() {
         loaded();
     }

@@ -11,13 +11,17 @@
 use crate::base::frames::Frame;
 use crate::base::held::Held;
 use crate::detect::{machine_access, observe, unseen, weak};
-use crate::detect::spin::{Locals, Lost, Spin};
+use crate::detect::repeated_loads::{self, Continues, Key, Load};
+use crate::detect::spin::{self, Locals};
 use crate::direct::{meeting, quarantine, unordered};
-use crate::sched::{tls, token};
+use crate::sched::thread::Thread;
+use crate::sched::{search, tls, token};
 use crate::site::{self, Site};
 use alloc::vec::Vec;
-use deadheat_model::{Access, ByteRange, Operation, SiteKind, ThreadId};
-use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC, FLAG_INEXACT, FLAG_SENT};
+use core::mem::MaybeUninit;
+use deadheat_model::{Access, Operation, SiteKind, ThreadId};
+use deadheat_schedule::{Spin, SpinDetector};
+use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC, FLAG_INEXACT, FLAG_SENT, SITE_SIZE};
 use deadheat_wire::plan::{Mode, Stop};
 
 /// Where a thread is, or was last, at a site.
@@ -34,7 +38,9 @@ pub struct Place {
 #[derive(Clone, Copy, Default)]
 struct State {
     place: Option<Place>,
-    spin: Spin,
+    spin: SpinDetector,
+    /// A hash of its locals when it last spun.
+    locals: Option<u64>,
     /// A compare-exchange whose result is not known, and the value before it.
     exchange: Option<(Site, u64, u64)>,
     /// The address of its last atomic operation.
@@ -59,12 +65,57 @@ static TARGETS: Held<Targets> = Held::new(Targets {
     spent: false,
 });
 
+/// Slots of the cache of descriptors.
+const DECODED_SLOTS: usize = 256;
+/// The sites of the detecting bodies' atomic operations, by descriptor; a slot is valid if that is not 0.
+static DECODED: Held<[(u64, MaybeUninit<Site>); DECODED_SLOTS]> = Held::new([(0, MaybeUninit::uninit()); DECODED_SLOTS]);
+
+#[inline(always)]
 fn state(thread: ThreadId) -> &'static mut State {
-    let threads = &mut TARGETS.get().threads;
-    if threads.len() <= thread.index() {
-        threads.resize(thread.index() + 1, State::default());
+    match TARGETS.get().threads.get_mut(thread.index()) {
+        Some(state) => state,
+        None => new_state(thread),
     }
+}
+
+#[cold]
+fn new_state(thread: ThreadId) -> &'static mut State {
+    let threads = &mut TARGETS.get().threads;
+    threads.resize(thread.index() + 1, State::default());
     &mut threads[thread.index()]
+}
+
+/// The running thread, and whether its period of repeated loads may go on.
+#[inline(always)]
+fn enter() -> Option<(&'static mut Thread, Continues)> {
+    Some((token::me_with_locks()?, repeated_loads::end()))
+}
+
+/// The number by which repeated loads know a site of a plain body. A call may be given another order each time.
+#[inline(always)]
+fn statement_of(site: &Site) -> u64 {
+    site.nop | (site.order as u64) << 56
+}
+
+#[inline(always)]
+fn is_repeated_load(site: &Site, statement: u64, address: u64, stack: u64) -> bool {
+    site.kind == SiteKind::AtomicLoad && repeated_loads::passes(Key { address, statement, stack })
+}
+
+/// How many further loads of the thread cannot be a spin.
+#[inline]
+pub fn loads_before_spin(thread: ThreadId) -> u32 {
+    state(thread).spin.spare()
+}
+
+/// The thread has passed these repeated loads; `read` gives the address and value of each.
+#[inline]
+pub fn loaded<T>(thread: ThreadId, loads: &[T], read: impl Fn(&T) -> (u64, u64)) {
+    if let Some(last) = loads.last() {
+        let state = state(thread);
+        state.last = read(last).0;
+        state.spin.loaded(loads, read);
+    }
 }
 
 /// At the start of a run that is directed.
@@ -122,11 +173,16 @@ pub fn forget_hits() {
 }
 
 /// The running thread comes to a site that is switched on.
+#[inline(always)]
 pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
-    if !token::running() {
-        return;
+    if !is_repeated_load(site, statement_of(site), address, frame.stack) {
+        visit(site, address, len, frame);
     }
-    let thread = token::current();
+}
+
+fn visit(site: &Site, address: u64, len: u64, frame: Frame) {
+    let Some((t, continues)) = enter() else { return };
+    let thread = t.id;
     match site.kind {
         SiteKind::LoadResult => return weak::loaded(),
         SiteKind::WeakExchange => return weak::weak_exchange(thread, address),
@@ -137,7 +193,7 @@ pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
             note_frame(frame);
             back_edge();
         }
-        SiteKind::CompareExchangeResult => exchanged(thread, address & 1 != 0),
+        SiteKind::CompareExchangeResult => exchanged(t, continues, address & 1 != 0),
         SiteKind::Fence => {
             note_frame(frame);
             observe::fence(thread, site.order);
@@ -168,8 +224,9 @@ pub fn at_site(site: &Site, address: u64, len: u64, frame: Frame) {
                 target(thread, site, address, len, frame);
                 site::hot::left(thread);
             } else if kind.is_atomic() {
-                atomic(thread, site, address, len, frame);
-                if sure > 0 {
+                let continues = Continues(continues.0 && !site.target && len == u64::from(site.size));
+                atomic(t, continues, site, statement_of(site), address, len);
+                if sure > 0 && quarantine::on() {
                     let bounds = crate::memory::stack::bounds(frame.stack);
                     quarantine::accessed(&site.access(thread, address, len), frame, bounds);
                 }
@@ -235,9 +292,9 @@ fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
         bounds: crate::memory::stack::bounds(frame.stack),
     });
     if site.kind.is_atomic()
-        && let Some(lost) = state(thread).spin.operation(site.kind, address, value(address, len))
+        && let Some(spin) = state(thread).spin.operation(site.kind, address, value(address, len))
     {
-        spins(thread, lost, frame);
+        spins(thread, spin, frame);
     }
     let found = torn(site).then(|| value(address, len));
     token::arrive(site.access(thread, address, len));
@@ -259,53 +316,62 @@ fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
 }
 
 /// The thread's atomic operations see nothing new: it loses its turn.
-fn spins(thread: ThreadId, lost: Lost, frame: Frame) {
+fn spins(thread: ThreadId, spin: Spin, frame: Frame) {
     let Some(t) = token::me() else { return };
-    t.computes = state(thread).spin.computes(frame.stack);
-    token::yield_spin(lost);
+    t.computes = spin::computes(&mut state(thread).locals, frame.stack);
+    token::yield_spin(spin.address);
     t.computes = false;
 }
 
-fn atomic(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
-    let found = value(address, len);
-    match state(thread).spin.operation(site.kind, address, found) {
-        Some(lost) => {
-            spins(thread, lost, frame);
+/// An atomic operation that is no target. The thread's frame is that of the site; `statement` is as for repeated loads.
+fn atomic(t: &mut Thread, continues: Continues, site: &Site, statement: u64, address: u64, len: u64) {
+    let (thread, stack) = (t.id, t.frame.stack);
+    let (found, is_load) = (value(address, len), site.kind == SiteKind::AtomicLoad);
+    search::take_last_location();
+    let is_undisturbed = match state(thread).spin.operation(site.kind, address, found) {
+        Some(spin) => {
+            spins(thread, spin, t.frame);
             // What it waited for has come while others ran.
-            state(thread).spin.waited = site.kind == SiteKind::AtomicLoad && value(address, len) != found;
+            state(thread).spin.waited = is_load && value(address, len) != found;
+            false
         }
-        None => {
-            let bytes = ByteRange { start: address, len };
-            token::point(Operation::Atomic(Access {
-                thread,
-                site: site.id,
-                kind: site.kind,
-                bytes,
-            }));
-        }
-    }
-    take_effect(thread, site, address, len);
+        None => token::offer(t, Operation::Atomic(site.access(thread, address, len))),
+    };
+    let value = take_effect(thread, site, address, len);
+    let load = is_load.then(|| Load {
+        site,
+        key: Key { address, statement, stack },
+        value,
+        location: search::take_last_location(),
+    });
+    repeated_loads::resume(t, Continues(continues.0 && is_undisturbed), load);
 }
 
-/// The atomic operation is made now.
-fn take_effect(thread: ThreadId, site: &Site, address: u64, len: u64) {
-    let before = value(address, len);
-    state(thread).last = address;
-    let recent = &mut state(thread).recent;
-    if recent[0] != address && !matches!(site.kind, SiteKind::AtomicLoad | SiteKind::AtomicStore) {
-        let known = recent.iter().position(|a| *a == address).unwrap_or(recent.len() - 1);
-        recent[..=known].rotate_right(1);
-        recent[0] = address;
+/// The atomic operation is made now. Returns the value that it finds.
+#[inline(always)]
+fn take_effect(thread: ThreadId, site: &Site, address: u64, len: u64) -> u64 {
+    let (before, state) = (value(address, len), state(thread));
+    state.last = address;
+    if !matches!(site.kind, SiteKind::AtomicLoad | SiteKind::AtomicStore) {
+        let mut moved = address;
+        for recent in &mut state.recent {
+            moved = core::mem::replace(recent, moved);
+            if moved == address {
+                break;
+            }
+        }
     }
     if site.kind == SiteKind::AtomicCompareExchange {
-        state(thread).exchange = Some((*site, address, before));
+        state.exchange = Some((*site, address, before));
     } else {
         observe::atomic(thread, site, address, len, before, false);
     }
+    before
 }
 
 /// The result of the thread's last compare-exchange.
-fn exchanged(thread: ThreadId, success: bool) {
+fn exchanged(t: &mut Thread, continues: Continues, success: bool) {
+    let thread = t.id;
     let Some((site, address, before)) = state(thread).exchange.take() else {
         return;
     };
@@ -315,6 +381,8 @@ fn exchanged(thread: ThreadId, success: bool) {
     }
     if site.target {
         meeting::exchanged(thread, success);
+    } else {
+        repeated_loads::resume(t, continues, None);
     }
 }
 
@@ -351,6 +419,7 @@ pub fn back_edge() {
 }
 
 /// The value at an address that the program is about to access atomically (a mix of it if it is large).
+#[inline(always)]
 fn value(address: u64, len: u64) -> u64 {
     // SAFETY: the program's own instruction reads or writes these bytes next.
     unsafe {
@@ -378,39 +447,64 @@ unsafe extern "C" fn dh_atomic(address: u64, desc: u64) {
         "lea rdx, [rdx + r14 * 4]",
         "lea rdx, [rdx + r15 * 8]",
         "add rdx, rbx",
+        "lea rcx, [rsp + 8]",
+        "mov r8, rbp",
         "jmp {}",
         ".cfi_endproc",
         sym detecting_atomic,
     )
 }
 
-/// The same, with a sum of the registers that calls keep.
-unsafe extern "C" fn detecting_atomic(address: u64, desc: u64, registers: u64) {
-    if !token::running() {
+/// The same, with a sum of the registers that calls keep, and the body's stack and frame pointers.
+unsafe extern "C" fn detecting_atomic(address: u64, desc: u64, registers: u64, stack: u64, frame: u64) {
+    let key = Key { address, statement: desc, stack };
+    if !repeated_loads::passes_as_expected(key) {
+        // SAFETY: as our caller.
+        unsafe { other_atomic(address, desc, registers, stack, frame) }
+    }
+}
+
+/// The rest of it is a function of its own, so that a repeated load saves no registers.
+#[inline(never)]
+unsafe extern "C" fn other_atomic(address: u64, desc: u64, registers: u64, stack: u64, frame: u64) {
+    if token::me_unsettled().is_none() {
         return;
     }
-    if let Some(site) = site::of_desc(desc) {
-        if site.kind == SiteKind::MachineAccess {
-            return machine_access::made(token::current(), &site, address);
-        }
-        let frame = crate::base::frames::frame!();
-        Locals::note(frame.stack, 0, registers);
-        before_atomic(&site, address, frame);
+    let slot = &mut DECODED.get()[desc as usize / SITE_SIZE % DECODED_SLOTS];
+    if slot.0 != desc {
+        let Some(site) = site::of_desc(desc) else { return };
+        *slot = (desc, MaybeUninit::new(site));
     }
+    // SAFETY: the slot has a descriptor. The site is copied, since other threads may use the slot meanwhile.
+    let site = unsafe { slot.1.assume_init() };
+    if is_repeated_load(&site, desc, address, stack) {
+        return;
+    }
+    let Some((t, continues)) = enter() else { return };
+    if site.kind == SiteKind::MachineAccess {
+        return machine_access::made(t.id, &site, address);
+    }
+    Locals::note(stack, 0, registers);
+    // SAFETY: the return address of the body's call.
+    let pc = unsafe { *((stack - 8) as *const u64) };
+    t.frame = Frame { pc, frame, stack };
+    atomic(t, continues, &site, desc, address, u64::from(site.size));
 }
 
 /// A call in the place of an atomic operation is about to make it, in a run that detects.
 pub fn before_atomic(site: &Site, address: u64, frame: Frame) {
-    if token::running() {
-        note_frame(frame);
-        atomic(token::current(), site, address, u64::from(site.size), frame);
+    if !is_repeated_load(site, statement_of(site), address, frame.stack)
+        && let Some((t, continues)) = enter()
+    {
+        t.frame = frame;
+        atomic(t, continues, site, statement_of(site), address, u64::from(site.size));
     }
 }
 
 /// The compare-exchange that the running thread was about to make did or did not write.
 pub fn after_exchange(success: bool) {
-    if token::running() {
-        exchanged(token::current(), success);
+    if let Some((t, continues)) = enter() {
+        exchanged(t, continues, success);
     }
 }
 
@@ -431,7 +525,5 @@ unsafe extern "C" fn dh_fence(desc: u64) {
 /// A detecting body made a compare-exchange.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_exchanged(success: i32) {
-    if token::running() {
-        exchanged(token::current(), success & 1 != 0);
-    }
+    after_exchange(success & 1 != 0);
 }

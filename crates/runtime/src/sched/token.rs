@@ -9,6 +9,7 @@
 mod account;
 mod crowd;
 mod idle;
+mod loads;
 mod pick;
 mod preemption;
 mod stall_time;
@@ -19,7 +20,7 @@ pub use stall_time::clock_read;
 
 use crate::base::held::Held;
 use crate::hooks::intercept::unmodelled;
-use crate::hooks::{event_trace, journal, lock_order, observe, successions};
+use crate::hooks::{event_trace, journal, lock_order, observe, repeated_loads, successions};
 use crate::os::{clock, descriptors, signals};
 use crate::sched::thread::{NEVER, Thread, Threads};
 use crate::sched::trail::{Event, Trail};
@@ -33,6 +34,8 @@ use deadheat_wire::extension::Ending;
 
 /// Descriptors are polled at every so many picks: a count, never a time.
 const POLL_EVERY: u32 = 32;
+/// Scheduling points between two heartbeats.
+const HEARTBEAT_STEPS: u64 = 1024;
 /// Idle rounds per live thread before virtual time jumps although somebody could spin on.
 const SPIN_ROUNDS: u64 = 64;
 /// Nanoseconds of virtual time for each time that somebody idles: more than it takes, so that what is far comes, and not
@@ -193,6 +196,14 @@ pub fn me_unsettled() -> Option<&'static mut Thread> {
 /// This thread's record if the run is controlled and the thread holds the token.
 #[inline(always)]
 pub fn me() -> Option<&'static mut Thread> {
+    let t = me_with_locks()?;
+    repeated_loads::end();
+    Some(t)
+}
+
+/// As [`me`], for what depends on the locks held, but not on the number of scheduling points.
+#[inline(always)]
+pub fn me_with_locks() -> Option<&'static mut Thread> {
     let t = me_unsettled()?;
     if journal::is_open(t) {
         journal::settle(t);
@@ -240,8 +251,21 @@ pub fn next_stamp() -> u64 {
 }
 
 /// Offers a scheduling point before an operation; returns when this thread may perform it.
+#[inline]
 pub fn point(next: Operation) {
     let Some(t) = me() else { return };
+    match next {
+        Operation::Continue => offer_to_continue(t),
+        _ => offer_any(t, next),
+    }
+}
+
+/// The point after every unlock has code of its own.
+fn offer_to_continue(t: &mut Thread) {
+    offer(t, Operation::Continue);
+}
+
+fn offer_any(t: &mut Thread, next: Operation) {
     offer(t, next);
     if let Operation::Acquire(kind, object) | Operation::Release(kind, object) = next {
         crate::hooks::quarantine::synchronised(t, kind, object.address);
@@ -249,8 +273,11 @@ pub fn point(next: Operation) {
     }
 }
 
-fn offer(t: &mut Thread, next: Operation) {
+/// [`point`] for a caller that has its thread. Returns false if another thread or a signal handler ran meanwhile.
+#[inline(always)]
+pub fn offer(t: &mut Thread, next: Operation) -> bool {
     scheduler().comes(t, &next);
+    let hash = scheduler().trail.hash;
     crate::hooks::site::hot::synchronises();
     if matches!(next, Operation::Atomic(access) if access.kind == SiteKind::AtomicStore) {
         progress();
@@ -259,12 +286,12 @@ fn offer(t: &mut Thread, next: Operation) {
         signals::deliver(t);
     }
     let s = scheduler();
-    if t.keep > 0 || s.threads.live.len() == 1 || s.stays(&next) {
-        return;
+    if t.keep == 0 && s.threads.live.len() > 1 && !s.stays(&next) {
+        t.next = next;
+        pick::hand_over(t, Cause::Point);
+        signals::deliver(t);
     }
-    t.next = next;
-    pick::hand_over(t, Cause::Point);
-    signals::deliver(t);
+    scheduler().trail.hash == hash
 }
 
 /// The running thread is about to end the process; returns when it may.
@@ -534,6 +561,7 @@ impl Scheduler {
         self.policy.as_mut()?.search()
     }
 
+    #[inline(always)]
     fn comes(&mut self, t: &Thread, next: &Operation) {
         self.step += 1;
         self.alone &= matches!(next, Operation::Access(_));
@@ -546,7 +574,7 @@ impl Scheduler {
             search.arrives(next, || crate::sched::search::location(t, next));
         }
         clock::tick();
-        if self.step & 1023 == 0 {
+        if self.step.is_multiple_of(HEARTBEAT_STEPS) {
             crate::base::report::heartbeat(self.step);
             if self.step >= self.next_look {
                 self.look_at_long_run();

@@ -16,7 +16,7 @@ use deadheat_wire::record::Record;
 const CHUNK: usize = 256;
 
 /// The hash of the events so far.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Hash(u64);
 
 impl Hash {
@@ -104,6 +104,7 @@ impl Trail {
     }
 
     /// An operation as a number that does not depend on addresses.
+    #[inline(always)]
     pub fn detail(operation: &Operation) -> u64 {
         match operation {
             Operation::Start => 1 << 56,

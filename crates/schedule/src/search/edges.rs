@@ -41,6 +41,7 @@ pub(super) enum Test {
 
 #[derive(Clone, Debug, Default)]
 struct Object {
+    address: u64,
     write: Option<Occurrence>,
     reads: [Option<Occurrence>; READERS],
     /// The thread of the last operation.
@@ -55,6 +56,8 @@ struct Object {
 struct Latest {
     at: Occurrence,
     touch: Touch,
+    /// The index of the object.
+    object: usize,
     /// The object's counters after the last of them.
     changes: u32,
     writes: u32,
@@ -64,6 +67,7 @@ struct Latest {
 }
 
 impl Latest {
+    #[inline(always)]
     fn is_followed_at(&self, object: &Object) -> bool {
         object.changes != self.changes && (self.touch.writes || object.writes != self.writes)
     }
@@ -75,10 +79,13 @@ struct Location {
     latest: Option<Latest>,
     /// An occurrence that another thread followed, and a thread that did.
     witness: Option<(Occurrence, ThreadId)>,
+    /// The source of the edge to this location that was last found to be known.
+    known_source: Option<u64>,
 }
 
 impl Location {
     /// Counts the latest executions if another thread has followed them.
+    #[inline(always)]
     fn settle(&mut self, object: &Object) {
         if let Some(latest) = self.latest.take_if(|latest| latest.is_followed_at(object)) {
             self.source.occurrences += latest.executions;
@@ -89,8 +96,9 @@ impl Location {
 
     /// No later execution is on the object of the latest ones. If other threads used that object before and none
     /// follows, the pauses have put this location last.
-    fn close(&mut self, objects: &HashMap<u64, Object, FxBuildHasher>) {
-        if let Some(object) = self.latest.and_then(|latest| objects.get(&latest.touch.object)) {
+    #[inline(always)]
+    fn close(&mut self, objects: &[Object]) {
+        if let Some(object) = self.latest.as_ref().and_then(|latest| objects.get(latest.object)) {
             self.settle(object);
             let last = self
                 .latest
@@ -103,52 +111,106 @@ impl Location {
     }
 }
 
+/// Each pair of locations once, with its first occurrence.
 #[derive(Clone, Debug, Default)]
-pub(super) struct EdgeLog {
-    objects: HashMap<u64, Object, FxBuildHasher>,
-    locations: HashMap<u64, Location, FxBuildHasher>,
+struct Edges {
     pairs: HashSet<(u64, u64), FxBuildHasher>,
-    edges: Vec<Edge>,
+    list: Vec<Edge>,
     dropped: u64,
 }
 
-impl EdgeLog {
-    /// A thread executes an operation.
-    #[inline]
-    pub fn executed(&mut self, at: Occurrence, touch: Touch, test: Test) {
-        if self.objects.len() >= MAX_OBJECTS && !self.objects.contains_key(&touch.object) {
-            // Most objects of such a run are gone, so start again instead of ignoring all new ones.
-            self.dropped += self.objects.len() as u64;
-            self.objects.clear();
+impl Edges {
+    /// Returns whether the edge is in the list afterwards.
+    #[inline(never)]
+    fn add(&mut self, source: &Occurrence, target: &Occurrence) -> bool {
+        let pair = (source.location, target.location);
+        if self.list.len() >= MAX_EDGES {
+            let is_known = self.pairs.contains(&pair);
+            self.dropped += u64::from(!is_known);
+            return is_known;
         }
-        let location = self.locations.entry(at.location).or_default();
-        if location
-            .latest
-            .is_some_and(|latest| latest.touch.object != touch.object)
-        {
+        if self.pairs.insert(pair) {
+            self.list.push(Edge {
+                source: *source,
+                reader: target.thread,
+                target: target.location,
+            });
+        }
+        true
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct EdgeLog {
+    objects: Vec<Object>,
+    /// Indices of `objects`, by address.
+    index: HashMap<u64, u32, FxBuildHasher>,
+    locations: HashMap<u64, Location, FxBuildHasher>,
+    edges: Edges,
+}
+
+impl EdgeLog {
+    /// Most objects of such a run are gone, so start again instead of ignoring all new ones.
+    #[cold]
+    fn forget_objects(&mut self) {
+        self.edges.dropped += self.objects.len() as u64;
+        for location in self.locations.values_mut() {
             location.close(&self.objects);
         }
-        let object = self.objects.entry(touch.object).or_default();
-        let reads = if touch.writes { &object.reads[..] } else { &[] };
-        for source in reads.iter().chain([&object.write]).flatten() {
-            let pair = (source.location, at.location);
-            if source.thread == at.thread {
-            } else if self.edges.len() >= MAX_EDGES {
-                self.dropped += u64::from(!self.pairs.contains(&pair));
-            } else if self.pairs.insert(pair) {
-                self.edges.push(Edge {
-                    source: *source,
-                    reader: at.thread,
-                    target: at.location,
-                });
-            }
+        self.objects.clear();
+        self.index.clear();
+    }
+
+    /// A thread executes an operation.
+    #[inline(always)]
+    pub fn executed(&mut self, at: Occurrence, touch: Touch, test: Test) {
+        if self.objects.len() >= MAX_OBJECTS && !self.index.contains_key(&touch.object) {
+            self.forget_objects();
         }
+        let location = match self.locations.get_mut(&at.location) {
+            Some(location) => location,
+            None => self.locations.entry(at.location).or_default(),
+        };
+        let index = match &location.latest {
+            Some(latest) if latest.touch.object == touch.object => latest.object,
+            latest => {
+                // A loop over many objects finds them in the order in which they were added.
+                let next = latest.as_ref().map_or(0, |latest| latest.object + 1);
+                location.close(&self.objects);
+                let is_next = self
+                    .objects
+                    .get(next)
+                    .is_some_and(|object| object.address == touch.object);
+                match is_next
+                    .then_some(next)
+                    .or_else(|| Some(*self.index.get(&touch.object)? as usize))
+                {
+                    Some(index) => index,
+                    None => add_object(&mut self.objects, &mut self.index, touch.object),
+                }
+            }
+        };
+        let object = &mut self.objects[index];
+        let mut follows = |source: &Option<Occurrence>| {
+            if let Some(source) = source
+                && source.thread != at.thread
+                && location.known_source != Some(source.location)
+                && self.edges.add(source, &at)
+            {
+                location.known_source = Some(source.location);
+            }
+        };
+        if touch.writes {
+            object.reads.iter().for_each(&mut follows);
+        }
+        follows(&object.write);
         object.record(at, touch.writes);
         location.settle(object);
         let (executions, exhausted) = location.latest.map_or((0, 0), |l| (l.executions, l.exhausted));
         location.latest = Some(Latest {
             at,
             touch,
+            object: index,
             changes: object.changes,
             writes: object.writes,
             executions: executions + u64::from(test != Test::Reversed),
@@ -164,13 +226,14 @@ impl EdgeLog {
     }
 
     /// Moves the results into `observed`.
-    pub fn report(mut self, observed: &mut Observed) {
-        let adjacent: HashSet<u64, FxBuildHasher> = self.pairs.iter().map(|pair| pair.0).collect();
+    pub fn report(self, observed: &mut Observed) {
+        let adjacent: HashSet<u64, FxBuildHasher> = self.edges.pairs.iter().map(|pair| pair.0).collect();
+        let mut edges = self.edges.list;
         for (at, mut location) in self.locations {
             location.close(&self.objects);
             if let Some((source, reader)) = location.witness.filter(|_| !adjacent.contains(&at)) {
                 let target = Edge::DISTANT;
-                self.edges.push(Edge { source, reader, target });
+                edges.push(Edge { source, reader, target });
             }
             if location.source.occurrences > 0 {
                 observed.sources.push(Source {
@@ -180,15 +243,24 @@ impl EdgeLog {
             }
         }
         observed.sources.sort_unstable_by_key(|source| source.location);
-        self.edges
-            .sort_by_key(|edge| (edge.source.slice, edge.source.point, edge.source.location));
-        observed.edges = self.edges;
-        observed.dropped = self.dropped;
+        edges.sort_by_key(|edge| (edge.source.slice, edge.source.point, edge.source.location));
+        observed.edges = edges;
+        observed.dropped = self.edges.dropped;
     }
 }
 
+#[inline(never)]
+fn add_object(objects: &mut Vec<Object>, index: &mut HashMap<u64, u32, FxBuildHasher>, address: u64) -> usize {
+    index.insert(address, objects.len() as u32);
+    objects.push(Object {
+        address,
+        ..Object::default()
+    });
+    objects.len() - 1
+}
+
 impl Object {
-    #[inline]
+    #[inline(always)]
     fn record(&mut self, at: Occurrence, writes: bool) {
         self.changes = self
             .changes
@@ -198,7 +270,7 @@ impl Object {
             (self.write, self.reads, self.writes) = (Some(at), [None; READERS], self.writes.wrapping_add(1));
         } else {
             if self.reads[0].is_some_and(|read| read.thread != at.thread) {
-                self.reads.rotate_right(1);
+                self.reads.copy_within(..READERS - 1, 1);
             }
             self.reads[0] = Some(at);
         }

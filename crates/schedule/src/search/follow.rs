@@ -57,6 +57,18 @@ impl Follower {
         slice.is_some_and(|slice| slice.thread == thread && covers(slice, point))
     }
 
+    /// How many operations after its number `point` the thread executes before its slice or the prefix may end.
+    #[inline]
+    pub fn spare(&self, thread: ThreadId, point: u64) -> u64 {
+        let slice = self.prefix.slices.get(self.at).filter(|slice| slice.thread == thread);
+        let source = self
+            .source()
+            .filter(|source| source.thread == thread && source.point > point);
+        let until = slice.map_or(0, |slice| slice.until);
+        let until = until.min(source.map_or(u64::MAX, |source| source.point));
+        until.saturating_sub(point + 1)
+    }
+
     /// The next thread, or `None` when the prefix is over. `progress` gives a thread's operations and yields.
     pub fn choose(&mut self, q: &Question<'_>, progress: impl Fn(ThreadId) -> (u64, u32)) -> Option<ThreadId> {
         let slice = *self.prefix.slices.get(self.at)?;

@@ -84,10 +84,12 @@ impl Pauses {
         }
     }
 
+    #[inline]
     pub fn has_sources(&self) -> bool {
         !self.sources.is_empty()
     }
 
+    #[inline]
     pub fn paused(&self) -> Option<ThreadId> {
         self.current.map(|pause| pause.thread)
     }
@@ -95,6 +97,10 @@ impl Pauses {
     /// Whether a thread that reaches this location is to be paused: always at first, then with probability dense / n.
     #[inline]
     pub fn selects(&mut self, location: u64) -> bool {
+        self.has_sources() && self.selects_source(location)
+    }
+
+    fn selects_source(&mut self, location: u64) -> bool {
         let Ok(at) = self.sources.binary_search(&location) else {
             return false;
         };
@@ -124,7 +130,7 @@ impl Pauses {
 
     /// Whether a pause may begin or end where the running thread has reached `next`.
     #[inline]
-    pub fn needs_decision(&self, step: u64, next: Option<Pending>) -> bool {
+    pub fn needs_decision(&self, step: u64, next: Option<&Pending>) -> bool {
         match &self.current {
             Some(pause) => pause.due && next.is_some() || self.is_overdue(pause, step),
             None => next.is_some_and(|next| next.pause),

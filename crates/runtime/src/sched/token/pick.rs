@@ -74,7 +74,7 @@ pub(super) fn resumed(t: &Thread) {
 
 impl Scheduler {
     /// Whether the policy lets the running thread go on without a look at the others.
-    #[inline]
+    #[inline(always)]
     pub(super) fn stays(&mut self, next: &Operation) -> bool {
         let picks = self.picks.wrapping_add(u32::from(self.restless));
         if self.restless && picks.is_multiple_of(self.poll_every) || self.starved.is_some() {

@@ -1,0 +1,121 @@
+//! Recognises spin loops: a thread whose atomic operations change nothing and see nothing new.
+//!
+//! The detector keeps the last [`WIDTH`] addresses and the values found there. After [`ROUNDS`] operations in a row that
+//! found a known value, the thread spins. A failed compare-exchange, or an exchange that finds the same value again, counts
+//! as such an operation; a store does not.
+//!
+//! The state depends only on the operations since the last `WIDTH + 1` different addresses, so a long walk over memory
+//! can be reported afterwards at constant cost ([`SpinDetector::loaded`]).
+
+use core::mem::replace;
+use deadheat_model::SiteKind;
+
+/// Operations in a row that make a spin. Rust's locks go to sleep after a hundred, and must get there while another thread
+/// can run. A thread that goes on spinning is reported again after half as many.
+pub const ROUNDS: u32 = 128;
+/// Addresses that a spin loop may look at.
+const WIDTH: usize = 4;
+
+/// A thread spins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Spin {
+    /// The address that it polls, if there is only one.
+    pub address: Option<u64>,
+}
+
+/// What one thread's last atomic operations saw.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SpinDetector {
+    /// The most recent first. Only the first `count` are valid.
+    addresses: [u64; WIDTH],
+    values: [u64; WIDTH],
+    /// Whether a load has found the value.
+    by_load: [bool; WIDTH],
+    count: usize,
+    rounds: u32,
+    /// No other address was used since a value last changed.
+    has_one_address: bool,
+    /// The last operation was a load that found another value than an earlier load did.
+    pub waited: bool,
+}
+
+impl SpinDetector {
+    /// An operation is about to be made on `address`, which holds `value`.
+    #[inline(always)]
+    pub fn operation(&mut self, kind: SiteKind, address: u64, value: u64) -> Option<Spin> {
+        self.waited = false;
+        if kind == SiteKind::AtomicStore {
+            self.progress();
+            return None;
+        }
+        let is_load = kind == SiteKind::AtomicLoad;
+        self.has_one_address = self.count == 0 || self.has_one_address && self.addresses[0] == address;
+        match self.move_to_front(address, value, is_load) {
+            Some((before, by_load)) if before == value => {
+                self.by_load[0] |= by_load;
+                self.rounds += 1;
+            }
+            Some((_, by_load)) => (self.waited, self.has_one_address, self.rounds) = (is_load && by_load, true, 0),
+            None => self.rounds = 0,
+        }
+        if self.rounds < ROUNDS {
+            return None;
+        }
+        self.rounds = ROUNDS / 2;
+        let address = self.has_one_address.then_some(address);
+        Some(Spin { address })
+    }
+
+    /// Returns what was known of the address before: its value, and whether a load found it.
+    #[inline(always)]
+    fn move_to_front(&mut self, address: u64, mut value: u64, mut by_load: bool) -> Option<(u64, bool)> {
+        let mut moved = address;
+        for at in 0..WIDTH {
+            moved = replace(&mut self.addresses[at], moved);
+            value = replace(&mut self.values[at], value);
+            by_load = replace(&mut self.by_load[at], by_load);
+            if at == self.count {
+                self.count += 1;
+                return None;
+            }
+            if moved == address {
+                return Some((value, by_load));
+            }
+        }
+        None
+    }
+
+    /// The thread changed something.
+    #[inline]
+    pub fn progress(&mut self) {
+        (self.count, self.rounds) = (0, 0);
+    }
+
+    /// How many further operations cannot be a spin, whatever they find.
+    #[inline]
+    pub fn spare(&self) -> u32 {
+        ROUNDS - 1 - self.rounds
+    }
+
+    /// The thread has made these loads, at most [`spare`](Self::spare). `read` gives the address and value of each.
+    #[inline]
+    pub fn loaded<T>(&mut self, mut loads: &[T], read: impl Fn(&T) -> (u64, u64)) {
+        let (mut addresses, mut count) = ([0; WIDTH], 0);
+        for (at, load) in loads.iter().enumerate().rev() {
+            let (address, _) = read(load);
+            if addresses.iter().take(count).any(|known| *known == address) {
+                continue;
+            }
+            if count == WIDTH {
+                self.progress();
+                loads = &loads[at..];
+                break;
+            }
+            addresses[count] = address;
+            count += 1;
+        }
+        for (address, value) in loads.iter().map(read) {
+            self.operation(SiteKind::AtomicLoad, address, value);
+        }
+    }
+}
