@@ -30,10 +30,12 @@ pub enum Role {
     Checks,
     /// The cost of a lock, run plainly.
     Lock,
+    /// A hunt's first run against TSan.
+    Atomics,
 }
 
 /// Kernels and their roles.
-const KERNELS: [(&str, Role); 7] = [
+const KERNELS: [(&str, Role); 8] = [
     ("matmul", Role::Compute),
     ("sor", Role::Compute),
     ("hash", Role::Compute),
@@ -41,6 +43,7 @@ const KERNELS: [(&str, Role); 7] = [
     ("tree", Role::Checks),
     ("bytes", Role::Checks),
     ("lock", Role::Lock),
+    ("atomics", Role::Atomics),
 ];
 
 /// Runs of each of [`Mode::CLOSE`] in a round, in turn; the middle one counts.
@@ -63,11 +66,13 @@ pub enum Mode {
     Run1,
     /// Statements at flagged granules.
     Run2,
+    /// Run 1 with reads-from edges, under the edge search.
+    First,
 }
 
 impl Mode {
     /// All modes, in the order of the table. Run 2 needs what run 1 of the same round found.
-    pub const ALL: [Mode; 7] = [
+    pub const ALL: [Mode; 8] = [
         Mode::Native,
         Mode::OneCore,
         Mode::Tsan,
@@ -75,6 +80,7 @@ impl Mode {
         Mode::Phase2,
         Mode::Run1,
         Mode::Run2,
+        Mode::First,
     ];
 
     /// Modes that differ by less than two runs of one of them may on a shared host.
@@ -90,6 +96,7 @@ impl Mode {
             Mode::Phase2 => "phase 2",
             Mode::Run1 => "run 1",
             Mode::Run2 => "run 2",
+            Mode::First => "first run",
         }
     }
 }
@@ -101,7 +108,7 @@ pub struct Measured {
     /// What it is measured for.
     pub role: Role,
     /// Samples of each mode, in the order of [`Mode::ALL`].
-    pub samples: [Vec<Sample>; 7],
+    pub samples: [Vec<Sample>; 8],
     /// Granules that run 1 flagged.
     pub granules: usize,
 }
@@ -188,7 +195,7 @@ fn measure_kernel(
     for round in 0..=runs {
         eprintln!("{name}: round {round} of {runs}");
         let mut flagged = Default::default();
-        let mut samples: [Vec<Sample>; 7] = Default::default();
+        let mut samples: [Vec<Sample>; 8] = Default::default();
         let close = Mode::CLOSE.into_iter().cycle().take(REPEATS * Mode::CLOSE.len());
         for mode in close.chain(Mode::ALL.into_iter().filter(|mode| !Mode::CLOSE.contains(mode))) {
             let (sample, printed) = kernel.run(mode, &mut flagged)?;

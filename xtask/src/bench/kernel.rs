@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use deadheat_model::SiteId;
+use deadheat_model::search::{FULL_STACK, Reversals};
 use deadheat_wire::object::{DESCS, META, UNITS};
 use deadheat_wire::plan::{self, PLAN_VARIABLE, Plan, Policy, RECORD_VARIABLE, Targets};
 use deadheat_wire::record::{Granules, Record};
@@ -79,6 +80,9 @@ impl Kernel {
             Mode::Run1 => Some(plan::Mode::Granules {
                 per_signature: PER_SIGNATURE,
             }),
+            Mode::First => Some(plan::Mode::ReadsFromGranules {
+                per_signature: PER_SIGNATURE,
+            }),
             Mode::Run2 => Some(plan::Mode::Statements {
                 granules: flagged.addresses.clone(),
                 lock_words: flagged.lock_words.clone(),
@@ -92,7 +96,7 @@ impl Kernel {
         };
         let variables: &[(&str, &Path)] = match watch {
             Some(watch) => {
-                fs::write(&self.plan, Plan::new(watch, Policy::Fifo).encode())?;
+                fs::write(&self.plan, Plan::new(watch, policy(mode)).encode())?;
                 fs::copy(
                     &self.plan,
                     self.deadheat
@@ -173,6 +177,20 @@ impl Kernel {
         }
         Ok(())
     }
+}
+
+fn policy(mode: Mode) -> Policy {
+    if mode != Mode::First {
+        return Policy::Fifo;
+    }
+    Policy::Search(Box::new(plan::Search {
+        base: plan::Base::Fifo,
+        prefixes: Vec::new(),
+        reversals: Reversals {
+            frames: FULL_STACK,
+            ..Reversals::default()
+        },
+    }))
 }
 
 /// Makes a sparse file that the runtime is to map.

@@ -19,6 +19,8 @@ const RUN_1_MEDIAN: f64 = 0.35;
 const BOTH: f64 = 1.3;
 /// A lock that nobody wants, taken and given back in a plain run, of native CPU.
 const LOCK: f64 = 1.5;
+/// The first run of a loop of atomic loads, of TSan's CPU.
+const ATOMICS: f64 = 1.0;
 /// Runs of a small program in a second, on one core.
 const RUNS: f64 = 800.0;
 /// Processor time of a switch in user space, µs.
@@ -146,7 +148,7 @@ fn targets(text: &mut String, results: &[Measured]) {
         "## Targets\n\n| kernel | sites off / native | phase 2 / native on one core | run 1 / TSan | runs 1 + 2 / TSan | memory / TSan's | granules |"
     );
     let _ = writeln!(text, "|---|---|---|---|---|---|---|");
-    let of_checks = || results.iter().filter(|m| m.role != Role::Lock);
+    let of_checks = || results.iter().filter(|m| matches!(m.role, Role::Compute | Role::Checks));
     for m in of_checks() {
         let most = |ratio: f64, limit: f64| format!("{ratio:.2}{}", if ratio <= limit { "" } else { " **over**" });
         let of_native = |mode, native, limit| match m.role {
@@ -183,6 +185,11 @@ fn targets(text: &mut String, results: &[Measured]) {
              {LOCK:.2})."
         );
     }
+    for m in results.iter().filter(|m| m.role == Role::Atomics) {
+        let ratio = m.cpu(&[Mode::First], Mode::Tsan);
+        let over = if ratio <= ATOMICS { "" } else { " **over**" };
+        let _ = writeln!(text, "\nAtomic loads, first run / TSan: {ratio:.2}{over} (at most {ATOMICS:.2}).");
+    }
 }
 
 #[cfg(test)]
@@ -197,7 +204,7 @@ mod tests {
             memory: 10.0 * cpu,
         };
         let of = |cpu: f64| vec![sample(cpu), sample(9.0 * cpu), sample(cpu / 2.0)];
-        let samples = [1.0, 1.0, 4.0, 1.1, 1.5, 2.0, 1.0].map(of);
+        let samples = [1.0, 1.0, 4.0, 1.1, 1.5, 2.0, 1.0, 2.5].map(of);
         let measured = Measured {
             kernel: "matmul",
             role: Role::Compute,
