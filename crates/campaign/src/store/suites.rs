@@ -16,11 +16,22 @@ impl Store {
         let Some(connection) = connection.ok().filter(is_usable) else {
             return Store::memory(Vec::new());
         };
-        Ok(Store {
+        let store = Store {
             connection,
             directory: Some(directory.into()),
             _lock: None,
             warnings: Vec::new(),
-        })
+        };
+        store.wait_for_disk(false);
+        Ok(store)
+    }
+
+    /// Whether each transaction waits until it is on the disk. That takes longer than a small test, and holds up all other
+    /// workers. A killed process loses nothing either way, but a crash of the machine can damage a store that does not wait.
+    pub(super) fn wait_for_disk(&self, waits: bool) {
+        // If this fails, the setting stays as it is.
+        let _ = self
+            .connection
+            .pragma_update(None, "synchronous", if waits { "FULL" } else { "OFF" });
     }
 }

@@ -172,13 +172,16 @@ impl Store {
     }
 
     /// Replaces all stored tests, and the notes of their suite. If that fails, the earlier results count as unfinished.
+    /// This puts all earlier writes on the disk. While tests are unfinished, later ones do not wait for that.
     pub fn save_tests(&self, tests: &[StoredTest], notes: &Notes) -> Result<(), StoreError> {
         let named = self.file(NAMES).map_or(Ok(()), |file| write_names(&file, tests));
+        self.wait_for_disk(true);
         let saved = self.together(|| {
             self.connection.execute("DELETE FROM tests", [])?;
             tests.iter().try_for_each(|test| self.save_test(test))?;
             self.save_notes(Subject::Suite, notes)
         });
+        self.wait_for_disk(!tests.iter().any(|test| test.unfinished));
         match (self.directory(), &saved) {
             (Some(directory), Err(_)) => mark_superseded(directory),
             // The file exists only after a failure.
