@@ -65,7 +65,7 @@ pub fn cycles(order: &LockOrder) -> Cycles {
         for (n, hold) in dependency.holds.iter().enumerate() {
             search.holders.entry(hold.resource).or_default().push((at, Some(n)));
         }
-        let mut threads: Vec<ThreadId> = dependency.moments.iter().map(|m| m.thread).collect();
+        let mut threads: Vec<ThreadId> = dependency.threads().collect();
         threads.dedup();
         for thread in threads {
             let end = search.enders.entry(Resource::end_of(thread)).or_default();
@@ -94,16 +94,13 @@ fn reduce(all: &[Dependency]) -> Vec<u32> {
             let dependency = &all[at as usize];
             wanted.insert(dependency.wants);
             held.extend(dependency.holds.iter().map(|h| h.resource));
-            held.extend(dependency.moments.iter().map(|m| Resource::end_of(m.thread)));
+            held.extend(dependency.threads().map(Resource::end_of));
         }
         let before = live.len();
         live.retain(|&at| {
             let dependency = &all[at as usize];
             let some_wanted = dependency.holds.iter().any(|h| wanted.contains(&h.resource))
-                || dependency
-                    .moments
-                    .iter()
-                    .any(|m| wanted.contains(&Resource::end_of(m.thread)));
+                || dependency.threads().any(|thread| wanted.contains(&Resource::end_of(thread)));
             held.contains(&dependency.wants) && some_wanted
         });
         if live.len() == before {
@@ -234,7 +231,7 @@ impl<'a> Search<'a> {
         let joined = self.all[before as usize].wants;
         let all: &'a [Dependency] = self.all;
         for moment in &all[dependency as usize].moments {
-            if ends && Resource::end_of(moment.thread) != joined {
+            if ends && !all[dependency as usize].may_end(moment, joined) {
                 continue;
             }
             if threads.iter().all(|t| t.unordered(moment)) {

@@ -13,9 +13,10 @@
 //!   synchronisation orders by accident of one schedule and is not used.
 //!
 //! The result is a suspicion: only an execution shows a deadlock. Cost: a hash over what the thread holds, per
-//! wait; bounded numbers of dependencies and moments, what is left out is counted.
+//! wait; a bounded number of dependencies, and what is left out is counted. Beyond their bound, moments are merged into one
+//! that is ordered with fewer others, so no cycle is lost.
 
-use crate::vector_clock::VectorClock;
+use crate::vector_clock::{Epoch, VectorClock};
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -26,7 +27,7 @@ use rustc_hash::{FxBuildHasher, FxHasher};
 
 /// Most dependencies kept.
 const DEPENDENCIES: usize = 1 << 15;
-/// Most moments kept of a dependency.
+/// Most moments of a dependency that are told apart.
 const MOMENTS: usize = 24;
 /// Most moments of one thread.
 const PER_THREAD: usize = 4;
@@ -95,6 +96,47 @@ pub struct Dependency {
     pub holds: Vec<Hold>,
     /// Who, when.
     pub moments: Vec<Moment>,
+    /// The threads that came when there was no room for their moments, ascending. The last moment stands for them all.
+    further_threads: Vec<ThreadId>,
+}
+
+impl Dependency {
+    /// The threads that it was seen in, some of them more than once.
+    pub(crate) fn threads(&self) -> impl Iterator<Item = ThreadId> {
+        self.moments.iter().map(|m| m.thread).chain(self.further_threads.iter().copied())
+    }
+
+    /// Whether this one of its moments may be of the thread whose end is `end`.
+    pub(crate) fn may_end(&self, moment: &Moment, end: Resource) -> bool {
+        let is_it = |thread: &ThreadId| Resource::end_of(*thread) == end;
+        is_it(&moment.thread) || moment.is_of_several() && self.further_threads.iter().any(is_it)
+    }
+
+    fn add_moment(&mut self, moment: Moment) {
+        let is_own = |m: &Moment| m.thread == moment.thread && !m.is_of_several();
+        let own = self.moments.iter().rev().filter(|m| is_own(m));
+        if own.clone().any(|m| Rc::ptr_eq(&m.clock, &moment.clock)) {
+            return;
+        }
+        if self.moments.len() < MOMENTS && own.count() < PER_THREAD {
+            return self.moments.push(moment);
+        }
+        if let Some(last) = self.moments.iter_mut().rfind(|m| is_own(m)) {
+            // A thread's knowledge only grows, but a signal reports earlier waits again.
+            if moment.epoch <= last.clock.get(last.thread) && !moment.clock.covers(&last.clock) {
+                last.clock = moment.clock;
+            }
+            last.epoch = last.epoch.max(moment.epoch);
+            return;
+        }
+        if let Err(at) = self.further_threads.binary_search(&moment.thread) {
+            self.further_threads.insert(at, moment.thread);
+        }
+        match self.moments.get_mut(MOMENTS) {
+            Some(several) => Rc::make_mut(&mut several.clock).restrict_to(&moment.clock),
+            None => self.moments.push(Moment { epoch: SEVERAL, ..moment }),
+        }
+    }
 }
 
 /// A thread at a time.
@@ -102,14 +144,30 @@ pub struct Dependency {
 pub struct Moment {
     /// Who.
     pub thread: ThreadId,
+    /// What is known at its beginning.
     clock: Rc<VectorClock>,
+    /// The thread's epoch at its end, or [`SEVERAL`].
+    epoch: Epoch,
 }
 
+/// The epoch of a moment that stands for several threads: it is before nothing.
+const SEVERAL: Epoch = Epoch::MAX;
+
 impl Moment {
+    fn new(thread: ThreadId, clock: Rc<VectorClock>) -> Moment {
+        let epoch = clock.get(thread);
+        Moment { thread, clock, epoch }
+    }
+
+    fn is_of_several(&self) -> bool {
+        self.epoch == SEVERAL
+    }
+
     /// Whether neither is before the other by creation and joining of threads.
     pub fn unordered(&self, other: &Moment) -> bool {
-        let before = |a: &Moment, b: &Moment| b.clock.get(a.thread) >= a.clock.get(a.thread);
-        self.thread != other.thread && !before(self, other) && !before(other, self)
+        let before = |a: &Moment, b: &Moment| b.clock.get(a.thread) >= a.epoch;
+        let may_differ = self.thread != other.thread || self.is_of_several() || other.is_of_several();
+        may_differ && !before(self, other) && !before(other, self)
     }
 }
 
@@ -218,11 +276,11 @@ impl LockOrder {
         };
         record.remember(hold, &clock);
         if record.held.iter().all(|h| Some(h.resource) == but) {
-            return self.waits_holding_nothing(hold, Moment { thread, clock });
+            return self.waits_holding_nothing(hold, Moment::new(thread, clock));
         }
         let held = core::mem::take(&mut record.held);
         let holds = held.iter().copied().filter(|h| Some(h.resource) != but);
-        self.add(hold, holds, Moment { thread, clock });
+        self.add(hold, holds, Moment::new(thread, clock));
         self.threads[thread.index()].held = held;
     }
 
@@ -295,30 +353,20 @@ impl LockOrder {
         };
         for (wait, clock) in recent.iter().skip(since.map_or(0, |at| at + 1)) {
             let clock = clock.clone();
-            self.add(*wait, core::iter::once(owed), Moment { thread, clock });
+            self.add(*wait, core::iter::once(owed), Moment::new(thread, clock));
         }
         self.thread(thread).recent = recent;
     }
 
-    /// Keeps a dependency; tells whether this moment of it is kept.
+    /// Keeps a dependency; tells whether there was room for it.
     fn add(&mut self, wait: Hold, holds: impl Iterator<Item = Hold> + Clone, moment: Moment) -> bool {
         let mut hasher = FxHasher::default();
         wait.hash(&mut hasher);
         holds.clone().for_each(|hold| hold.hash(&mut hasher));
         let key = hasher.finish();
         if let Some(known) = self.index.get(&key) {
-            let moments = &mut self.dependencies[*known as usize].moments;
-            let own = moments.iter().rev().filter(|m| m.thread == moment.thread);
-            if own.clone().any(|m| Rc::ptr_eq(&m.clock, &moment.clock)) {
-                return true;
-            }
-            let room = moments.len() < MOMENTS && own.count() < PER_THREAD;
-            if room {
-                moments.push(moment);
-            } else {
-                self.cut += 1;
-            }
-            return room;
+            self.dependencies[*known as usize].add_moment(moment);
+            return true;
         }
         if self.dependencies.len() == DEPENDENCIES {
             self.cut += 1;
@@ -331,6 +379,7 @@ impl LockOrder {
             place: wait.place,
             holds: holds.collect(),
             moments: alloc::vec![moment],
+            further_threads: Vec::new(),
         });
         true
     }

@@ -88,6 +88,13 @@ impl VectorClock {
         changed
     }
 
+    /// Forgets at least all that `other` does not know.
+    pub(crate) fn restrict_to(&mut self, other: &VectorClock) {
+        self.epochs.truncate(other.epochs.len());
+        self.epochs.iter_mut().zip(&other.epochs).for_each(|(mine, theirs)| *mine = (*mine).min(*theirs));
+        self.rest.clear();
+    }
+
     /// Whether all that `other` knows is known here.
     pub fn covers(&self, other: &VectorClock) -> bool {
         other

@@ -296,3 +296,52 @@ fn many_threads_and_locks_stay_bounded() {
     let found = cycles(&run.order);
     assert!(found.cut > 0 && found.cycles.len() <= 256);
 }
+
+/// The thread takes `outer` and then `inner`, always at the same places.
+fn nest(order: &mut LockOrder, thread: u32, outer: Resource, inner: Resource) {
+    let place = |lock: Resource| (outer.object.address + 2 * lock.object.address) as u32;
+    for lock in [outer, inner] {
+        order.waits(ThreadId(thread), lock, Write, place(lock), None);
+        order.took(ThreadId(thread), lock, Write, place(lock));
+    }
+    for lock in [inner, outer] {
+        order.gave(ThreadId(thread), lock);
+    }
+}
+
+#[test]
+fn moments_beyond_the_bounds_are_merged_and_lose_no_cycle() {
+    let main = ThreadId::MAIN;
+    // In each round, main and a new thread nest the locks. In the last, one of them may reverse the order.
+    let found = |reversed: Option<u32>| {
+        let mut order = LockOrder::new();
+        nest(&mut order, 0, B, A);
+        for worker in 1..=40 {
+            order.created(main, ThreadId(worker));
+            for thread in [0, worker] {
+                match worker == 40 && reversed == Some(thread) {
+                    true => nest(&mut order, thread, B, A),
+                    false => nest(&mut order, thread, A, B),
+                }
+            }
+            order.joined(main, ThreadId(worker));
+        }
+        (cycles(&order).cycles.len(), order.cut)
+    };
+    assert_eq!([None, Some(0), Some(40)].map(found), [(0, 0), (1, 0), (1, 0)]);
+}
+
+#[test]
+fn a_join_of_a_thread_beyond_the_bound_closes_a_cycle() {
+    let (main, mut order) = (ThreadId::MAIN, LockOrder::new());
+    for worker in 1..=40 {
+        order.created(main, ThreadId(worker));
+        nest(&mut order, worker, A, B);
+    }
+    order.took(main, B, Write, 1);
+    order.waits(main, Resource::end_of(ThreadId(40)), Write, 2, None);
+    // The joined thread waits for main's lock, or for another worker that does.
+    let mut lengths: Vec<usize> = cycles(&order).cycles.iter().map(Vec::len).collect();
+    lengths.sort_unstable();
+    assert_eq!(lengths, [2, 3]);
+}
