@@ -1,0 +1,16 @@
+//! The search as users meet it: it repeats under any load, continues where it was stopped, and is shared within a suite.
+
+#[path = "../programs/mod.rs"]
+mod programs;
+mod repeating;
+mod suite;
+
+use programs::Place;
+use serde_json::Value;
+
+/// The JSON report of a command, or none if it ended with an error before it had one.
+fn report(place: &Place, arguments: &[&str]) -> Option<Value> {
+    let (command, rest) = arguments.split_first().unwrap();
+    let output = place.tool(&[&[*command, "--format", "json", "--quiet"], rest].concat()).output().unwrap();
+    serde_json::from_slice(&output.stdout).ok()
+}
