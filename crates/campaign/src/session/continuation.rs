@@ -74,6 +74,9 @@ impl Continuation {
         program: &Program,
         footprints: &Footprints,
     ) -> io::Result<()> {
+        if searched.is_empty {
+            return Ok(());
+        }
         let journal = searched.journal.take().filter(|_| clean.is_none());
         let earlier = self.entry.iter().map(|entry| &entry.footprint).chain(&self.first_run.0);
         let own = searched

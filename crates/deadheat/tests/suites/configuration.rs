@@ -30,7 +30,7 @@ fn overrides_beat_defaults_and_the_command_line_beats_both() {
     assert_eq!(status(&["--no-config", BUDGET]), 1);
 
     configure("budget = \"60s\"\n[[override]]\nfilter = \"uses\"\nbudget = \"1ms\"\nsuppressions = \"races.supp\"");
-    assert_eq!(status(&[]), 3);
+    assert_eq!((status(&[]), status(&["--require-complete"])), (0, 3));
     assert_eq!(status(&[BUDGET, "--suppressions=empty.supp"]), 1);
 
     configure("\nsupressions = \"races.supp\"");

@@ -52,6 +52,8 @@ pub(in crate::session) struct InSuite<'a> {
 pub(in crate::session) struct Searched {
     /// The budget, an interrupt or a time limit kept it from doing all its work.
     pub was_cut: bool,
+    /// It made no run of its own, so it has nothing to add to the cache.
+    pub is_empty: bool,
     pub journal: Option<Journal>,
     /// Of all its runs. It is made only for a suite, or if the hunt was cut.
     pub footprint: Option<Footprint>,
@@ -376,6 +378,7 @@ impl Executor<'_> {
         let code = |location| self.edges.journal.edges.get(location).map(|(code, _)| *code);
         let searched = Searched {
             was_cut,
+            is_empty: stage.runs() == 0,
             tested: progress.tested.iter().filter_map(code).collect(),
             footprint: (was_cut || self.is_in_suite && stage.runs() > 0)
                 .then(|| footprints.of(stage))

@@ -10,7 +10,7 @@ use crate::prove::workers::Workers;
 use crate::search::edge_codes::EdgeCodes;
 use crate::search::journal::{Journal, Uneventful};
 use crate::search::{summary, watched};
-use deadheat_confirm::{Records, Run, RunError};
+use deadheat_confirm::{Outcome, Records, Run, RunError};
 use deadheat_planner::{Choice, Coverage, EdgeClass, Item, Novelty, Observation, RandomRun, RunEnd, Watch};
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
 
@@ -137,8 +137,7 @@ impl Work<'_> {
                     break;
                 }
             };
-            // What the budget has cut short of a result is not known.
-            if result.observation.run.end == RunEnd::Stopped || self.stage.stopped() {
+            if result.observation.run.end == RunEnd::Stopped {
                 edges.journal.close();
             }
             edges.journal.record(hash, Some(&result).filter(|_| !must_repeat));
@@ -169,7 +168,7 @@ impl Work<'_> {
         let shows_more = |run: &Run| {
             !run.records.misuses.is_empty() || !run.records.freed_uses.is_empty() || run.records.freed_twice
         };
-        let fails = |run: &Run| self.baseline.harm(&deadheat_confirm::Outcome::of(run)).is_some();
+        let fails = |run: &Run| self.baseline.harm(&Outcome::of(run)).is_some();
         match done {
             Done::NoRuntime => Ok((Uneventful::default(), true)),
             Done::Recalled(result) => {
@@ -178,7 +177,8 @@ impl Work<'_> {
                 Ok((*result, false))
             }
             Done::Detection(detection) => {
-                let is_eventful = detection.runs().any(|run| shows_more(run) || fails(run));
+                let was_stopped = |run: &Run| Outcome::of(run).inconclusive();
+                let is_eventful = detection.runs().any(|run| shows_more(run) || fails(run) || was_stopped(run));
                 if let Item::StaleReads { .. } = item {
                     let (races, result) = (
                         self.state.weak.races.len(),

@@ -86,18 +86,20 @@ impl FirstRun {
         ];
         let limit = limits.into_iter().flatten().min().unwrap_or(DEFAULT_TIMEOUT);
         let stage = Stage::new(test.program.clone(), stage_options(options, limit, common.host))?;
-        let detection = Some(first_detection(&stage)?).filter(|detection| is_usable(&detection.first));
-        let mut run = match &detection {
-            Some(detection) => detection.first.clone(),
-            None => stage.run(&Baseline::plan().with_ending(Ending::after(0)))?,
-        };
+        let detection = first_detection(&stage)?;
+        let mut run = detection.first.clone();
+        let detection = is_usable(&run).then_some(detection);
+        // The child of a death test dies on purpose.
+        stage.ordinary_ends.learn(&mut run);
+        if !is_usable(&run) {
+            run = stage.run(&Baseline::plan().with_ending(Ending::after(0)))?;
+            stage.ordinary_ends.learn(&mut run);
+        }
         if let Some(continuation) = &mut continuation {
             continuation.check_first_run(common.footprints.of(&stage), run.records.schedule_hash().or(Some(0)));
         }
         let is_searched =
             options.effort != Effort::Quick && continuation.as_ref().is_none_or(|known| known.clean().is_none());
-        // The child of a death test dies on purpose.
-        stage.ordinary_ends.learn(&mut run);
         let has_own_findings = !run.records.misuses.is_empty() || !run.records.freed_uses.is_empty();
         run.records.freed_uses.clear();
         let outcome = Outcome::of(&run);
@@ -175,6 +177,7 @@ impl FirstRun {
     pub fn is_reused(&self) -> bool {
         self.next != Next::Failed
             && self.failure.is_none()
+            && self.executed != Executed::Nothing
             && self.continuation.as_ref().is_some_and(|known| known.clean().is_some())
     }
 }
