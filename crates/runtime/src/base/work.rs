@@ -49,3 +49,8 @@ pub fn transfer(read: isize) {
     work.transfers += 1;
     work.read_bytes += read.max(0) as u64;
 }
+
+/// A stream gave this many bytes. Most such calls are served from its buffer, so they count as no transfer.
+pub fn stream_read(bytes: usize) {
+    WORK.get().read_bytes += bytes as u64;
+}

@@ -145,13 +145,15 @@ unsafe fn before_read(t: &mut Thread, file: File) {
 }
 
 macro_rules! readers {
-    ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty, $file:expr;)*) => { interpose! { $(
+    ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty, $file:expr $(, items of $size:ident)?;)*) => { interpose! { $(
         fn $name(t; $($p: $ty),*) -> $r {
             if !stringify!($name).ends_with("_unlocked") && stringify!($name) != "__uflow" {
                 pass_lock(t, $file);
             }
             before_read(t, $file);
-            crate::base::real::real!($name: fn($($ty),*) -> $r)($($p),*)
+            let result = crate::base::real::real!($name: fn($($ty),*) -> $r)($($p),*);
+            $(crate::base::work::stream_read(result * $size);)?
+            result
         }
     )* } };
 }
@@ -174,9 +176,9 @@ readers! {
     fn fgetws(line: *mut i32, room: c_int, file: File) -> *mut i32, file;
     fn getchar() -> c_int, stdin;
     fn getchar_unlocked() -> c_int, stdin;
-    fn fread(items: *mut c_void, size: usize, count: usize, file: File) -> usize, file;
-    fn __fread_chk(items: *mut c_void, room: usize, size: usize, count: usize, file: File) -> usize, file;
-    fn fread_unlocked(items: *mut c_void, size: usize, count: usize, file: File) -> usize, file;
+    fn fread(items: *mut c_void, size: usize, count: usize, file: File) -> usize, file, items of size;
+    fn __fread_chk(items: *mut c_void, room: usize, size: usize, count: usize, file: File) -> usize, file, items of size;
+    fn fread_unlocked(items: *mut c_void, size: usize, count: usize, file: File) -> usize, file, items of size;
     fn getline(line: *mut *mut c_char, room: *mut usize, file: File) -> isize, file;
     fn getdelim(line: *mut *mut c_char, room: *mut usize, end: c_int, file: File) -> isize, file;
     fn __getdelim(line: *mut *mut c_char, room: *mut usize, end: c_int, file: File) -> isize, file;

@@ -6,6 +6,7 @@
 use crate::options::{HuntError, Options, PreviousRun};
 use crate::predict::detection::Detection;
 use crate::program::footprint::{Footprint, Footprints};
+use crate::program::known_code::try_exchanging_threads;
 use crate::session::continuation::Continuation;
 use crate::session::hunt::{DEFAULT_TIMEOUT, first_detection, is_usable};
 use crate::suite::discovery::Executed;
@@ -85,7 +86,8 @@ impl FirstRun {
             common.time_left,
         ];
         let limit = limits.into_iter().flatten().min().unwrap_or(DEFAULT_TIMEOUT);
-        let stage = Stage::new(test.program.clone(), stage_options(options, limit, common.host))?;
+        let mut stage = Stage::new(test.program.clone(), stage_options(options, limit, common.host))?;
+        try_exchanging_threads(&mut stage);
         let detection = first_detection(&stage)?;
         let mut run = detection.first.clone();
         let detection = is_usable(&run).then_some(detection);
