@@ -11,6 +11,8 @@ pub struct Work {
     pub allocated_bytes: u64,
     /// Checked accesses that left the inline fast path. Only detection has them.
     pub slow_checks: u64,
+    /// Plain accesses of watched statements that entered the runtime.
+    pub watched_accesses: u64,
     /// Bytes that range checks covered. Only detection has them.
     pub range_bytes: u64,
     /// Calls that read or write a descriptor.

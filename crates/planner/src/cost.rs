@@ -40,7 +40,7 @@ impl Counts {
     fn cost(&self, column: usize) -> Cost {
         let work = &self.work;
         // Each count with its weight in a plain run and in a detection run.
-        let terms: [(u64, [u64; 2]); 12] = [
+        let terms: [(u64, [u64; 2]); 13] = [
             (1, [1_000_000, 1_100_000]),
             (self.threads, [70_000, 80_000]),
             (self.steps, [60, 200]),
@@ -50,6 +50,7 @@ impl Counts {
             (work.allocations, [80, 200]),
             (work.allocated_bytes / 16, [3, 10]),
             (work.slow_checks, [3, 30]),
+            (work.watched_accesses, [200, 200]),
             (work.range_bytes / 16, [1, 3]),
             (work.transfers, [2_000, 2_000]),
             (work.read_bytes, [60, 60]),

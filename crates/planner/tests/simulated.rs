@@ -2,7 +2,9 @@
 
 use deadheat_model::ThreadId;
 use deadheat_model::search::{Edge, Observed, Occurrence, Slice, SliceEnd, Source};
-use deadheat_planner::{Counts, EdgeClass, Effort, Facts, Item, Novelty, Observation, OpenGroup, Planner, RunEnd, Schedule, Scope, Settings};
+use deadheat_planner::{
+    Counts, EdgeClass, Effort, Facts, Item, Novelty, Observation, OpenGroup, Planner, RunEnd, Schedule, Scope, Settings,
+};
 use deadheat_schedule::Rng;
 use deadheat_wire::plan::{Mode, Plan, Policy, ProcessName};
 use std::collections::BTreeSet;
@@ -30,29 +32,70 @@ impl Program {
     }
 
     fn run(&self, scope: Scope, paused: &[u64]) -> Observation {
-        let bound = scope.apply(Plan::new(Mode::Granules { per_signature: 1 }, Policy::Fifo)).extension.second.max_steps;
+        let bound = scope
+            .apply(Plan::new(Mode::Granules { per_signature: 1 }, Policy::Fifo))
+            .extension
+            .second
+            .max_steps;
         let steps = if bound == 0 { self.steps } else { self.steps.min(bound) };
-        let last = paused.iter().map(|location| location + 1).chain([self.edges.0]).max().unwrap();
+        let last = paused
+            .iter()
+            .map(|location| location + 1)
+            .chain([self.edges.0])
+            .max()
+            .unwrap();
         let locations = 1..=last.min(self.edges.0 + self.edges.1);
         let edge = |location| Edge {
-            source: Occurrence { thread: ThreadId(0), point: location, location, slice: 0 },
+            source: Occurrence {
+                thread: ThreadId(0),
+                point: location,
+                location,
+                slice: 0,
+            },
             reader: ThreadId(1),
             target: 1000 + location,
         };
-        let source = |location| Source { location, occurrences: 1, reversed: paused.contains(&location).into(), forced: 0 };
+        let source = |location| Source {
+            location,
+            occurrences: 1,
+            reversed: paused.contains(&location).into(),
+            forced: 0,
+        };
         let observed = Observed {
-            slices: vec![Slice { thread: ThreadId(0), until: steps, end: SliceEnd::Blocked }],
+            slices: vec![Slice {
+                thread: ThreadId(0),
+                until: steps,
+                end: SliceEnd::Blocked,
+            }],
             edges: locations.clone().map(edge).collect(),
             sources: locations.clone().map(source).collect(),
             reached: true,
             ..Observed::default()
         };
         let mut result = Observation::default();
-        result.run.end = if steps < self.steps { RunEnd::Bounded } else { RunEnd::Passed };
-        result.run.counts = Counts { threads: 2, steps, ..Counts::default() };
+        result.run.end = if steps < self.steps {
+            RunEnd::Bounded
+        } else {
+            RunEnd::Passed
+        };
+        result.run.counts = Counts {
+            threads: 2,
+            steps,
+            ..Counts::default()
+        };
         (result.cost, result.run.thread_steps) = (result.run.counts.detection_cost(), vec![steps]);
         result.run.processes = vec![(ProcessName::FIRST, observed)];
-        result.run.classes = locations.map(|location| (location, EdgeClass { novelty: self.novelty, is_own: true })).collect();
+        result.run.classes = locations
+            .map(|location| {
+                (
+                    location,
+                    EdgeClass {
+                        novelty: self.novelty,
+                        is_own: true,
+                    },
+                )
+            })
+            .collect();
         result.run.stale_opportunities = 1;
         result
     }
@@ -75,8 +118,17 @@ struct Hunt {
 
 /// Hunts until the planner is finished, or `max_items` are done.
 fn hunt(program: &Program, effort: Effort, max_items: usize) -> Hunt {
-    let mut planner = Planner::new(Settings { effort, tries: 20, switch: 205, ..Settings::default() });
-    let mut facts = Facts { frees: true, can_read_stale: effort != Effort::Quick, ..Facts::default() };
+    let mut planner = Planner::new(Settings {
+        effort,
+        tries: 20,
+        switch: 205,
+        ..Settings::default()
+    });
+    let mut facts = Facts {
+        frees: true,
+        can_read_stale: effort != Effort::Quick,
+        ..Facts::default()
+    };
     let (mut hunt, mut is_ranked) = (Hunt::default(), false);
     while let Some(batch) = planner.next(&facts) {
         for item in batch {
@@ -84,7 +136,9 @@ fn hunt(program: &Program, effort: Effort, max_items: usize) -> Hunt {
                 return hunt;
             }
             let result = match &item {
-                Item::Check(scope) | Item::FreedUses(scope, _) | Item::StaleReads { scope, .. } => program.run(*scope, &[]),
+                Item::Check(scope) | Item::FreedUses(scope, _) | Item::StaleReads { scope, .. } => {
+                    program.run(*scope, &[])
+                }
                 Item::Baseline { .. } => program.run(Scope::Whole, &[]),
                 Item::Random(run) => program.run(run.scope, &[]),
                 Item::Detect { scope, schedule, .. } => {
@@ -96,11 +150,16 @@ fn hunt(program: &Program, effort: Effort, max_items: usize) -> Hunt {
             match &item {
                 Item::Check(_) => facts.needs_ranking = !is_ranked,
                 Item::Rank { .. } if !std::mem::replace(&mut is_ranked, true) => {
-                    (facts.needs_ranking, facts.open) = (false, Vec::from_iter(program.proven_at.map(|_| OpenGroup::default())));
+                    (facts.needs_ranking, facts.open) =
+                        (false, Vec::from_iter(program.proven_at.map(|_| OpenGroup::default())));
                 }
                 Item::Try { until, tries, .. } => {
                     hunt.is_proven = program.proven_at <= Some(*until);
-                    facts.open[0] = OpenGroup { tries: *until, is_proven: hunt.is_proven, is_shared: false };
+                    facts.open[0] = OpenGroup {
+                        tries: *until,
+                        is_proven: hunt.is_proven,
+                        is_shared: false,
+                    };
                     facts.open.retain(|group| group.tries < tries.max);
                     facts.needs_minimising = hunt.is_proven && facts.open.is_empty();
                 }
@@ -127,7 +186,10 @@ fn every_hunt_ends_and_has_tested_each_edge_of_the_chain() {
         let program = Program::random(seed);
         let hunt = hunt(&program, effort, NO_LIMIT);
         assert!(hunt.is_finished, "{program:?}");
-        assert!((1..=program.edges.0 + program.edges.1).all(|edge| hunt.paused.contains(&edge)), "{program:?}");
+        assert!(
+            (1..=program.edges.0 + program.edges.1).all(|edge| hunt.paused.contains(&edge)),
+            "{program:?}"
+        );
         assert_eq!(hunt.is_proven, program.proven_at.is_some(), "{program:?}");
         assert!(matches!(hunt.items[0], Item::Check(Scope::Whole)));
     }
@@ -146,28 +208,78 @@ fn a_stopped_hunt_is_a_prefix_of_the_whole_one() {
 #[test]
 fn the_quick_effort_runs_one_schedule_and_tries_its_candidate() {
     for proven_at in [None, Some(1)] {
-        let hunt = hunt(&Program { proven_at, ..Program::random(1) }, Effort::Quick, NO_LIMIT);
-        let is_schedule = |item: &&Item| matches!(item, Item::Check(_) | Item::Detect { .. } | Item::Random(_) | Item::FreedUses(..) | Item::StaleReads { .. });
+        let hunt = hunt(
+            &Program {
+                proven_at,
+                ..Program::random(1)
+            },
+            Effort::Quick,
+            NO_LIMIT,
+        );
+        let is_schedule = |item: &&Item| {
+            matches!(
+                item,
+                Item::Check(_) | Item::Detect { .. } | Item::Random(_) | Item::FreedUses(..) | Item::StaleReads { .. }
+            )
+        };
         assert_eq!(hunt.items.iter().filter(is_schedule).count(), 1);
-        assert_eq!(hunt.items.iter().any(|item| matches!(item, Item::Baseline { .. })), proven_at.is_some());
+        assert_eq!(
+            hunt.items.iter().any(|item| matches!(item, Item::Baseline { .. })),
+            proven_at.is_some()
+        );
         assert_eq!(hunt.is_proven, proven_at.is_some());
     }
 }
 
 #[test]
 fn a_test_whose_edges_are_shared_keeps_a_few_schedules_that_pause_at_them() {
-    let program = |novelty| Program { edges: (10, 0), steps: 100, novelty, proven_at: None };
-    let [new, shared] = [Novelty::New, Novelty::Shared].map(|novelty| hunt(&program(novelty), Effort::Normal, NO_LIMIT));
-    assert!(shared.items.len() <= 12 && new.items.len() > 100, "{} and {}", shared.items.len(), new.items.len());
+    let program = |novelty| Program {
+        edges: (10, 0),
+        steps: 100,
+        novelty,
+        proven_at: None,
+    };
+    let [new, shared] =
+        [Novelty::New, Novelty::Shared].map(|novelty| hunt(&program(novelty), Effort::Normal, NO_LIMIT));
+    assert!(
+        shared.items.len() <= 12 && new.items.len() > 100,
+        "{} and {}",
+        shared.items.len(),
+        new.items.len()
+    );
     assert_eq!(shared.paused, new.paused);
 }
 
 #[test]
 fn a_long_loop_has_every_kind_of_run_in_its_beginning_and_few_whole_runs() {
-    let program = Program { edges: (8, 0), steps: 10_000_000, novelty: Novelty::New, proven_at: None };
+    let program = Program {
+        edges: (8, 0),
+        steps: 10_000_000,
+        novelty: Novelty::New,
+        proven_at: None,
+    };
     let items = hunt(&program, Effort::Normal, NO_LIMIT).items;
     let count = |wanted: &dyn Fn(&Item) -> bool| items.iter().filter(|item| wanted(item)).count();
-    assert!(count(&|item| matches!(item, Item::StaleReads { scope: Scope::Beginning, .. })) >= 24);
+    assert!(
+        count(&|item| matches!(
+            item,
+            Item::StaleReads {
+                scope: Scope::Beginning,
+                ..
+            }
+        )) >= 24
+    );
     assert!(count(&|item| matches!(item, Item::Random(run) if run.scope == Scope::Beginning)) >= 40);
-    assert!(count(&|item| matches!(item, Item::Detect { scope: Scope::Whole, .. } | Item::StaleReads { scope: Scope::Whole, .. })) <= 6);
+    assert!(
+        count(&|item| matches!(
+            item,
+            Item::Detect {
+                scope: Scope::Whole,
+                ..
+            } | Item::StaleReads {
+                scope: Scope::Whole,
+                ..
+            }
+        )) <= 6
+    );
 }

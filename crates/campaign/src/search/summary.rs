@@ -24,6 +24,7 @@ pub fn counts(records: &Records) -> Counts {
         total.allocations += work.allocations;
         total.allocated_bytes = total.allocated_bytes.saturating_add(work.allocated_bytes);
         total.slow_checks += work.slow_checks;
+        total.watched_accesses += work.watched_accesses;
         total.range_bytes = total.range_bytes.saturating_add(work.range_bytes);
         total.transfers += work.transfers;
         total.read_bytes += work.read_bytes;

@@ -11,6 +11,9 @@ use serde_json::Value;
 /// The JSON report of a command, or none if it ended with an error before it had one.
 fn report(place: &Place, arguments: &[&str]) -> Option<Value> {
     let (command, rest) = arguments.split_first().unwrap();
-    let output = place.tool(&[&[*command, "--format", "json", "--quiet"], rest].concat()).output().unwrap();
+    let output = place
+        .tool(&[&[*command, "--format", "json", "--quiet"], rest].concat())
+        .output()
+        .unwrap();
     serde_json::from_slice(&output.stdout).ok()
 }

@@ -8,7 +8,18 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// Cases with each kind of finding, and correct ones.
-const CASES: [&str; 10] = ["c/mutex/timedlock.c", "c/oracle/assertion.c", "c/order/ordinary_status.c", "c/free/twice.c", "c/timing/sleep_then_assume_done.c", "c/once/passed_by.c", "c/harm/deadlock.c", "c/fence/release_acquire.c", "c/harm/beside_other_path.c", "c/timing/stale_read_after_assumption.c"];
+const CASES: [&str; 10] = [
+    "c/mutex/timedlock.c",
+    "c/oracle/assertion.c",
+    "c/order/ordinary_status.c",
+    "c/free/twice.c",
+    "c/timing/sleep_then_assume_done.c",
+    "c/once/passed_by.c",
+    "c/harm/deadlock.c",
+    "c/fence/release_acquire.c",
+    "c/harm/beside_other_path.c",
+    "c/timing/stale_read_after_assumption.c",
+];
 
 fn without_times(value: &mut Value) {
     match value {
@@ -22,7 +33,15 @@ fn without_times(value: &mut Value) {
 }
 
 fn hunt(place: &Place, program: &str, options: &[&str]) -> Option<Value> {
-    let mut report = report(place, &[&["hunt", "--store", "store", "--effort", "normal"], options, &["--", program]].concat())?;
+    let mut report = report(
+        place,
+        &[
+            &["hunt", "--store", "store", "--effort", "normal"],
+            options,
+            &["--", program],
+        ]
+        .concat(),
+    )?;
     without_times(&mut report);
     Some(report)
 }
@@ -52,7 +71,8 @@ fn beside_busy_loops<T>(work: impl FnOnce() -> T) -> T {
 
 fn findings(report: &Value) -> BTreeSet<String> {
     let all = report["findings"].as_array().unwrap().iter();
-    all.map(|finding| format!("{} {}", finding["fingerprint"], finding["verdict"])).collect()
+    all.map(|finding| format!("{} {}", finding["fingerprint"], finding["verdict"]))
+        .collect()
 }
 
 /// Returns the schedules that the hunts after the stopped ones reused.
@@ -60,10 +80,16 @@ fn check(place: &Place, program: &str) -> u64 {
     let whole = from_scratch(place, program, "1");
     assert_eq!(whole["stats"]["complete"], true, "{program}: {}", whole["stats"]);
     assert_eq!(from_scratch(place, program, "2"), whole, "{program} with two jobs");
-    assert_eq!(beside_busy_loops(|| from_scratch(place, program, "2")), whole, "{program} under load");
+    assert_eq!(
+        beside_busy_loops(|| from_scratch(place, program, "2")),
+        whole,
+        "{program} under load"
+    );
     let mut reused = 0;
     for budget in (0..).map(|round| format!("{}ms", 40 << round)) {
-        let Some(report) = hunt(place, program, &["--budget", &budget, "-j", "1"]) else { continue };
+        let Some(report) = hunt(place, program, &["--budget", &budget, "-j", "1"]) else {
+            continue;
+        };
         reused += report["stats"]["search"]["schedules_reused"].as_u64().unwrap();
         if report["stats"]["complete"] == true {
             assert_eq!(findings(&report), findings(&whole), "{program} after stops");
@@ -78,7 +104,8 @@ fn a_hunt_is_the_same_under_any_load_and_after_a_stop() {
     let mut reused = 0;
     for (number, case) in CASES.iter().enumerate() {
         let place = Place::new(&format!("search-repeats-{number}"));
-        let source = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cases").join(case)).unwrap();
+        let source =
+            std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cases").join(case)).unwrap();
         let program = place.build(&case.replace(['/', '.'], "_"), &source);
         reused += check(&place, program.to_str().unwrap());
     }
@@ -95,7 +122,12 @@ fn so_is_the_hunt_of_a_tokio_test() {
         std::fs::copy(subject.join(file), place.join(file)).unwrap();
     }
     let mut cargo = std::process::Command::new(crate::programs::dist().join("bin/cargo-deadheat"));
-    let output = cargo.args(["deadheat", "test", "--effort", "quick", "--format", "json"]).current_dir(place.join("")).output().unwrap();
-    let suite: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", crate::programs::text(&output)));
+    let output = cargo
+        .args(["deadheat", "test", "--effort", "quick", "--format", "json"])
+        .current_dir(place.join(""))
+        .output()
+        .unwrap();
+    let suite: Value =
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", crate::programs::text(&output)));
     check(&place, suite["tests"][0]["command"][0].as_str().unwrap());
 }

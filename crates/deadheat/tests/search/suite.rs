@@ -51,7 +51,12 @@ fn test(place: &Place, options: &[&str]) -> Value {
 }
 
 fn column<'a>(report: &'a Value, key: &str) -> Vec<&'a Value> {
-    report["tests"].as_array().unwrap().iter().map(|test| &test[key]).collect()
+    report["tests"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|test| &test[key])
+        .collect()
 }
 
 fn with_findings(report: &Value) -> Vec<usize> {
@@ -68,11 +73,16 @@ fn the_quick_effort_proves_the_race_and_the_normal_one_finds_the_rest_with_share
     let quick = test(&place, &[]);
     assert_eq!(with_findings(&quick), [11]);
     assert_eq!(column(&quick, "runs")[..11], [1; 11]);
-    assert_eq!((&quick["stats"]["effort"], &quick["stats"]["complete"]), (&"quick".into(), &true.into()));
+    assert_eq!(
+        (&quick["stats"]["effort"], &quick["stats"]["complete"]),
+        (&"quick".into(), &true.into())
+    );
     let normal = test(&place, &UNHURRIED);
     assert_eq!(with_findings(&normal), [9, 11]);
     assert!(normal["stats"]["search"]["edges_shared"].as_u64() > Some(0));
-    let cheap = column(&normal, "runs").into_iter().filter(|runs| runs.as_u64() <= Some(12));
+    let cheap = column(&normal, "runs")
+        .into_iter()
+        .filter(|runs| runs.as_u64() <= Some(12));
     assert!(cheap.count() >= TESTS - 5, "{:?}", column(&normal, "runs"));
 }
 
@@ -84,10 +94,16 @@ fn a_second_run_skips_unchanged_tests_unless_told_otherwise_or_the_cache_is_dama
     let second = test(&place, &cached);
     assert_eq!(column(&second, "reused"), ["result"; TESTS]);
     assert_eq!(column(&second, "runs"), [1; TESTS]);
-    assert_eq!((&second["stats"]["effort"], &second["stats"]["complete"]), (&"normal".into(), &true.into()));
+    assert_eq!(
+        (&second["stats"]["effort"], &second["stats"]["complete"]),
+        (&"normal".into(), &true.into())
+    );
     let two_jobs = test(&place, &[&cached[..], &["-j", "2", "--no-reuse"]].concat());
     assert_eq!(column(&two_jobs, "runs"), column(&one_job, "runs"));
-    for file in std::fs::read_dir(place.join("saved")).unwrap().map(|entry| entry.unwrap().path()) {
+    for file in std::fs::read_dir(place.join("saved"))
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+    {
         let bytes = std::fs::read(&file).unwrap();
         std::fs::write(file, &bytes[..bytes.len() - 3]).unwrap();
     }

@@ -7,6 +7,7 @@ static WORK: Held<Work> = Held::new(Work {
     allocations: 0,
     allocated_bytes: 0,
     slow_checks: 0,
+    watched_accesses: 0,
     range_bytes: 0,
     transfers: 0,
     read_bytes: 0,
@@ -34,6 +35,12 @@ pub fn allocation(size: u64) {
 #[inline(always)]
 pub fn slow_check() {
     WORK.get().slow_checks += 1;
+}
+
+/// A plain access of a watched statement entered the runtime.
+#[inline(always)]
+pub fn watched_access() {
+    WORK.get().watched_accesses += 1;
 }
 
 /// A range of this length was checked.

@@ -153,6 +153,8 @@ unsafe extern "C" fn dispatch(address: u64, len: u64, site: *const Site, frame: 
     const SAVED: u64 = 224;
     if site.kind.is_atomic() {
         crate::detect::spin::Locals::note(stack, SAVED, unsaved);
+    } else {
+        crate::base::work::watched_access();
     }
     crate::direct::targets::at_site(site, address, len, at);
 }

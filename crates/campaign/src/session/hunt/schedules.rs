@@ -178,7 +178,9 @@ impl Work<'_> {
             }
             Done::Detection(detection) => {
                 let was_stopped = |run: &Run| Outcome::of(run).inconclusive();
-                let is_eventful = detection.runs().any(|run| shows_more(run) || fails(run) || was_stopped(run));
+                let is_eventful = detection
+                    .runs()
+                    .any(|run| shows_more(run) || fails(run) || was_stopped(run));
                 if let Item::StaleReads { .. } = item {
                     let (races, result) = (
                         self.state.weak.races.len(),
