@@ -37,7 +37,8 @@ impl OwnEdges {
     /// Takes in a run whose locations have full stacks.
     pub fn observe(&mut self, test: &Test, run: &RunSummary) {
         let is_new = |class: &EdgeClass| class.is_own && class.novelty != Novelty::Shared;
-        self.is_own.extend(run.classes.iter().map(|(location, class)| (*location, is_new(class))));
+        self.is_own
+            .extend(run.classes.iter().map(|(location, class)| (*location, is_new(class))));
         let mut processes: Vec<(ProcessName, Observed)> = run.processes.clone();
         for (_, observed) in &mut processes {
             let is_own = |location| self.is_own.get(&location) == Some(&true);

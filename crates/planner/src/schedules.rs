@@ -52,7 +52,12 @@ impl Schedule {
 
     /// A schedule that observes no edges.
     pub(crate) fn of(base: Base) -> Schedule {
-        Schedule { base, test: Test::default(), reversals: Reversals::default(), quantum: None }
+        Schedule {
+            base,
+            test: Test::default(),
+            reversals: Reversals::default(),
+            quantum: None,
+        }
     }
 
     /// The time slices that a run of this schedule recorded, which runs in other modes can follow.
@@ -60,9 +65,16 @@ impl Schedule {
         if run.processes.is_empty() || run.processes.iter().any(|(_, observed)| observed.truncated) {
             return self.clone();
         }
-        let prefix = |observed: &Observed| Prefix { slices: observed.slices.clone(), reverse: None };
+        let prefix = |observed: &Observed| Prefix {
+            slices: observed.slices.clone(),
+            reverse: None,
+        };
         let mut recorded = Schedule::of(Base::Fifo);
-        recorded.test.prefixes = run.processes.iter().map(|(name, observed)| (*name, prefix(observed))).collect();
+        recorded.test.prefixes = run
+            .processes
+            .iter()
+            .map(|(name, observed)| (*name, prefix(observed)))
+            .collect();
         recorded.quantum = self.quantum;
         recorded
     }
@@ -131,7 +143,10 @@ impl Schedules {
             reversals: Reversals {
                 frames: FRAMES[0],
                 accesses,
-                patience: (policies.steps, first.processes.iter().map(|(_, observed)| observed.yields).sum()),
+                patience: (
+                    policies.steps,
+                    first.processes.iter().map(|(_, observed)| observed.yields).sum(),
+                ),
                 ..Reversals::default()
             },
             policies,
@@ -196,9 +211,20 @@ impl Schedules {
 
     /// A schedule that pauses at all these locations, ascending. The one with `number` 0 is the default schedule otherwise.
     pub fn pausing_at(&mut self, sources: Vec<u64>, number: u32) -> Schedule {
-        let base = if number == 0 { Base::Fifo } else { self.walk(self.switch / 8) };
+        let base = if number == 0 {
+            Base::Fifo
+        } else {
+            self.walk(self.switch / 8)
+        };
         self.made += 1;
-        self.schedule(self.made, base, Test { sources, ..Test::default() })
+        self.schedule(
+            self.made,
+            base,
+            Test {
+                sources,
+                ..Test::default()
+            },
+        )
     }
 
     fn schedule(&mut self, number: u32, base: Base, test: Test) -> Schedule {
@@ -268,7 +294,11 @@ impl Schedules {
     /// Takes in the run of a schedule. Returns the number of new edges.
     pub fn observe(&mut self, schedule: &Schedule, run: &RunSummary, singles: Singles) -> usize {
         let processes: Vec<(ProcessName, &Observed)> = run.processes.iter().map(|(name, seen)| (*name, seen)).collect();
-        let steps = if run.thread_steps.is_empty() { u64::MAX } else { run.steps() };
+        let steps = if run.thread_steps.is_empty() {
+            u64::MAX
+        } else {
+            run.steps()
+        };
         if schedule.quantum.is_some() && self.quantum.is_none() && steps < self.policies.steps / POLLING_FACTOR {
             (self.quantum, self.policies.steps, self.reversals.patience.0) = (schedule.quantum, steps, steps);
         }

@@ -5,27 +5,54 @@
 //! What a thread does after its own operation ([`Operation::Continue`]) counts nothing. Whoever arrives at a target
 //! uses up its quantum as any other, or a loop that polls there would starve the others; it has twice the quantum.
 //!
+//! A thread that polls under a lock uses a whole quantum for each item that it waits for. So its quantum shrinks each time
+//! that it ends at a lock. The first n of them cost O(log n) full ones, and a loop that works under a lock is switched often
+//! only after millions of rounds.
+//!
 //! A timed wait runs out only when nothing else can run.
 
 use crate::{Answer, Cause, Policy, Question};
-use deadheat_model::Operation;
+use alloc::collections::BTreeMap;
+use deadheat_model::{Operation, ThreadId};
+
+/// A thread's quantum is halved after it has ended at a lock this often, and a third after twice as often.
+const HALVING: u64 = 8;
+/// A quantum shrinks to this, at which a switch still costs much less than the points between two.
+const SHORTEST: u32 = 64;
 
 /// Runs a thread for as long as it can.
 #[derive(Clone, Debug)]
 pub struct Fifo {
+    usual: u32,
+    /// That of the running thread.
     quantum: u32,
     used: u32,
+    /// How often each thread's quantum has ended at a lock while another thread could run.
+    ended_at_locks: BTreeMap<ThreadId, u64>,
 }
 
 impl Fifo {
     /// A thread loses the turn after `quantum` scheduling points in a row; 0: never for that reason.
     pub fn new(quantum: u32) -> Fifo {
-        Fifo { quantum, used: 0 }
+        Fifo {
+            usual: quantum,
+            quantum,
+            used: 0,
+            ended_at_locks: BTreeMap::new(),
+        }
     }
 
     /// Another decided that a thread gets the turn.
     pub(crate) fn switched(&mut self) {
-        self.used = 0;
+        (self.used, self.quantum) = (0, self.usual);
+    }
+
+    fn quantum_of(&self, thread: ThreadId) -> u32 {
+        let Some(ended) = self.ended_at_locks.get(&thread) else {
+            return self.usual;
+        };
+        let shortened = (u64::from(self.usual) * HALVING / (HALVING + ended)) as u32;
+        shortened.max(SHORTEST).min(self.usual)
     }
 
     /// Whether a thread that comes to `next` has turns left; counts this one if so.
@@ -47,13 +74,16 @@ impl Fifo {
 impl Policy for Fifo {
     fn choose(&mut self, q: &Question<'_>) -> Answer {
         let goes_on = q.cause == Cause::Point && q.can_go_on();
-        let run = if goes_on && self.counts(q.entry(q.running).map(|e| &e.next)) {
-            q.running
-        } else {
-            self.used = 0;
-            let other = q.oldest(|e| e.thread != q.running && !e.timeout);
-            other.unwrap_or_else(|| q.oldest_or_running())
-        };
+        let next = goes_on.then(|| q.entry(q.running).map(|e| &e.next)).flatten();
+        if goes_on && self.counts(next) {
+            return Answer::run(q.running);
+        }
+        let other = q.oldest(|e| e.thread != q.running && !e.timeout);
+        if other.is_some() && matches!(next, Some(Operation::Acquire(..) | Operation::Release(..))) {
+            *self.ended_at_locks.entry(q.running).or_default() += 1;
+        }
+        let run = other.unwrap_or_else(|| q.oldest_or_running());
+        (self.used, self.quantum) = (0, self.quantum_of(run));
         Answer::run(run)
     }
 
@@ -81,7 +111,7 @@ impl Policy for Fifo {
 mod tests {
     use super::*;
     use crate::Enabled;
-    use deadheat_model::ThreadId;
+    use deadheat_model::{ObjectId, ObjectKind};
 
     fn entry(thread: u32, stamp: u64, timeout: bool) -> Enabled {
         Enabled {
@@ -111,6 +141,27 @@ mod tests {
         let mut policy = Fifo::new(3);
         let runs: alloc::vec::Vec<u32> = (0..4).map(|_| ask(&mut policy, 0, Cause::Point, &enabled)).collect();
         assert_eq!(runs, [0, 0, 1, 0]);
+    }
+
+    /// The lengths of thread 0's turns, if it always comes to `next` and thread 1 yields at once.
+    fn turns(quantum: u32, next: Operation, count: usize) -> alloc::vec::Vec<u32> {
+        let enabled = [Enabled { next, ..entry(0, 1, false) }, entry(1, 2, false)];
+        let mut policy = Fifo::new(quantum);
+        let turn = |_| {
+            let points = 1 + (0..).take_while(|_| ask(&mut policy, 0, Cause::Point, &enabled) == 0).count();
+            assert_eq!(ask(&mut policy, 1, Cause::Yield, &enabled), 0);
+            points as u32
+        };
+        (0..count).map(turn).collect()
+    }
+
+    #[test]
+    fn only_a_quantum_that_ends_at_locks_shrinks() {
+        let lock = Operation::Acquire(ObjectKind::Mutex, ObjectId { address: 8, generation: 0 });
+        let polling = turns(900, lock, 200);
+        assert_eq!([0, 1, 8, 16, 199].map(|turn| polling[turn]), [900, 800, 450, 300, SHORTEST]);
+        assert_eq!(turns(900, Operation::Yield, 20), [900; 20]);
+        assert_eq!(turns(50, lock, 20), [50; 20]);
     }
 
     #[test]

@@ -1,0 +1,35 @@
+//! A thread that polls under a lock does not keep a test from its detection run.
+
+use crate::programs::Place;
+use crate::report;
+
+/// Two threads pass a turn back and forth. With a full time slice for each pass, a run would have 1,000 million scheduling points.
+const SOURCE: &str = r#"
+#include <pthread.h>
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static long passes;
+static void *play(void *side) {
+    for (long seen = 0; seen < 10000;) {
+        pthread_mutex_lock(&lock);
+        seen = passes += passes % 2 == (long)side;
+        pthread_mutex_unlock(&lock);
+    }
+    return 0;
+}
+int main(void) {
+    pthread_t other;
+    pthread_create(&other, 0, play, (void *)1);
+    play(0);
+    pthread_join(other, 0);
+}
+"#;
+
+#[test]
+fn ten_thousand_polled_hand_offs_get_detection() {
+    let place = Place::new("search-polling");
+    let program = place.build("polling", SOURCE);
+    let options = ["hunt", "--effort", "quick", "--budget", "1m", "--"];
+    let report = report(&place, &[&options[..], &[program.to_str().unwrap()]].concat()).unwrap();
+    assert_eq!(report["stats"]["complete"], true, "{}", report["stats"]);
+    assert_eq!(report["findings"].as_array().unwrap().len(), 0);
+}
