@@ -63,7 +63,11 @@ fn beside_busy_loops<T>(work: impl FnOnce() -> T) -> T {
     std::thread::scope(|scope| {
         let _done = Done(&is_done);
         for _ in 0..2 {
-            scope.spawn(|| while !is_done.load(Relaxed) {});
+            scope.spawn(|| {
+                while !is_done.load(Relaxed) {
+                    std::hint::spin_loop()
+                }
+            });
         }
         work()
     })
