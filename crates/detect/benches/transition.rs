@@ -69,8 +69,8 @@ fn main() {
     };
     measure("seq_cst increment by two threads in turn", |i| {
         let e = event(AtomicKind::Arithmetic, MemoryOrder::SequentiallyConsistent, i);
-        black_box(hb.atomic_begin(threads[1 + (i & 1) as usize], e));
-        hb.atomic_end(threads[1 + (i & 1) as usize], e);
+        black_box(hb.atomic_begin(threads[1 + (i & 1) as usize], &e));
+        hb.atomic_end(threads[1 + (i & 1) as usize], &e);
     });
     measure("acquire load of the same", |i| {
         hb.atomic(threads[3], event(AtomicKind::Load, MemoryOrder::Acquire, i));
