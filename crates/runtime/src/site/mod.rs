@@ -161,6 +161,9 @@ global_asm!(
     ".hidden __start_dh_descs, __stop_dh_descs, __start_dh_sites, __stop_dh_sites",
     ".hidden __start_dh_variants, __stop_dh_variants, __start_dh_units, __stop_dh_units",
     ".hidden dh_ctx, dh_budget, __ehdr_start, dh_unseen_block",
+    // Not local: `executable` may be inlined into another codegen unit.
+    ".globl dh_executable",
+    ".hidden dh_executable",
     "dh_executable:",
     ".long {version}, 1",
     ".quad __start_dh_descs, __stop_dh_descs, __start_dh_sites, __stop_dh_sites",
