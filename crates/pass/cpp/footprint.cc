@@ -8,7 +8,7 @@ using namespace llvm;
 
 namespace {
 class Footprint {
-  enum Flag : uint32_t { Environment = 1, SystemCalls = 2, Copy = 4 };
+  enum Flag : uint32_t { NoFlag = 0, Environment = 1, SystemCalls = 2, Copy = 4 };
 
   // Holds the index of a function's mark. The detecting body inherits it, and so sets the same mark.
   static constexpr StringRef MarkAttribute = "deadheat-mark";
@@ -30,7 +30,7 @@ class Footprint {
   static StringRef symbol(const GlobalValue &Global) { return GlobalValue::dropLLVMManglingEscape(Global.getName()); }
 
   static std::string description(const Hashed &H, uint32_t Flags) {
-    Flags |= H.MakesSystemCalls ? SystemCalls : 0;
+    Flags |= H.MakesSystemCalls ? SystemCalls : NoFlag;
     std::string Text = octa(number(H.Hash)) + ".long " + utostr(Flags) + "," + utostr(H.Symbols.size()) + "\n";
     for (const GlobalValue *Symbol : H.Symbols)
       Text += key(symbol(*Symbol));
@@ -60,7 +60,7 @@ class Footprint {
       // The unit of a Rust function changes with the size of other functions.
       bool IsRust = isRustName(F.getName()), IsStatic = F.hasLocalLinkage() && !IsRust;
       std::string Name = (IsStatic ? M.getSourceFileName() + ":" : "") + symbol(F).str();
-      uint32_t Flags = (IsRust ? Copy : 0) | (takesEnvironment(F) ? Environment : 0);
+      uint32_t Flags = (IsRust ? Copy : NoFlag) | (takesEnvironment(F) ? Environment : NoFlag);
       std::string Row = key(Name) + description(Hasher.hash(F), Flags);
       F.addFnAttr(MarkAttribute, utostr(Rows.size()));
       Rows[&F] = std::move(Row);
