@@ -188,19 +188,25 @@ fn is_sampled(case: &Case) -> bool {
     case.stages.contains(&Stage::Hunt) && name_hash(case) % 5 >= 2
 }
 
-/// One case of each folder, and one of each further expectation and set of stages. The hash of the name decides, so adding a
-/// case rarely moves another.
+/// The cross-section runs at least this many cases in a container.
+const IN_CONTAINER: usize = 100;
+
+/// One case of each folder, one of each further expectation and set of stages, and further ones up to [`IN_CONTAINER`]. The
+/// hash of the name decides, so adding a case rarely moves another.
 fn cross_section<'a>(cases: &[&'a Case]) -> Vec<&'a Case> {
     let mut by_hash = cases.to_vec();
-    by_hash.sort_by_key(|case| (SLOW.contains(&case.name.as_str()), name_hash(case)));
+    by_hash.sort_by_key(|case| (SLOW.contains(&case.name.as_str()), !is_sampled(case), name_hash(case)));
     let folder = |case: &'a Case| Path::new(&case.name).parent();
     let mut chosen: Vec<&Case> = Vec::new();
-    for case in by_hash {
+    for case in by_hash.iter().copied() {
         let is_new_kind = !SLOW.contains(&case.name.as_str()) && chosen.iter().all(|c| (&c.expect, &c.stages) != (&case.expect, &case.stages));
         if is_new_kind || chosen.iter().all(|other| folder(other) != folder(case)) {
             chosen.push(case);
         }
     }
+    let missing = IN_CONTAINER.saturating_sub(chosen.iter().filter(|case| is_sampled(case)).count());
+    by_hash.retain(|case| is_sampled(case) && !SLOW.contains(&case.name.as_str()) && chosen.iter().all(|c| c.name != case.name));
+    chosen.extend(by_hash.into_iter().take(missing));
     chosen.sort_by_key(|case| &case.name);
     chosen
 }
@@ -248,14 +254,14 @@ mod tests {
     fn the_cross_section_has_every_folder_and_every_kind() {
         let case = |name: String, head: &str| Case::parse(Path::new(&name), &name, head).unwrap();
         let silent = |name: String| case(name, "//@ expect: none\n");
-        let mut cases: Vec<Case> = (0..60).map(|i| silent(format!("c/{}/{i}.c", i / 3))).collect();
+        let mut cases: Vec<Case> = (0..600).map(|i| silent(format!("c/{}/{i}.c", i / 3))).collect();
         cases.push(case("c/0/explored.c".into(), "//@ expect: none\n//@ stages: explore\n"));
         cases.push(silent(SLOW[0].into()));
         let chosen = jobs(&cases, &options(&["--cross-section"]).unwrap());
         let folder = |case: &Case| Path::new(&case.name).parent().unwrap().to_owned();
         assert!(cases.iter().all(|case| chosen.iter().any(|job| folder(job.case) == folder(case))));
         assert!(chosen.iter().any(|job| job.case.name == "c/0/explored.c"));
-        assert!(chosen.len() <= 22, "{}", chosen.len());
+        assert!(chosen.len() <= 202, "{}", chosen.len());
     }
 
     #[test]
