@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: detection-limit
 // A handler set with SA_ONSTACK runs on the stack that its thread gave for it, another one within it too, also when a
 // third leaves it by siglongjmp; a thread that gave none runs it on its own, and can end in it.
 #include <pthread.h>

@@ -153,7 +153,7 @@ unsafe extern "C" fn dispatch(address: u64, len: u64, site: *const Site, frame: 
     const SAVED: u64 = 224;
     if site.kind.is_atomic() {
         crate::detect::spin::Locals::note(stack, SAVED, unsaved);
-    } else {
+    } else if !crate::base::settings::in_start_up() {
         crate::base::work::watched_access();
     }
     crate::direct::targets::at_site(site, address, len, at);
