@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // What a thread finds out by asking: how much there is to read, messages in a queue, the value of a semaphore.
 #include <fcntl.h>
 #include <mqueue.h>

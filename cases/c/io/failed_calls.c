@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // Errors tell too: nobody reads any more, the queue is gone.
 #include <errno.h>
 #include <fcntl.h>

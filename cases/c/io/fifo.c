@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // Opening a named pipe waits for the other side to be opened, be it for nothing.
 #include <fcntl.h>
 #include <pthread.h>

@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // What is in a file tells that another thread wrote it.
 #include <fcntl.h>
 #include <pthread.h>

@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // A file that only one can make, as a lock that is never given back: whoever fails leaves the data alone.
 #include <fcntl.h>
 #include <pthread.h>

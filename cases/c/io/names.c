@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // Names of files as locks: whoever makes one excludes the others, by link, symlink, mkdir and rename.
 #include <fcntl.h>
 #include <pthread.h>

@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // That a descriptor is ready says that somebody wrote: by poll, select and epoll, without a read.
 #include <poll.h>
 #include <pthread.h>

@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // Room to write is a reader's doing: in a full pipe, in an event counter at its end.
 #include <pthread.h>
 #include <stdint.h>

@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // Through two pipes and a process between them.
 #include <pthread.h>
 #include <sys/wait.h>

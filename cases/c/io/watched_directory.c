@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 //@ levels: O1 what the calls do is the same at each
 // A thread waits for a file to appear, and reads what was written before it did.
 #include <assert.h>

@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // A child begins anew with what threads of its parent were using: it writes to a copy of its own.
 #include <pthread.h>
 #include <sys/wait.h>

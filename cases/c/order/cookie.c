@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // The functions of a stream that the program made itself run under the stream's lock.
 #define _GNU_SOURCE
 #include <pthread.h>

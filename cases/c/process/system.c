@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // A shell command that waits for what another thread writes: the others go on while it runs.
 #include <fcntl.h>
 #include <pthread.h>

@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // One flag at two addresses: who sets it by the one releases, who reads it by the other acquires.
 #define _GNU_SOURCE
 #include <pthread.h>

@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // A lock in assembly at file level: what it orders is not seen, so nothing is called unordered.
 #include <pthread.h>
 #include <sched.h>

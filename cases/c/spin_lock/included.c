@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // A lock in a file that assembly at file level includes: what it orders is not seen, so nothing is called unordered.
 #include <pthread.h>
 #include <sched.h>

@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // A lock in functions that are named like the pass's own: they have no sites, so nothing is called unordered.
 #include <pthread.h>
 #include <sched.h>

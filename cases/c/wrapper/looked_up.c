@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // The C library's own lock, found behind the runtime: what it orders is not seen, so nothing is called unordered.
 #define _GNU_SOURCE
 #include <dlfcn.h>

@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // A handler of the library's comes after what was done before it was set.
 #include <atomic>
 #include <cstdlib>
