@@ -5,7 +5,7 @@ use crate::program::embedded_suppressions;
 use crate::program::input::Input;
 use crate::search::cache::{self, Cache};
 use crate::store::StoreError;
-use deadheat_confirm::{Client, Oracle, Program, ProgramError, RunError, StageError, StageOptions};
+use deadheat_confirm::{Client, Oracle, Outcome, Program, ProgramError, Run, RunError, Stage, StageError, StageOptions};
 use deadheat_model::{SiteId, Verdict};
 use deadheat_planner::Effort;
 use deadheat_report::baseline::Baseline;
@@ -109,6 +109,19 @@ pub struct PreviousRun {
     pub shared_file: Option<String>,
     /// Its child processes without control.
     pub helpers: deadheat_confirm::records::Helpers,
+}
+
+impl PreviousRun {
+    /// The summary of the first run of this stage.
+    pub fn of(run: &Run, stage: &Stage, harness_threads: usize) -> PreviousRun {
+        PreviousRun {
+            threads: run.records.started_threads(),
+            harness_threads,
+            passed: Outcome::of(run) == Outcome::Exit(0) && !run.records.reached_bound(),
+            shared_file: run.records.shared_file.clone(),
+            helpers: stage.first_helpers(),
+        }
+    }
 }
 
 /// The effort that the user named, or else the one that the budget implies.

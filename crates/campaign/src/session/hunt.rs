@@ -55,6 +55,8 @@ use std::time::{Duration, Instant};
 struct State {
     notices: Vec<Notice>,
     trouble: Option<Trouble>,
+    /// The first detection run, unless the baseline runs came before it.
+    first_run: Option<crate::options::PreviousRun>,
     /// Runs without deadheat that failed.
     native_failures: u32,
     /// The time of detection, of all other runs, and of the random schedules among those.

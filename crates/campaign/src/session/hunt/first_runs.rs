@@ -2,6 +2,7 @@
 
 use super::executor::Executor;
 use super::{Extent, HuntError, Options, stopped};
+use crate::options::PreviousRun;
 use crate::predict::detection::{self, Detection, Examined, Passes};
 use crate::program::known_code;
 use crate::search::summary;
@@ -85,6 +86,8 @@ impl Executor<'_> {
             if self.bench.stage.interrupted() {
                 return Err(HuntError::Interrupted);
             }
+            let summary = || PreviousRun::of(first, &self.bench.stage, 0);
+            self.bench.state.first_run.get_or_insert_with(summary);
             if !is_usable(first) {
                 let mut failed = Observation::default();
                 failed.run.end = RunEnd::Failed;

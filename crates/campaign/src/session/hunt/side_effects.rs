@@ -17,7 +17,8 @@ impl Work<'_> {
     pub(super) fn is_disturbed(&self) -> bool {
         let shares = self.unreset_file().is_some();
         let threads = self.baseline.run.records.started_threads();
-        let differs_from_previous = self.options.previous_run.as_ref().is_some_and(|previous| {
+        let previous = self.options.previous_run.as_ref().or(self.state.first_run.as_ref());
+        let differs_from_previous = previous.is_some_and(|previous| {
             // A test that has lost all its threads counts even if no shared file is known.
             let lost_threads = threads < previous.threads && (shares || threads <= previous.harness_threads);
             // Such as a test that fills a cache.

@@ -118,13 +118,7 @@ impl FirstRun {
             detection,
             continuation,
             footprint: None,
-            summary: PreviousRun {
-                threads: run.records.started_threads(),
-                harness_threads: test.has_harness_thread.into(),
-                passed: outcome == Outcome::Exit(0),
-                shared_file: run.records.shared_file.clone(),
-                helpers: stage.first_helpers(),
-            },
+            summary: PreviousRun::of(&run, &stage, test.has_harness_thread.into()),
         };
         // Sleeps take no time under the scheduler, so a test may exceed its timeout only natively.
         let slept = Duration::from_nanos(run.records.ended.as_ref().map_or(0, |ended| ended.virtual_ns));
