@@ -24,6 +24,12 @@ pub fn files_changed() {
     FILE_CHANGES.fetch_add(1, SeqCst);
 }
 
+/// `wanted` idle servers, or as many as the limit on open files allows.
+pub(crate) fn idle_limit(wanted: usize) -> usize {
+    let descriptors = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
+    descriptors.map_or(wanted, |most| wanted.min((most / DESCRIPTORS_PER_SERVER) as usize))
+}
+
 /// What the runs of one server have in common.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Kind {
@@ -64,8 +70,7 @@ impl Pool {
 
     /// Keeps a server for further runs. The one that was idle longest may have to end.
     pub(crate) fn put(&self, kind: Kind, server: Server) {
-        let descriptors = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
-        let most = descriptors.map_or(MAX_IDLE, |most| MAX_IDLE.min((most / DESCRIPTORS_PER_SERVER) as usize));
+        let most = idle_limit(MAX_IDLE);
         let mut idle = self.idle();
         idle.push_front((kind, server));
         let ended = (idle.len() > most).then(|| idle.pop_back());

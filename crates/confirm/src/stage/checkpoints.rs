@@ -11,6 +11,7 @@
 use super::serving::Hired;
 use super::{End, Host, Prepared, Run, RunError, Stage};
 use crate::run::output::Growing;
+use crate::run::pool::idle_limit;
 use crate::run::server::Served;
 use deadheat_wire::channel::HEADER_SIZE;
 use deadheat_wire::plan::Plan;
@@ -140,7 +141,7 @@ impl Checkpoints {
         pool.lost += u64::from(checkpoint.is_none());
         pool.idle.extend(checkpoint);
         pool.open &= pool.lost <= pool.reused + MAX_LOSSES;
-        let kept = if pool.open { MAX_IDLE } else { 0 };
+        let kept = if pool.open { idle_limit(MAX_IDLE) } else { 0 };
         let excess = pool.idle.len().saturating_sub(kept);
         pool.idle.drain(..excess);
         self.returned.notify_all();
