@@ -98,11 +98,19 @@ impl Baseline {
         let end = Outcome::of(&native);
         let as_native = |run: &Run| Outcome::of(run).alike(&end);
         let otherwise = |runs: &[Run]| !runs.iter().any(as_native);
-        if !end.inconclusive() && otherwise(&runs) {
-            let kept = Plan {
-                poison: false,
-                ..plan.clone()
-            };
+        let kept = Plan {
+            poison: false,
+            ..plan.clone()
+        };
+        // The native run's exit status may vary with the load, so it must not decide whether this run is made.
+        let is_status_of_its_own = match runs.first().map(Outcome::of) {
+            Some(Outcome::Exit(status)) if status != 0 => {
+                let unpoisoned = fifo(stage, &kept, 1)?;
+                unpoisoned.iter().all(|run| Outcome::of(run) == Outcome::Exit(status))
+            }
+            _ => false,
+        };
+        if !is_status_of_its_own && !end.inconclusive() && otherwise(&runs) {
             let again = fifo(stage, &kept, fifo_runs)?;
             // Runs that end now in one way, now in another, say nothing of it.
             if again.iter().all(as_native) && otherwise(&fifo(stage, &plan, fifo_runs)?) {

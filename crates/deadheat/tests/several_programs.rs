@@ -121,7 +121,7 @@ fn the_order_that_a_started_program_fails_in_is_told_in_its_fewest_switches() {
     place.build("ordered", ORDERED);
     let (status, told) = place.run(&["hunt", "--runs", "6", "--", "./ordered"]);
     assert_eq!(status, 1, "{told}");
-    for part in ["exit status 3 instead of 0", "trace, with ", "(needs at "] {
+    for part in ["exit status 3 instead of 0", "trace, with", "(needs at "] {
         assert!(told.contains(part), "{part}: {told}");
     }
     assert!(!told.contains("may not repeat"), "{told}");

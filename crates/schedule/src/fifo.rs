@@ -64,7 +64,9 @@ impl Fifo {
         // A thread that stands before a target makes every other's arrival a question, so the turn is rather
         // taken elsewhere, if the thread comes elsewhere.
         let before_target = matches!(next, Some(Operation::Access(_)));
-        let quantum = self.quantum.saturating_mul(1 + u32::from(before_target));
+        // A thread that polls must not lose its turn while it holds the lock, or nobody can change what it waits for.
+        let before_unlock = self.quantum < self.usual && matches!(next, Some(Operation::Release(..)));
+        let quantum = self.quantum.saturating_mul(1 + u32::from(before_target || before_unlock));
         let left = quantum == 0 || self.used + 1 < quantum;
         self.used += u32::from(left && quantum != 0);
         left

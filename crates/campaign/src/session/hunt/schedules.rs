@@ -11,7 +11,7 @@ use crate::search::edge_codes::EdgeCodes;
 use crate::search::journal::{Journal, Uneventful};
 use crate::search::{summary, watched};
 use deadheat_confirm::{Outcome, Records, Run, RunError};
-use deadheat_planner::{Choice, Coverage, EdgeClass, Item, Novelty, Observation, RandomRun, RunEnd, Watch};
+use deadheat_planner::{Choice, Coverage, EdgeClass, Item, Observation, RandomRun, RunEnd, Watch};
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
 
 /// A single program's edges are named by their code only if a run has more than this many. Reading debug information takes time,
@@ -68,11 +68,10 @@ impl Work<'_> {
             }
         }
         let class = |location| {
-            let mut class = known.get(&location).map(|(_, class)| *class).unwrap_or_default();
-            if self.options.earlier.places.contains(&location) {
-                class.novelty = Novelty::Shared;
-            }
-            (location, class)
+            (
+                location,
+                known.get(&location).map(|(_, class)| *class).unwrap_or_default(),
+            )
         };
         locations().map(class).collect()
     }
