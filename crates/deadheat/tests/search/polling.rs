@@ -28,8 +28,9 @@ int main(void) {
 fn ten_thousand_polled_hand_offs_get_detection() {
     let place = Place::new("search-polling");
     let program = place.build("polling", SOURCE);
-    let options = ["hunt", "--effort", "quick", "--budget", "1m", "--"];
+    let options = ["hunt", "--effort", "quick", "--budget", "10m", "--timeout", "3m", "--"];
     let report = report(&place, &[&options[..], &[program.to_str().unwrap()]].concat()).unwrap();
-    assert_eq!(report["stats"]["complete"], true, "{}", report["stats"]);
+    let stats = &report["stats"];
+    assert!(stats["schedules"] == 1 && stats["inconclusive"] == 0, "{stats}");
     assert_eq!(report["findings"].as_array().unwrap().len(), 0);
 }

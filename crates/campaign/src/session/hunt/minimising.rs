@@ -68,7 +68,9 @@ impl Work<'_> {
             Ok(_) => {}
             Err(error) => self.note_error(error),
         }
-        self.state.minimised.extend(tasks.iter().map(Task::key));
+        // Those with a story are no tasks any more. Their keys would hide another run with the same schedule.
+        let failed = tasks.iter().filter(|task| task.shown.story.is_none());
+        self.state.minimised.extend(failed.map(Task::key));
         self.strengthen(tasks.into_iter().map(|task| task.shown), phase);
         (self.state.failures, self.state.weak) = (failures, weak);
     }

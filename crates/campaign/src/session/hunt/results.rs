@@ -105,7 +105,10 @@ impl Work<'_> {
             found.push((finding, execution));
         }
         let ends = bad.iter().chain(cases.iter().flat_map(|c| &c.bad));
-        for end in ends.chain(rings.iter().flat_map(|c| &c.bad)) {
+        let mut ends: Vec<&BadRun> = ends.chain(rings.iter().flat_map(|c| &c.bad)).collect();
+        // Of the runs with one failure the first is reported, so the minimised ones come first.
+        ends.sort_by_key(|end| end.shown.story.is_none());
+        for end in ends {
             let finding = bad_end::finding(&mut names, end);
             // Without optimisation a predicted cycle may name another call of the same function than the one that waits.
             let places = |f: &Finding| bad_end::place_names(f.threads.iter().map(|t| &t.stack));
@@ -309,6 +312,12 @@ impl Work<'_> {
         if unasked > 0 {
             self.state.notices.push(Notice::StoredOracleFindings(unasked));
         }
+        // A hunt that was stopped while it minimised a failure has blamed other statements for it, or none.
+        let failure = |f: &Finding| {
+            let is_order = matches!(f.kind, FindingKind::OrderViolation | FindingKind::AtomicityViolation);
+            Some((f.origin.as_ref().filter(|_| is_order)?.failure.clone()?, f.verdict))
+        };
+        let failures: Vec<_> = all.iter().filter(|f| f.story.is_some()).filter_map(failure).collect();
         for known in stored {
             match all.iter_mut().find(|f| f.fingerprint == known.fingerprint) {
                 Some(now) if known.verdict > now.verdict => {
@@ -323,6 +332,7 @@ impl Work<'_> {
                 }
                 Some(_) => {}
                 None if self.suppresses(&known) => {}
+                None if failure(&known).is_some_and(|earlier| failures.contains(&earlier)) => {}
                 None => all.push(known),
             }
         }
