@@ -58,6 +58,9 @@ const SLOW: [&str; 6] = [
 /// - `huge.c`: after a mapping of 8 TiB, a new thread's stack has no shadow memory, and the hunt ends with an error.
 const KNOWN_FAILURES: [&str; 1] = ["c/address/huge.c"];
 
+/// Parts of the names of cases that need the packages of `cargo xtask deps --full`.
+const NEED_FULL_DEPENDENCIES: [&str; 2] = ["_libcxx.", "/cli11."];
+
 /// A case at a level, with a front end.
 #[derive(Clone, Debug)]
 pub struct Job<'a> {
@@ -200,6 +203,7 @@ const IN_CONTAINER: usize = 100;
 /// hash of the name decides, so adding a case rarely moves another.
 fn cross_section<'a>(cases: &[&'a Case]) -> Vec<&'a Case> {
     let mut by_hash = cases.to_vec();
+    by_hash.retain(|case| !NEED_FULL_DEPENDENCIES.iter().any(|part| case.name.contains(part)));
     by_hash.retain(|case| !KNOWN_FAILURES.contains(&case.name.as_str()));
     by_hash.sort_by_key(|case| (SLOW.contains(&case.name.as_str()), !is_sampled(case), name_hash(case)));
     let folder = |case: &'a Case| Path::new(&case.name).parent();
