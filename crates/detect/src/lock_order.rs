@@ -27,7 +27,7 @@ use rustc_hash::{FxBuildHasher, FxHasher};
 
 /// Most dependencies kept.
 const DEPENDENCIES: usize = 1 << 15;
-/// Most moments of a dependency that are told apart.
+/// The maximum of distinct moments of a dependency.
 const MOMENTS: usize = 24;
 /// Most moments of one thread.
 const PER_THREAD: usize = 4;

@@ -44,7 +44,7 @@ pub fn remove(line: &mut CommandLine) -> Vec<String> {
     removed
 }
 
-/// What clang is told about `-fsanitize=thread` and exemptions. `instruments`: this command instruments code.
+/// The options for clang about `-fsanitize=thread` and exemptions. `instruments`: this command instruments code.
 pub fn compiler_options(line: &CommandLine, instruments: bool) -> Vec<OsString> {
     let has_thread = sanitizers::has_thread(line);
     if line.frontend.is_gcc() {

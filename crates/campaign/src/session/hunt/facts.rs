@@ -1,4 +1,4 @@
-//! What the planner is told about the program and the findings so far.
+//! The planner's input: facts about the program and the findings so far.
 
 use super::Work;
 use super::proving::Trials;

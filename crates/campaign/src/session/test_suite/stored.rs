@@ -166,7 +166,7 @@ fn tests_and_hunts(store: &Store) -> Result<Vec<StoredTest>, StoreError> {
     Ok(tests)
 }
 
-/// Tests with the same command are told apart by a variable that has their name.
+/// Tests with the same command are distinguished by a variable that has their name.
 fn names_another_test(input: &Input, test: &TestResult) -> bool {
     let mut variables = input.chosen.variables.iter();
     variables.any(|(name, value)| name == TEST_NAME.as_bytes() && value.as_deref() != Some(test.name.as_bytes()))
