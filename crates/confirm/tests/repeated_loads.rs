@@ -1,4 +1,4 @@
-//! A run is the same whether repeated atomic loads take their fast path or not. A run that records a trace has no fast path.
+//! A run is the same whether repeated atomic operations take their fast path or not. A run that records a trace has no fast path.
 //!
 //! Needs an installation in `dist` (`cargo xtask build`).
 #![cfg(test)]
@@ -49,11 +49,49 @@ int main(void) {
 }
 "#;
 
-fn build(directory: &Path) -> Stage {
+/// Relaxed writes over arrays. Far into the loops, one orders `published` by a fence, one conflicts with a plain write, and
+/// one comes before the fence that would order `late`.
+const COUNTERS: &str = r#"
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+enum { N = 3000 };
+atomic_int counts[N], flags[N], total;
+long published, late;
+__attribute__((noinline)) unsigned long count(void) {
+    unsigned long sum = 0;
+    for (int i = 0; i < N; i++) {
+        sum = 3 * sum + atomic_fetch_add_explicit(&counts[i], 1, memory_order_relaxed);
+        sum += atomic_fetch_add_explicit(&total, 1, memory_order_relaxed);
+    }
+    return sum;
+}
+void *publish(void *unused) {
+    published = 1;
+    atomic_thread_fence(memory_order_release);
+    late = 1;
+    unsigned long sum = count();
+    for (int i = 0; i < N; i++) atomic_store_explicit(&flags[i], 1, memory_order_relaxed);
+    return (void *)sum;
+}
+int main(void) {
+    pthread_t writer;
+    void *written;
+    pthread_create(&writer, 0, publish, 0);
+    *(volatile int *)&flags[2000] = 0;
+    unsigned long sum = count();
+    while (!atomic_load_explicit(&flags[N - 1], memory_order_acquire)) sum++;
+    sum += published + late;
+    pthread_join(writer, &written);
+    printf("%lx %p\n", sum, written);
+}
+"#;
+
+fn build(directory: &Path, source: &str) -> Stage {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let dist = std::env::var_os("DEADHEAT_DIST").map_or_else(|| root.join("dist"), PathBuf::from);
     std::fs::create_dir_all(directory).unwrap();
-    std::fs::write(directory.join("walks.c"), WALKS).unwrap();
+    std::fs::write(directory.join("walks.c"), source).unwrap();
     let mut compiler = Command::new(dist.join("bin/deadheat"));
     compiler.args(["cc", "-g", "-O1", "-pthread", "walks.c", "-o", "walks"]);
     let status = compiler.current_dir(directory).status();
@@ -98,7 +136,7 @@ fn same_runs(stage: &Stage, mode: &Mode, policy: &Policy, quantum: u32) -> [Run;
 #[test]
 fn the_schedule_the_output_and_the_flagged_memory_are_the_same() {
     let directory = std::env::temp_dir().join(format!("dh-repeated-loads-{}", std::process::id()));
-    let stage = build(&directory);
+    let stage = build(&directory, WALKS);
     let detection = Mode::ReadsFromGranules { per_signature: 0 };
     let proof = Mode::Confirm(Targets {
         atomics: true,
@@ -117,6 +155,24 @@ fn the_schedule_the_output_and_the_flagged_memory_are_the_same() {
         for policy in [Policy::Fifo, search(Prefix { slices, reverse })] {
             same_runs(&stage, &proof, &policy, quantum);
         }
+    }
+    std::fs::remove_dir_all(directory).unwrap();
+}
+
+#[test]
+fn relaxed_writes_over_an_array_keep_their_edges_and_their_conflicts() {
+    let directory = std::env::temp_dir().join(format!("dh-repeated-writes-{}", std::process::id()));
+    let stage = build(&directory, COUNTERS);
+    let detection = Mode::ReadsFromGranules { per_signature: 0 };
+    for quantum in [0, 1001] {
+        let runs = same_runs(&stage, &detection, &search(Prefix::default()), quantum);
+        let flagged = runs[0].records.granules.as_ref().map(|found| found.addresses.len());
+        assert_eq!(flagged, Some(2), "`late` and `flags[2000]`");
+        let [fewer, all] = runs.map(|mut run| {
+            let sources = run.records.searches.remove(0).record.sources;
+            sources.iter().map(|source| source.occurrences).sum::<u64>()
+        });
+        assert!(fewer < all, "the fast path was not taken");
     }
     std::fs::remove_dir_all(directory).unwrap();
 }

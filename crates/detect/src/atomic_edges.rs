@@ -3,7 +3,8 @@
 //! An operation has two halves, so that its own access can be checked between them: a load is ordered
 //! after what it acquires, and a store before what its thread does next.
 
-use crate::atomics::{AtomicEvent, AtomicKind, Granule};
+use crate::atomics::{AtomicEvent, AtomicKind};
+use crate::fenced_writes::Key;
 use crate::happens_before::HappensBefore;
 use crate::lock_word::{Change, MARKS, Standing, TENTATIVE, Word};
 use alloc::vec::Vec;
@@ -23,7 +24,8 @@ impl HappensBefore {
     #[inline(always)]
     pub fn atomic_begin(&mut self, thread: ThreadId, event: &AtomicEvent) -> u32 {
         self.ensure(thread);
-        if self.is_tracked(event) {
+        let is_known = self.fenced_write(thread, event).is_some_and(|key| self.fenced_writes.find(key).is_some());
+        if !is_known && self.is_tracked(event) {
             self.acquire_atomic(thread, event);
         }
         self.context(thread, true)
@@ -71,14 +73,37 @@ impl HappensBefore {
         if !event.writes() {
             return;
         }
+        if let Some(key) = self.fenced_write(thread, event) {
+            return match self.fenced_writes.find(key) {
+                Some(place) => self.atomics.assign(event.address & !7, place),
+                None => self.release_after_fence(thread, event, key),
+            };
+        }
         let is_relaxed = !event.order.acquires() && !event.order.releases();
         if !is_relaxed || self.threads[thread.index()].release_fence.is_some() || self.is_tracked(event) {
             self.release_atomic(thread, event);
         }
     }
 
+    fn release_after_fence(&mut self, thread: ThreadId, event: &AtomicEvent, key: Key) {
+        if !self.fenced_writes.is_warm(self.changes) {
+            return self.release_atomic(thread, event);
+        }
+        let (granule, is_shared) = (event.address & !7, self.atomics.is_shared(key.before));
+        if is_shared {
+            self.atomics.retain(key.before);
+        }
+        self.release_atomic(thread, event);
+        self.fenced_writes.merge(&mut self.atomics, granule);
+        if is_shared {
+            self.fenced_writes.remember(&mut self.atomics, key, granule);
+        }
+    }
+
     fn release_atomic(&mut self, thread: ThreadId, event: &AtomicEvent) {
-        self.changes += 1;
+        // A thread learns nothing from what its own relaxed write gives, but the write may show that a word is no lock.
+        let has_words = !self.atomics.words(event.address & !7).is_empty();
+        self.changes += u64::from(has_words || event.order != MemoryOrder::Relaxed || self.histories.is_some());
         if let Some(histories) = &mut self.histories {
             if core::mem::take(&mut histories.overtakes) {
                 self.note_overtaking_write(thread, event);
@@ -97,16 +122,26 @@ impl HappensBefore {
         let t = &self.threads[thread.index()];
         let fence = &t.release_fence;
         for (granule, mask) in event.parts() {
-            let headed = |g: &mut Granule| g.is_headed_by(mask, thread);
-            let continues = continues || !releases && self.atomics.get_mut(granule).is_some_and(headed);
+            let mut continues = continues;
+            if !releases {
+                let g = self.atomics.get(granule);
+                continues = continues || g.is_headed_by(mask, thread);
+                let is_unchanged = match (fence, g.exact(mask)) {
+                    (Some(fence), exact) => exact.is_some_and(|release| release.has_fence(fence, thread)),
+                    (None, Some(_)) => continues,
+                    (None, None) => g.releases(mask).next().is_none(),
+                };
+                if is_unchanged {
+                    continue;
+                }
+            }
             if !releases && fence.is_none() {
                 // Nothing to give: a store ends the sequence, a read-modify-write continues it.
-                match self.atomics.get_mut(granule) {
-                    Some(g) if !continues => g.clear(mask),
-                    Some(g) if g.releases(mask).next().is_some() => {
-                        g.write(mask, true);
-                    }
-                    _ => {}
+                let (g, _) = self.atomics.get_or_make(granule);
+                if continues {
+                    g.write(mask, true);
+                } else {
+                    g.clear(mask);
                 }
                 continue;
             }
@@ -145,6 +180,7 @@ impl HappensBefore {
             release.clocks.copy_from(&t.clocks);
             let epochs = (t.clocks.hybrid.get(thread), t.clocks.full.get(thread));
             release.owner = Some((thread, epochs.0, epochs.1));
+            t.fence_number = self.changes + 1;
             self.advance(thread, true);
         }
     }
@@ -176,7 +212,7 @@ impl HappensBefore {
 
     /// Words learned to be hand-made locks, ascending.
     pub fn lock_words(&self) -> Vec<u64> {
-        let words = self.atomics.granules().flat_map(|g| &g.words);
+        let words = self.atomics.all_words();
         let mut confirmed: Vec<u64> = words
             .filter(|w| w.standing == Standing::Confirmed)
             .map(|w| w.address)
@@ -189,7 +225,7 @@ impl HappensBefore {
 
     /// Words that were locked and unlocked once, so that nothing has confirmed them as locks.
     pub fn words_used_once(&self) -> impl Iterator<Item = u64> {
-        let words = self.atomics.granules().flat_map(|g| &g.words);
+        let words = self.atomics.all_words();
         let once = words.filter(|w| w.standing == Standing::Tentative && w.given_back);
         once.map(|w| w.address)
     }
@@ -219,8 +255,7 @@ impl HappensBefore {
             }
         }
         if learned
-            && let Some(g) = self.atomics.get_mut(event.address & !7)
-            && let Some(word) = g.words.iter_mut().find(|w| w.is_at(event))
+            && let Some(word) = self.atomics.words(event.address & !7).iter_mut().find(|w| w.is_at(event))
             && word.standing == Standing::Tentative
         {
             word.edges += 1;
@@ -231,11 +266,7 @@ impl HappensBefore {
     #[inline(always)]
     fn silent(&mut self, event: &AtomicEvent) -> bool {
         let granule = event.address & !7;
-        let word = self
-            .atomics
-            .get_mut(granule)
-            .and_then(|g| g.words.iter().find(|w| w.is_at(event)));
-        match word {
+        match self.atomics.get(granule).words.iter().find(|w| w.is_at(event)) {
             Some(word) => word.standing == Standing::Confirmed,
             None => !self.known_words.is_empty() && self.known_words.contains(&event.address),
         }
@@ -245,7 +276,7 @@ impl HappensBefore {
     fn observe_words(&mut self, thread: ThreadId, event: &AtomicEvent) {
         for (granule, _) in event.parts() {
             let mut at = 0;
-            while let Some(word) = self.atomics.get_mut(granule).and_then(|g| g.words.get_mut(at)) {
+            while let Some(word) = self.atomics.words(granule).get_mut(at) {
                 at += 1;
                 if word.standing == Standing::Demoted || !word.overlaps(event) {
                     continue;
@@ -264,9 +295,7 @@ impl HappensBefore {
     #[inline]
     fn act_on_words(&mut self, thread: ThreadId, event: &AtomicEvent) -> Option<Change> {
         let granule = event.address & !7;
-        if let Some(g) = self.atomics.get_mut(granule)
-            && let Some(word) = g.words.iter_mut().find(|w| w.is_at(event))
-        {
+        if let Some(word) = self.atomics.words(granule).iter_mut().find(|w| w.is_at(event)) {
             return Some(word.act(event, thread)).filter(|c| *c != Change::None);
         }
         if !event.order.acquires() {
@@ -302,15 +331,13 @@ impl HappensBefore {
         }
         let old = list.remove(0);
         let mut dropped = None;
-        if let Some(g) = self.atomics.get_mut(old & !7) {
-            g.words.retain(|w| {
-                let gone = w.address == old && w.standing == Standing::Tentative && w.holder == Some(thread);
-                if gone {
-                    dropped = Some(w.lock);
-                }
-                !gone
-            });
-        }
+        self.atomics.words(old & !7).retain(|w| {
+            let gone = w.address == old && w.standing == Standing::Tentative && w.holder == Some(thread);
+            if gone {
+                dropped = Some(w.lock);
+            }
+            !gone
+        });
         if let Some(lock) = dropped {
             let abandoned = &mut self.threads[thread.index()].tentative.abandoned;
             *abandoned = abandoned.saturating_add(1);

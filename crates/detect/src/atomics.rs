@@ -14,17 +14,15 @@
 //! happens-before in the standard, so none is made here.
 //!
 //! Sizes may be mixed: an 8-byte granule has up to eight slots, each for the bytes that one operation
-//! wrote; a read learns from every slot that it overlaps. Beyond `limit` granules nothing is evicted:
+//! wrote; a read learns from every slot that it overlaps. Beyond a limit of different states nothing is evicted:
 //! all new ones share one location that is only ever added to, which orders too much (counted), never
 //! too little. Cost: one hash probe and a join of clocks; the join is skipped when the reader already
 //! knows the writer's epoch.
 
 use crate::lock_word::Word;
-use crate::vector_clock::{Clocks, Epoch};
-use alloc::{vec, vec::Vec};
+use crate::vector_clock::{Clocks, Epoch, VectorClock};
+use alloc::vec::Vec;
 use deadheat_model::{MemoryOrder, ThreadId};
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 /// What an atomic operation does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,6 +126,12 @@ impl Release {
         1 << (thread.0 & 63)
     }
 
+    /// Whether the thread heads a part.
+    #[inline]
+    pub fn has_head(&self, thread: ThreadId) -> bool {
+        self.heads & Self::bit(thread) != 0
+    }
+
     /// The thread heads a part.
     #[inline]
     pub fn headed_by(&mut self, thread: ThreadId) {
@@ -135,15 +139,14 @@ impl Release {
     }
 }
 
+#[derive(Clone)]
 struct Slot {
     mask: u8,
     release: Release,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Granule {
-    /// `None` while its place is vacant.
-    address: Option<u64>,
     slots: Vec<Slot>,
     pub words: Vec<Word>,
 }
@@ -161,8 +164,7 @@ impl Granule {
     /// Whether the thread heads a part of a sequence of these bytes: its own stores continue that.
     #[inline]
     pub fn is_headed_by(&self, mask: u8, thread: ThreadId) -> bool {
-        self.releases(mask)
-            .any(|release| release.heads & Release::bit(thread) != 0)
+        self.releases(mask).any(|release| release.has_head(thread))
     }
 
     /// Makes a slot for exactly these bytes. It keeps what was there if the write continues it.
@@ -204,166 +206,41 @@ impl Granule {
         self.slots.retain(|s| s.mask != 0);
     }
 
-    fn is_empty(&self) -> bool {
-        self.slots.is_empty() && self.words.is_empty()
-    }
-}
-
-/// Buckets of the filter that spares most frees a look-up.
-const FILTER: usize = 4096;
-
-/// All atomic locations.
-pub(crate) struct Atomics {
-    index: HashMap<u64, u32, FxBuildHasher>,
-    granules: Vec<Granule>,
-    vacant: Vec<u32>,
-    /// Number of granules per line of 64 bytes, by hash.
-    filter: Vec<u32>,
-    pub limit: usize,
-    /// Operations on granules beyond the limit.
-    pub overflowed: u64,
-    overflow: Granule,
-    /// The granule looked up last, and its place if it has one.
-    last: (u64, Option<u32>),
-}
-
-/// The place of all granules beyond the limit.
-const SHARED: u32 = u32::MAX;
-
-impl Atomics {
-    pub fn new() -> Atomics {
-        Atomics {
-            index: HashMap::default(),
-            granules: Vec::new(),
-            vacant: Vec::new(),
-            filter: vec![0; FILTER],
-            limit: 1 << 21,
-            overflowed: 0,
-            overflow: Granule::default(),
-            last: (u64::MAX, None),
-        }
-    }
-
-    fn bucket(granule: u64) -> usize {
-        (granule >> 6 ^ granule >> 18) as usize & (FILTER - 1)
-    }
-
-    /// Where what is known of the granule is.
-    #[inline(always)]
-    pub fn place(&mut self, granule: u64) -> Option<u32> {
-        if let Some(at) = self.own_place(granule) {
-            return Some(at);
-        }
-        (self.overflowed > 0).then_some(SHARED)
-    }
-
-    #[inline(always)]
-    fn own_place(&mut self, granule: u64) -> Option<u32> {
-        if self.last.0 != granule {
-            self.look_up(granule);
-        }
-        self.last.1
-    }
-
-    fn look_up(&mut self, granule: u64) {
-        // A loop over many locations finds them in the order in which they were added.
-        let is_it = |at: &u32| self.granules.get(*at as usize).is_some_and(|g| g.address == Some(granule));
-        let next = self.last.1.map(|at| at + 1).filter(is_it);
-        self.last = (granule, next.or_else(|| self.index.get(&granule).copied()));
-    }
-
-    /// The granule at a place.
+    /// The release sequence of exactly these bytes.
     #[inline]
-    pub fn at(&mut self, place: u32) -> &mut Granule {
-        self.granules.get_mut(place as usize).unwrap_or(&mut self.overflow)
+    pub fn exact(&self, mask: u8) -> Option<&Release> {
+        self.slots.iter().find(|s| s.mask == mask).map(|s| &s.release)
     }
 
-    /// The granule, unless nothing is known of it or it is beyond the limit.
-    #[inline(always)]
-    pub fn get_mut(&mut self, granule: u64) -> Option<&mut Granule> {
-        let at = self.own_place(granule)?;
-        self.granules.get_mut(at as usize)
-    }
-
-    /// The granule, made if need be; `false` with the shared one when there are too many.
-    pub fn get_or_make(&mut self, granule: u64) -> (&mut Granule, bool) {
-        let at = match self.own_place(granule) {
-            Some(at) => at,
-            None if self.overflowed > 0 || self.index.len() >= self.limit => {
-                self.overflowed += 1;
-                return (&mut self.overflow, false);
-            }
-            None => {
-                let at = self.vacant.pop().unwrap_or_else(|| {
-                    self.granules.push(Granule::default());
-                    self.granules.len() as u32 - 1
-                });
-                self.granules[at as usize].address = Some(granule);
-                self.index.insert(granule, at);
-                self.last = (granule, Some(at));
-                self.filter[Self::bucket(granule)] += 1;
-                at
-            }
+    /// A hash that is the same for granules that are [alike](Self::is_like), in its high bits.
+    pub fn hash(&self) -> u64 {
+        let of_slot = |slot: &Slot| {
+            let (thread, hybrid, full) = slot.release.owner.unwrap_or((ThreadId::MAIN, 0, 0));
+            let mixed = u64::from(slot.mask) ^ u64::from(thread.0) << 8 ^ u64::from(hybrid.max(full)) << 24;
+            let mixed = mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+            (mixed ^ mixed >> 32).wrapping_mul(0x9e37_79b9_7f4a_7c15)
         };
-        (&mut self.granules[at as usize], true)
+        self.slots.iter().map(of_slot).fold(0, u64::wrapping_add)
     }
 
-    pub fn granules(&self) -> impl Iterator<Item = &Granule> {
-        self.granules.iter()
-    }
-
-    /// The bytes are another object's from now on.
-    pub fn forget(&mut self, address: u64, len: u64, dropped: &mut impl FnMut(&Word)) {
-        if self.index.is_empty() || len == 0 {
-            return;
-        }
-        if len / 64 > self.index.len() as u64 {
-            let end = address.saturating_add(len);
-            let mut hit: Vec<u64> = self
-                .index
-                .keys()
-                .copied()
-                .filter(|g| *g < end && g.saturating_add(8) > address)
-                .collect();
-            hit.sort_unstable();
-            for granule in hit {
-                let low = address.max(granule);
-                let mask = parts(low, end.min(granule.saturating_add(8)) - low)
-                    .next()
-                    .map_or(0, |(_, m)| m);
-                self.forget_bytes(granule, mask, dropped);
-            }
-        } else {
-            let (mut at, end) = (address, address.saturating_add(len));
-            while at < end {
-                let line_end = end.min((at | 63).saturating_add(1));
-                if self.filter[Self::bucket(at)] > 0 {
-                    parts(at, line_end - at).for_each(|(granule, mask)| self.forget_bytes(granule, mask, dropped));
-                }
-                at = line_end;
-            }
-        }
-    }
-
-    fn forget_bytes(&mut self, granule: u64, mask: u8, dropped: &mut impl FnMut(&Word)) {
-        let Some(at) = self.index.get(&granule).copied() else {
-            return;
+    /// Whether both give the same to every read, and neither has lock words.
+    pub fn is_like(&self, other: &Granule) -> bool {
+        let same = |a: &VectorClock, b: &VectorClock| a.covers(b) && b.covers(a);
+        let has_slot = |slot: &Slot| {
+            let own = &slot.release;
+            other.exact(slot.mask).is_some_and(|release| {
+                (release.owner, release.heads) == (own.owner, own.heads)
+                    && same(&release.clocks.hybrid, &own.clocks.hybrid)
+                    && same(&release.clocks.full, &own.clocks.full)
+            })
         };
-        let entry = &mut self.granules[at as usize];
-        entry.clear(mask);
-        entry.words.retain(|word| {
-            let gone = parts(word.address, word.size as u64).any(|(g, m)| g == granule && m & mask != 0);
-            if gone {
-                dropped(word);
-            }
-            !gone
-        });
-        if entry.is_empty() {
-            entry.address = None;
-            self.index.remove(&granule);
-            self.last = (u64::MAX, None);
-            self.filter[Self::bucket(granule)] -= 1;
-            self.vacant.push(at);
-        }
+        let has_no_words = self.words.is_empty() && other.words.is_empty();
+        has_no_words && self.slots.len() == other.slots.len() && self.slots.iter().all(has_slot)
+    }
+
+    /// Forgets everything, keeping its memory.
+    pub fn reset(&mut self) {
+        self.slots.clear();
+        self.words.clear();
     }
 }

@@ -231,6 +231,9 @@ impl Granules {
     ) -> (u64, u32) {
         debug_assert_eq!(hb.contexts.get(current).thread, thread);
         hb.contexts.mark_used(current);
+        if write {
+            hb.wrote(current);
+        }
         let me = Accessor::new(hb, current);
         let (old_w, old_r) = (Entry::new(w, true), Entry::new(r, false));
         let has_read = r != 0 && r != w;

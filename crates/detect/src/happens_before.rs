@@ -14,8 +14,10 @@
 //! Cost: releases and acquisitions copy or join a clock, linear in the threads of the run; an acquisition
 //! of what is known already is constant. Lock operations touch only the full clock and the lockset.
 
-use crate::atomics::{Atomics, Release};
+use crate::atomic_table::Atomics;
+use crate::atomics::Release;
 use crate::context::{Context, Contexts, ThreadContexts};
+use crate::fenced_writes::FencedWrites;
 use crate::locks::LockTable;
 use crate::lockset::{Lockset, Locksets};
 use crate::reads_from::Sections;
@@ -57,8 +59,12 @@ pub(crate) struct Thread {
     /// Locks taken so far, the outermost of recursive holds.
     pub takings: u64,
     pub lockset: Lockset,
+    /// A write was recorded since it last held no lock.
+    pub has_written_under_lock: bool,
     /// Clocks at the last release fence: relaxed stores give these.
     pub release_fence: Option<Release>,
+    /// Tells that fence from all others of the run; 0 without one.
+    pub fence_number: u64,
     /// What relaxed loads saw: the next acquire fence learns it.
     pub unfenced: Clocks,
     pub contexts: ThreadContexts,
@@ -77,6 +83,7 @@ pub struct HappensBefore {
     pub(crate) contexts: Contexts,
     edges: HashMap<u64, Release, FxBuildHasher>,
     pub(crate) atomics: Atomics,
+    pub(crate) fenced_writes: FencedWrites,
     pub(crate) known_words: HashSet<u64, FxBuildHasher>,
     pub(crate) freed_words: HashSet<u64, FxBuildHasher>,
     pub(crate) learned_late: u64,
@@ -101,6 +108,7 @@ impl HappensBefore {
             contexts: Contexts::new(),
             edges: HashMap::default(),
             atomics: Atomics::new(),
+            fenced_writes: FencedWrites::default(),
             known_words: HashSet::default(),
             freed_words: HashSet::default(),
             learned_late: 0,
@@ -129,7 +137,7 @@ impl HappensBefore {
         self.drain_stores(thread);
         self.ensure(thread);
         let t = &mut self.threads[thread.index()];
-        t.release_fence = None;
+        (t.release_fence, t.fence_number) = (None, 0);
         t.unfenced = Clocks::default();
         t.contexts = ThreadContexts::default();
         self.advance(thread, true);
@@ -244,7 +252,7 @@ impl HappensBefore {
         self.threads.get(thread.index()).map_or(0, |t| t.version)
     }
 
-    /// A number that grows whenever an atomic operation changes a clock, a lockset, a release sequence or a lock word.
+    /// A number that grows whenever an atomic operation changes a clock, a lockset or a lock word.
     /// While it stays the same, and one thread makes atomic operations only, a load that the thread has made before has no
     /// effect if it finds the same value.
     #[inline]
@@ -428,6 +436,12 @@ impl Release {
             }
             self.owner = None;
         }
+    }
+
+    /// Whether it gives all that this fence of the thread gives.
+    #[inline]
+    pub fn has_fence(&self, fence: &Release, thread: ThreadId) -> bool {
+        self.has_head(thread) && fence.owner.is_some_and(|owner| knows_owner(&self.clocks, owner, true))
     }
 
     /// Adds what a fence gave.

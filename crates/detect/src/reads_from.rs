@@ -6,7 +6,8 @@
 //! and reads a value that another thread wrote under the same lock is ordered after that thread's unlock. Write-write
 //! and read-write conflicts give no edge. Every such edge is also an edge of the full clock, so no data race is hidden.
 //!
-//! The hybrid epoch then advances at every unlock, and a write's context identifies its critical section.
+//! The hybrid epoch then advances at the unlock of every section that has written, and a write's context identifies its
+//! critical section. Sections that only read, as in a loop that polls, share their context.
 //!
 //! Cost: constant per unlock, plus a copy of the clock if the thread has learned something since its last unlock. A
 //! read of another thread's value costs a binary search per common lock.
@@ -26,6 +27,9 @@ const MAX_UNLOCKS: usize = 1 << 16;
 const RECENT_UNLOCKS: usize = 8;
 /// Locks of the writer that are compared with the reader's, and the reverse.
 const MAX_LOCKS: usize = 8;
+
+/// The limit of contexts. Each section has its own, but those of this mode take only 16 bytes.
+const MAX_CONTEXTS: usize = 1 << 26;
 
 /// The end of a critical section.
 struct Unlock {
@@ -59,6 +63,18 @@ impl HappensBefore {
     /// Adds reads-from edges to the hybrid clock from now on.
     pub fn follow_reads(&mut self) {
         self.sections.get_or_insert_default();
+        self.contexts.limit = MAX_CONTEXTS;
+    }
+
+    /// A write in this context is recorded.
+    #[inline]
+    pub(crate) fn wrote(&mut self, context: u32) {
+        let writer = self.contexts.get(context);
+        if writer.lockset != Lockset::EMPTY
+            && let Some(t) = self.threads.get_mut(writer.thread.index())
+        {
+            t.has_written_under_lock = true;
+        }
     }
 
     /// Whether a read by `reader` of a value written in context `writer` can give an edge. Cheap.
@@ -113,7 +129,7 @@ impl HappensBefore {
     /// The thread's outermost hold of `lock` ends.
     #[inline]
     pub(crate) fn section_ends(&mut self, thread: ThreadId, lock: LockId) {
-        if self.sections.is_some() {
+        if self.sections.is_some() && self.threads[thread.index()].has_written_under_lock {
             self.record_unlock(thread, lock);
         }
     }
@@ -143,6 +159,7 @@ impl HappensBefore {
         let epoch = t.clocks.hybrid.get(thread);
         unlocks.push(Unlock { epoch, others });
         t.clocks.hybrid.advance(thread);
+        t.has_written_under_lock = t.lockset != Lockset::EMPTY;
     }
 }
 
@@ -169,6 +186,7 @@ mod tests {
         hb.acquired(thread, lock, LockMode::Write);
         let context = hb.context(thread, false);
         hb.mark_used(context);
+        hb.wrote(context);
         hb.released(thread, lock, LockMode::Write);
         context
     }
@@ -195,6 +213,33 @@ mod tests {
         assert_eq!(hb.read_from(B, written), ReadEdge::None);
         hb.acquired(B, other, LockMode::Write);
         assert_eq!(hb.read_from(B, written), ReadEdge::None);
+    }
+
+    #[test]
+    fn sections_that_only_read_share_a_context() {
+        let (mut hb, [queue, _]) = run();
+        write_under(&mut hb, A, queue);
+        let contexts = hb.contexts().count();
+        for _ in 0..100 {
+            hb.acquired(A, queue, LockMode::Write);
+            let context = hb.context(A, false);
+            hb.mark_used(context);
+            hb.released(A, queue, LockMode::Write);
+        }
+        assert_eq!(hb.contexts().count(), contexts + 1);
+    }
+
+    #[test]
+    fn a_write_under_two_locks_ends_both_sections() {
+        let (mut hb, [outer, inner]) = run();
+        hb.acquired(A, outer, LockMode::Write);
+        let written = write_under(&mut hb, A, inner);
+        hb.released(A, outer, LockMode::Write);
+        let later = hb.hybrid_epoch(A);
+        write_under(&mut hb, A, outer);
+        hb.acquired(B, outer, LockMode::Write);
+        assert_eq!(hb.read_from(B, written), ReadEdge::New);
+        assert!(!hb.ordered(B, A, later));
     }
 
     #[test]

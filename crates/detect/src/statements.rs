@@ -204,6 +204,7 @@ impl<W: Clone> Statements<W> {
         };
         if flags.write {
             self.writers[at] = context;
+            hb.wrote(context);
         }
         let statement = self.number(site, flags);
         let c = hb.context_of(context);

@@ -20,6 +20,7 @@ pub mod outside;
 pub mod range;
 pub mod reads_from;
 pub mod repeated_loads;
+pub mod repeated_writes;
 pub mod shadow;
 pub mod spin;
 pub mod statements;

@@ -9,7 +9,7 @@ use deadheat_model::{Operation, ThreadId};
 /// Lets threads come to their first locks together.
 #[derive(Clone, Debug)]
 pub struct Abreast {
-    turns: Fifo,
+    pub(crate) turns: Fifo,
     arrived: BTreeSet<ThreadId>,
 }
 

@@ -198,10 +198,13 @@ impl AnyPolicy {
         self.search.is_some()
     }
 
-    /// How many atomic loads in a row [`Policy::stays`] would let the running thread pass, if nobody needs to see them.
+    /// How many atomic operations in a row [`Policy::stays`] would let the running thread pass, if nobody needs to see them.
     #[inline]
     pub fn spare_loads(&self) -> Option<u32> {
-        let base = || matches!(self.one, One::Fifo(_)).then(|| self.spare()[0]);
+        let base = || match &self.one {
+            One::Fifo(turns) | One::Newest(Newest { turns }) | One::Abreast(Abreast { turns, .. }) => Some(turns.spare()[0]),
+            _ => None,
+        };
         match &self.search {
             Some(search) => search.spare_loads(base),
             None => base(),
@@ -212,8 +215,11 @@ impl AnyPolicy {
     #[inline]
     pub fn passed_loads(&mut self, count: u32, is_asked: bool) {
         let base_decides = self.search.as_mut().is_none_or(|search| search.passed_loads(count));
-        if is_asked && base_decides {
-            self.passed(count);
+        if let One::Fifo(turns) | One::Newest(Newest { turns }) | One::Abreast(Abreast { turns, .. }) = &mut self.one
+            && is_asked
+            && base_decides
+        {
+            turns.passed(count);
         }
     }
 

@@ -8,7 +8,7 @@ use deadheat_model::Operation;
 /// Runs a thread for as long as it can, then the newest.
 #[derive(Clone, Debug)]
 pub struct Newest {
-    turns: Fifo,
+    pub(crate) turns: Fifo,
 }
 
 impl Newest {

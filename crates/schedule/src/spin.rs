@@ -5,7 +5,7 @@
 //! as such an operation; a store does not.
 //!
 //! The state depends only on the operations since the last `WIDTH + 1` different addresses, so a long walk over memory
-//! can be reported afterwards at constant cost ([`SpinDetector::loaded`]).
+//! can be reported afterwards at constant cost ([`SpinDetector::passed`]).
 
 use core::mem::replace;
 use deadheat_model::SiteKind;
@@ -97,25 +97,25 @@ impl SpinDetector {
         ROUNDS - 1 - self.rounds
     }
 
-    /// The thread has made these loads, at most [`spare`](Self::spare). `read` gives the address and value of each.
+    /// The thread has made these operations, at most [`spare`](Self::spare). `read` gives the arguments of each.
     #[inline]
-    pub fn loaded<T>(&mut self, mut loads: &[T], read: impl Fn(&T) -> (u64, u64)) {
+    pub fn passed<T>(&mut self, mut operations: &[T], read: impl Fn(&T) -> (SiteKind, u64, u64)) {
         let (mut addresses, mut count) = ([0; WIDTH], 0);
-        for (at, load) in loads.iter().enumerate().rev() {
-            let (address, _) = read(load);
+        for (at, operation) in operations.iter().enumerate().rev() {
+            let (_, address, _) = read(operation);
             if addresses.iter().take(count).any(|known| *known == address) {
                 continue;
             }
             if count == WIDTH {
                 self.progress();
-                loads = &loads[at..];
+                operations = &operations[at..];
                 break;
             }
             addresses[count] = address;
             count += 1;
         }
-        for (address, value) in loads.iter().map(read) {
-            self.operation(SiteKind::AtomicLoad, address, value);
+        for (kind, address, value) in operations.iter().map(read) {
+            self.operation(kind, address, value);
         }
     }
 }

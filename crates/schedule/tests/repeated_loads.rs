@@ -103,11 +103,11 @@ proptest! {
         for (kind, address, value, length) in runs {
             for _ in 0..length {
                 let spin = each.operation(kind, address, value);
-                if kind == SiteKind::AtomicLoad && (loads.len() as u32) < batched.spare().min(batch) {
+                if (loads.len() as u32) < batched.spare().min(batch) {
                     prop_assert_eq!(spin, None);
-                    loads.push((address, value));
+                    loads.push((kind, address, value));
                 } else {
-                    batched.loaded(&std::mem::take(&mut loads), |load| *load);
+                    batched.passed(&std::mem::take(&mut loads), |load| *load);
                     prop_assert_eq!(batched.operation(kind, address, value), spin);
                     prop_assert_eq!((batched.spare(), batched.waited), (each.spare(), each.waited));
                 }
@@ -121,8 +121,10 @@ proptest! {
         lengths in proptest::option::of(vec(1..12u64, 0..8)),
         source in proptest::option::of(1..30u64),
         pauses: bool,
+        base in 0..3usize,
     ) {
-        let mut policy = AnyPolicy::from_plan(Kind::Fifo { quantum }, RacingPair::default());
+        let kinds = [Kind::Fifo { quantum }, Kind::Newest { quantum }, Kind::Abreast { quantum }];
+        let mut policy = AnyPolicy::from_plan(kinds[base].clone(), RacingPair::default());
         if let Some(lengths) = lengths {
             let sources = if pauses { vec![LOCATION] } else { Vec::new() };
             let reversals = Reversals { frames: 1, sources, ..Reversals::default() };

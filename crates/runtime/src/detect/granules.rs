@@ -67,6 +67,7 @@ struct Run {
     /// Whether all other threads that ever ran have been joined.
     alone: bool,
     outside: u64,
+    atomic_conflicts: u64,
 }
 
 static RUN: Held<Run> = Held::new(Run {
@@ -84,6 +85,7 @@ static RUN: Held<Run> = Held::new(Run {
     version: 0,
     alone: true,
     outside: 0,
+    atomic_conflicts: 0,
 });
 
 /// Starts run 1; at most so many granules are flagged per signature (0: no limit).
@@ -256,7 +258,7 @@ fn refused_slot(cell: u64, site: u64) -> usize {
 /// # Safety
 /// The granule has a shadow with valid cells, and `had` is its set.
 #[inline]
-unsafe fn put(at: u64, next: u64, had: u32, next_set: u32) {
+pub unsafe fn put(at: u64, next: u64, had: u32, next_set: u32) {
     // SAFETY: as our caller.
     unsafe {
         *cell(at) = next;
@@ -378,10 +380,17 @@ pub fn atomic(context: u32, event: &AtomicEvent, site: u64) {
             if (if write { found as u32 } else { (found >> 32) as u32 }) != context
                 && let (Some(detector), Some(clocks)) = (&mut run.detector, observe::clocks())
             {
-                step(detector, clocks, at, context, write, site, Covered::Move);
+                let (_, verdict) = step(detector, clocks, at, context, write, site, Covered::Move);
+                run.atomic_conflicts += u64::from(!matches!(verdict, Verdict::Clean));
             }
         }
     }
+}
+
+/// The atomic operations so far that were suspicious.
+#[inline(always)]
+pub fn atomic_conflicts() -> u64 {
+    RUN.get().atomic_conflicts
 }
 
 /// The run ends: records the flagged granules.

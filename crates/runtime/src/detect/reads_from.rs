@@ -1,7 +1,7 @@
 //! Reads-from edges in run 1, and the granules that run 2 must watch to find the same edges.
 //!
-//! Contexts are not shared between critical sections in this mode, so the first read of a granule in a section always
-//! fails the inline check, and the cell names the section of the last write.
+//! A critical section that writes has its own context in this mode, so the cell names the section of the last write. The
+//! first read of that value by another thread fails the inline check.
 
 use crate::base::hash::FixedState;
 use crate::base::held::Held;

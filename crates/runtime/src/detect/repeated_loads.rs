@@ -1,19 +1,20 @@
 //! Atomic loads that a thread repeats while nothing changes: noted now, accounted for later.
 //!
 //! A *period* is a stretch in which one thread enters the runtime only for atomic operations, and these change no clock,
-//! lockset or release sequence ([`deadheat_detect::HappensBefore::changes`]). A load that was made before in the period, by
+//! lockset or lock word ([`deadheat_detect::HappensBefore::changes`]). A load that was made before in the period, by
 //! the same statement at the same address, and finds the same value, tells the detector nothing. It is only appended to a
 //! batch, which the scheduler accounts for before anything reads its state. Each load remembers which one came after it, so
-//! a loop needs no look-up, and a load takes some thirty instructions.
+//! a loop needs no look-up, and a load takes some thirty instructions. Some writes join the batch too ([`repeated_writes`]).
 //!
 //! Invariant: the schedule and its hash are the same with and without this path, since a batch ends before any decision.
 //!
-//! The edge search sees only the loads that take the ordinary path: the first of each period, and about one in a thousand. A
-//! load's call stack is not walked here. So where edges are observed, a statement qualifies only after [`WARM_UP`] loads
-//! that all had the same location at its stack depth.
+//! The edge search sees only the operations that take the ordinary path: the first of each period, and about one in a thousand. A
+//! call stack is not walked here. So where edges are observed, a statement qualifies only after [`WARM_UP`] operations
+//! in a row that had the same location at its stack depth.
 
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
+use crate::detect::repeated_writes::{self, Write};
 use crate::detect::{observe, weak};
 use crate::direct::{event_trace, meeting, targets};
 use crate::sched::thread::Thread;
@@ -21,7 +22,7 @@ use crate::sched::trail::Trail;
 use crate::sched::{tls, token};
 use crate::site::{Site, traps};
 use alloc::vec::Vec;
-use deadheat_model::Operation;
+use deadheat_model::{Operation, SiteKind};
 use deadheat_schedule::SPIN_ROUNDS;
 use deadheat_wire::object::FLAG_ASSEMBLY;
 use deadheat_wire::plan::Mode;
@@ -33,6 +34,8 @@ const SHORT_PERIOD: u32 = 8;
 const WARM_UP: u32 = 64;
 /// Loads that are remembered in one period.
 const MAX_ENTRIES: usize = 1 << 15;
+/// The first entries hold the writes of a batch, each at its position in the batch.
+const WRITES: usize = SPIN_ROUNDS as usize;
 /// No thread's record.
 const NOBODY: *mut Thread = core::ptr::dangling_mut();
 
@@ -47,9 +50,11 @@ pub struct Key {
     pub stack: u64,
 }
 
-/// A load that was made in the period.
+/// A load that was made in the period, or a write of the batch.
+#[derive(Clone)]
 struct Entry {
     key: Key,
+    kind: SiteKind,
     /// The aligned 8 bytes that held the value.
     granule: u64,
     value: u64,
@@ -59,8 +64,36 @@ struct Entry {
     next: u32,
 }
 
-/// A load that has just taken the ordinary path.
-pub struct Load<'a> {
+/// It matches no load.
+const UNUSED: Entry = Entry {
+    key: Key {
+        address: 0,
+        statement: 0,
+        stack: 0,
+    },
+    kind: SiteKind::AtomicStore,
+    granule: 0,
+    value: 0,
+    detail: 0,
+    next: 0,
+};
+
+/// A write for the batch.
+pub struct Passed {
+    /// Its kind.
+    pub kind: SiteKind,
+    /// What it writes.
+    pub address: u64,
+    /// What it finds there.
+    pub value: u64,
+    /// What it adds to the schedule's hash.
+    pub detail: u64,
+}
+
+/// An operation that has just taken the ordinary path, and that may be repeated.
+pub struct Made<'a> {
+    /// None for a load that is remembered by its address.
+    pub write: Option<Write>,
     /// Its site.
     pub site: &'a Site,
     /// As [`passes`] is asked about it.
@@ -78,7 +111,7 @@ pub struct Continues(pub bool);
 struct State {
     /// The thread that may pass loads, or [`NOBODY`].
     thread: *mut Thread,
-    /// The loads of the period. Every index that the state holds lies in it, unless it is empty.
+    /// [`WRITES`] entries, and then the loads of the period. Every index that the state holds lies in it, unless it is empty.
     entries: Vec<Entry>,
     index: HashMap<Key, u32, FixedState>,
     /// The last load that has an entry.
@@ -87,11 +120,14 @@ struct State {
     batch: [u32; SPIN_ROUNDS as usize],
     passed: usize,
     limit: usize,
+    has_passed_writes: bool,
     is_on: bool,
+    /// An operation of the period can be repeated.
+    has_known: bool,
     /// Of the current period.
     operations: u32,
     changes: u64,
-    /// By statement and stack pointer: the location, or `None` if there were several, and the number of loads.
+    /// By statement and stack pointer: the last location, and the operations in a row that had it.
     locations: HashMap<(u64, u64), (Option<u64>, u32), FixedState>,
 }
 
@@ -103,7 +139,9 @@ static STATE: Held<State> = Held::new(State {
     batch: [0; SPIN_ROUNDS as usize],
     passed: 0,
     limit: 0,
+    has_passed_writes: false,
     is_on: false,
+    has_known: false,
     operations: 0,
     changes: 0,
     locations: HashMap::with_hasher(FixedState),
@@ -147,14 +185,54 @@ fn passes_out_of_turn(key: Key) -> bool {
     };
     state.entries[state.last as usize].next = *found;
     if state.passed == state.limit {
-        // Most batches end only because a spin must be looked for.
-        // SAFETY: the calling thread's record.
-        let t = unsafe { &mut *state.thread };
-        settle();
-        let limit = token::scheduler().spare_loads(t).unwrap_or(0);
-        STATE.get().open_batch(t, limit);
+        next_batch();
     }
     passes_as_expected(key)
+}
+
+/// Most batches end only because a spin must be looked for.
+#[inline(never)]
+fn next_batch() {
+    // SAFETY: the calling thread's record.
+    let t = unsafe { &mut *STATE.get().thread };
+    settle();
+    let limit = token::scheduler().spare_loads(t).unwrap_or(0);
+    STATE.get().open_batch(t, limit);
+}
+
+/// Whether the calling thread has a batch.
+#[inline(always)]
+pub fn is_open() -> bool {
+    tls::thread() == STATE.get().thread
+}
+
+/// Whether the last period was long enough for operations to be remembered.
+#[inline(always)]
+pub fn is_long() -> bool {
+    STATE.get().operations == SHORT_PERIOD
+}
+
+/// Whether no further load of the period can be remembered.
+#[inline(always)]
+pub fn is_full() -> bool {
+    STATE.get().entries.len() == MAX_ENTRIES
+}
+
+/// Adds a write to the calling thread's batch, unless the scheduler must see it.
+#[inline(always)]
+pub fn pass_write(write: Passed) -> bool {
+    if STATE.get().passed == STATE.get().limit {
+        next_batch();
+    }
+    let state = STATE.get();
+    if state.passed == state.limit {
+        return false;
+    }
+    let entry = &mut state.entries[state.passed];
+    (entry.kind, entry.key.address, entry.value, entry.detail) = (write.kind, write.address, write.value, write.detail);
+    state.batch[state.passed % WRITES] = state.passed as u32;
+    (state.passed, state.has_passed_writes) = (state.passed + 1, true);
+    true
 }
 
 /// # Safety
@@ -188,25 +266,29 @@ fn settle() {
     let batch = &state.batch[..core::mem::take(&mut state.passed)];
     let entries = state.entries.as_slice();
     let entry = |index: &u32| &entries[*index as usize];
-    targets::loaded(t.id, batch, |load| (entry(load).key.address, entry(load).value));
+    let read = |index: &u32| (entry(index).kind, entry(index).key.address, entry(index).value);
+    targets::passed(t.id, batch, read);
+    if core::mem::take(&mut state.has_passed_writes) {
+        targets::passed_writes(t.id, batch.iter().map(read));
+    }
     token::scheduler().account_loads(t, batch.iter().map(|load| entry(load).detail));
 }
 
 /// `t` has made an atomic operation on the ordinary path.
 #[inline(always)]
-pub fn resume(t: &mut Thread, continues: Continues, load: Option<Load<'_>>) {
+pub fn resume(t: &mut Thread, continues: Continues, made: Option<Made<'_>>) {
     let state = STATE.get();
     let changes = observe::clocks().map_or(0, |clocks| clocks.changes());
     state.is_on = true;
     if !continues.0 || changes != state.changes {
         (state.changes, state.operations) = (changes, 0);
-        if !state.entries.is_empty() {
+        if state.has_known {
             state.forget();
         }
     } else if state.operations < SHORT_PERIOD {
         state.operations += 1;
-    } else if load.is_some() || !state.entries.is_empty() {
-        state.open(t, load);
+    } else if made.is_some() || state.has_known {
+        state.open(t, made);
     }
 }
 
@@ -220,21 +302,31 @@ impl State {
     #[inline(never)]
     fn forget(&mut self) {
         // Clearing takes time for the capacity.
-        self.index.shrink_to(4 * self.entries.len());
+        self.index.shrink_to(4 * self.index.len());
         self.index.clear();
-        self.entries.clear();
-        self.last = 0;
+        self.entries.truncate(WRITES);
+        (self.entries[0].next, self.last, self.has_known) = (0, 0, false);
+        repeated_writes::forget();
     }
 
     #[inline(never)]
-    fn open(&mut self, t: &mut Thread, load: Option<Load<'_>>) {
+    fn open(&mut self, t: &mut Thread, made: Option<Made<'_>>) {
+        repeated_writes::check_states();
         let Some(limit) = token::scheduler().spare_loads(t).filter(|_| !needs_every_load()) else {
             return;
         };
-        if let Some(load) = load.filter(|load| self.qualifies(load)) {
-            self.enter(t, &load);
+        if let Some(made) = made.filter(|made| self.qualifies(made)) {
+            if self.entries.is_empty() {
+                self.entries.resize(WRITES, UNUSED);
+            }
+            let access = made.site.access(t.id, made.key.address, made.site.size.into());
+            let detail = Trail::detail(&Operation::Atomic(access));
+            match made.write {
+                Some(write) => self.has_known |= write.note(t.id, made.site, made.key, detail),
+                None => self.enter(&made, detail),
+            }
         }
-        if !self.entries.is_empty() {
+        if self.has_known {
             self.open_batch(t, limit);
         }
     }
@@ -244,20 +336,20 @@ impl State {
         (self.thread, self.limit) = (t, (limit as usize).min(self.batch.len()));
     }
 
-    fn qualifies(&mut self, load: &Load<'_>) -> bool {
-        if (load.key.address & 7) + u64::from(load.site.size) > 8 || load.site.flags & FLAG_ASSEMBLY != 0 {
+    fn qualifies(&mut self, made: &Made<'_>) -> bool {
+        if (made.key.address & 7) + u64::from(made.site.size) > 8 || made.site.flags & FLAG_ASSEMBLY != 0 {
             return false;
         }
-        load.location.is_none() || {
-            let key = (load.key.statement, load.key.stack);
-            let (location, loads) = self.locations.entry(key).or_insert((load.location, 0));
-            *location = location.filter(|known| Some(*known) == load.location);
-            *loads = loads.saturating_add(1);
-            location.is_some() && *loads > WARM_UP
+        made.location.is_none() || {
+            let key = (made.key.statement, made.key.stack);
+            let (location, operations) = self.locations.entry(key).or_insert((made.location, 0));
+            let earlier = if *location == made.location { *operations } else { 0 };
+            (*location, *operations) = (made.location, earlier.saturating_add(1));
+            earlier >= WARM_UP
         }
     }
 
-    fn enter(&mut self, t: &Thread, load: &Load<'_>) {
+    fn enter(&mut self, load: &Made<'_>, detail: u64) {
         if self.entries.len() == MAX_ENTRIES && !self.index.contains_key(&load.key) {
             return;
         }
@@ -267,16 +359,16 @@ impl State {
         if let Some(entry) = self.entries.get_mut(index as usize) {
             (entry.granule, entry.value) = (granule, load.value);
         } else {
-            let access = load.site.access(t.id, load.key.address, load.site.size.into());
             self.entries.push(Entry {
                 key: load.key,
+                kind: SiteKind::AtomicLoad,
                 granule,
                 value: load.value,
-                detail: Trail::detail(&Operation::Atomic(access)),
+                detail,
                 next: index,
             });
         }
         self.entries[self.last as usize].next = index;
-        self.last = index;
+        (self.last, self.has_known) = (index, true);
     }
 }

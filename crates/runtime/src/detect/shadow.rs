@@ -76,6 +76,22 @@ pub fn block(address: u64) -> *mut u64 {
     ((address >> 9 << 3) + BLOCKS) as *mut u64
 }
 
+/// The cell and the set number at an address, unless it has no cell of its own at the usual distance.
+#[inline(always)]
+pub fn state(address: u64) -> Option<(u64, u32)> {
+    if !RANGES.iter().any(|range| range.contains(&address)) {
+        return None;
+    }
+    // SAFETY: the address has a shadow.
+    unsafe {
+        match *side(address) {
+            0 => Some((*cell(address), 0)),
+            HAS_SETS => Some((*cell(address), *set(address))),
+            _ => None,
+        }
+    }
+}
+
 /// The part of `address..address + len` that has a shadow (accesses do not straddle ranges).
 pub fn covered(address: u64, len: u64) -> Range<u64> {
     let end = address.saturating_add(len);

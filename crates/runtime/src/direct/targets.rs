@@ -11,7 +11,8 @@
 use crate::base::frames::Frame;
 use crate::base::held::Held;
 use crate::detect::{machine_access, observe, unseen, weak};
-use crate::detect::repeated_loads::{self, Continues, Key, Load};
+use crate::detect::repeated_loads::{self, Continues, Key, Made};
+use crate::detect::repeated_writes::{self, Write};
 use crate::detect::spin::{self, Locals};
 use crate::direct::{meeting, quarantine, unordered};
 use crate::sched::thread::Thread;
@@ -46,7 +47,22 @@ struct State {
     /// The address of its last atomic operation.
     last: u64,
     /// The addresses of its last read-modify-writes, the newest first.
-    recent: [u64; 8],
+    recent: [u64; RECENT],
+}
+
+const RECENT: usize = 8;
+
+impl State {
+    #[inline(always)]
+    fn updated(&mut self, address: u64) {
+        let mut moved = address;
+        for recent in &mut self.recent {
+            moved = core::mem::replace(recent, moved);
+            if moved == address {
+                break;
+            }
+        }
+    }
 }
 
 struct Targets {
@@ -108,14 +124,38 @@ pub fn loads_before_spin(thread: ThreadId) -> u32 {
     state(thread).spin.spare()
 }
 
-/// The thread has passed these repeated loads; `read` gives the address and value of each.
+/// The thread has passed these repeated operations; `read` gives the kind and address of each, and the value that it found.
 #[inline]
-pub fn loaded<T>(thread: ThreadId, loads: &[T], read: impl Fn(&T) -> (u64, u64)) {
-    if let Some(last) = loads.last() {
+pub fn passed<T>(thread: ThreadId, operations: &[T], read: impl Fn(&T) -> (SiteKind, u64, u64)) {
+    if let Some(last) = operations.last() {
         let state = state(thread);
-        state.last = read(last).0;
-        state.spin.loaded(loads, read);
+        state.last = read(last).1;
+        state.spin.passed(operations, read);
     }
+}
+
+/// What remains to be done if some of them wrote.
+#[inline]
+pub fn passed_writes(thread: ThreadId, operations: impl DoubleEndedIterator<Item = (SiteKind, u64, u64)> + Clone) {
+    if operations.clone().any(|(kind, ..)| kind == SiteKind::AtomicStore) {
+        token::progress();
+    }
+    let (mut newest, mut count) = ([0; RECENT], 0);
+    for (_, address, _) in operations.rev().filter(|(kind, ..)| updates(*kind)) {
+        if !newest[..count].contains(&address) {
+            newest[count] = address;
+            count += 1;
+        }
+        if count == RECENT {
+            break;
+        }
+    }
+    newest[..count].iter().rev().for_each(|address| state(thread).updated(*address));
+}
+
+#[inline(always)]
+fn updates(kind: SiteKind) -> bool {
+    !matches!(kind, SiteKind::AtomicLoad | SiteKind::AtomicStore)
 }
 
 /// At the start of a run that is directed.
@@ -337,14 +377,16 @@ fn atomic(t: &mut Thread, continues: Continues, site: &Site, statement: u64, add
         }
         None => token::offer(t, Operation::Atomic(site.access(thread, address, len))),
     };
+    let write = if continues.0 { Write::before(site, address) } else { None };
     let value = take_effect(thread, site, address, len);
-    let load = is_load.then(|| Load {
+    let made = (is_load || write.is_some()).then(|| Made {
+        write,
         site,
         key: Key { address, statement, stack },
         value,
         location: search::take_last_location(),
     });
-    repeated_loads::resume(t, Continues(continues.0 && is_undisturbed), load);
+    repeated_loads::resume(t, Continues(continues.0 && is_undisturbed), made);
 }
 
 /// The atomic operation is made now. Returns the value that it finds.
@@ -352,14 +394,8 @@ fn atomic(t: &mut Thread, continues: Continues, site: &Site, statement: u64, add
 fn take_effect(thread: ThreadId, site: &Site, address: u64, len: u64) -> u64 {
     let (before, state) = (value(address, len), state(thread));
     state.last = address;
-    if !matches!(site.kind, SiteKind::AtomicLoad | SiteKind::AtomicStore) {
-        let mut moved = address;
-        for recent in &mut state.recent {
-            moved = core::mem::replace(recent, moved);
-            if moved == address {
-                break;
-            }
-        }
+    if updates(site.kind) {
+        state.updated(address);
     }
     if site.kind == SiteKind::AtomicCompareExchange {
         state.exchange = Some((*site, address, before));
@@ -420,7 +456,7 @@ pub fn back_edge() {
 
 /// The value at an address that the program is about to access atomically (a mix of it if it is large).
 #[inline(always)]
-fn value(address: u64, len: u64) -> u64 {
+pub fn value(address: u64, len: u64) -> u64 {
     // SAFETY: the program's own instruction reads or writes these bytes next.
     unsafe {
         match len {
@@ -460,11 +496,19 @@ unsafe extern "C" fn detecting_atomic(address: u64, desc: u64, registers: u64, s
     let key = Key { address, statement: desc, stack };
     if !repeated_loads::passes_as_expected(key) {
         // SAFETY: as our caller.
+        unsafe { write_or_other(address, desc, registers, stack, frame) }
+    }
+}
+
+/// The rest of it is in functions of their own, so that a repeated operation saves few registers.
+#[inline(never)]
+unsafe extern "C" fn write_or_other(address: u64, desc: u64, registers: u64, stack: u64, frame: u64) {
+    if !repeated_writes::passes(Key { address, statement: desc, stack }) {
+        // SAFETY: as our caller.
         unsafe { other_atomic(address, desc, registers, stack, frame) }
     }
 }
 
-/// The rest of it is a function of its own, so that a repeated load saves no registers.
 #[inline(never)]
 unsafe extern "C" fn other_atomic(address: u64, desc: u64, registers: u64, stack: u64, frame: u64) {
     if token::me_unsettled().is_none() {
@@ -493,7 +537,9 @@ unsafe extern "C" fn other_atomic(address: u64, desc: u64, registers: u64, stack
 
 /// A call in the place of an atomic operation is about to make it, in a run that detects.
 pub fn before_atomic(site: &Site, address: u64, frame: Frame) {
-    if !is_repeated_load(site, statement_of(site), address, frame.stack)
+    let key = Key { address, statement: statement_of(site), stack: frame.stack };
+    if !is_repeated_load(site, key.statement, address, frame.stack)
+        && !repeated_writes::passes(key)
         && let Some((t, continues)) = enter()
     {
         t.frame = frame;

@@ -3,6 +3,9 @@
 //! An operation is the source of an edge if another thread later makes a conflicting operation on the same object.
 //! Sources are counted by location. Where the two operations are adjacent (a write follows the last write and the reads
 //! since; a read follows the last write), the pair of locations is recorded too, once, with its first occurrence.
+//!
+//! A location that has added many objects to the log adds only a sample of further ones, chosen by address. Its operations on
+//! objects that other locations have added are all seen.
 
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
@@ -12,6 +15,9 @@ use rustc_hash::FxBuildHasher;
 
 const MAX_EDGES: usize = 1 << 16;
 const MAX_OBJECTS: usize = 1 << 21;
+/// The objects that one location adds before they are sampled, and how many there are to each one that it adds afterwards.
+const DENSE_OBJECTS: u32 = 1024;
+const SAMPLE_PERIOD: u64 = 64;
 /// Threads whose last read of an object is kept.
 const READERS: usize = 2;
 
@@ -81,6 +87,8 @@ struct Location {
     witness: Option<(Occurrence, ThreadId)>,
     /// The source of the edge to this location that was last found to be known.
     known_source: Option<u64>,
+    /// The objects that it has added.
+    added: u32,
 }
 
 impl Location {
@@ -176,18 +184,22 @@ impl EdgeLog {
             latest => {
                 // A loop over many objects finds them in the order in which they were added.
                 let next = latest.as_ref().map_or(0, |latest| latest.object + 1);
-                location.close(&self.objects);
                 let is_next = self
                     .objects
                     .get(next)
                     .is_some_and(|object| object.address == touch.object);
-                match is_next
+                let known = is_next
                     .then_some(next)
-                    .or_else(|| Some(*self.index.get(&touch.object)? as usize))
+                    .or_else(|| Some(*self.index.get(&touch.object)? as usize));
+                if known.is_none() && location.added >= DENSE_OBJECTS && test == Test::None && !is_sampled(touch.object)
                 {
-                    Some(index) => index,
-                    None => add_object(&mut self.objects, &mut self.index, touch.object),
+                    return;
                 }
+                location.close(&self.objects);
+                known.unwrap_or_else(|| {
+                    location.added = location.added.saturating_add(1);
+                    add_object(&mut self.objects, &mut self.index, touch.object)
+                })
             }
         };
         let object = &mut self.objects[index];
@@ -247,6 +259,11 @@ impl EdgeLog {
         observed.edges = edges;
         observed.dropped = self.edges.dropped;
     }
+}
+
+#[inline(always)]
+fn is_sampled(address: u64) -> bool {
+    address.wrapping_mul(0x9e37_79b9_7f4a_7c15) <= u64::MAX / SAMPLE_PERIOD
 }
 
 #[inline(never)]

@@ -1,0 +1,202 @@
+//! Remembers what relaxed writes after a release fence did to a granule's state.
+//!
+//! Each such write gives the fence's clock to its location. In a loop over an array most granules have the same state before
+//! the write, and so the same afterwards. They share it ([`crate::atomic_table`]), and a write only changes an index.
+
+use crate::atomic_table::{Atomics, Place};
+use crate::atomics::{AtomicEvent, AtomicKind};
+use crate::happens_before::HappensBefore;
+use alloc::vec::Vec;
+use deadheat_model::{MemoryOrder, ThreadId};
+
+/// Writes that are remembered. An array of bytes has some hundred different ones.
+const SLOTS: usize = 4096;
+/// States that are found by their contents.
+const RESULTS: usize = 1024;
+/// Writes in a row, with no clock changing, before they are remembered. A shared state must be copied when another kind of
+/// write comes, which would slow reference counts.
+const WARM_UP: u32 = 16;
+
+/// All that a write's effect depends on.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Key {
+    /// The number of the thread's fence, which is never 0.
+    fence: u64,
+    pub before: Place,
+    /// The bytes that it writes, and whether it reads them.
+    access: u32,
+}
+
+impl Key {
+    #[inline(always)]
+    fn slot(self) -> usize {
+        ((self.before << 8 ^ self.access).wrapping_mul(0x9e37_79b1) >> (32 - SLOTS.ilog2())) as usize
+    }
+}
+
+/// See the module.
+#[derive(Default)]
+pub(crate) struct FencedWrites {
+    /// Each with the place afterwards. Both places are retained. It is empty until a write is remembered.
+    known: Vec<(Key, Place)>,
+    /// The one that the last write used or added.
+    last: (Key, Place),
+    /// Places by a hash of what they held once. They are not retained.
+    results: Vec<Place>,
+    /// [`HappensBefore::changes`] at the last write, and the writes since it changed.
+    streak: (u64, u32),
+}
+
+impl FencedWrites {
+    /// The place after this write, if the thread has made one like it. It has then read what this one reads.
+    #[inline(always)]
+    pub fn find(&mut self, key: Key) -> Option<Place> {
+        self.last = *self.known.get(key.slot()).filter(|(known, _)| *known == key)?;
+        Some(self.last.1)
+    }
+
+    /// Counts a write that is not known. Returns whether it is one of many in a row.
+    pub fn is_warm(&mut self, changes: u64) -> bool {
+        let earlier = if self.streak.0 == changes { self.streak.1 } else { 0 };
+        self.streak = (changes, earlier.saturating_add(1));
+        earlier >= WARM_UP
+    }
+
+    /// Lets the granule share the state that an earlier write has led to, if that is equal to its own. Otherwise the states of
+    /// an array would split further in each pass.
+    pub fn merge(&mut self, atomics: &mut Atomics, granule: u64) {
+        self.results.resize(RESULTS, 0);
+        let own = atomics.own_place(granule);
+        let result = &mut self.results[(atomics.at(own).hash() >> (64 - RESULTS.ilog2())) as usize];
+        match atomics.at(*result).is_like(atomics.at(own)) {
+            true => atomics.assign(granule, *result),
+            false => *result = own,
+        }
+    }
+
+    /// The write to this granule is done. The caller has retained the place before it.
+    pub fn remember(&mut self, atomics: &mut Atomics, key: Key, granule: u64) {
+        let after = atomics.own_place(granule);
+        atomics.retain(after);
+        self.known.resize(SLOTS, Default::default());
+        self.last = (key, after);
+        let (old, old_after) = core::mem::replace(&mut self.known[key.slot()], self.last);
+        atomics.release(old.before);
+        atomics.release(old_after);
+        atomics.reuses += u64::from(old.fence == key.fence);
+    }
+}
+
+/// Stands for the release sequences of a granule. Granules with the same one are alike.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AtomicState(Place);
+
+impl AtomicState {
+    /// A number for hashing.
+    #[inline(always)]
+    pub fn number(self) -> u32 {
+        self.0
+    }
+}
+
+impl HappensBefore {
+    /// The state of the granule around this address.
+    #[inline(always)]
+    pub fn atomic_state(&mut self, address: u64) -> AtomicState {
+        AtomicState(self.atomics.own_place(address & !7))
+    }
+
+    /// A load or a relaxed write has just found a granule in this state. Returns whether the same operation by this thread may be
+    /// made with [`set_atomic_state`](Self::set_atomic_state) wherever it finds that state. That holds until
+    /// [`changes`](Self::changes) or [`state_reuses`](Self::state_reuses) grows.
+    pub fn can_repeat(&mut self, thread: ThreadId, address: u64, before: AtomicState) -> bool {
+        let after = self.atomic_state(address);
+        let fence = self.threads[thread.index()].fence_number;
+        let (key, place) = self.fenced_writes.last;
+        let is_remembered = (key.fence, key.before, place) == (fence, before.0, after.0);
+        // Other addresses may differ: a known word is a lock.
+        let is_special = self.atomics.overflowed > 0 || !self.known_words.is_empty() && before != after;
+        !is_special && self.atomics.get(address & !7).words.is_empty() && (before == after || is_remembered)
+    }
+
+    /// See [`can_repeat`](Self::can_repeat).
+    #[inline(always)]
+    pub fn set_atomic_state(&mut self, address: u64, state: AtomicState) {
+        self.atomics.assign(address & !7, state.0);
+    }
+
+    /// A number that grows whenever an [`AtomicState`] may get another meaning.
+    #[inline(always)]
+    pub fn state_reuses(&self) -> u64 {
+        self.atomics.reuses
+    }
+
+    /// The key of a relaxed write after a release fence, unless more than the granule's state decides its effect.
+    #[inline(always)]
+    pub(crate) fn fenced_write(&mut self, thread: ThreadId, event: &AtomicEvent) -> Option<Key> {
+        if event.order != MemoryOrder::Relaxed || !event.writes() {
+            return None;
+        }
+        let (fence, offset) = (self.threads[thread.index()].fence_number, event.address as u32 & 7);
+        let is_special = self.histories.is_some() || self.unseen.is_some() || self.atomics.overflowed > 0;
+        let is_word = || !self.known_words.is_empty() && self.known_words.contains(&event.address);
+        if fence == 0 || offset + event.size > 8 || is_special || is_word() {
+            return None;
+        }
+        Some(Key {
+            fence,
+            before: self.atomics.own_place(event.address & !7),
+            access: offset | event.size << 3 | u32::from(event.kind == AtomicKind::Store) << 7,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Keep;
+    use MemoryOrder::{Acquire, Relaxed, Release};
+
+    const WRITER: ThreadId = ThreadId(1);
+
+    fn event(address: u64, kind: AtomicKind, order: MemoryOrder) -> AtomicEvent {
+        AtomicEvent {
+            address,
+            size: 4,
+            kind,
+            order,
+            before: None,
+        }
+    }
+
+    /// Whether a new thread that acquires from this address is ordered after that epoch of the writer.
+    fn gives(hb: &mut HappensBefore, address: u64, epoch: u32) -> bool {
+        let reader = ThreadId(hb.threads.len() as u32);
+        hb.atomic(reader, event(address, AtomicKind::Load, Acquire));
+        hb.fully_ordered(reader, WRITER, epoch)
+    }
+
+    #[test]
+    fn counters_share_their_state_and_each_still_changes_alone() {
+        let mut hb = HappensBefore::new(Keep::Both);
+        hb.created(ThreadId::MAIN, WRITER);
+        let pass = |hb: &mut HappensBefore, end: u64| {
+            let epoch = hb.full_epoch(WRITER);
+            hb.fence(WRITER, Release);
+            for address in (0..end).step_by(4) {
+                hb.atomic(WRITER, event(address, AtomicKind::Update, Relaxed));
+            }
+            epoch
+        };
+        let (first, second) = (pass(&mut hb, 40_000), pass(&mut hb, 20_004));
+        assert!(gives(&mut hb, 20_000, second) && !gives(&mut hb, 20_004, second) && gives(&mut hb, 20_004, first));
+        // Each pass splits the array elsewhere.
+        let last = (1..200).map(|n| (pass(&mut hb, 40 * n), pass(&mut hb, 20_004))).last();
+        let second = last.unwrap().1;
+        assert!(hb.atomics.states() < 100, "{}", hb.atomics.states());
+        hb.atomic(ThreadId::MAIN, event(800, AtomicKind::Store, Relaxed));
+        hb.forgotten(900, 1000);
+        let given = [796, 800, 804, 896, 900, 1896, 1900].map(|address| gives(&mut hb, address, second));
+        assert_eq!(given, [true, false, true, true, false, false, true]);
+    }
+}

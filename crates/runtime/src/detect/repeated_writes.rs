@@ -1,0 +1,189 @@
+//! Relaxed atomic writes whose effect on the detector is known from an earlier one in the period.
+//!
+//! Within a period ([`repeated_loads`]) a statement's effect depends only on the state that it finds: the shadow cell with its
+//! history set, and the location's release sequences. The ordinary path notes that state before and after a write. A later write
+//! by the statement that finds the same state, at any address, gets the same next state and joins the period's batch.
+//!
+//! A write that conflicts with anything is not noted, so each of those is examined. Loads are treated in the same way once the
+//! period has more of them than can be remembered by address.
+
+use crate::base::held::Held;
+use crate::detect::check::{self, Use};
+use crate::detect::repeated_loads::{self, Key, Passed};
+use crate::detect::{granules, observe, shadow};
+use crate::direct::targets;
+use crate::site::Site;
+use alloc::vec::Vec;
+use deadheat_detect::AtomicState;
+use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
+
+/// Slots of the table. A loop over bytes has some hundred transitions, and two in one slot both take the ordinary path.
+const TRANSITIONS: usize = 4096;
+
+/// What the detector has for an address.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct State {
+    cell: u64,
+    set: u32,
+    releases: AtomicState,
+}
+
+impl State {
+    #[inline(always)]
+    fn at(address: u64) -> Option<State> {
+        let (cell, set) = shadow::state(address)?;
+        let releases = observe::clocks()?.atomic_state(address);
+        Some(State { cell, set, releases })
+    }
+}
+
+/// What one statement makes of one state.
+#[derive(Clone, Copy)]
+struct Transition {
+    /// The statement, the stack pointer, and the table's generation plus the address modulo 8.
+    key: (u64, u64, u64),
+    before: State,
+    after: State,
+    detail: u64,
+    size: u32,
+    kind: SiteKind,
+}
+
+struct Table {
+    transitions: Vec<Transition>,
+    /// A multiple of 8. Entries of earlier generations are unused.
+    generation: u64,
+    /// A bit for each statement with a transition, by hash.
+    statements: u64,
+    /// [`deadheat_detect::HappensBefore::state_reuses`] in this generation.
+    reuses: u64,
+}
+
+static TABLE: Held<Table> = Held::new(Table {
+    transitions: Vec::new(),
+    generation: 8,
+    statements: 0,
+    reuses: 0,
+});
+
+const MIX: u64 = 0x9e37_79b9_7f4a_7c15;
+
+#[inline(always)]
+fn bit(key: Key) -> u64 {
+    1 << (key.statement.wrapping_mul(MIX) >> 58)
+}
+
+#[inline(always)]
+fn slot(key: Key, found: State) -> usize {
+    let numbers = u64::from(found.set) << 44 ^ u64::from(found.releases.number()) << 22;
+    let mixed = ((key.statement << 3) + key.address % 8).wrapping_mul(MIX) ^ found.cell ^ numbers;
+    (mixed.wrapping_mul(MIX) >> (64 - TRANSITIONS.ilog2())) as usize
+}
+
+impl Table {
+    #[inline(always)]
+    fn key(&self, key: Key) -> (u64, u64, u64) {
+        (key.statement, key.stack, self.generation + key.address % 8)
+    }
+}
+
+/// The calling thread is about to make an atomic operation. Returns true if it is a known write, which needs nothing else.
+#[inline(always)]
+pub fn passes(key: Key) -> bool {
+    let (table, address) = (TABLE.get(), key.address);
+    if !repeated_loads::is_open() || table.statements & bit(key) == 0 {
+        return false;
+    }
+    let (Some(found), Some(clocks)) = (State::at(address), observe::clocks()) else {
+        return false;
+    };
+    let known = &table.transitions[slot(key, found)];
+    if known.key != table.key(key) || known.before != found {
+        return false;
+    }
+    let after = known.after;
+    let passed = Passed {
+        kind: known.kind,
+        address,
+        value: targets::value(address, known.size.into()),
+        detail: known.detail,
+    };
+    if !repeated_loads::pass_write(passed) {
+        return false;
+    }
+    if (after.cell, after.set) != (found.cell, found.set) {
+        // SAFETY: the address has a valid cell, with this set.
+        unsafe { granules::put(address, after.cell, found.set, after.set) };
+    }
+    if after.releases != found.releases {
+        clocks.set_atomic_state(address, after.releases);
+    }
+    true
+}
+
+/// A write that is about to take the ordinary path.
+#[derive(Clone, Copy)]
+pub struct Write {
+    found: State,
+    conflicts: u64,
+}
+
+impl Write {
+    /// None if an operation of this site can never be passed.
+    #[inline]
+    pub fn before(site: &Site, address: u64) -> Option<Write> {
+        let may_repeat = match site.kind {
+            SiteKind::AtomicLoad => repeated_loads::is_full(),
+            SiteKind::AtomicCompareExchange => false,
+            _ => site.order == MemoryOrder::Relaxed,
+        };
+        if !may_repeat || check::purpose() == Use::Nothing || !repeated_loads::is_long() {
+            return None;
+        }
+        // In run 2, a cell marks a granule whose accesses are all recorded.
+        let found = State::at(address).filter(|found| check::purpose() == Use::Granules || found.cell == 0)?;
+        let conflicts = granules::atomic_conflicts();
+        Some(Write { found, conflicts })
+    }
+
+    /// The write is done, and the period goes on. Returns whether it is known from now on.
+    pub fn note(self, thread: ThreadId, site: &Site, key: Key, detail: u64) -> bool {
+        let (Some(after), Some(clocks)) = (State::at(key.address), observe::clocks()) else {
+            return false;
+        };
+        let can_repeat = clocks.can_repeat(thread, key.address, self.found.releases);
+        if !can_repeat || self.conflicts != granules::atomic_conflicts() {
+            return false;
+        }
+        let table = TABLE.get();
+        let transition = Transition {
+            key: table.key(key),
+            before: self.found,
+            after,
+            detail,
+            size: site.size,
+            kind: site.kind,
+        };
+        // Any valid transition will do for the other slots.
+        table.transitions.resize(TRANSITIONS, transition);
+        table.transitions[slot(key, self.found)] = transition;
+        table.statements |= bit(key);
+        true
+    }
+}
+
+/// The period has ended.
+#[inline(always)]
+pub fn forget() {
+    let table = TABLE.get();
+    (table.generation, table.statements) = (table.generation + 8, 0);
+}
+
+/// Forgets the transitions if an operation on the ordinary path may have given one of their states another meaning.
+#[inline]
+pub fn check_states() {
+    let reuses = observe::clocks().map_or(0, |clocks| clocks.state_reuses());
+    if core::mem::replace(&mut TABLE.get().reuses, reuses) != reuses {
+        forget();
+    }
+}
