@@ -53,11 +53,6 @@ const SLOW: [&str; 6] = [
     "rust/reuse/ticket.rs",
 ];
 
-/// Cases that do not hold yet. The cross-section leaves them out, and every other choice runs them.
-///
-/// - `huge.c`: after a mapping of 8 TiB, a new thread's stack has no shadow memory, and the hunt ends with an error.
-const KNOWN_FAILURES: [&str; 1] = ["c/address/huge.c"];
-
 /// Parts of the names of cases that need the packages of `cargo xtask deps --full`.
 const NEED_FULL_DEPENDENCIES: [&str; 2] = ["_libcxx.", "/cli11."];
 
@@ -204,7 +199,6 @@ const IN_CONTAINER: usize = 100;
 fn cross_section<'a>(cases: &[&'a Case]) -> Vec<&'a Case> {
     let mut by_hash = cases.to_vec();
     by_hash.retain(|case| !NEED_FULL_DEPENDENCIES.iter().any(|part| case.name.contains(part)));
-    by_hash.retain(|case| !KNOWN_FAILURES.contains(&case.name.as_str()));
     by_hash.sort_by_key(|case| (SLOW.contains(&case.name.as_str()), !is_sampled(case), name_hash(case)));
     let folder = |case: &'a Case| Path::new(&case.name).parent();
     let mut chosen: Vec<&Case> = Vec::new();

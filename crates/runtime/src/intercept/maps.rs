@@ -38,6 +38,14 @@ fn mapped(address: *mut c_void, len: usize) {
     }
 }
 
+/// Another place for a mapping that has taken all the remaining addresses with a shadow, which later stacks need.
+fn place_below_shadowed(address: *mut c_void, len: usize) -> Option<*mut c_void> {
+    let (start, lowest) = (address as u64, shadow::RANGES[1].start);
+    let takes_all = address != libc::MAP_FAILED && start < lowest && start + len as u64 > lowest;
+    let lower = lowest.checked_sub((len as u64).next_multiple_of(SMALLEST_ARENA as u64))?;
+    takes_all.then_some(lower as *mut c_void)
+}
+
 /// # Safety
 /// As `mmap`.
 unsafe fn map(hint: *mut c_void, len: usize, prot: c_int, flags: c_int, fd: c_int, offset: i64) -> *mut c_void {
@@ -51,6 +59,11 @@ unsafe fn map(hint: *mut c_void, len: usize, prot: c_int, flags: c_int, fd: c_in
     let ignores_hint = is_arena && !insists && shadow::covered(hint as u64, 1).is_empty();
     let hint = if ignores_hint { core::ptr::null_mut() } else { hint };
     let mut address = call(hint);
+    if !insists && let Some(lower) = place_below_shadowed(address, len) {
+        // SAFETY: what was mapped just now.
+        unsafe { sys!(libc::SYS_munmap, address, len) };
+        address = call(lower);
+    }
     if address != libc::MAP_FAILED && outside::clashes(address as u64, len as u64) {
         // SAFETY: what was mapped just now.
         unsafe { sys!(libc::SYS_munmap, address, len) };
