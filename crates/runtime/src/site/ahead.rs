@@ -3,6 +3,7 @@
 //!
 //! The executable is module 0 in every run of such a server, and each run's plan has the server's [`Patches`].
 
+use super::rows::Rows;
 use super::{Module, Site, executable_tables, layout_version, patch, synchronises_with};
 use crate::base::held::Held;
 use crate::base::settings;
@@ -10,8 +11,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use deadheat_wire::server::Patches;
 
-/// What was patched, and the sites that have stubs.
-static PATCHED: Held<Option<(Patches, Vec<*mut Site>)>> = Held::new(None);
+/// What was patched, the sites that have stubs, and the index of the rows.
+static PATCHED: Held<Option<(Patches, Vec<*mut Site>, Rows)>> = Held::new(None);
 
 /// Patches the executable. Returns false if some of it failed, which only a run can report.
 pub fn patch(patches: Patches) -> bool {
@@ -31,18 +32,18 @@ pub fn patch(patches: Patches) -> bool {
         Patches::WithUnseenCode => sites(true, false),
         Patches::WithStaleReads => sites(true, true),
     };
-    *PATCHED.get() = Some((patches, outcome.stubs));
+    *PATCHED.get() = Some((patches, outcome.stubs, Rows::of(&module)));
     outcome.skipped == 0
 }
 
 /// Hands the stubs to the first module of a run, which is the executable. Returns whether a server has patched it.
 pub(super) fn take_over(module: &mut Module) -> bool {
-    let Some((patches, stubs)) = PATCHED.get().take() else {
+    let Some((patches, stubs, rows)) = PATCHED.get().take() else {
         return false;
     };
     if module.number != 0 || settings::plan().map(Patches::of) != Some(patches) {
         crate::os::ending::refuse("the run was forked from a server for other plans");
     }
-    module.stubs = stubs;
+    (module.stubs, module.rows) = (stubs, Some(rows));
     true
 }

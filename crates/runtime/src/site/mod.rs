@@ -16,6 +16,7 @@ mod layout_version;
 mod near;
 mod patch;
 pub mod reached;
+mod rows;
 pub mod stub;
 pub mod traps;
 
@@ -30,7 +31,7 @@ use core::arch::{asm, global_asm};
 use core::ops::Range;
 use deadheat_model::{Access, ByteRange, MemoryOrder, SiteId, SiteKind, ThreadId};
 use deadheat_wire::channel::module_key;
-use deadheat_wire::object::{PATCH_SIZE, SITE_SIZE, SiteDesc, UNIT_SIZE};
+use deadheat_wire::object::{SITE_SIZE, SiteDesc, UNIT_SIZE};
 use deadheat_wire::object::{UNIT_ASSEMBLY_ACCESSES, UNIT_OPAQUE_ASSEMBLY, UNIT_UNSEEN_ASSEMBLY};
 use deadheat_wire::plan::{Mode, Stop, Targets};
 use deadheat_wire::record::{self, Notice, Record};
@@ -112,8 +113,8 @@ pub struct Module {
     given: i64,
     own: u64,
     attached: bool,
-    /// Patch rows as (descriptor's index, NOP), ascending; made when first asked for.
-    nops: Vec<(u32, u64)>,
+    /// Made when it is first needed, unless a server has made it.
+    rows: Option<rows::Rows>,
     /// The sites that have stubs, in a run that confirms.
     stubs: Vec<*mut Site>,
     /// Whether its sites are calls ([`crate::site::call_sites`]).
@@ -372,26 +373,36 @@ fn patch_targets(module: &mut Module, targets: &Targets) -> patch::Outcome {
     let mut named: Vec<u32> = named.filter(|id| id.module == number).map(|id| id.index).collect();
     named.sort_unstable();
     // A server or a checkpoint has switched on the synchronising sites already.
-    let only_targets = !module.stubs.is_empty() && targets.stop.is_none();
-    if only_targets && named.is_empty() {
+    let only_listed = !module.stubs.is_empty();
+    let stops = targets.stop.iter().flat_map(|stop| &stop.at).filter(|id| id.module == number);
+    let mut listed: Vec<u32> = stops.map(|id| id.index).chain(named.iter().copied()).collect();
+    listed.sort_unstable();
+    listed.dedup();
+    if only_listed && listed.is_empty() {
         return patch::Outcome::default();
     }
+    let is_considered = |index: u32| !only_listed || listed.binary_search(&index).is_ok();
     let mut on = Vec::new();
     for site in &module.stubs {
         // SAFETY: leaked rows; no stub is running.
         let site = unsafe { &mut **site };
-        let target = named.binary_search(&site.id.index).is_ok();
+        let is_listed = is_considered(site.id.index);
+        let target = is_listed && named.binary_search(&site.id.index).is_ok();
         // After a fork, each write copies a page.
         if site.target != target {
             site.target = target;
         }
-        if target || !only_targets {
+        if is_listed {
             on.push(site.id.index);
         }
     }
     on.sort_unstable();
-    let considered = |index: u32| !only_targets || named.binary_search(&index).is_ok();
-    let mut outcome = patch::sites_among(module, considered, |index, kind| {
+    let mut rows: Vec<u64> = match module.rows.as_ref().filter(|_| only_listed) {
+        Some(rows) => listed.iter().flat_map(|index| rows.of_site(*index)).collect(),
+        None => patch::rows_among(module, is_considered).collect(),
+    };
+    rows.sort_unstable();
+    let mut outcome = patch::sites_in(module, rows.into_iter(), |index, kind| {
         let target = named.binary_search(&index).is_ok();
         let wanted = target || is_auxiliary(targets, SiteId { module: number, index }, kind);
         (wanted && on.binary_search(&index).is_err()).then_some(target)
@@ -457,7 +468,7 @@ impl Module {
             given: 0,
             own,
             attached: false,
-            nops: Vec::new(),
+            rows: None,
             stubs: Vec::new(),
             calls,
             has_machine_accesses: false,
@@ -546,17 +557,11 @@ pub fn nop_of(id: SiteId) -> u64 {
     if module.calls {
         return module.bias + u64::from(id.index);
     }
-    if module.nops.is_empty() {
-        for row in module.sites.clone().step_by(PATCH_SIZE) {
-            let (nop, desc) = (patch::relative(row), patch::relative(row + 4));
-            module
-                .nops
-                .push((((desc - module.descs.start) / SITE_SIZE as u64) as u32, nop));
-        }
-        module.nops.sort_unstable();
+    if module.rows.is_none() {
+        module.rows = Some(rows::Rows::of(module));
     }
-    let at = module.nops.partition_point(|&(i, _)| i < id.index);
-    module.nops.get(at).filter(|n| n.0 == id.index).map_or(0, |n| n.1)
+    let rows = module.rows.iter().flat_map(|rows| rows.of_site(id.index));
+    rows.map(patch::relative).min().unwrap_or(0)
 }
 
 /// Gives every module this many back edges until the next call into the runtime. Returns how many of the last were used.

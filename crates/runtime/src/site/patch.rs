@@ -93,22 +93,31 @@ pub fn variants(module: &Module, wanted: impl Fn(u64) -> bool) -> Outcome {
 /// Makes stubs and writes jumps to them for the sites of the module that `wanted` chooses
 /// (`Some(true)`: a target).
 pub fn sites(module: &Module, wanted: impl Fn(u32, SiteKind) -> Option<bool>) -> Outcome {
-    sites_among(module, |_| true, wanted)
+    sites_in(module, rows_among(module, |_| true), wanted)
 }
 
-/// The same for the sites whose index `considered` accepts. The descriptors of the others are not read.
-pub fn sites_among(
+fn index_of(module: &Module, desc: u64) -> u32 {
+    (desc.wrapping_sub(module.descs.start) / SITE_SIZE as u64) as u32
+}
+
+/// The rows of the sites whose index `considered` accepts. No descriptor is read.
+pub fn rows_among(module: &Module, considered: impl Fn(u32) -> bool) -> impl Iterator<Item = u64> {
+    let rows = module.sites.clone().step_by(PATCH_SIZE);
+    rows.filter(move |row| considered(index_of(module, relative(row + 4))))
+}
+
+/// As [`sites`], for these rows only.
+pub fn sites_in(
     module: &Module,
-    considered: impl Fn(u32) -> bool,
+    rows: impl Iterator<Item = u64>,
     wanted: impl Fn(u32, SiteKind) -> Option<bool>,
 ) -> Outcome {
     let mut outcome = Outcome::default();
     let mut chosen: Vec<Site> = Vec::new();
-    for row in module.sites.clone().step_by(PATCH_SIZE) {
+    for row in rows {
         let desc = relative(row + 4);
-        let index = (desc.wrapping_sub(module.descs.start) / SITE_SIZE as u64) as u32;
-        if considered(index)
-            && module.descs.contains(&desc)
+        let index = index_of(module, desc);
+        if module.descs.contains(&desc)
             && let Some(kind) = SiteKind::from_u8(bytes::<1>(desc)[0])
             && let Some(target) = wanted(index, kind)
             && let Some(mut site) = module.site(desc)
