@@ -17,8 +17,9 @@ const LONGER: u64 = 16;
 /// The scheduling points of a run of a program that does not end, at most and at least.
 const MOST_STEPS: u64 = 1 << 16;
 const LEAST_STEPS: u64 = 1 << 10;
-/// The bound is lowered until a run takes less than this.
-const LONG_RUN: Duration = Duration::from_millis(100);
+/// The bound grows by this factor while a run has fewer loop iterations than [`LONG_RUN`].
+const BOUND_FACTOR: u64 = 8;
+const LONG_RUN: u64 = 10_000_000;
 /// The native run of a stuck program gets this part of the time limit, and [`LEAST_NATIVE`] at least.
 const NATIVE_DIVISOR: u32 = 4;
 const LEAST_NATIVE: Duration = Duration::from_secs(2);
@@ -75,7 +76,7 @@ impl FirstRuns {
                 (plan, runs) = under(Ending::after(native.elapsed.as_nanos() as u64))?;
             }
         } else if runs.iter().any(threads) && !stage.has_client() && runs.iter().any(reaches_bound) {
-            let steps = affordable_steps(stage, &runs)?;
+            let steps = affordable_steps(stage)?;
             (plan, runs) = under(Ending::Bounded { steps })?;
         }
         Ok(FirstRuns {
@@ -102,20 +103,15 @@ fn without_stall(stage: &Stage, plan: &Plan, runs: &[Run]) -> Result<Option<Plan
     Ok(Some(limited))
 }
 
-/// A bound with which runs are short.
-fn affordable_steps(stage: &Stage, endless: &[Run]) -> Result<u64, RunError> {
-    let reached = endless.iter().map(|run| run.records.steps).max().unwrap_or_default();
-    let was_stopped = endless.iter().any(|run| Outcome::of(run).inconclusive());
-    let mut steps = match was_stopped {
-        true => (reached / LONGER).next_power_of_two().clamp(LEAST_STEPS, MOST_STEPS),
-        false => MOST_STEPS,
-    };
-    let is_long = |steps: u64| {
+/// The largest bound with which runs are short.
+fn affordable_steps(stage: &Stage) -> Result<u64, RunError> {
+    let is_short = |steps: u64| {
         let run = stage.run(&plans::baseline().with_ending(Ending::Bounded { steps }));
-        run.map(|run| run.elapsed > LONG_RUN)
+        run.map(|run| run.records.ended.is_some_and(|ended| ended.back_edges < LONG_RUN))
     };
-    while steps > LEAST_STEPS && is_long(steps)? {
-        steps = (steps / 8).max(LEAST_STEPS);
+    let mut steps = LEAST_STEPS;
+    while steps < MOST_STEPS && is_short(steps * BOUND_FACTOR)? {
+        steps *= BOUND_FACTOR;
     }
     Ok(steps)
 }
