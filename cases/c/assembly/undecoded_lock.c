@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-races
 // The lock's address is computed in assembly, so the statements are unseen code, which may order the data.
 #include <pthread.h>
 #include <sched.h>

@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: detection-limit
 // One thread holds 130 mutexes at once: locksets have no bound. (Clang's TSan fails internally and
 // hangs here.)
 #include <pthread.h>

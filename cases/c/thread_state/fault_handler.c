@@ -1,6 +1,8 @@
 //@ expect: none
 //@ stages: hunt
+//@ incomplete: untested-edges
 // Handlers that the kernel calls wait for one another's locks, and return to where they came from.
+// One edge inside a handler is seen and cannot be reached again.
 #include <pthread.h>
 #include <signal.h>
 
