@@ -49,7 +49,7 @@ test-full: all
 	$(XTASK) lint
 	$(CARGO) test --workspace
 	$(XTASK) deps --full
-	$(CARGO) test --workspace --test suites --test search --test footprint --test html --test exploring -- --ignored
+	$(CARGO) test --workspace --test suites --test search --test footprint --test html --test exploring --test durability -- --ignored
 	$(XTASK) cases --full
 
 install: all

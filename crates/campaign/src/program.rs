@@ -14,5 +14,6 @@ pub mod linked_files;
 pub mod output_files;
 pub mod site_index;
 pub mod statement;
+mod statement_table;
 pub mod stdin;
 pub mod symbolisers;

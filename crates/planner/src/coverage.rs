@@ -28,6 +28,8 @@ pub struct EdgeCode {
     pub stack: u64,
     /// A hash of the frames inside the code under test, without the test that calls it.
     pub inner: u64,
+    /// A hash of the compiled code of the functions on the stack. Line numbers do not enter it.
+    pub functions: u64,
     /// Whose code it is.
     pub origin: Origin,
 }
@@ -53,6 +55,8 @@ pub struct EdgeClass {
     pub novelty: Novelty,
     /// Whether it has a frame in the user's code.
     pub is_own: bool,
+    /// Whether a function on its stack has changed since the test's last search.
+    pub has_changed: bool,
 }
 
 /// The number of tests that have tested each edge.
@@ -90,6 +94,7 @@ impl Coverage {
         EdgeClass {
             novelty,
             is_own: edge.origin == Origin::User,
+            has_changed: false,
         }
     }
 }
@@ -103,6 +108,7 @@ mod tests {
         let edge = |stack, origin| EdgeCode {
             stack,
             inner: 7,
+            functions: 0,
             origin,
         };
         let (user, system) = (edge(1, Origin::User), edge(2, Origin::System));

@@ -20,6 +20,8 @@ const BATCH: [u32; 2] = [4, 2];
 const MAX_STOPPED: u32 = 3;
 /// The runs that pause at background edges: if all are tested already, and if some are new.
 const BACKGROUND_RUNS: [u32; 2] = [1, 6];
+/// The runs that may test a single edge, for each edge that is new to the suite.
+const RUNS_PER_NEW_EDGE: u32 = 4;
 /// The beginning of a run gets this share of the allowance, since the whole run is searched too.
 const BEGINNING_SHARE: Share = WHOLE_SHARE / 4;
 
@@ -64,6 +66,7 @@ pub(crate) struct EdgeSearch {
     classes: BTreeMap<u64, Novelty>,
     /// The locations that the search of the beginning has seen, and whether it reversed them.
     in_beginning: BTreeMap<u64, bool>,
+    follows_beginning: bool,
     background: BTreeSet<u64>,
     background_runs: u32,
     stopped: u32,
@@ -88,6 +91,7 @@ impl EdgeSearch {
             schedules: Schedules::new(settings.seed, settings.switch, &first.run, false),
             classes: BTreeMap::new(),
             in_beginning,
+            follows_beginning: beginning.is_some(),
             background: BTreeSet::new(),
             background_runs: 0,
             stopped: u32::from(first.run.end == RunEnd::Stopped),
@@ -105,20 +109,18 @@ impl EdgeSearch {
     /// The share of the edges that is new, with less weight for a known edge that has a new caller.
     fn share(&self) -> Share {
         let weights = |(location, novelty): (&u64, &Novelty)| match novelty {
-            _ if self.in_beginning.contains_key(location) => (0, 8),
-            Novelty::New => (8, 8),
-            Novelty::NewCaller => (1, 8),
-            Novelty::Shared => (0, 8),
-            Novelty::Runtime => (0, 2),
+            _ if self.in_beginning.contains_key(location) => (0, 16),
+            Novelty::New => (16, 16),
+            Novelty::NewCaller => (1, 16),
+            Novelty::Shared => (0, 16),
+            Novelty::Runtime => (0, 4),
         };
         let (new, all) = self
             .classes
             .iter()
             .map(weights)
             .fold((0, 0), |sum: (u64, u64), w| (sum.0 + w.0, sum.1 + w.1));
-        let share = (new * u64::from(WHOLE_SHARE))
-            .checked_div(all)
-            .filter(|_| self.schedules.has_full_stacks());
+        let share = (new * u64::from(WHOLE_SHARE)).checked_div(all);
         // The allowance is rounded down, which should not halve it for one known edge.
         share.map_or(WHOLE_SHARE, |share| (share as Share * 5 / 4).min(WHOLE_SHARE))
     }
@@ -144,10 +146,18 @@ impl EdgeSearch {
     fn singles(&self, settings: &Settings) -> Singles {
         let max = settings.optional(u32::MAX).saturating_add(FIXED);
         let limit = |allowance: Allowance| allowance.search_runs(self.schedules.has_full_stacks()).min(max);
+        let pairs = limit(self.allowance(settings, self.price.0));
+        // Known edges with a new caller are tested together once the test's own share is spent.
+        let for_new = FIXED + RUNS_PER_NEW_EDGE * self.count(Novelty::New);
         Singles {
-            edges: limit(self.unshared(settings, self.price.0)),
-            pairs: limit(self.allowance(settings, self.price.0)),
+            edges: limit(self.unshared(settings, self.price.0)).min(pairs + for_new),
+            pairs,
+            known: self.count(Novelty::NewCaller),
         }
+    }
+
+    fn count(&self, wanted: Novelty) -> u32 {
+        self.classes.values().filter(|novelty| **novelty == wanted).count() as u32
     }
 
     /// The quiet schedules that a complete search needs.
@@ -265,8 +275,16 @@ impl EdgeSearch {
     fn observe(&mut self, settings: &Settings, schedule: &Schedule, run: &RunSummary) -> usize {
         let classes: BTreeMap<u64, EdgeClass> = run.classes.iter().copied().collect();
         let edges = run.processes.iter().flat_map(|(_, observed)| &observed.edges);
+        // The whole of a long run is searched only for what no shorter run has tested.
+        let is_long = self.follows_beginning && self.unshared(settings, self.price.0) == Allowance::Limited(1);
         for location in edges.map(|edge| edge.source.location) {
-            let novelty = classes.get(&location).map_or(Novelty::New, |class| class.novelty);
+            let novelty = match classes.get(&location).map_or(Novelty::New, |class| class.novelty) {
+                Novelty::NewCaller if is_long => Novelty::Shared,
+                novelty => novelty,
+            };
+            if classes.get(&location).is_some_and(|class| class.has_changed) {
+                self.schedules.frontier.prefer(location);
+            }
             if schedule.has_full_stacks() {
                 self.classes.entry(location).or_insert(novelty);
             }
@@ -288,25 +306,24 @@ impl EdgeSearch {
     }
 
     /// The locations of the edges that further tests need not test.
-    pub fn tested(&self) -> impl Iterator<Item = u64> {
+    pub fn tested(&self, settings: &Settings) -> impl Iterator<Item = u64> {
         let has_paused = !self.has_background_tests();
-        let in_runtime = self
-            .classes
-            .iter()
-            .filter(move |(_, novelty)| has_paused && **novelty == Novelty::Runtime);
+        // Edges that were merged by using fewer frames are tested when all the merged ones are.
+        let has_merged_all = !self.schedules.has_full_stacks() && self.untested() == 0 && self.is_quiet(settings);
+        let is_tested = move |novelty: Novelty| has_merged_all || has_paused && novelty == Novelty::Runtime;
+        let together = self.classes.iter().filter(move |(_, novelty)| is_tested(**novelty));
         let tested = self.schedules.frontiers().flat_map(Frontier::tested);
-        tested.chain(in_runtime.map(|(location, _)| *location))
+        tested.chain(together.map(|(location, _)| *location))
     }
 
     /// The figures for the report, with the edges that were reversed in the beginning.
     pub fn counts(&self) -> EdgeCounts {
-        let count = |wanted| self.classes.values().filter(|novelty| **novelty == wanted).count() as u32;
         let earlier = self.in_beginning.values().filter(|is_reversed| **is_reversed).count() as u32;
         let mut total = EdgeCounts {
             edges: earlier,
             reversed: earlier,
-            shared: count(Novelty::Shared),
-            in_runtime: count(Novelty::Runtime),
+            shared: self.count(Novelty::Shared),
+            in_runtime: self.count(Novelty::Runtime),
             ..EdgeCounts::default()
         };
         for part in self.schedules.frontiers().map(Frontier::coverage) {

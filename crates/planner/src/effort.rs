@@ -222,7 +222,7 @@ impl Allowance {
     /// How many proven races on one object get directed runs.
     pub fn races_per_object(self) -> usize {
         match self {
-            Allowance::Limited(_) => (self.runs_per_object() / RUNS_PER_ORDER_TRY).max(1) as usize,
+            Allowance::Limited(_) => (2 * self.runs_per_object() / RUNS_PER_ORDER_TRY).max(1) as usize,
             Allowance::Unlimited => usize::MAX,
         }
     }

@@ -89,6 +89,8 @@ pub struct Frontier {
     seen_orders: HashSet<u64>,
     /// Sources that need no test here.
     ignored: BTreeSet<u64>,
+    /// Sources that are tested before the others.
+    preferred: BTreeSet<u64>,
     occurrences: u64,
     occurrences_tested: u64,
 }
@@ -97,6 +99,11 @@ impl Frontier {
     /// Ignores the edges from this location.
     pub fn ignore(&mut self, location: u64) {
         self.ignored.insert(location);
+    }
+
+    /// Tests the edges from this location before the others.
+    pub fn prefer(&mut self, location: u64) {
+        self.preferred.insert(location);
     }
 
     /// Takes in what the processes of a run observed during `test`. Returns the number of new edges.
@@ -159,7 +166,10 @@ impl Frontier {
         }
         let recorded = (witness.edge.source.slice as usize) < observed.slices.len();
         let source = self.sources.entry(location).or_insert_with(|| {
-            self.queue.push_back(location);
+            match self.preferred.contains(&location) {
+                true => self.queue.push_front(location),
+                false => self.queue.push_back(location),
+            }
             Source {
                 status: Status::Untested,
                 witness: None,

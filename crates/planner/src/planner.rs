@@ -419,7 +419,7 @@ impl Planner {
                 (pass.edges.quiet, pass.edges.untested(), pass.edges.counts());
             progress.is_quiet = is_whole && pass.edges.is_quiet(settings);
             progress.has_tested_all = progress.is_quiet && progress.untested == 0;
-            progress.tested.extend(pass.edges.tested());
+            progress.tested.extend(pass.edges.tested(settings));
             progress.has_stale_reads_left = !self.is_finished && pass.has_stale_reads(settings, facts);
             progress.stale_runs += pass.stale.runs;
             progress.stale_reads += pass.stale.stale_reads;

@@ -206,10 +206,7 @@ impl RandomSearch {
             return Vec::new();
         };
         *runs = limit;
-        let singles = Singles {
-            edges: limit,
-            pairs: limit,
-        };
+        let singles = Singles::up_to(limit);
         let size = match schedules.made() {
             made if made >= limit || !schedules.has_tests(singles) => 0,
             made if made < FIXED => 1,
@@ -312,14 +309,7 @@ impl RandomSearch {
             }
             Choice::Search(schedule) => {
                 if let Some((schedules, runs)) = &mut self.accesses {
-                    schedules.observe(
-                        schedule,
-                        run,
-                        Singles {
-                            edges: *runs,
-                            pairs: *runs,
-                        },
-                    );
+                    schedules.observe(schedule, run, Singles::up_to(*runs));
                 }
             }
             // A run that aims at some objects is no sample of all orders.

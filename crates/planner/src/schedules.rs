@@ -109,6 +109,19 @@ impl Schedule {
 pub struct Singles {
     pub edges: u32,
     pub pairs: u32,
+    /// The edges whose code other tests have tested. They are tested together, so they never make the edges too many.
+    pub known: u32,
+}
+
+impl Singles {
+    /// This many schedules for either.
+    pub fn up_to(runs: u32) -> Singles {
+        Singles {
+            edges: runs,
+            pairs: runs,
+            known: 0,
+        }
+    }
 }
 
 /// See the module.
@@ -313,7 +326,7 @@ impl Schedules {
         if schedule.test.prefixes.is_empty() && matches!(schedule.base, Base::Random { .. }) && open > 0 {
             self.walks_pay = tested + 1 < self.frontier.tested().count();
         }
-        let limit = (singles.edges as usize).clamp(MIN_EDGE_LIMIT, MAX_EDGE_LIMIT);
+        let limit = (singles.edges as usize).clamp(MIN_EDGE_LIMIT, MAX_EDGE_LIMIT) + singles.known as usize;
         let coarser = FRAMES.into_iter().find(|frames| *frames < self.reversals.frames);
         if let Some(frames) = coarser.filter(|_| self.frontier.locations().count() > limit) {
             if self.has_full_stacks() {

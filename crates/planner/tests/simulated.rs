@@ -16,6 +16,8 @@ struct Program {
     edges: (u64, u64),
     steps: u64,
     novelty: Novelty,
+    /// The edge whose function has changed.
+    changed: Option<u64>,
     /// The try at which its candidate is proven, if it has one.
     proven_at: Option<u32>,
 }
@@ -27,6 +29,7 @@ impl Program {
             edges: (1 + rng.bits() % 30, rng.bits() % 6),
             steps: 1 << (rng.bits() % 24),
             novelty: Novelty::New,
+            changed: None,
             proven_at: rng.chance(1, 2).then(|| 1 + (rng.bits() % 3) as u32),
         }
     }
@@ -92,6 +95,7 @@ impl Program {
                     EdgeClass {
                         novelty: self.novelty,
                         is_own: true,
+                        has_changed: self.changed == Some(location),
                     },
                 )
             })
@@ -114,6 +118,7 @@ struct Hunt {
     paused: BTreeSet<u64>,
     is_proven: bool,
     is_finished: bool,
+    tested: BTreeSet<u64>,
 }
 
 /// Hunts until the planner is finished, or `max_items` are done.
@@ -170,7 +175,8 @@ fn hunt(program: &Program, effort: Effort, max_items: usize) -> Hunt {
             hunt.items.push(item);
         }
     }
-    hunt.is_finished = planner.progress(&facts).is_finished;
+    let progress = planner.progress(&facts);
+    (hunt.is_finished, hunt.tested) = (progress.is_finished, progress.tested.into_iter().collect());
     hunt
 }
 
@@ -237,6 +243,7 @@ fn a_test_whose_edges_are_shared_keeps_a_few_schedules_that_pause_at_them() {
         edges: (10, 0),
         steps: 100,
         novelty,
+        changed: None,
         proven_at: None,
     };
     let [new, shared] =
@@ -256,6 +263,7 @@ fn a_long_loop_has_every_kind_of_run_in_its_beginning_and_few_whole_runs() {
         edges: (8, 0),
         steps: 10_000_000,
         novelty: Novelty::New,
+        changed: None,
         proven_at: None,
     };
     let items = hunt(&program, Effort::Normal, NO_LIMIT).items;
@@ -282,4 +290,40 @@ fn a_long_loop_has_every_kind_of_run_in_its_beginning_and_few_whole_runs() {
             }
         )) <= 6
     );
+}
+
+#[test]
+fn an_edge_in_a_changed_function_is_tested_first() {
+    let first_pause = |changed| {
+        let program = Program {
+            edges: (12, 0),
+            steps: 100,
+            changed,
+            ..Program::random(0)
+        };
+        let pauses = |item: Item| match item {
+            Item::Detect { schedule, .. } => Some(paused_by(&schedule)).filter(|paused| !paused.is_empty()),
+            _ => None,
+        };
+        hunt(&program, Effort::Normal, NO_LIMIT)
+            .items
+            .into_iter()
+            .find_map(pauses)
+    };
+    assert_eq!([None, Some(9)].map(first_pause), [Some(vec![1]), Some(vec![9])]);
+}
+
+#[test]
+fn many_edges_are_shared_too_and_cost_a_further_test_few_runs() {
+    let program = |novelty| Program {
+        edges: (300, 0),
+        steps: 1000,
+        novelty,
+        changed: None,
+        proven_at: None,
+    };
+    let [new, known] =
+        [Novelty::New, Novelty::NewCaller].map(|novelty| hunt(&program(novelty), Effort::Normal, NO_LIMIT));
+    assert_eq!((new.tested.len(), known.paused.len()), (300, 300));
+    assert!(4 * known.items.len() < new.items.len(), "{} and {}", known.items.len(), new.items.len());
 }

@@ -4,7 +4,7 @@
 //! address. Nothing is trusted: a reference that leads out of its section reads as nothing.
 
 use crate::object::{LOCATION_SIZE, SITE_SIZE, SiteDesc, UNIT_SIZE};
-use alloc::{boxed::Box, string::String, vec::Vec};
+use alloc::{boxed::Box, collections::BTreeSet, string::String, vec::Vec};
 
 /// A section as it lies in the file.
 #[derive(Clone, Copy, Debug, Default)]
@@ -87,9 +87,8 @@ impl<'a> Section<'a> {
     }
 
     fn string(&self, address: u64) -> Option<String> {
-        let rest = self.at(address)?;
-        let end = rest.iter().position(|b| *b == 0)?;
-        Some(String::from_utf8_lossy(&rest[..end]).into_owned())
+        let text = core::ffi::CStr::from_bytes_until_nul(self.at(address)?).ok()?;
+        Some(text.to_str().map_or_else(|_| text.to_string_lossy().into_owned(), String::from))
     }
 }
 
@@ -117,10 +116,39 @@ impl Tables<'_> {
         self.len() == 0
     }
 
+    /// The descriptor with this index. Unlike [`site`](Self::site), it reads no names.
+    pub fn desc(&self, index: u32) -> Option<SiteDesc> {
+        let at = index as usize * SITE_SIZE;
+        SiteDesc::decode(self.descs.bytes.get(at..at + SITE_SIZE)?)
+    }
+
+    /// The address and the bytes of a site's location.
+    fn location_row(&self, index: u32) -> Option<(u64, &[u8])> {
+        let field = self.descs.address.checked_add((index as usize * SITE_SIZE + 12) as u64)?;
+        let address = target(field, self.desc(index)?.location)?;
+        Some((address, self.meta.at(address)?.get(..LOCATION_SIZE)?))
+    }
+
+    /// The line and column of a site.
+    pub fn position(&self, index: u32) -> Option<(u32, u32)> {
+        let (_, row) = self.location_row(index)?;
+        word(row, 8).zip(word(row, 12))
+    }
+
+    /// The directories in which the accesses were compiled. One may be listed several times.
+    pub fn directories(&self) -> Vec<String> {
+        let directory = |index: u32| {
+            let (address, row) = self.location_row(index)?;
+            let is_access = self.desc(index)?.kind.is_access() && word(row, 8)? > 0;
+            target(address.checked_add(4)?, word(row, 4)? as i32).filter(|_| is_access)
+        };
+        let addresses: BTreeSet<u64> = (0..self.len() as u32).filter_map(directory).collect();
+        addresses.into_iter().filter_map(|at| self.meta.string(at)).collect()
+    }
+
     /// The site with this index.
     pub fn site(&self, index: u32) -> Option<Site> {
-        let at = index as usize * SITE_SIZE;
-        let desc = SiteDesc::decode(self.descs.bytes.get(at..at + SITE_SIZE)?)?;
+        let (at, desc) = (index as usize * SITE_SIZE, self.desc(index)?);
         let row = self.descs.address.checked_add((at + SITE_SIZE) as u64)? - SITE_SIZE as u64;
         let function = target(row + 8, desc.function).and_then(|a| self.meta.string(a));
         let location = target(row + 12, desc.location).and_then(|a| self.location(a, DEEPEST));

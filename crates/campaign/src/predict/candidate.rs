@@ -73,7 +73,7 @@ impl Candidates {
         // Inlining makes thousands of copies of a pair: each is named once, and once more if it is precise.
         let mut named = HashMap::new();
         for pair in worth_listing(&records.pairs, sites) {
-            let number = |witness: &Witness| sites.number(witness.access.site);
+            let number = |witness: &Witness| sites.first_copy(witness.access.site);
             let (Some(a), Some(b)) = (number(&pair.first), number(&pair.second)) else {
                 continue;
             };

@@ -9,6 +9,7 @@
 mod code;
 mod digest;
 mod files;
+mod function_hashes;
 pub mod link_digest;
 mod linked_file;
 mod searches;
@@ -19,6 +20,7 @@ use deadheat_confirm::{PerFile, Program, Stage};
 use deadheat_wire::usage::FileUse;
 use digest::Digest;
 use files::Files;
+use function_hashes::FunctionHashes;
 use link_digest::Reach;
 use linked_file::LinkedFile;
 use serde::{Deserialize, Serialize};
@@ -111,6 +113,7 @@ impl Names {
 pub struct Footprints {
     linked: PerFile<Option<Arc<LinkedFile>>>,
     contents: PerFile<Option<u128>>,
+    function_hashes: PerFile<Option<Arc<FunctionHashes>>>,
     /// By the identities of the files.
     code: Mutex<BTreeMap<Vec<u128>, Arc<Code>>>,
     processors: OnceLock<Option<usize>>,
@@ -135,6 +138,12 @@ impl Footprints {
     pub fn is_unchanged(&self, footprint: &Footprint, program: &Program) -> bool {
         let now = self.now(footprint.names.clone(), program);
         now.is_some_and(|(now, _)| now.hash == footprint.hash)
+    }
+
+    /// The hashes of the functions in a linked file.
+    pub fn function_hashes(&self, path: &Path) -> Option<Arc<FunctionHashes>> {
+        let read = || FunctionHashes::read(path, &*self.linked(path)?).map(Arc::new);
+        self.function_hashes.get(path, read)
     }
 
     fn linked(&self, path: &Path) -> Option<Arc<LinkedFile>> {

@@ -3,14 +3,16 @@
 use crate::program::call_sites;
 use crate::program::linked_files;
 use crate::program::statement::Statement;
+use crate::program::statement_table::{Copies, Position, StatementTable};
 use crate::program::symbolisers::SymboliserPool;
 use deadheat_model::{MemoryOrder, SiteId, SiteKind};
-use deadheat_wire::object::{FLAG_ALLOCATION, FLAG_DYNAMIC, DESCS, META, UNIT_OPAQUE_ASSEMBLY, UNITS};
+use deadheat_wire::object::{FLAG_ALLOCATION, FLAG_DYNAMIC, DESCS, META, SiteDesc, UNIT_OPAQUE_ASSEMBLY, UNITS};
 use deadheat_wire::record::Module;
 use deadheat_wire::sites::{Section, Site, Tables};
 use object::{Object, ObjectSection, ObjectSymbol, SymbolKind};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
+use std::sync::OnceLock;
 
 /// The sections of one linked file.
 #[derive(Clone, Debug, Default)]
@@ -49,10 +51,11 @@ pub struct SiteIndex {
     /// Of each module its path, and whether its sites are calls.
     paths: Vec<(String, bool)>,
     files: Vec<File>,
-    /// Each statement once, with all its copies, ascending.
-    statements: Vec<(Statement, Vec<SiteId>)>,
-    numbers: HashMap<Statement, u32>,
-    of_site: HashMap<SiteId, u32>,
+    /// The sites that access memory, ascending.
+    accesses: Vec<SiteId>,
+    /// Those that are plain reads and writes.
+    plain_accesses: usize,
+    table: OnceLock<StatementTable>,
     /// Directories of compilation.
     directories: BTreeSet<String>,
     /// Whether some site frees a heap block. One that ends a variable's life has a size of its own.
@@ -216,15 +219,19 @@ impl SiteIndex {
         let number = self.files.len() as u16;
         let file = File::read(&module.path, module.calls);
         let tables = file.tables();
-        let rows = (0..tables.len() as u32).filter_map(|index| Some((index, tables.site(index)?)));
-        for (index, site) in rows.chain(file.calls.iter().cloned()) {
-            let is_weak = matches!(site.desc.kind, SiteKind::WeakExchange)
-                || site.desc.kind.is_atomic() && site.desc.order != MemoryOrder::SequentiallyConsistent;
+        let rows = (0..tables.len() as u32).filter_map(|index| Some((index, tables.desc(index)?)));
+        for (index, desc) in rows.chain(file.calls.iter().map(|(index, site)| (*index, site.desc))) {
+            let is_weak = matches!(desc.kind, SiteKind::WeakExchange)
+                || desc.kind.is_atomic() && desc.order != MemoryOrder::SequentiallyConsistent;
             self.has_weak_atomics |= is_weak;
-            if site.desc.kind.is_access() {
-                self.add_site(SiteId { module: number, index }, &site);
+            if desc.kind.is_access() {
+                self.add_site(SiteId { module: number, index }, &desc);
             }
         }
+        let calls = file.calls.iter().filter(|(_, site)| site.desc.kind.is_access());
+        let locations = calls.filter_map(|(_, site)| site.location.as_ref().filter(|l| l.line > 0));
+        self.directories.extend(locations.map(|l| l.directory.clone()).chain(tables.directories()));
+        self.table.take();
         self.files.push(file);
         self.paths.push((module.path.clone(), module.calls));
     }
@@ -234,36 +241,43 @@ impl SiteIndex {
         self.site(id).is_some_and(|site| site.desc.is_on_sync_object())
     }
 
-    fn add_site(&mut self, id: SiteId, site: &Site) {
-        match (site.desc.kind, site.desc.flags) {
+    fn add_site(&mut self, id: SiteId, desc: &SiteDesc) {
+        match (desc.kind, desc.flags) {
             (SiteKind::Free, FLAG_DYNAMIC) => self.lifetimes.extend([(id, Lifetime::Ends)]),
             (SiteKind::Free, _) => self.frees = true,
             (SiteKind::Write, flags) if flags == FLAG_DYNAMIC | FLAG_ALLOCATION => {
                 self.lifetimes.insert(id, Lifetime::Starts);
             }
+            (SiteKind::Read | SiteKind::Write | SiteKind::ReadWrite, _) => self.plain_accesses += 1,
             _ => {}
         }
-        let next = self.statements.len() as u32;
-        let number = *self.numbers.entry(Statement::of(site)).or_insert_with_key(|statement| {
-            self.statements.push((statement.clone(), Vec::new()));
-            if !self.directories.contains(&statement.directory) {
-                self.directories.insert(statement.directory.clone());
-            }
-            next
-        });
-        self.statements[number as usize].1.push(id);
-        self.of_site.insert(id, number);
+        self.accesses.push(id);
+    }
+
+    fn table(&self) -> &StatementTable {
+        let accesses = || self.accesses.iter().filter_map(|id| Some((self.position(*id)?, *id)));
+        self.table.get_or_init(|| StatementTable::of(accesses()))
+    }
+
+    fn position(&self, id: SiteId) -> Option<Position> {
+        let file = self.files.get(usize::from(id.module))?;
+        let position = match file.calls.binary_search_by_key(&id.index, |(index, _)| *index) {
+            Ok(at) => file.calls[at].1.location.as_ref().map(|l| (l.line, l.column)),
+            Err(_) => file.tables().position(id.index),
+        };
+        Some(position.filter(|(line, _)| *line > 0).unwrap_or_default())
+    }
+
+    /// The statement of a site that accesses memory, with its copies.
+    fn entry(&self, id: SiteId) -> Option<&Copies> {
+        let statements = self.table().at(self.position(id)?, |id| self.site(id));
+        statements.iter().find(|(_, copies)| copies.binary_search(&id).is_ok())
     }
 
     /// A file as it is named in the directory of its compilation, the innermost that it lies in.
     pub fn within<'f>(&self, file: &'f str) -> &'f str {
         let inside = self.directories.iter().filter_map(|d| within(d, file));
         inside.min_by_key(|f| f.len()).unwrap_or(file)
-    }
-
-    /// Number of watched statements.
-    pub fn statements(&self) -> usize {
-        self.statements.len()
     }
 
     /// The site with its names.
@@ -277,21 +291,23 @@ impl SiteIndex {
 
     /// The statement of a site that accesses memory.
     pub fn statement(&self, id: SiteId) -> Option<&Statement> {
-        let number = self.number(id)?;
-        self.statements.get(number as usize).map(|(statement, _)| statement)
+        self.entry(id).map(|(statement, _)| statement)
     }
 
     /// All statements.
     pub fn all(&self) -> impl Iterator<Item = &Statement> {
-        self.statements.iter().map(|(statement, _)| statement)
+        self.table().all(|id| self.site(id)).map(|(statement, _)| statement)
     }
 
     /// The sites of all plain reads and writes, if there are at most so many.
     pub fn plain_accesses(&self, most: usize) -> Option<Vec<SiteId>> {
         use SiteKind::{Read, ReadWrite, Write};
+        if self.plain_accesses > most {
+            return None;
+        }
         let plain = self
-            .statements
-            .iter()
+            .table()
+            .all(|id| self.site(id))
             .filter(|(s, copies)| matches!(s.kind, Read | Write | ReadWrite) && self.lifetime(copies[0]).is_none());
         let sites: Vec<SiteId> = plain.flat_map(|(_, copies)| copies).copied().take(most + 1).collect();
         (sites.len() <= most).then_some(sites)
@@ -307,15 +323,16 @@ impl SiteIndex {
         self.frees
     }
 
-    /// The number of a site's statement: equal for all its copies, meaningful in this index only.
-    pub fn number(&self, id: SiteId) -> Option<u32> {
-        self.of_site.get(&id).copied()
+    /// The first copy of a site's statement.
+    pub fn first_copy(&self, id: SiteId) -> Option<SiteId> {
+        self.entry(id)?.1.first().copied()
     }
 
     /// All copies of a statement, ascending.
     pub fn copies(&self, statement: &Statement) -> Vec<SiteId> {
-        let number = self.numbers.get(statement);
-        number.map_or_else(Vec::new, |n| self.statements[*n as usize].1.clone())
+        let statements = self.table().at((statement.line, statement.column), |id| self.site(id));
+        let found = statements.binary_search_by(|(known, _)| known.cmp(statement));
+        found.map_or_else(|_| Vec::new(), |at| statements[at].1.clone())
     }
 
     /// Start of the static variable at this address, where modules are loaded so (number, and where it was put).

@@ -3,6 +3,7 @@
 use crate::program::hash::Fnv;
 use deadheat_model::SiteKind;
 use deadheat_wire::sites::Site;
+use std::collections::HashMap;
 
 /// A statement of the source that touches memory.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -23,22 +24,33 @@ pub struct Statement {
     pub directory: String,
 }
 
+/// The names of functions as statements have them, by symbol.
+#[derive(Debug, Default)]
+pub struct FunctionNames(HashMap<String, String>);
+
+impl FunctionNames {
+    fn of(&mut self, symbol: &str) -> String {
+        if let Some(name) = self.0.get(symbol) {
+            return name.clone();
+        }
+        let name = base_name(&deadheat_report::symbol::demangle(symbol)).to_owned();
+        self.0.insert(symbol.into(), name.clone());
+        name
+    }
+}
+
 impl Statement {
     /// The statement that a site is a copy of.
-    pub fn of(site: &Site) -> Statement {
-        let (kind, symbol) = (site.desc.kind, deadheat_report::symbol::demangle(&site.function));
+    pub fn of(site: &Site, names: &mut FunctionNames) -> Statement {
+        let kind = site.desc.kind;
         match site.location.as_ref().filter(|l| l.line > 0) {
             Some(l) => {
-                let function = if l.function.is_empty() {
-                    symbol
-                } else {
-                    deadheat_report::symbol::demangle(&l.function)
-                };
+                let symbol = if l.function.is_empty() { &site.function } else { &l.function };
                 Statement {
                     file: l.file.clone(),
                     line: l.line,
                     column: l.column,
-                    function: base_name(&function).into(),
+                    function: names.of(symbol),
                     kind,
                     ordinal: 0,
                     directory: l.directory.clone(),
@@ -48,7 +60,7 @@ impl Statement {
                 file: String::new(),
                 line: 0,
                 column: 0,
-                function: base_name(&symbol).into(),
+                function: names.of(&site.function),
                 kind,
                 ordinal: site.desc.ordinal,
                 directory: String::new(),

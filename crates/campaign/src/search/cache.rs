@@ -39,6 +39,15 @@ pub struct Entry {
     pub journal: Option<Journal>,
 }
 
+impl Entry {
+    /// The edges that the search has tested or seen.
+    pub fn edges(&self) -> impl Iterator<Item = &EdgeCode> {
+        let seen = self.journal.iter().flat_map(|journal| journal.edges.values());
+        let tested = self.clean.iter().flat_map(|clean| &clean.tested);
+        tested.chain(seen.map(|(code, _)| code))
+    }
+}
+
 /// A complete search without findings.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Clean {

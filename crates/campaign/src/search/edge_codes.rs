@@ -2,6 +2,7 @@
 
 use crate::findings::describe::Names;
 use crate::program::context::Context;
+use crate::program::footprint::Footprints;
 use crate::program::hash::Fnv;
 use crate::program::site_index::SiteIndex;
 use deadheat_confirm::Records;
@@ -43,13 +44,37 @@ const FRAMEWORK_FILES: [&str; 6] = [
 
 /// The codes that are known, by the files that a process has loaded and by location. The tests of a suite share it.
 #[derive(Debug, Default)]
-pub struct EdgeCodes(Mutex<HashMap<(u64, u64), EdgeCode>>);
+pub struct EdgeCodes<'a> {
+    known: Mutex<HashMap<(u64, u64), EdgeCode>>,
+    /// Without them, the codes have no hash of their functions.
+    footprints: Option<&'a Footprints>,
+}
 
-impl EdgeCodes {
+impl<'a> EdgeCodes<'a> {
+    /// Codes that tell when a function has changed.
+    pub fn with_functions(footprints: &'a Footprints) -> EdgeCodes<'a> {
+        EdgeCodes {
+            known: Mutex::default(),
+            footprints: Some(footprints),
+        }
+    }
+
+    /// The hash of the functions on a stack of this process.
+    fn functions(&self, records: &Records, process: usize, stack: &[u64]) -> u64 {
+        let mut hash = Fnv::default();
+        for (path, bias) in records.loaded(process) {
+            let file = self.footprints.and_then(|all| all.function_hashes(path.as_ref()));
+            for function in stack.iter().filter_map(|pc| file.as_ref()?.at(pc.wrapping_sub(bias))) {
+                hash.bytes(&function.to_le_bytes());
+            }
+        }
+        hash.number()
+    }
+
     /// The code of each location that has an edge in this run.
     pub fn of(&self, records: &Records, sites: &SiteIndex) -> Vec<(u64, EdgeCode)> {
         // Holding the lock keeps two threads from reading the same debug information.
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut names, mut codes) = (Names::new(sites), Vec::new());
         for of in &records.edge_stacks {
             let mut files = Fnv::default();
@@ -61,7 +86,10 @@ impl EdgeCodes {
                 std::cell::LazyCell::new(|| Context::of(records, of.process)),
             );
             for (location, stack) in &of.record {
-                let new = || code(&names.of(&context).stack(stack, false), *location);
+                let new = || EdgeCode {
+                    functions: self.functions(records, of.process, stack),
+                    ..code(&names.of(&context).stack(stack, false), *location)
+                };
                 codes.push((*location, *known.entry((files, *location)).or_insert_with(new)));
             }
         }
@@ -71,13 +99,17 @@ impl EdgeCodes {
 
 /// The code of a stack, innermost frame first.
 fn code(frames: &[Frame], location: u64) -> EdgeCode {
-    let hash = |frames: &[Frame]| {
+    let hash = |frames: &[Frame], has_names: bool| {
         let mut hash = Fnv::default();
         for frame in frames {
-            hash.text(&frame.function)
-                .text(&frame.file)
-                .bytes(&frame.line.to_le_bytes())
-                .bytes(&frame.column.to_le_bytes());
+            hash.text(if has_names || frame.line == 0 {
+                &frame.function
+            } else {
+                ""
+            })
+            .text(&frame.file)
+            .bytes(&frame.line.to_le_bytes())
+            .bytes(&frame.column.to_le_bytes());
         }
         // Without line numbers, only the address tells two operations of a function apart.
         if frames.iter().all(|frame| frame.line == 0) {
@@ -96,8 +128,10 @@ fn code(frames: &[Frame], location: u64) -> EdgeCode {
         test + usize::from(frames[..test].iter().all(is_system))
     });
     EdgeCode {
-        stack: hash(frames),
-        inner: hash(&frames[..inner]),
+        stack: hash(frames, true),
+        // The instances of a template have different names.
+        inner: hash(&frames[..inner], false),
+        functions: 0,
         origin,
     }
 }
@@ -129,7 +163,22 @@ fn is_test(frame: &Frame) -> bool {
     let mut words = names.flat_map(|name| name.split(|c: char| !c.is_ascii_alphabetic()));
     let is_test_file =
         words.any(|word| ["test", "tests", "testing", "unittest"].contains(&&*word.to_ascii_lowercase()));
-    !is_system(frame) && (is_test_file || TEST_FUNCTIONS.iter().any(|part| frame.function.contains(part)))
+    let function = without_template_arguments(&frame.function);
+    !is_system(frame) && (is_test_file || TEST_FUNCTIONS.iter().any(|part| function.contains(part)))
+}
+
+/// A library's template can have a test's lambda among its arguments.
+fn without_template_arguments(name: &str) -> String {
+    let mut depth = 0_usize;
+    let is_outside = |c: &char| {
+        depth = match c {
+            '<' => depth + 1,
+            '>' => depth.saturating_sub(1),
+            _ => depth,
+        };
+        depth == 0
+    };
+    name.chars().filter(is_outside).collect()
 }
 
 #[cfg(test)]
@@ -158,6 +207,16 @@ mod tests {
         assert_eq!(through_library[0].inner, through_library[1].inner);
         assert_ne!(through_library[0].stack, through_library[1].stack);
         assert_ne!(of(&[LOCK, tests[0]]).inner, of(&[LOCK, tests[1]]).inner);
+    }
+
+    #[test]
+    fn the_instances_of_a_template_share_their_inner_code() {
+        let through = |test: &str, caller: &str| {
+            let (run, schedule) = (format!("run<{test}::$_0>"), format!("schedule<{test}::$_0>"));
+            of(&[LOCK, (&run, "/p/pool.h"), (&schedule, caller), (test, "/p/all.cc")]).inner
+        };
+        assert_eq!(through("A::TestBody", "/p/a.h"), through("B::TestBody", "/p/a.h"));
+        assert_ne!(through("A::TestBody", "/p/a.h"), through("A::TestBody", "/p/b.h"));
     }
 
     #[test]

@@ -5,6 +5,7 @@ use crate::program::footprint::{Footprint, Footprints};
 use crate::search::cache::{Cache, Clean, Entry};
 use crate::search::journal::Journal;
 use deadheat_confirm::Program;
+use std::collections::HashSet;
 use std::io;
 
 /// The cache's entry of one test or hunt.
@@ -19,6 +20,8 @@ pub(super) struct Continuation {
     entry: Option<Entry>,
     /// The cache had an entry that no longer holds.
     pub has_changed: bool,
+    /// [`EdgeCode::functions`](deadheat_planner::EdgeCode::functions) of the edges that the stored search knew, whether or not it holds.
+    pub earlier_functions: HashSet<u64>,
     /// The footprint and the schedule hash of a first run that had its own stage.
     first_run: (Option<Footprint>, Option<u64>),
 }
@@ -33,6 +36,7 @@ impl Continuation {
             build,
             entry: None,
             has_changed: false,
+            earlier_functions: HashSet::new(),
             first_run: (None, None),
         }
     }
@@ -41,6 +45,8 @@ impl Continuation {
     pub fn load(&mut self, program: &Program, footprints: &Footprints) {
         let stored = self.cache.load(&self.name);
         self.has_changed = stored.is_some();
+        let edges = stored.iter().flat_map(Entry::edges);
+        self.earlier_functions = edges.map(|edge| edge.functions).collect();
         self.entry = stored
             .filter(|entry| entry.settings == self.settings && footprints.is_unchanged(&entry.footprint, program));
         self.has_changed &= self.entry.is_none();

@@ -42,7 +42,9 @@ pub(in crate::session) struct InSuite<'a> {
     /// The end of the total budget. Only that stops the first run and the proofs.
     pub deadline: Option<Instant>,
     pub coverage: &'a Coverage,
-    pub codes: &'a EdgeCodes,
+    pub codes: &'a EdgeCodes<'a>,
+    /// The hashes of the functions at the edges of the test's last search. Other edges are tested first.
+    pub earlier_functions: HashSet<u64>,
     /// The races whose failures other tests have sought.
     pub known_races: HashSet<String>,
 }
@@ -158,6 +160,7 @@ pub(in crate::session) fn hunt_one(
     let (coverage, codes) = suite
         .as_ref()
         .map_or((&no_suite.0, &no_suite.1), |suite| (suite.coverage, suite.codes));
+    let earlier_functions = suite.as_mut().map(|suite| std::mem::take(&mut suite.earlier_functions));
     let mut executor = Executor {
         planner: Planner::new(settings(&options, &rules, suite.is_some())),
         bench: Bench {
@@ -174,7 +177,7 @@ pub(in crate::session) fn hunt_one(
         },
         phase,
         trials: Trials::default(),
-        edges: Edges::new(journal, coverage, codes, suite.is_some()),
+        edges: Edges::new(journal, coverage, codes, earlier_functions),
         first_runs: FirstRuns::new(suite.as_mut().and_then(|suite| suite.first.take())),
         program: ProgramFacts::default(),
         budget_begun: suite.is_none().then_some(begun),

@@ -14,7 +14,7 @@ use deadheat_wire::plan::Policy;
 use std::time::{Duration, Instant};
 
 /// The limit of a first run, unless the user gives one.
-pub(in crate::session) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Later runs may take this many times as long as the first ones, and [`MIN_LIMIT`] at least.
 const PATIENCE: u32 = 20;
 const MIN_LIMIT: Duration = Duration::from_secs(10);

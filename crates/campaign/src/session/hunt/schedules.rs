@@ -13,6 +13,7 @@ use crate::search::{summary, watched};
 use deadheat_confirm::{Outcome, Records, Run, RunError};
 use deadheat_planner::{Choice, Coverage, EdgeClass, Item, Observation, RandomRun, RunEnd, Watch};
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
+use std::collections::HashSet;
 
 /// A single program's edges are named by their code only if a run has more than this many. Reading debug information takes time,
 /// and few edges are cheap to test wherever they are.
@@ -24,18 +25,26 @@ pub(super) struct Edges<'a> {
     /// The schedules whose results the journal had.
     pub recalled: u32,
     coverage: &'a Coverage,
-    codes: &'a EdgeCodes,
+    codes: &'a EdgeCodes<'a>,
+    earlier_functions: HashSet<u64>,
     names_edges: bool,
 }
 
 impl<'a> Edges<'a> {
-    pub fn new(journal: Journal, coverage: &'a Coverage, codes: &'a EdgeCodes, is_in_suite: bool) -> Edges<'a> {
+    /// `earlier_functions` is given in a suite.
+    pub fn new(
+        journal: Journal,
+        coverage: &'a Coverage,
+        codes: &'a EdgeCodes<'a>,
+        earlier_functions: Option<HashSet<u64>>,
+    ) -> Edges<'a> {
         Edges {
             journal,
             recalled: 0,
             coverage,
             codes,
-            names_edges: is_in_suite,
+            names_edges: earlier_functions.is_some(),
+            earlier_functions: earlier_functions.unwrap_or_default(),
         }
     }
 }
@@ -62,9 +71,12 @@ impl Work<'_> {
         let known = &mut edges.journal.edges;
         if edges.names_edges && self.searches() && locations().any(|location| !known.contains_key(&location)) {
             for (location, code) in edges.codes.of(records, &phase.sites) {
-                known
-                    .entry(location)
-                    .or_insert_with(|| (code, edges.coverage.classify(&code)));
+                let earlier = &edges.earlier_functions;
+                let class = EdgeClass {
+                    has_changed: !earlier.is_empty() && !earlier.contains(&code.functions),
+                    ..edges.coverage.classify(&code)
+                };
+                known.entry(location).or_insert((code, class));
             }
         }
         let class = |location| {

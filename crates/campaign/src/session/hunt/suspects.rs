@@ -80,6 +80,9 @@ impl Suspects {
     /// The warnings, joined with the sites of a run; `unordered` says whether that is evidence here.
     pub fn of(warnings: &[Finding], sites: &SiteIndex, candidates: &[Candidate], unordered: bool) -> Suspects {
         let mut suspects = Suspects::default();
+        if warnings.is_empty() {
+            return suspects;
+        }
         let places = Places::of(sites);
         let predicted: HashSet<_> = candidates.iter().map(|c| (&c.first, &c.second)).collect();
         for warning in warnings.iter().filter(|w| w.kind == FindingKind::DataRace) {

@@ -49,7 +49,7 @@ pub(super) struct Runner<'a> {
     /// The sites of each executable, so that they are read once.
     sites: Mutex<HashMap<PathBuf, Arc<OnceLock<Arc<SiteIndex>>>>>,
     host: Arc<Host>,
-    codes: EdgeCodes,
+    codes: EdgeCodes<'a>,
     /// It changes only between waves.
     sharing: Sharing,
     progress: SuiteProgress,
@@ -76,7 +76,7 @@ impl<'a> Runner<'a> {
             applied: Mutex::default(),
             sites: Mutex::default(),
             host: Arc::default(),
-            codes: EdgeCodes::default(),
+            codes: EdgeCodes::with_functions(&session.footprints),
             sharing: Sharing::default(),
             progress: SuiteProgress::new(suite.settings.iter().flatten().count(), session.options.quiet),
             observer,
@@ -279,6 +279,9 @@ impl<'a> Runner<'a> {
                 .sharing
                 .coverage(first.continuation.as_ref().is_some_and(|known| known.has_changed)),
             codes: &self.codes,
+            earlier_functions: (first.continuation.iter())
+                .flat_map(|known| known.earlier_functions.iter().copied())
+                .collect(),
             known_races: self.sharing.known_races().collect(),
         };
         let input = options.input_with_outputs(&test.program);

@@ -1,0 +1,42 @@
+//! The hashes of a linked file's functions by address, which tell whether the code on a stack has changed.
+
+use super::linked_file::{Key, LinkedFile, key};
+use deadheat_confirm::run::mapped;
+use object::{Object, ObjectSymbol, SymbolKind};
+use rustc_hash::FxHashMap;
+use std::path::Path;
+
+/// The end of the symbol of a function's detecting body.
+const DETECTING_SUFFIX: &[u8] = b".dh";
+
+/// The start, the end and the hash of each body, ascending.
+#[derive(Debug, Default)]
+pub struct FunctionHashes(Vec<(u64, u64, u64)>);
+
+impl FunctionHashes {
+    pub(super) fn read(path: &Path, file: &LinkedFile) -> Option<FunctionHashes> {
+        // Static functions of several units can have one name.
+        let mut by_name = FxHashMap::<Key, u64>::default();
+        for function in &file.functions {
+            let hash = by_name.entry(function.key).or_default();
+            *hash = hash.wrapping_add(function.description.hash as u64);
+        }
+        let data = mapped::map(path).ok()?;
+        let elf = object::File::parse(&*data).ok()?;
+        let body = |symbol: object::Symbol<'_, '_>| {
+            let name = symbol.name_bytes().ok().filter(|_| symbol.kind() == SymbolKind::Text)?;
+            let hash = by_name.get(&key(name.strip_suffix(DETECTING_SUFFIX).unwrap_or(name)))?;
+            Some((symbol.address(), symbol.address().saturating_add(symbol.size()), *hash))
+        };
+        let mut bodies: Vec<_> = elf.symbols().filter_map(body).collect();
+        bodies.sort_unstable();
+        Some(FunctionHashes(bodies))
+    }
+
+    /// The hash of the function that a call with this return address is in.
+    pub fn at(&self, address: u64) -> Option<u64> {
+        let after = self.0.partition_point(|(start, ..)| *start < address);
+        let (_, end, hash) = self.0[after.checked_sub(1)?];
+        (address <= end).then_some(hash)
+    }
+}
