@@ -10,7 +10,7 @@ static int turns;
 
 static long number(void) {
     long result;
-    __asm__ volatile("syscall" : "=a"(result) : "a"(SYS_gettid) : "rcx", "r11", "memory");
+    __asm__ volatile("nop; syscall" : "=a"(result) : "a"(SYS_gettid) : "rcx", "r11", "memory");
     return result;
 }
 

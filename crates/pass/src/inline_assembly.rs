@@ -24,6 +24,11 @@ fn callee(instruction: Value) -> Option<Value> {
     callee.filter(|callee| !callee.is_null())
 }
 
+/// The text and the constraints of the assembly that an instruction calls.
+pub fn source(instruction: Value) -> Option<(String, String)> {
+    callee(instruction).map(|callee| (text(callee), string(callee, LLVMGetInlineAsmConstraintString)))
+}
+
 /// Whether the instruction is assembly across which the compiler moves no access.
 pub fn clobbers_memory(instruction: Value) -> bool {
     callee(instruction).is_some_and(|callee| string(callee, LLVMGetInlineAsmConstraintString).contains("~{memory}"))

@@ -54,6 +54,9 @@ pub unsafe extern "C" fn dh_instrument(module: LLVMModuleRef) {
             // The linker finds its code, like that of assembly at file level.
             Treatment::Naked => unit.naked += 1,
             Treatment::Both | Treatment::PlainOnly => {
+                if treatment == Treatment::Both {
+                    crate::system_calls::route(&ir, function);
+                }
                 let mut watched = watched_statements::find(&ir, function, has_assembly);
                 unit.no_sanitize += u32::from(crate::exemptions::apply(function, &mut watched));
                 unit.assembly += watched.assembly;

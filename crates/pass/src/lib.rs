@@ -42,6 +42,7 @@ mod section_globals;
 mod seen_functions;
 mod segment_register;
 mod shim;
+mod system_calls;
 mod tables;
 mod units;
 mod used_lanes;

@@ -2,8 +2,8 @@
 //! the library's function of the same name. All others go to the kernel.
 
 use super::{
-    children, clocks, exec, exits, file_locks, files, fork, masks, poll, read_write, signal_calls, signal_waits, sleep,
-    sockets, timers,
+    children, clocks, closing, exec, exits, file_locks, files, fork, kernel_state, made, masks, poll, read_write,
+    signal_calls, signal_waits, sleep, sockets, timers,
 };
 use crate::base::processor;
 use crate::base::sys::sys;
@@ -26,6 +26,15 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
             libc::SYS_readv => read_write::readv(fd, at.cast(), c as c_int),
             libc::SYS_writev => read_write::writev(fd, at.cast(), c as c_int),
             libc::SYS_close => files::close(fd) as isize,
+            libc::SYS_eventfd2 => made::eventfd(a as u32, b as c_int) as isize,
+            libc::SYS_pipe => made::pipe(a as *mut c_int) as isize,
+            libc::SYS_pipe2 => made::pipe2(a as *mut c_int, b as c_int) as isize,
+            libc::SYS_socketpair => made::socketpair(fd, b as c_int, c as c_int, d as *mut c_int) as isize,
+            libc::SYS_epoll_create1 => made::epoll_create1(fd) as isize,
+            libc::SYS_epoll_ctl => kernel_state::epoll_ctl(fd, b as c_int, c as c_int, d as _) as isize,
+            libc::SYS_dup => made::dup(fd) as isize,
+            libc::SYS_dup2 => closing::dup2(fd, b as c_int) as isize,
+            libc::SYS_dup3 => closing::dup3(fd, b as c_int, c as c_int) as isize,
             libc::SYS_recvfrom => sockets::recvfrom(fd, at, c, d as c_int, e as *mut c_void, f as *mut u32),
             libc::SYS_sendto => sockets::sendto(fd, at, c, d as c_int, e as *const c_void, f as u32),
             libc::SYS_recvmsg => sockets::recvmsg(fd, at, c as c_int),
@@ -133,5 +142,21 @@ unsafe fn processors(number: c_long, thread: c_int, size: usize, mask: usize) ->
             super::processors::tell(thread, mask as *mut u8, result as usize);
         }
         Some(crate::base::sys::c_result(result))
+    }
+}
+
+/// A `syscall` instruction of inline assembly, which the pass has replaced. It returns an error as the kernel does.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn dh_system_call(number: usize, a: usize, b: usize, c: usize, d: usize, e: usize, f: usize) -> isize {
+    // SAFETY: the calling thread's own `errno`, and the program's system call.
+    unsafe {
+        if !crate::sched::token::running() {
+            return crate::base::sys::syscall6(number, a, b, c, d, e, f);
+        }
+        let errno = libc::__errno_location();
+        let before = *errno;
+        let result = super::futex::syscall(number, a, b, c, d, e, f);
+        let error = core::mem::replace(&mut *errno, before);
+        if result == -1 { -(error as isize) } else { result }
     }
 }

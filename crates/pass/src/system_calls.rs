@@ -1,0 +1,119 @@
+//! Sends a `syscall` instruction in inline assembly through the runtime, as if it were a call of the C library's `syscall`.
+//!
+//! Otherwise a thread that blocks there keeps the scheduler token, and no other thread can wake it. Rust's `rustix` makes all its
+//! system calls in this way. A program without the runtime executes the instruction as before.
+
+use crate::assembly_operands;
+use crate::inline_assembly;
+use crate::ir::{self, C_CONVENTION, Ir, Type, Value, llvm};
+use llvm_sys::core::*;
+use llvm_sys::{LLVMInlineAsmDialect, LLVMIntPredicate, LLVMLinkage, LLVMOpcode, LLVMTypeKind};
+
+/// The registers of the call's number and of its arguments: rax, rdi, rsi, rdx, r10, r8, r9.
+const INPUTS: [u8; 7] = [0, 7, 6, 2, 10, 8, 9];
+/// The register of the result, and those that the instruction overwrites: rcx and r11.
+const RESULT: u8 = 0;
+const OVERWRITTEN: [u8; 2] = [1, 11];
+/// Calls that cannot return through a function: `rt_sigreturn`, `clone`, `vfork`, `exit`, `arch_prctl` and `clone3`.
+const UNROUTED: [u64; 6] = [15, 56, 58, 60, 158, 435];
+const CONSTRAINTS: &str = "={ax},{ax},{di},{si},{dx},{r10},{r8},{r9},~{rcx},~{r11},~{memory}";
+
+/// A statement that is one `syscall` instruction.
+struct SystemCall {
+    /// In the order of [`INPUTS`].
+    inputs: [Option<Value>; 7],
+    /// The position of the result among the statement's outputs.
+    result: Option<u32>,
+}
+
+impl SystemCall {
+    fn of(ir: &Ir, call: Value) -> Option<SystemCall> {
+        let (text, constraints) = inline_assembly::source(call)?;
+        if ir::opcode(call) != LLVMOpcode::LLVMCall || text.trim().trim_end_matches(';') != "syscall" {
+            return None;
+        }
+        let (operands, values) = assembly_operands::of_call(ir, call, &constraints);
+        let (mut inputs, mut result, mut outputs) = ([None; 7], None, 0..);
+        for (operand, value) in operands.iter().zip(values) {
+            // An input that is tied to an output has given that output its value.
+            let is_tied = operand.is_output && operand.is_input && operand.register.is_none();
+            if is_tied && operand.memory.is_none() {
+                continue;
+            }
+            let register = operand.register?;
+            if operand.is_input {
+                inputs[INPUTS.iter().position(|input| *input == register)?] = Some(value);
+            }
+            match register {
+                RESULT if operand.is_output => result = outputs.next(),
+                _ if operand.is_output && OVERWRITTEN.contains(&register) => _ = outputs.next(),
+                _ if operand.is_output || !operand.is_input => return None,
+                _ => {}
+            }
+        }
+        let is_unrouted = ir::constant(inputs[0]?).is_some_and(|number| UNROUTED.contains(&number));
+        (!is_unrouted).then_some(SystemCall { inputs, result })
+    }
+}
+
+/// Replaces the function's system calls.
+pub fn route(ir: &Ir, function: Value) {
+    for call in ir::blocks(function).into_iter().flat_map(ir::instructions) {
+        let Some(found) = SystemCall::of(ir, call) else {
+            continue;
+        };
+        let ty = ir.function_type(ir.i64, &[ir.i64; 7]);
+        let (routed, direct) = (ir.weak_function("dh_system_call", ty, C_CONVENTION), direct(ir, ty));
+        ir.position(call, call);
+        let is_linked = ir.compare(LLVMIntPredicate::LLVMIntNE, routed, llvm!(LLVMConstNull(ir.ptr)));
+        let argument = |input: Option<Value>| input.map_or(ir.int(0), |value| ir.widen(ir.address(value)));
+        let result = ir.call(ty, ir.select(is_linked, routed, direct), &found.inputs.map(argument));
+        if ir::type_of(call) != ir.void {
+            let outputs = outputs(ir, ir::type_of(call), found.result, result);
+            llvm!(LLVMReplaceAllUsesWith(call, outputs));
+        }
+        llvm!(LLVMInstructionEraseFromParent(call));
+    }
+}
+
+/// The statement's outputs, of type `ty`, with `result` at its position and zeroes elsewhere.
+fn outputs(ir: &Ir, ty: Type, position: Option<u32>, result: Value) -> Value {
+    let name = c"".as_ptr();
+    let convert = |ty: Type| match llvm!(LLVMGetTypeKind(ty)) {
+        LLVMTypeKind::LLVMPointerTypeKind => ir.pointer(result, 0),
+        _ => llvm!(LLVMBuildIntCast2(ir.builder, result, ty, 1, name)),
+    };
+    let zeroes = llvm!(LLVMConstNull(ty));
+    match (position, llvm!(LLVMGetTypeKind(ty))) {
+        (None, _) => zeroes,
+        (Some(at), LLVMTypeKind::LLVMStructTypeKind) => {
+            let result = convert(llvm!(LLVMStructGetTypeAtIndex(ty, at)));
+            llvm!(LLVMBuildInsertValue(ir.builder, zeroes, result, at, name))
+        }
+        (Some(_), _) => convert(ty),
+    }
+}
+
+/// The module's function that executes the instruction.
+fn direct(ir: &Ir, ty: Type) -> Value {
+    const TEXT: &str = "syscall";
+    let name = c"dh_direct_system_call".as_ptr();
+    let known = llvm!(LLVMGetNamedFunction(ir.module, name));
+    if !known.is_null() {
+        return known;
+    }
+    let function = llvm!(LLVMAddFunction(ir.module, name, ty));
+    let arguments: Vec<Value> = (0..7).map(|number| llvm!(LLVMGetParam(function, number))).collect();
+    let instruction = llvm!({
+        LLVMSetLinkage(function, LLVMLinkage::LLVMInternalLinkage);
+        let block = LLVMAppendBasicBlockInContext(ir.context, function, c"".as_ptr());
+        LLVMPositionBuilderAtEnd(ir.builder, block);
+        LLVMSetCurrentDebugLocation2(ir.builder, std::ptr::null_mut());
+        let (text, constraints) = (TEXT.as_ptr().cast(), CONSTRAINTS.as_ptr().cast());
+        let dialect = LLVMInlineAsmDialect::LLVMInlineAsmDialectATT;
+        LLVMGetInlineAsm(ty, text, TEXT.len(), constraints, CONSTRAINTS.len(), 1, 0, dialect, 0)
+    });
+    let result = ir.call(ty, instruction, &arguments);
+    llvm!(LLVMBuildRet(ir.builder, result));
+    function
+}
