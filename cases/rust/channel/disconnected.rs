@@ -12,11 +12,11 @@ fn main() {
     let maker = thread::spawn(move || {
         sender.send(1).unwrap();
         unsafe { LAST = 2 } // RACE!(a)
-        drop(sender);
+        drop(sender); // MAY(hunt:b) the channel hands over the waiter's context under its lock
     });
     let mut sum = 0;
     loop {
-        match receiver.recv_timeout(Duration::from_secs(60)) {
+        match receiver.recv_timeout(Duration::from_secs(60)) { // MAY(hunt:b)
             Ok(n) => sum += n,
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => break,

@@ -200,7 +200,10 @@ impl Planner {
         let is_probe = self.first.as_ref().is_some_and(|(scope, _)| *scope == Scope::Probe);
         let is_stopped = self.whole_run().is_some_and(|first| first.run.end == RunEnd::Stopped);
         if (self.searches() || is_probe) && self.baseline.is_none() {
-            return self.baseline_item();
+            // A whole baseline run can use up the budget of a long test, and its beginning needs none until a run fails.
+            let has_passed = self.whole_run().is_some_and(|first| first.run.end == RunEnd::Passed);
+            let in_beginning = has_passed.then(|| self.next_in_beginning(facts)).flatten();
+            return in_beginning.or_else(|| self.baseline_item());
         }
         if let Some(items) = self
             .next_without_stalls(facts)

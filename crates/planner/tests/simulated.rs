@@ -267,6 +267,7 @@ fn a_long_loop_has_every_kind_of_run_in_its_beginning_and_few_whole_runs() {
         proven_at: None,
     };
     let items = hunt(&program, Effort::Normal, NO_LIMIT).items;
+    assert!(matches!(items[1], Item::Check(Scope::Beginning)), "before the baseline");
     let count = |wanted: &dyn Fn(&Item) -> bool| items.iter().filter(|item| wanted(item)).count();
     assert!(
         count(&|item| matches!(
@@ -325,5 +326,10 @@ fn many_edges_are_shared_too_and_cost_a_further_test_few_runs() {
     let [new, known] =
         [Novelty::New, Novelty::NewCaller].map(|novelty| hunt(&program(novelty), Effort::Normal, NO_LIMIT));
     assert_eq!((new.tested.len(), known.paused.len()), (300, 300));
-    assert!(4 * known.items.len() < new.items.len(), "{} and {}", known.items.len(), new.items.len());
+    assert!(
+        4 * known.items.len() < new.items.len(),
+        "{} and {}",
+        known.items.len(),
+        new.items.len()
+    );
 }

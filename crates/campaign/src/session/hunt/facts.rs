@@ -32,7 +32,9 @@ impl Work<'_> {
         let races = cases().filter(|(_, case)| case.shown.is_some() || case.hits > 0 && case.settled.is_some());
         Facts {
             is_endless: state.endless.is_some(),
-            shares_files: self.stage.shared_file().is_some() || self.stage.has_client(),
+            shares_files: self.stage.shared_file().is_some()
+                || self.baseline.run.records.shared_file.is_some()
+                || self.stage.has_client(),
             needs_passing_run: always_fails && state.passing.is_none(),
             has_passing_run: state.passing.is_some(),
             has_new_candidates: state.proven_revision != phase.candidates.revision(),

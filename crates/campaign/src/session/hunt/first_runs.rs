@@ -82,7 +82,7 @@ impl Executor<'_> {
         if has_ended {
             self.first_runs.longest = self.first_runs.longest.max(first.elapsed);
         }
-        if !self.bench.state.has_baseline {
+        if !self.bench.state.has_baseline && scope != Scope::Beginning {
             if self.bench.stage.interrupted() {
                 return Err(HuntError::Interrupted);
             }
