@@ -16,7 +16,7 @@ fn main() {
     });
     let mut sum = 0;
     loop {
-        match receiver.recv_timeout(Duration::from_secs(60)) { // MAY(hunt:b)
+        match receiver.recv_timeout(Duration::from_secs(60)) { // MAY(hunt:b) the same hand-off
             Ok(n) => sum += n,
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => break,
