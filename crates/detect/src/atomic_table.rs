@@ -219,7 +219,7 @@ impl Atomics {
     }
 
     /// The number of different states.
-    pub fn states(&self) -> usize {
+    fn states(&self) -> usize {
         self.states.len() - self.vacant.len() - 2
     }
 

@@ -193,7 +193,9 @@ mod tests {
         // Each pass splits the array elsewhere.
         let last = (1..200).map(|n| (pass(&mut hb, 40 * n), pass(&mut hb, 20_004))).last();
         let second = last.unwrap().1;
-        assert!(hb.atomics.states() < 100, "{}", hb.atomics.states());
+        let state = |address| hb.atomic_state(address).number();
+        let states: alloc::collections::BTreeSet<u32> = (0..40_000).step_by(8).map(state).collect();
+        assert!(states.len() < 30, "5,000 granules have {} states", states.len());
         hb.atomic(ThreadId::MAIN, event(800, AtomicKind::Store, Relaxed));
         hb.forgotten(900, 1000);
         let given = [796, 800, 804, 896, 900, 1896, 1900].map(|address| gives(&mut hb, address, second));
