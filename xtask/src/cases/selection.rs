@@ -53,6 +53,9 @@ const SLOW: [&str; 6] = [
     "rust/reuse/ticket.rs",
 ];
 
+/// Cases that map more than the 320 GiB that a hunt has in a container. The cross-section leaves them out.
+const TOO_LARGE_FOR_CONTAINERS: [&str; 1] = ["c/address/huge.c"];
+
 /// Parts of the names of cases that need the packages of `cargo xtask deps --full`.
 const NEED_FULL_DEPENDENCIES: [&str; 2] = ["_libcxx.", "/cli11."];
 
@@ -199,6 +202,7 @@ const IN_CONTAINER: usize = 100;
 fn cross_section<'a>(cases: &[&'a Case]) -> Vec<&'a Case> {
     let mut by_hash = cases.to_vec();
     by_hash.retain(|case| !NEED_FULL_DEPENDENCIES.iter().any(|part| case.name.contains(part)));
+    by_hash.retain(|case| !TOO_LARGE_FOR_CONTAINERS.contains(&case.name.as_str()));
     by_hash.sort_by_key(|case| (SLOW.contains(&case.name.as_str()), !is_sampled(case), name_hash(case)));
     let folder = |case: &'a Case| Path::new(&case.name).parent();
     let mut chosen: Vec<&Case> = Vec::new();
