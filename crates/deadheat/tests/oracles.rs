@@ -64,3 +64,18 @@ fn a_check_that_cannot_be_run_is_no_harm() {
     let (status, told) = harms(&place, &["--check", "./no-such-check"]);
     assert!(status == 3 && told.contains("the check cannot be run"), "{told}");
 }
+
+#[test]
+fn a_native_run_that_meets_the_bug_does_not_turn_the_oracle_off() {
+    let place = Place::new("unlucky");
+    place.build("counter", COUNTER);
+    // The first native run is rejected as if it had lost the update. Every one is, once the marker cannot be made.
+    let harms_with = |marker: &str| {
+        let unlucky = format!("test -z \"$DEADHEAT_PLAN\" && ! test -e {marker} && {{ touch {marker}; exit 5; }}");
+        harms(&place, &["--check", &format!("{unlucky}; grep -q '^2$'")]).1
+    };
+    let told = harms_with("marker");
+    assert!(told.contains("harmful data race on global `sum`"), "{told}");
+    let told = harms_with("absent/marker");
+    assert!(!told.contains("harmful") && told.contains("the native run failed"), "{told}");
+}

@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-/// The argument chooses: `r` has a race, `l` does the same under a lock, anything else starts no thread.
+/// The argument chooses: `r` has a race, `l` does the same under a lock, anything else starts no thread. `total` is written
+/// first, because a page fault between its load and store would make native runs lose the update.
 const MODES: &str = r#"
 #include <pthread.h>
 #include <stdio.h>
@@ -17,7 +18,7 @@ static void *racy(void *unused) { int seen = total; total = seen + 1; return unu
 static void *locked(void *unused) { pthread_mutex_lock(&lock); total++; pthread_mutex_unlock(&lock); return unused; }
 static void both(void *(*work)(void *)) {
   pthread_t a, b;
-  pthread_create(&a, 0, work, 0); pthread_create(&b, 0, work, 0);
+  total = 0; pthread_create(&a, 0, work, 0); pthread_create(&b, 0, work, 0);
   pthread_join(a, 0); pthread_join(b, 0);
 }
 int main(int argc, char **argv) {

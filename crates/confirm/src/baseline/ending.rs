@@ -25,6 +25,8 @@ const NATIVE_DIVISOR: u32 = 4;
 const LEAST_NATIVE: Duration = Duration::from_secs(2);
 /// The time slice of baseline runs that fail with the usual one, because a thread polls for all of it.
 const SHORT_SLICE: u32 = 1_000;
+/// Further native runs for each run under `fifo`, while an oracle rejects them.
+const NATIVE_RETRIES_PER_RUN: usize = 3;
 
 /// The baseline runs and their plan.
 pub(super) struct FirstRuns {
@@ -59,7 +61,7 @@ impl FirstRuns {
         }
         let native = stage.run_natively();
         stage.set_limit(limit);
-        let native = native?;
+        let native = accepted_native_run(stage, native?, &runs)?;
         ready(&native)?;
         let threads = |run: &Run| {
             run.records
@@ -85,6 +87,22 @@ impl FirstRuns {
             native,
         })
     }
+}
+
+/// An oracle that rejects the native run is ignored, since it may mind what varies by itself, such as a printed time. But the
+/// run may also have met the bug. So this returns a further native run that the oracle accepts, if there is one.
+fn accepted_native_run(stage: &Stage, first: Run, fifo: &[Run]) -> Result<Run, RunError> {
+    let is_rejected = |run: &Run| matches!(Outcome::of(run), Outcome::Check(_) | Outcome::Client(_));
+    if !is_rejected(&first) || first.judgement.is_some() || fifo.iter().any(is_rejected) {
+        return Ok(first);
+    }
+    for _ in (0..NATIVE_RETRIES_PER_RUN * fifo.len()).take_while(|_| !stage.stopped()) {
+        let run = stage.run_natively()?;
+        if matches!(Outcome::of(&run), Outcome::Exit(_)) {
+            return Ok(run);
+        }
+    }
+    Ok(first)
 }
 
 /// If the default schedule itself stalls a thread until a check fails: a plan that does not, and passes.
