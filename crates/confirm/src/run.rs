@@ -3,6 +3,7 @@
 pub(crate) mod asleep;
 pub mod client;
 pub(crate) mod command;
+pub(crate) mod fresh_overlays;
 pub mod harness;
 pub mod isolation;
 pub(crate) mod launch;

@@ -307,6 +307,25 @@ fn what_a_fork_would_lose_or_share_is_run_from_scratch() {
 }
 
 #[test]
+fn a_checkpoint_outlasts_runs_that_write_unless_its_start_up_keeps_a_file_open() {
+    let end = r#"printf("%d", open("made", O_CREAT | O_EXCL | O_WRONLY, 0600) < 0)"#;
+    let closes = "close(data); close(copy)";
+    for (n, (start, is_kept)) in [(closes, true), ("", false)].into_iter().enumerate() {
+        let built = Built::slow_start(&format!("writes{n}"), start, end);
+        let Some(stages) = built.stages() else { return };
+        for seed in 0..8 {
+            same(&stages, Mode::Schedule, random(seed));
+        }
+        let has_overlays = matches!(stages[1].isolation, Isolation::Overlay { .. });
+        assert_eq!(
+            stages[1].forked_after_start_up() == 8,
+            is_kept && has_overlays,
+            "{start}"
+        );
+    }
+}
+
+#[test]
 fn forked_runs_share_a_working_copy_until_one_changes_it() {
     let through_mapping = r#"char *m = mmap(0, 1, 3, MAP_SHARED, open("data", O_RDWR), 0); putchar(*m); ++*m"#;
     let (outside, remove) = (
@@ -379,4 +398,39 @@ fn among_very_many_threads_all_get_their_turn_and_runs_replay() {
     let built = Built::new("crowd", CROWD);
     let runs = directed_runs(&built.stage(), true, Some(ThreadId(1)));
     assert!(runs.iter().any(|run| !run.records.meetings.is_empty()));
+}
+
+/// Prints how often a loop without scheduling points goes round while the main thread sleeps ten times, with and without a fence.
+const BUSY_LOOPS: &str = r#"
+#include <pthread.h>
+#include <stdio.h>
+#include <unistd.h>
+static volatile int stop;
+static void *spin(void *has_fence) {
+    long rounds = 0;
+    for (; !stop; rounds++) if (has_fence) __sync_synchronize();
+    return (void *)rounds;
+}
+int main(void) {
+    for (long has_fence = 0; has_fence < 2; has_fence++) {
+        pthread_t thread; void *rounds;
+        stop = 0;
+        pthread_create(&thread, 0, spin, (void *)has_fence);
+        for (int i = 0; i < 10; i++) usleep(100);
+        stop = 1;
+        pthread_join(thread, &rounds);
+        printf("%ld\n", (long)rounds);
+    }
+}
+"#;
+
+#[test]
+fn a_busy_loop_takes_virtual_time_so_that_short_sleeps_beside_it_are_cheap() {
+    let built = Built::new("busy", BUSY_LOOPS);
+    let plan = Plan::new(Mode::Granules { per_signature: 16 }, Policy::Fifo);
+    let output = built.stage().run(&plan).unwrap().stdout.text();
+    let turns = |line: &str| line.parse::<u32>().unwrap().div_ceil(plan.back_edges);
+    // A sleep lasts for two turns of the plain loop, and for one with fences.
+    let turns: Vec<u32> = output.lines().map(turns).collect();
+    assert!(matches!(turns[..], [20..=22, 10..=11]), "{turns:?}");
 }

@@ -260,7 +260,31 @@ fn what_a_run_writes_is_not_there_for_the_next_one() {
         "{ends:?}"
     );
     assert!(ends.iter().any(|end| *end != End::Exit(6)), "{ends:?}");
-    assert!(served > 0, "{served}");
+    assert_eq!(served, 32, "a server is kept, however often its runs write");
+}
+
+/// Writes a file, and asks for a library that it is linked with by another name.
+const LOADS_AGAIN: &str = r#"
+#include <dlfcn.h>
+#include <stdio.h>
+extern int value;
+int main(void) { fclose(fopen("made", "w")); return dlsym(dlopen("./below/../libvalue.so", RTLD_NOW), "value") != &value; }
+"#;
+
+#[test]
+fn a_library_is_not_loaded_twice_after_a_run_that_wrote() {
+    let place = Place::new("loads");
+    std::fs::write(place.0.join("program.c"), "int value;").expect("a file");
+    place.compile(&["-shared", "-fPIC", "-o", "libvalue.so"]);
+    std::fs::write(place.0.join("program.c"), LOADS_AGAIN).expect("a file");
+    place.compile(&["-fPIC", "-L.", "-lvalue", "-Wl,-rpath,$ORIGIN", "-o", "loads"]);
+    let mut program = Program::find(place.0.join("loads").as_os_str(), Vec::new()).expect("a program");
+    program.directory.clone_from(&place.0);
+    let stage = Stage::new(program, StageOptions::default()).expect("a stage");
+    let plan = Plan::new(Mode::Schedule, Policy::Fifo);
+    stage.serve(&stage.run(&plan).expect("a run").records);
+    let ends = [(); 3].map(|()| stage.run(&plan).expect("a run").end);
+    assert_eq!((ends, stage.served()), ([End::Exit(0); 3], 3));
 }
 
 /// Leaves a connection in `TIME_WAIT` on a fixed port in some schedules, which the next `bind` would fail on.

@@ -53,6 +53,8 @@ pub(crate) struct Launch<'a> {
     pub files: &'a [(Vec<u8>, Vec<u8>)],
     /// Put a supervisor between, which waits for all that the program leaves behind.
     pub supervised: bool,
+    /// It is a fork server, whose overlays may be renewed.
+    pub is_server: bool,
     /// Namespaces, directories to overlay, and the run's own directory (for mount points).
     pub private: Option<(Namespaces, &'a [PathBuf], &'a Path)>,
 }
@@ -86,6 +88,7 @@ struct Private {
     room: CString,
     overlays: Vec<Overlay>,
     rebind: bool,
+    keeps_lowers: bool,
 }
 
 struct Overlay {
@@ -93,6 +96,9 @@ struct Overlay {
     upper: CString,
     work: CString,
     options: CString,
+    /// The directory below the overlay, and where it stays reachable for [`crate::run::fresh_overlays`].
+    lower: CString,
+    kept_lower: CString,
 }
 
 struct Setup {
@@ -106,7 +112,7 @@ unsafe impl Send for Setup {}
 // SAFETY: as above; the structure is only read.
 unsafe impl Sync for Setup {}
 
-fn text(s: &OsStr) -> io::Result<CString> {
+pub(super) fn text(s: &OsStr) -> io::Result<CString> {
     CString::new(s.as_bytes()).map_err(|_| io::Error::from(io::ErrorKind::InvalidInput))
 }
 
@@ -164,7 +170,7 @@ impl Setup {
 }
 
 impl Private {
-    fn new(namespaces: Namespaces, directories: &[PathBuf], run: &Path) -> io::Result<Private> {
+    fn new(namespaces: Namespaces, directories: &[PathBuf], run: &Path, keeps_lowers: bool) -> io::Result<Private> {
         let xattr = if namespaces.user { ",userxattr" } else { "" };
         let overlays = directories
             .iter()
@@ -182,6 +188,8 @@ impl Private {
                     upper: text(OsStr::new(&upper))?,
                     work: text(OsStr::new(&work))?,
                     options: text(OsStr::new(&options))?,
+                    lower: text(OsStr::new(&format!("/proc/self/fd/{lower}")))?,
+                    kept_lower: text(OsStr::new(&format!("/proc/self/fd/{TMPFS_FD}/l{n}")))?,
                 })
             });
         let (uid, gid) = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
@@ -194,6 +202,7 @@ impl Private {
             room: text(OsStr::new(&format!("mode=0755,size={}m", room() >> 20)))?,
             overlays: overlays.collect::<io::Result<_>>()?,
             rebind: directories.iter().any(|d| run.starts_with(d)),
+            keeps_lowers,
         })
     }
 
@@ -219,6 +228,9 @@ impl Private {
         mount(c"tmpfs", &self.tmpfs, c"tmpfs", 0, &self.room)?;
         open_as(&self.tmpfs, TMPFS_FD)?;
         for (n, overlay) in self.overlays.iter().enumerate() {
+            if self.keeps_lowers {
+                overlay.keep_lower();
+            }
             overlay.mount(LOWER_FD + n as i32)?;
         }
         if self.rebind {
@@ -229,6 +241,16 @@ impl Private {
 }
 
 impl Overlay {
+    /// If this fails, the overlay cannot be renewed, which only costs time.
+    fn keep_lower(&self) {
+        // SAFETY: live C strings.
+        unsafe { libc::mkdir(self.kept_lower.as_ptr(), 0o755) };
+        if mount(&self.lower, &self.kept_lower, c"", libc::MS_BIND, c"").is_err() {
+            // SAFETY: as above.
+            unsafe { libc::rmdir(self.kept_lower.as_ptr()) };
+        }
+    }
+
     /// The merged directory takes owner and mode from the upper one, so they are copied first.
     fn mount(&self, lower: i32) -> io::Result<()> {
         // SAFETY: `stat` is plain data, filled by `fstat`; all strings live in `self`.
@@ -246,14 +268,14 @@ impl Overlay {
 
 /// Bytes that a run may write to files: a quarter of the machine's memory, in which they lie, and no more than
 /// [`MOST_WRITTEN`]. The same for every run.
-fn room() -> u64 {
+pub(super) fn room() -> u64 {
     let table = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
     let total = table.lines().find_map(|line| line.strip_prefix("MemTotal:"));
     let kib = total.and_then(|t| t.trim().trim_end_matches(" kB").parse::<u64>().ok());
     kib.map_or(MOST_WRITTEN, |kib| (kib << 8).clamp(64 << 20, MOST_WRITTEN))
 }
 
-fn succeeded(result: i32) -> io::Result<()> {
+pub(super) fn succeeded(result: i32) -> io::Result<()> {
     if result < 0 {
         Err(io::Error::last_os_error())
     } else {
@@ -261,7 +283,7 @@ fn succeeded(result: i32) -> io::Result<()> {
     }
 }
 
-fn mount(source: &CStr, target: &CStr, kind: &CStr, flags: u64, data: &CStr) -> io::Result<()> {
+pub(super) fn mount(source: &CStr, target: &CStr, kind: &CStr, flags: u64, data: &CStr) -> io::Result<()> {
     // SAFETY: all are live C strings.
     succeeded(unsafe {
         libc::mount(
@@ -418,7 +440,7 @@ impl Launch<'_> {
         let private = match self.private {
             Some((namespaces, directories, run)) => {
                 std::fs::create_dir_all(run.join("fs"))?;
-                Some(Private::new(namespaces, directories, run)?)
+                Some(Private::new(namespaces, directories, run, self.is_server)?)
             }
             None => None,
         };
@@ -475,6 +497,12 @@ impl Entry {
         &self.root
     }
 
+    /// Moves the calling process, which must have one thread, into these namespaces. It only makes system calls.
+    pub(super) fn enter(&self) -> io::Result<()> {
+        // SAFETY: open descriptors.
+        (self.spaces.iter()).try_for_each(|space| succeeded(unsafe { libc::setns(space.as_raw_fd(), 0) }))
+    }
+
     /// Lets a command start in these namespaces and in this directory.
     pub(crate) fn enter_on_start(&self, command: &mut Command, directory: &Path) -> io::Result<()> {
         let spaces = self
@@ -522,6 +550,7 @@ pub(crate) fn probe(namespaces: Namespaces, directories: &[PathBuf], run: &Path)
         setup: None,
         files: &[],
         supervised: false,
+        is_server: false,
         private: Some((namespaces, directories, run)),
     };
     launch.spawn()?.wait().map(|_| ())

@@ -2,8 +2,7 @@
 //!
 //! It is used where that changes nothing but the time: the program has no client and is not prepared by a command, and
 //! the files and the network that it sees are those of every run. The last is looked at
-//! after each run: no packet may have passed, and what a program creates, changes or removes below an overlaid directory makes an entry in the
-//! overlay's upper directory, or changes that itself, and then its time of change is another. Such a server is ended.
+//! after each run: a server is ended once a packet has passed, and overlays that a run has changed are replaced ([`Overlays`]).
 //! Without overlays, the server has one working copy for its runs, which is made again after a change ([`Watch`]).
 //!
 //! A run of a server can become a server itself, at a checkpoint. Until it is left, that one makes the runs.
@@ -11,20 +10,21 @@
 //! The other side is `runtime::serve`. A server ends when its socket is closed, and with it all that it has started.
 
 use crate::run::StopReason;
+use crate::run::fresh_overlays::Overlays;
 use crate::run::isolation::Isolation;
 use crate::run::{network, processes};
 use crate::run::scratch::RunDirectory;
 use crate::run::watch::Watch;
 use deadheat_wire::server::{HELLO, LONGEST};
-use std::fs::File;
+use std::fs::{DirEntry, File};
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::os::unix::process::ExitStatusExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -54,8 +54,7 @@ pub(crate) struct Server {
     checkpoint: Option<Link>,
     /// Its runs may see files as they were at any time since then.
     pub since: SystemTime,
-    /// What takes the place of the overlaid directories' contents, and how it was before the first run.
-    uppers: Vec<(File, Stamp)>,
+    overlays: Overlays,
     /// Its working copy, where there are no overlays.
     copy: Option<Watch>,
     /// Whether it has a network namespace, which its runs use one after the other.
@@ -63,9 +62,6 @@ pub(crate) struct Server {
     /// Holds the mount point of its file system, and the names in its environment, unless somebody else does.
     directory: Option<RunDirectory>,
 }
-
-/// When and how a directory was changed last.
-type Stamp = (i64, i64, u64, u64, u32, u32, u32);
 
 /// What became of a run.
 pub(crate) enum Served {
@@ -91,10 +87,7 @@ impl Server {
         isolation: &Isolation,
         since: SystemTime,
     ) -> io::Result<Server> {
-        let (overlays, own_network) = match isolation {
-            Isolation::Overlay { directories, namespaces } => (directories.len(), namespaces.network),
-            _ => (0, false),
-        };
+        let own_network = isolation.own_network();
         // Whatever fails from here on ends the process.
         let mut server = Server {
             own: Link {
@@ -105,22 +98,13 @@ impl Server {
             child,
             checkpoint: None,
             since,
-            uppers: Vec::new(),
+            overlays: Overlays::default(),
             copy: None,
             own_network,
             directory: None,
         };
         server.own.wait_until_ready()?;
-        let inside = directory.join("fs");
-        let inside = Path::new("/proc")
-            .join(server.child.id().to_string())
-            .join("root")
-            .join(inside.strip_prefix("/").unwrap_or(&inside));
-        for n in 0..overlays {
-            let upper = File::open(inside.join(format!("u{n}")))?;
-            let stamp = stamp(&upper)?;
-            server.uppers.push((upper, stamp));
-        }
+        server.overlays = Overlays::of(server.child.id(), directory.join("fs"), isolation)?;
         Ok(server)
     }
 
@@ -162,10 +146,28 @@ impl Server {
 
     /// Whether no file below the overlaid directories was created, changed or removed so far.
     pub(crate) fn has_written_nothing(&self) -> bool {
-        self.uppers.iter().all(|(upper, _)| {
-            let entries = std::fs::read_dir(format!("/proc/self/fd/{}", upper.as_raw_fd()));
-            entries.is_ok_and(|mut entries| entries.next().is_none())
-        })
+        self.overlays.are_empty()
+    }
+
+    /// Gives further runs fresh overlays where a run has changed them. Returns whether that is all that they need.
+    pub(crate) fn renew_overlays(&mut self) -> bool {
+        let Some(process) = self.checkpoint.as_ref().map(|link| PathBuf::from(format!("/proc/{}", link.pid))) else {
+            return self.overlays.renew().is_ok() && self.unchanged();
+        };
+        // A file that the start-up has left open would stay in the old overlay, and one that it has mapped may lose its path.
+        let is_covered = |fd: io::Result<DirEntry>| {
+            let path = fd.and_then(|fd| fd.path().read_link());
+            path.ok().is_none_or(|path| self.overlays.cover(&path))
+        };
+        let has_no_file = process.join("fd").read_dir().is_ok_and(|mut fds| !fds.any(is_covered));
+        let mappings = || std::fs::read(process.join("maps")).ok();
+        let before = mappings();
+        has_no_file && self.overlays.renew().is_ok() && before == mappings() && self.unchanged()
+    }
+
+    /// Whether this path lies in one of its overlays.
+    pub(crate) fn covers(&self, path: &Path) -> bool {
+        self.overlays.cover(path)
     }
 
     /// Has a run made in this directory, with the strings of this command. `stop` says why it should be stopped, if it
@@ -257,8 +259,7 @@ impl Server {
 
     /// Whether a further run would find the files and the network that the first one found.
     pub(crate) fn unchanged(&self) -> bool {
-        let same = |(upper, before): &(File, Stamp)| stamp(upper).is_ok_and(|now| now == *before);
-        self.uppers.iter().all(same)
+        self.overlays.are_unchanged()
             && self.copy.as_ref().is_none_or(Watch::is_unchanged)
             && !(self.own_network && network::was_used(self.child.id()))
     }
@@ -318,12 +319,6 @@ fn end(server: &mut Child) {
     let _ = rustix::process::kill_process_group(group, rustix::process::Signal::KILL);
     let _ = server.kill();
     let _ = server.wait();
-}
-
-fn stamp(directory: &File) -> io::Result<Stamp> {
-    let is = directory.metadata()?;
-    let (uid, gid) = (is.uid(), is.gid());
-    Ok((is.ctime(), is.ctime_nsec(), is.nlink(), is.size(), is.mode(), uid, gid))
 }
 
 /// Waits this long at most until something comes on one of the sockets, or its other side is gone.

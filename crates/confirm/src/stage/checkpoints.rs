@@ -191,6 +191,12 @@ impl Stage {
             }
             _ => self.checkpoints.close(),
         }
+        if let (Ok(Some(run)), Some(Checkpoint { hired: Some(hired), .. })) = (&run, &mut checkpoint)
+            && !hired.server.unchanged()
+            && !self.renew_overlays(&mut hired.server, &run.records)
+        {
+            checkpoint = None;
+        }
         self.checkpoints.release(&key, checkpoint.filter(Checkpoint::is_clean));
         run
     }

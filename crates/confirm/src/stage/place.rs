@@ -229,6 +229,7 @@ impl Stage {
             setup: self.options.setup.as_deref(),
             files: &self.program.chosen.files,
             supervised,
+            is_server: !supervised,
             private,
         };
         launch.spawn().map_err(|e| match &self.options.setup {

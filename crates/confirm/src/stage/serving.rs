@@ -3,6 +3,7 @@
 use super::{End, Prepared, Run, RunError, Stage, StopReason};
 use crate::run::command::{self, Shape};
 use crate::run::isolation::Isolation;
+use crate::run::network;
 use crate::run::output::Growing;
 use crate::run::pool::{self, Kind};
 use crate::run::records::Records;
@@ -13,6 +14,7 @@ use deadheat_wire::server::{MAGIC, Patches};
 use std::fs::File;
 use std::io;
 use std::path::Path;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Instant, SystemTime};
 
@@ -28,6 +30,7 @@ pub(super) struct Serving {
     served: AtomicU64,
     /// The servers that a run left unusable.
     lost: AtomicU64,
+    may_load_twice: OnceLock<bool>,
 }
 
 /// A server that a stage has taken for one run.
@@ -188,7 +191,7 @@ impl Stage {
         }
         self.serving.served.fetch_add(1, Relaxed);
         // Not earlier: a check command reads the server's working copy, and may change it.
-        let usable = match server.unchanged() {
+        let usable = match server.unchanged() || self.renew_overlays(&mut server, &run.records) {
             true => Some(server),
             false => self.with_fresh_copy(server),
         };
@@ -198,6 +201,19 @@ impl Stage {
             None => _ = self.serving.lost.fetch_add(1, Relaxed),
         }
         Ok(Some(run))
+    }
+
+    /// Gives the server fresh overlays after a run with these records, which is cheaper than a new server. Returns whether it is usable.
+    pub(super) fn renew_overlays(&self, server: &mut Server, records: &Records) -> bool {
+        // The loader knows a library by its device, which a fresh overlay changes. `dlopen` could then load it a second time.
+        let may_load_twice = || {
+            records.libraries(0).any(|(path, _)| Path::new(path) != self.program.file && server.covers(path.as_ref()))
+                && network::imports_any(&self.program.file, records, &["dlopen", "dlmopen"])
+        };
+        self.program.chosen.files.is_empty()
+            && records.ended.is_some()
+            && !*self.serving.may_load_twice.get_or_init(may_load_twice)
+            && server.renew_overlays()
     }
 
     /// The server with its working copy made again, which is cheaper than a new server.

@@ -135,6 +135,8 @@ unsafe extern "C" fn serve(connection: &mut Connection) {
         hold_pages();
         crate::sched::switching::Registers::can_be_exchanged();
         let fork = real!(_Fork: fn() -> i32);
+        let mut working_directory = [0u8; LONGEST_PATH];
+        sys!(libc::SYS_getcwd, working_directory.as_mut_ptr(), LONGEST_PATH);
         answer(socket, &HELLO);
         let mut request = [0u8; LONGEST];
         loop {
@@ -152,6 +154,8 @@ unsafe extern "C" fn serve(connection: &mut Connection) {
             if pid == 0 {
                 set(TOOL_ENDED, &before.action, core::ptr::null_mut());
                 set(libc::SIGCHLD, &before.child_action, core::ptr::null_mut());
+                // The tool may have mounted a fresh overlay there.
+                sys!(libc::SYS_chdir, working_directory.as_ptr());
                 let files = connection.command.is_some().then_some((directory, input));
                 begin_run(files, own, before.mask);
                 return;

@@ -1,0 +1,228 @@
+//! The overlays of a fork server: whether a run has changed them, and fresh ones for the next run.
+//!
+//! A run that creates, changes or removes a file makes an entry in the overlay's upper directory, or changes that directory
+//! itself. A fresh overlay is then mounted on top. The first one stays below it, because the server's executable and libraries
+//! are mapped from there and would lose their paths. Each run enters its working directory by its path, so it sees the fresh one.
+#![allow(unsafe_code)]
+
+use crate::run::isolation::Isolation;
+use crate::run::launch::{self, Entry, succeeded, text};
+use std::ffi::{CString, OsStr, c_void};
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+/// The stack of the process that mounts.
+const STACK_SIZE: usize = 64 << 10;
+
+/// The overlays of one server, outermost first.
+#[derive(Debug, Default)]
+pub(crate) struct Overlays {
+    server: u32,
+    /// The file system with the upper directories, by its path in the server's namespace.
+    base: PathBuf,
+    has_user_namespace: bool,
+    all: Vec<Overlay>,
+}
+
+#[derive(Debug)]
+struct Overlay {
+    directory: PathBuf,
+    upper: File,
+    /// The state of `upper` before the first run.
+    stamp: Stamp,
+    /// It lies on top of the first overlay.
+    is_renewed: bool,
+}
+
+/// When and how a directory was last changed.
+type Stamp = (i64, i64, u64, u64, u32, u32, u32);
+
+fn stamp(directory: &File) -> io::Result<Stamp> {
+    let is = directory.metadata()?;
+    let (uid, gid) = (is.uid(), is.gid());
+    Ok((is.ctime(), is.ctime_nsec(), is.nlink(), is.size(), is.mode(), uid, gid))
+}
+
+impl Overlay {
+    fn is_unchanged(&self) -> bool {
+        stamp(&self.upper).is_ok_and(|now| now == self.stamp)
+    }
+}
+
+impl Overlays {
+    /// Those of a server that has just started. `base` holds its upper directories.
+    pub(crate) fn of(server: u32, base: PathBuf, isolation: &Isolation) -> io::Result<Overlays> {
+        let Isolation::Overlay {
+            directories,
+            namespaces,
+        } = isolation
+        else {
+            return Ok(Overlays::default());
+        };
+        let mut overlays = Overlays {
+            server,
+            base,
+            has_user_namespace: namespaces.user,
+            all: Vec::new(),
+        };
+        for (index, directory) in directories.iter().enumerate() {
+            let overlay = overlays.open(directory.clone(), index, false)?;
+            overlays.all.push(overlay);
+        }
+        Ok(overlays)
+    }
+
+    fn open(&self, directory: PathBuf, index: usize, is_renewed: bool) -> io::Result<Overlay> {
+        let (root, base) = (format!("/proc/{}/root", self.server), &self.base);
+        let name = match is_renewed {
+            true => format!("t{index}/u"),
+            false => format!("u{index}"),
+        };
+        let upper = File::open(Path::new(&root).join(base.strip_prefix("/").unwrap_or(base)).join(name))?;
+        Ok(Overlay {
+            directory,
+            stamp: stamp(&upper)?,
+            upper,
+            is_renewed,
+        })
+    }
+
+    /// Whether a further run would find the files that the first one found.
+    pub(crate) fn are_unchanged(&self) -> bool {
+        self.all.iter().all(Overlay::is_unchanged)
+    }
+
+    /// Whether no file in them was created, changed or removed.
+    pub(crate) fn are_empty(&self) -> bool {
+        self.all.iter().all(|overlay| {
+            let entries = std::fs::read_dir(format!("/proc/self/fd/{}", overlay.upper.as_raw_fd()));
+            entries.is_ok_and(|mut entries| entries.next().is_none())
+        })
+    }
+
+    /// Whether this path lies in one of them.
+    pub(crate) fn cover(&self, path: &Path) -> bool {
+        self.all.iter().any(|overlay| path.starts_with(&overlay.directory))
+    }
+
+    /// Replaces the changed ones, and those inside them. After an error, the server is of no further use.
+    pub(crate) fn renew(&mut self) -> io::Result<()> {
+        let changed = self.all.iter().filter(|overlay| !overlay.is_unchanged());
+        let changed: Vec<&Path> = changed.map(|overlay| overlay.directory.as_path()).collect();
+        let is_due = |index: &usize| {
+            changed
+                .iter()
+                .any(|outer| self.all[*index].directory.starts_with(outer))
+        };
+        let due: Vec<usize> = (0..self.all.len()).filter(is_due).collect();
+        if due.is_empty() {
+            return Ok(());
+        }
+        let job = Job {
+            entry: Entry::of(self.server)?,
+            base: text(self.base.as_os_str())?,
+            room: text(OsStr::new(&format!("mode=0755,size={}m", launch::room() >> 20)))?,
+            mounts: due.iter().map(|index| self.mount(*index)).collect::<io::Result<_>>()?,
+        };
+        job.run_in_child()?;
+        for index in due {
+            self.all[index] = self.open(self.all[index].directory.clone(), index, true)?;
+        }
+        Ok(())
+    }
+
+    fn mount(&self, index: usize) -> io::Result<Mount> {
+        let string = |string: String| text(OsStr::new(&string));
+        let xattr = if self.has_user_namespace { ",userxattr" } else { "" };
+        Ok(Mount {
+            directory: text(self.all[index].directory.as_os_str())?,
+            replaces: self.all[index].is_renewed,
+            lower: string(format!("l{index}"))?,
+            memory: string(format!("t{index}"))?,
+            upper: string(format!("t{index}/u"))?,
+            work: string(format!("t{index}/w"))?,
+            options: string(format!(
+                "lowerdir=l{index},upperdir=t{index}/u,workdir=t{index}/w{xattr}"
+            ))?,
+        })
+    }
+}
+
+/// One fresh overlay. Relative paths start at [`Job::base`].
+struct Mount {
+    directory: CString,
+    /// An earlier fresh overlay must be unmounted first.
+    replaces: bool,
+    lower: CString,
+    /// The mount point of the file system that holds `upper` and `work`.
+    memory: CString,
+    upper: CString,
+    work: CString,
+    options: CString,
+}
+
+/// What the process that mounts needs. It is prepared beforehand, because that process must not allocate.
+struct Job {
+    entry: Entry,
+    base: CString,
+    room: CString,
+    mounts: Vec<Mount>,
+}
+
+impl Job {
+    /// Only a process with one thread can enter a user namespace. This one shares the tool's memory, so its cost does not grow with that.
+    fn run_in_child(&self) -> io::Result<()> {
+        extern "C" fn child(job: *mut c_void) -> i32 {
+            // SAFETY: the job of the caller, which is suspended until this process exits.
+            let result = unsafe { &*job.cast::<Job>() }.run();
+            result
+                .err()
+                .map_or(0, |error| error.raw_os_error().unwrap_or(libc::EIO))
+        }
+        let mut stack = vec![0u128; STACK_SIZE / size_of::<u128>()];
+        let (top, flags) = (stack.as_mut_ptr_range().end, libc::CLONE_VM | libc::CLONE_VFORK);
+        let mut status = 0;
+        // SAFETY: the child runs on a stack of its own and only makes system calls.
+        unsafe {
+            let pid = libc::clone(child, top.cast(), flags, std::ptr::from_ref(self).cast_mut().cast());
+            succeeded(pid)?;
+            while let Err(error) = succeeded(libc::waitpid(pid, &mut status, libc::__WALL)) {
+                if error.kind() != io::ErrorKind::Interrupted {
+                    return Err(error);
+                }
+            }
+        }
+        match status {
+            0 => Ok(()),
+            _ => Err(io::Error::from_raw_os_error(libc::WEXITSTATUS(status))),
+        }
+    }
+
+    fn run(&self) -> io::Result<()> {
+        self.entry.enter()?;
+        // SAFETY: live C strings, and plain data that `stat` fills.
+        unsafe {
+            succeeded(libc::chdir(self.base.as_ptr()))?;
+            for mount in self.mounts.iter().rev().filter(|mount| mount.replaces) {
+                succeeded(libc::umount2(mount.directory.as_ptr(), libc::MNT_DETACH))?;
+                succeeded(libc::umount2(mount.memory.as_ptr(), libc::MNT_DETACH))?;
+            }
+            for mount in &self.mounts {
+                let mut lower: libc::stat = std::mem::zeroed();
+                succeeded(libc::stat(mount.lower.as_ptr(), &mut lower))?;
+                libc::mkdir(mount.memory.as_ptr(), 0o755);
+                launch::mount(c"tmpfs", &mount.memory, c"tmpfs", 0, &self.room)?;
+                succeeded(libc::mkdir(mount.upper.as_ptr(), 0o755))?;
+                succeeded(libc::mkdir(mount.work.as_ptr(), 0o755))?;
+                // The merged directory takes its owner and mode from the upper one.
+                libc::chown(mount.upper.as_ptr(), lower.st_uid, lower.st_gid);
+                succeeded(libc::chmod(mount.upper.as_ptr(), lower.st_mode & 0o7777))?;
+                launch::mount(c"overlay", &mount.directory, c"overlay", 0, &mount.options)?;
+            }
+        }
+        Ok(())
+    }
+}
