@@ -287,7 +287,7 @@ impl Granules {
             }
             at = rest;
         }
-        if self.seen.len() > widening::MAX_OWN && widening::widen(hb, &mut self.seen, me.thread) {
+        if self.seen.len() > widening::MAX_OWN && widening::widen(hb, &mut self.seen, me.context) {
             (kept, tail) = (self.seen.len(), 0);
         }
         for entry in self.seen[..kept].iter().rev() {

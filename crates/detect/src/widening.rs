@@ -1,31 +1,37 @@
 //! Bounds the history set of a granule in run 1 by merging its entries.
 //!
-//! No entry dominates another when one thread accesses a granule under ever new locks, or when thousands of threads
+//! No entry dominates another when a granule is accessed under ever new locks, or when thousands of threads
 //! access it unordered, so each access would cost as much as all before. A merged entry has the common locks and the
 //! latest epoch of its parts. One that stands for several threads is ordered before nothing. Whatever is suspicious
 //! with a part is suspicious with the merged entry: more granules may be flagged, never fewer, and run 2 decides.
 
+use crate::context::Context;
 use crate::happens_before::HappensBefore;
 use crate::history_set::Entry;
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 
-/// Entries of the accessing thread that are kept apart.
+/// Entries of the accessing thread that are kept apart, and entries of one kind that are ordered before its access.
 pub(crate) const MAX_OWN: usize = 16;
 /// Entries of all threads that are kept apart.
 const MAX_ALL: usize = 256;
 /// The thread of an entry that stands for several.
 const SEVERAL: ThreadId = ThreadId(u32::MAX - 1);
 
-/// Merges entries if there are too many; returns whether it did. `thread` makes the access.
-pub(crate) fn widen(hb: &mut HappensBefore, entries: &mut Vec<Entry>, thread: ThreadId) -> bool {
-    let is_own = |hb: &HappensBefore, entry: &Entry| hb.contexts.get(entry.context()).thread == thread;
+/// Whether an access writes, and whether it is atomic. Entries of different kinds are not merged.
+const KINDS: [(bool, bool); 4] = [(false, false), (false, true), (true, false), (true, true)];
+
+/// Merges entries if there are too many; returns whether it did. The access is made in the context `current`.
+pub(crate) fn widen(hb: &mut HappensBefore, entries: &mut Vec<Entry>, current: u32) -> bool {
+    let me = hb.contexts.get(current);
+    let has_merged_earlier = merge_earlier(hb, entries, me);
+    let is_own = |hb: &HappensBefore, entry: &Entry| hb.contexts.get(entry.context()).thread == me.thread;
     let all = entries.len() > MAX_ALL;
     if !all && entries.iter().filter(|entry| is_own(hb, entry)).count() <= MAX_OWN {
-        return false;
+        return has_merged_earlier;
     }
     let parts: Vec<Entry> = entries.extract_if(.., |entry| all || is_own(hb, entry)).collect();
-    for (write, atomic) in [(false, false), (false, true), (true, false), (true, true)] {
+    for (write, atomic) in KINDS {
         let contexts = parts.iter().filter(|entry| entry.write() == write);
         let contexts = contexts.map(|entry| hb.contexts.get(entry.context()));
         let merged = contexts.filter(|c| c.atomic == atomic).reduce(|mut merged, other| {
@@ -41,4 +47,29 @@ pub(crate) fn widen(hb: &mut HappensBefore, entries: &mut Vec<Entry>, thread: Th
         entries.extend(merged.map(|merged| Entry::new(hb.contexts.add(merged), write)));
     }
     true
+}
+
+/// Where many entries of one kind are ordered before the present access, they become one at the moment of that access.
+fn merge_earlier(hb: &mut HappensBefore, entries: &mut Vec<Entry>, me: Context) -> bool {
+    let count = entries.len();
+    for (write, atomic) in KINDS {
+        let is_part = |entry: &Entry| {
+            let old = hb.contexts.get(entry.context());
+            (entry.write(), old.atomic) == (write, atomic)
+                && old.thread != me.thread
+                && hb.ordered(me.thread, old.thread, old.epoch)
+        };
+        if entries.iter().filter(|entry| is_part(entry)).count() <= MAX_OWN {
+            continue;
+        }
+        let parts: Vec<Entry> = entries.extract_if(.., |entry| is_part(entry)).collect();
+        let mut merged = me;
+        (merged.atomic, merged.lockset) = (atomic, hb.contexts.get(parts[0].context()).lockset);
+        for part in parts {
+            let locks = hb.contexts.get(part.context()).lockset;
+            merged.lockset = hb.locksets.intersection(merged.lockset, locks);
+        }
+        entries.push(Entry::new(hb.contexts.add(merged), write));
+    }
+    entries.len() < count
 }

@@ -269,3 +269,24 @@ fn senseless_traces() {
     ];
     assert_eq!(analyse(&trace).pairs, []);
 }
+
+#[test]
+fn reads_of_joined_threads_under_ever_new_locks_are_merged_and_not_forgotten() {
+    const OUTSIDER: u32 = 1;
+    let mut trace = vec![(MAIN, Event::Create(ThreadId(OUTSIDER)))];
+    // Only the first read is not under lock 0 as well.
+    for n in 2..100_u32 {
+        let locks = if n == 2 { vec![n] } else { vec![0, n] };
+        trace.push((MAIN, Event::Create(ThreadId(n))));
+        let take = |lock: &u32| (ThreadId(n), Event::Acquire(*lock as _, LockMode::Write));
+        trace.extend(locks.iter().map(take));
+        trace.push(access(n, 1, DATA, false));
+        let give = |lock: &u32| (ThreadId(n), Event::Release(*lock as _, LockMode::Write));
+        trace.extend(locks.iter().rev().map(give));
+        trace.push((MAIN, Event::Join(ThreadId(n))));
+    }
+    let with = |events: &[(ThreadId, Event)]| run1(&[&trace, events].concat(), 0).0;
+    assert_eq!(with(&[access(0, 2, DATA, true)]), []);
+    let under_lock = (ThreadId(OUTSIDER), Event::Acquire(0, LockMode::Write));
+    assert_eq!(with(&[under_lock, access(OUTSIDER, 2, DATA, true)]), [DATA]);
+}
