@@ -19,6 +19,8 @@ use deadheat_model::{Operation, ThreadId};
 const HALVING: u64 = 8;
 /// A quantum shrinks to this, at which a switch still costs much less than the points between two.
 const SHORTEST: u32 = 64;
+/// It shrinks to this after a thread that has given way, since the two probably wait for each other.
+const SHORTEST_AFTER_YIELD: u32 = 16;
 
 /// Runs a thread for as long as it can.
 #[derive(Clone, Debug)]
@@ -47,12 +49,16 @@ impl Fifo {
         (self.used, self.quantum) = (0, self.usual);
     }
 
-    fn quantum_of(&self, thread: ThreadId) -> u32 {
+    fn quantum_of(&self, thread: ThreadId, cause: Cause) -> u32 {
         let Some(ended) = self.ended_at_locks.get(&thread) else {
             return self.usual;
         };
         let shortened = (u64::from(self.usual) * HALVING / (HALVING + ended)) as u32;
-        shortened.max(SHORTEST).min(self.usual)
+        let shortest = match cause {
+            Cause::Yield | Cause::Spin => SHORTEST_AFTER_YIELD,
+            _ => SHORTEST,
+        };
+        shortened.max(shortest).min(self.usual)
     }
 
     /// Whether a thread that comes to `next` has turns left; counts this one if so.
@@ -85,7 +91,7 @@ impl Policy for Fifo {
             *self.ended_at_locks.entry(q.running).or_default() += 1;
         }
         let run = other.unwrap_or_else(|| q.oldest_or_running());
-        (self.used, self.quantum) = (0, self.quantum_of(run));
+        (self.used, self.quantum) = (0, self.quantum_of(run, q.cause));
         Answer::run(run)
     }
 
@@ -160,10 +166,10 @@ mod tests {
     #[test]
     fn only_a_quantum_that_ends_at_locks_shrinks() {
         let lock = Operation::Acquire(ObjectKind::Mutex, ObjectId { address: 8, generation: 0 });
-        let polling = turns(900, lock, 200);
-        assert_eq!([0, 1, 8, 16, 199].map(|turn| polling[turn]), [900, 800, 450, 300, SHORTEST]);
+        let polling = turns(900, lock, 500);
+        assert_eq!([0, 1, 8, 16, 499].map(|turn| polling[turn]), [900, 800, 450, 300, SHORTEST_AFTER_YIELD]);
         assert_eq!(turns(900, Operation::Yield, 20), [900; 20]);
-        assert_eq!(turns(50, lock, 20), [50; 20]);
+        assert_eq!(turns(12, lock, 20), [12; 20]);
     }
 
     #[test]

@@ -4,6 +4,8 @@
 //! found a known value, the thread spins. A failed compare-exchange, or an exchange that finds the same value again, counts
 //! as such an operation; a store does not.
 //!
+//! Threads that take turns by spinning pay those operations for each turn. So a thread that has spun very often needs fewer.
+//!
 //! The state depends only on the operations since the last `WIDTH + 1` different addresses, so a long walk over memory
 //! can be reported afterwards at constant cost ([`SpinDetector::passed`]).
 
@@ -13,6 +15,9 @@ use deadheat_model::SiteKind;
 /// Operations in a row that make a spin. Rust's locks go to sleep after a hundred, and must get there while another thread
 /// can run. A thread that goes on spinning is reported again after half as many.
 pub const ROUNDS: u32 = 128;
+/// The operations that make a spin are halved after this many spins, and a third after twice as many, down to [`MIN_ROUNDS`].
+const HALVING: u32 = 1024;
+const MIN_ROUNDS: u32 = 8;
 /// Addresses that a spin loop may look at.
 const WIDTH: usize = 4;
 
@@ -33,6 +38,11 @@ pub struct SpinDetector {
     by_load: [bool; WIDTH],
     count: usize,
     rounds: u32,
+    /// The thread's spins so far, and by how much they have lowered [`ROUNDS`].
+    spins: u32,
+    discount: u32,
+    /// A spin was reported, and nothing new was seen since.
+    is_spinning: bool,
     /// No other address was used since a value last changed.
     has_one_address: bool,
     /// The last operation was a load that found another value than an earlier load did.
@@ -55,15 +65,31 @@ impl SpinDetector {
                 self.by_load[0] |= by_load;
                 self.rounds += 1;
             }
-            Some((_, by_load)) => (self.waited, self.has_one_address, self.rounds) = (is_load && by_load, true, 0),
-            None => self.rounds = 0,
+            Some((_, by_load)) => {
+                (self.waited, self.has_one_address) = (is_load && by_load, true);
+                (self.rounds, self.is_spinning) = (0, false);
+            }
+            None => (self.rounds, self.is_spinning) = (0, false),
         }
-        if self.rounds < ROUNDS {
+        if self.rounds < self.limit() {
             return None;
+        }
+        if !replace(&mut self.is_spinning, true) {
+            self.spins = self.spins.saturating_add(1);
+            self.discount = ROUNDS
+                - (ROUNDS * HALVING)
+                    .div_ceil(self.spins.saturating_add(HALVING))
+                    .max(MIN_ROUNDS);
         }
         self.rounds = ROUNDS / 2;
         let address = self.has_one_address.then_some(address);
         Some(Spin { address })
+    }
+
+    /// The value of `rounds` at which a spin is reported.
+    #[inline(always)]
+    fn limit(&self) -> u32 {
+        ROUNDS - if self.is_spinning { 0 } else { self.discount }
     }
 
     /// Returns what was known of the address before: its value, and whether a load found it.
@@ -88,13 +114,14 @@ impl SpinDetector {
     /// The thread changed something.
     #[inline]
     pub fn progress(&mut self) {
-        (self.count, self.rounds) = (0, 0);
+        (self.count, self.rounds, self.is_spinning) = (0, 0, false);
     }
 
     /// How many further operations cannot be a spin, whatever they find.
     #[inline]
     pub fn spare(&self) -> u32 {
-        ROUNDS - 1 - self.rounds
+        // A spin that goes on may end at once, and the next one may be reported early.
+        (self.limit() - self.rounds).min(ROUNDS - self.discount) - 1
     }
 
     /// The thread has made these operations, at most [`spare`](Self::spare). `read` gives the arguments of each.

@@ -149,3 +149,13 @@ fn a_loop_over_few_addresses_spins_and_a_walk_does_not() {
     assert_eq!(first_spin(4), Some((131, None)));
     assert_eq!(first_spin(5), None);
 }
+
+#[test]
+fn a_thread_that_has_often_waited_by_spinning_yields_sooner() {
+    let mut detector = SpinDetector::default();
+    let mut until_spin = |value| (0..).find(|_| detector.operation(SiteKind::AtomicLoad, 8, value).is_some());
+    let lengths: Vec<u32> = (0..20_000).filter_map(&mut until_spin).collect();
+    assert_eq!([0, 8, 1024, 19_999].map(|turn| lengths[turn]), [128, 128, 64, 8]);
+    // A spin that goes on is not reported more often than before.
+    assert_eq!(until_spin(19_999), Some(63));
+}

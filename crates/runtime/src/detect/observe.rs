@@ -596,6 +596,10 @@ pub fn object(addr: u64) -> ObjectId {
 
 /// A stand-alone fence.
 pub fn fence(t: ThreadId, order: MemoryOrder) {
+    // With volatile accesses it takes the place of an atomic operation, so it takes as long. A compiler barrier takes no time.
+    if order != MemoryOrder::Relaxed {
+        crate::os::clock::tick();
+    }
     unlisted_fence(t, weak::fence(t, order));
 }
 

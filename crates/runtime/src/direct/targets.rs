@@ -450,6 +450,7 @@ fn put_back(address: u64, len: u64, found: u64) {
 
 /// A loop went round often without a scheduling point.
 pub fn back_edge() {
+    crate::os::clock::iterations(observe::turn().unsigned_abs());
     token::yield_spin(None);
     observe::refill();
 }

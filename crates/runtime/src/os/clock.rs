@@ -59,6 +59,13 @@ pub fn ticks(count: u64) {
     clock.now += fast * FAST_TICK + (count - fast) * TICK;
 }
 
+/// A thread has made `count` loop iterations without a scheduling point. Each takes a nanosecond.
+pub fn iterations(count: u64) {
+    if !is_fast() {
+        work_to(after(count));
+    }
+}
+
 /// The next `count` operations take almost no time, as on a very fast machine.
 pub fn speed_up(count: u64) {
     CLOCK.get().fast = count;
