@@ -125,7 +125,7 @@ pub struct Observed {
     pub sources: Vec<Source>,
     /// Whether the run reached [`Prefix::reverse`] and paused there.
     pub reached: bool,
-    /// Edges and objects that did not fit.
+    /// Operations whose edges are unknown: they were not sampled, or did not fit.
     pub dropped: u64,
     /// Yields of all threads, those of long loops included.
     pub yields: u64,

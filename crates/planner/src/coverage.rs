@@ -17,7 +17,7 @@ pub enum Origin {
     Library,
     /// It is inside the standard library or a test framework.
     System,
-    /// It is inside the scheduler of an async runtime.
+    /// It is inside the scheduler of an async runtime, or only starts or ends a runtime, a thread or a test.
     Runtime,
 }
 
@@ -28,6 +28,8 @@ pub struct EdgeCode {
     pub stack: u64,
     /// A hash of the frames inside the code under test, without the test that calls it.
     pub inner: u64,
+    /// A hash of the few frames nearest to the operation.
+    pub near: u64,
     /// A hash of the compiled code of the functions on the stack. Line numbers do not enter it.
     pub functions: u64,
     /// Whose code it is.
@@ -40,9 +42,11 @@ pub enum Novelty {
     /// Its code needs tests.
     #[default]
     New,
+    /// It needs tests too, but another test has searched the code around its operation.
+    Familiar,
     /// Its code is tested, but not with this caller.
     NewCaller,
-    /// It is new, and inside an async runtime. Such edges are tested together.
+    /// It is new, and of [`Origin::Runtime`]. Such edges are tested together.
     Runtime,
     /// Other tests have tested it.
     Shared,
@@ -64,6 +68,7 @@ pub struct EdgeClass {
 pub struct Coverage {
     stacks: HashMap<u64, u32>,
     inner: HashMap<u64, u32>,
+    near: HashSet<u64>,
 }
 
 impl Coverage {
@@ -76,6 +81,7 @@ impl Coverage {
         };
         add(&mut self.stacks, |edge| edge.stack);
         add(&mut self.inner, |edge| edge.inner);
+        self.near.extend(edges.iter().map(|edge| edge.near));
     }
 
     /// The class of an edge in a further test.
@@ -89,6 +95,7 @@ impl Coverage {
             () if is_tested(&self.stacks, edge.stack) => Novelty::Shared,
             () if edge.origin == Origin::Runtime => Novelty::Runtime,
             () if is_tested(&self.inner, edge.inner) => Novelty::NewCaller,
+            () if self.near.contains(&edge.near) => Novelty::Familiar,
             () => Novelty::New,
         };
         EdgeClass {
@@ -108,6 +115,7 @@ mod tests {
         let edge = |stack, origin| EdgeCode {
             stack,
             inner: 7,
+            near: 8,
             functions: 0,
             origin,
         };
@@ -116,8 +124,10 @@ mod tests {
         coverage.add_test(&[user, user, system]);
         assert_eq!(
             [user, system].map(|e| coverage.classify(&e).novelty),
-            [Novelty::New, Novelty::Shared]
+            [Novelty::Familiar, Novelty::Shared]
         );
+        let elsewhere = |near| coverage.classify(&EdgeCode { inner: 9, near, ..user }).novelty;
+        assert_eq!([8, 9].map(elsewhere), [Novelty::Familiar, Novelty::New]);
         coverage.add_test(&[user]);
         let others = [user, edge(3, Origin::User), edge(4, Origin::Runtime)];
         assert_eq!(

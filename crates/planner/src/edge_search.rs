@@ -46,6 +46,8 @@ pub struct EdgeCounts {
     pub shared: u32,
     /// Further edges inside an async runtime, which were tested together.
     pub in_runtime: u32,
+    /// The most operations of one run whose edges are unknown.
+    pub operations_skipped: u64,
 }
 
 /// See the module.
@@ -70,6 +72,7 @@ pub(crate) struct EdgeSearch {
     background: BTreeSet<u64>,
     background_runs: u32,
     stopped: u32,
+    operations_skipped: u64,
 }
 
 impl EdgeSearch {
@@ -95,6 +98,7 @@ impl EdgeSearch {
             background: BTreeSet::new(),
             background_runs: 0,
             stopped: u32::from(first.run.end == RunEnd::Stopped),
+            operations_skipped: 0,
         };
         if search.observe(settings, &Schedule::first(), &first.run) > 0 {
             search.quiet = 0;
@@ -106,11 +110,12 @@ impl EdgeSearch {
         search
     }
 
-    /// The share of the edges that is new, with less weight for a known edge that has a new caller.
+    /// The share of the edges that is new, with less weight for one whose code other tests have searched.
     fn share(&self) -> Share {
         let weights = |(location, novelty): (&u64, &Novelty)| match novelty {
             _ if self.in_beginning.contains_key(location) => (0, 16),
             Novelty::New => (16, 16),
+            Novelty::Familiar => (4, 16),
             Novelty::NewCaller => (1, 16),
             Novelty::Shared => (0, 16),
             Novelty::Runtime => (0, 4),
@@ -148,7 +153,7 @@ impl EdgeSearch {
         let limit = |allowance: Allowance| allowance.search_runs(self.schedules.has_full_stacks()).min(max);
         let pairs = limit(self.allowance(settings, self.price.0));
         // Known edges with a new caller are tested together once the test's own share is spent.
-        let for_new = FIXED + RUNS_PER_NEW_EDGE * self.count(Novelty::New);
+        let for_new = FIXED + RUNS_PER_NEW_EDGE * self.count(Novelty::New) + 2 * self.count(Novelty::Familiar);
         Singles {
             edges: limit(self.unshared(settings, self.price.0)).min(pairs + for_new),
             pairs,
@@ -273,6 +278,8 @@ impl EdgeSearch {
 
     /// Classifies the run's edges and adds them to the frontier. Returns the number of new ones that need a test.
     fn observe(&mut self, settings: &Settings, schedule: &Schedule, run: &RunSummary) -> usize {
+        let skipped = run.processes.iter().map(|(_, observed)| observed.dropped).sum();
+        self.operations_skipped = self.operations_skipped.max(skipped);
         let classes: BTreeMap<u64, EdgeClass> = run.classes.iter().copied().collect();
         let edges = run.processes.iter().flat_map(|(_, observed)| &observed.edges);
         // The whole of a long run is searched only for what no shorter run has tested.
@@ -324,6 +331,7 @@ impl EdgeSearch {
             reversed: earlier,
             shared: self.count(Novelty::Shared),
             in_runtime: self.count(Novelty::Runtime),
+            operations_skipped: self.operations_skipped,
             ..EdgeCounts::default()
         };
         for part in self.schedules.frontiers().map(Frontier::coverage) {

@@ -24,6 +24,8 @@ pub enum Effort {
 pub(crate) struct Table {
     /// The cost of one optional step. The normal one lets a tiny program have [`MAX_RUNS`].
     pub allowance: Cost,
+    /// Directed runs of all unproven candidates together, in allowances.
+    pub directed_allowances: u32,
     /// Directed runs of all unproven candidates together, however costly. To miss a real race costs more than the runs.
     pub min_directed_runs: u32,
     /// Directed runs of one candidate, however costly. A true race usually shows in the first two.
@@ -39,6 +41,7 @@ impl Effort {
         match self {
             Effort::Quick => Table {
                 allowance: 60_000,
+                directed_allowances: 1,
                 min_directed_runs: 4,
                 min_tries: 2,
                 quiet: 0,
@@ -46,6 +49,7 @@ impl Effort {
             },
             Effort::Normal => Table {
                 allowance: 500_000,
+                directed_allowances: 8,
                 min_directed_runs: 64,
                 min_tries: 3,
                 quiet: 20,
@@ -53,6 +57,7 @@ impl Effort {
             },
             Effort::Thorough => Table {
                 allowance: 500_000,
+                directed_allowances: 8,
                 min_directed_runs: 64,
                 min_tries: 3,
                 quiet: 100,
@@ -124,7 +129,7 @@ impl Settings {
         let table = self.effort.table();
         let max = match unproven {
             (Allowance::Limited(runs), candidates) => {
-                let runs = (8 * runs).max(table.min_directed_runs) as usize;
+                let runs = (table.directed_allowances * runs).max(table.min_directed_runs) as usize;
                 ((runs / candidates.max(1)) as u32).max(table.min_tries).min(self.tries)
             }
             (Allowance::Unlimited, _) => self.tries,

@@ -55,6 +55,7 @@ mod tests {
         let edge = |key: &u64| EdgeCode {
             stack: *key,
             inner: *key,
+            near: *key,
             functions: 0,
             origin: Origin::User,
         };

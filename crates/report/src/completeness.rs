@@ -29,8 +29,10 @@ pub struct Search {
     pub quiet_schedules: u32,
     /// Further edges, which other tests or inputs had tested.
     pub edges_shared: u32,
-    /// Further edges inside an async runtime, which a few runs tested together.
+    /// Further edges inside an async runtime or Rust's test harness, which a few runs tested together.
     pub edges_in_runtime: u32,
+    /// Operations of loops over many objects that a run checked for races, but not for edges. It is the most of any one run.
+    pub operations_skipped: u64,
     /// Schedules whose results were taken from an earlier, unfinished search.
     pub schedules_reused: u32,
     /// Tests whose search was skipped, because nothing that it depended on has changed.

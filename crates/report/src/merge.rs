@@ -94,11 +94,13 @@ impl Search {
             quiet_schedules,
             edges_shared,
             edges_in_runtime,
+            operations_skipped,
             schedules_reused,
             tests_reused,
         } = later;
         self.edges_shared += edges_shared;
         self.edges_in_runtime += edges_in_runtime;
+        self.operations_skipped += operations_skipped;
         self.schedules_reused += schedules_reused;
         self.tests_reused += tests_reused;
         self.edges += edges;

@@ -109,9 +109,13 @@ fn coverage(stats: &Stats, verbose: bool) -> String {
     }
     if search.edges_in_runtime > 0 {
         parts.push(format!(
-            "{} of an async runtime sampled",
+            "{} of a runtime or harness sampled",
             count(search.edges_in_runtime.into(), "edge")
         ));
+    }
+    if search.operations_skipped > 0 {
+        let operations = count(search.operations_skipped, "operation");
+        parts.push(format!("{operations} in long loops not searched for edges"));
     }
     let schedules = count(stats.schedules.into(), "schedule");
     parts.push(match search.quiet_schedules {

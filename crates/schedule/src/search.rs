@@ -165,6 +165,14 @@ impl Search {
         !self.follower.is_active()
     }
 
+    /// This many of the operations that were passed are no repetitions, so their edges are unknown.
+    #[inline]
+    pub fn skipped(&mut self, count: u64) {
+        if self.observes {
+            self.edges.skipped(count);
+        }
+    }
+
     /// Picks the next thread; `base` is the base policy.
     pub(crate) fn choose(&mut self, q: &Question<'_>, mut base: impl FnMut(&Question<'_>) -> ThreadId) -> ThreadId {
         if self.follower.is_active() {

@@ -23,6 +23,19 @@ const RUNTIMES: [&str; 7] = [
 ];
 /// The part of a runtime that is a library of locks and channels.
 const RUNTIME_LIBRARY: &str = "/src/sync/";
+/// The files of a runtime through which it is started and stopped.
+const RUNTIME_LIFE_CYCLE: [&str; 2] = ["/src/runtime/builder.rs", "/src/runtime/blocking/pool.rs"];
+/// Rust's test harness, and the files of its standard library that start and end threads.
+const RUST_SCAFFOLDING: [&str; 6] = [
+    "library/test/src/",
+    "/unix/stack_overflow",
+    "/src/thread/lifecycle.rs",
+    "/src/thread/spawnhook.rs",
+    "/src/thread/current.rs",
+    "/thread_local/key/racy.rs",
+];
+/// The frames outside system code that are near an operation: enough for a lock's wrapper, its guard and their user.
+const NEAR_FRAMES: usize = 3;
 /// Parts of the names that test frameworks give to test functions.
 const TEST_FUNCTIONS: [&str; 6] = [
     "TestBody",
@@ -118,6 +131,7 @@ fn code(frames: &[Frame], location: u64) -> EdgeCode {
         hash.number()
     };
     let origin = match () {
+        () if is_scaffolding(frames) => Origin::Runtime,
         () if frames.iter().any(|frame| frame.of_user() && !is_framework(frame)) => Origin::User,
         () if frames.iter().any(is_runtime) => Origin::Runtime,
         () if frames.iter().all(|frame| frame.line > 0 && is_system(frame)) => Origin::System,
@@ -127,13 +141,27 @@ fn code(frames: &[Frame], location: u64) -> EdgeCode {
     let inner = frames.iter().position(is_test).map_or(frames.len(), |test| {
         test + usize::from(frames[..test].iter().all(is_system))
     });
+    let mut own_frames = (0..inner).filter(|index| !is_system(&frames[*index]));
+    let near = own_frames.nth(NEAR_FRAMES).unwrap_or(inner);
     EdgeCode {
         stack: hash(frames, true),
+        near: hash(&frames[..near], false),
         // The instances of a template have different names.
         inner: hash(&frames[..inner], false),
         functions: 0,
         origin,
     }
+}
+
+/// Whether the operation only serves to run the code under test: a harness, a thread or an async runtime starts or ends.
+fn is_scaffolding(frames: &[Frame]) -> bool {
+    let is_in = |frame: &Frame, parts: &[&str]| parts.iter().any(|part| frame.path().to_string_lossy().contains(part));
+    let mut below_other_code = frames.iter().take_while(|frame| is_system(frame));
+    let below_user = frames.iter().take_while(|frame| !frame.of_user());
+    let entry = below_user.filter(|frame| !is_system(frame)).last();
+    below_other_code.any(|frame| is_in(frame, &RUST_SCAFFOLDING))
+        || frames.iter().any(Frame::of_user)
+            && entry.is_some_and(|frame| is_runtime(frame) && is_in(frame, &RUNTIME_LIFE_CYCLE))
 }
 
 fn is_framework(frame: &Frame) -> bool {
@@ -210,6 +238,18 @@ mod tests {
     }
 
     #[test]
+    fn two_paths_to_a_function_are_near_but_two_users_of_a_lock_wrapper_are_not() {
+        let through = |user: &str, entry: &str| {
+            let wrapper = [LOCK, ("lock", "/p/mutex.h"), ("Guard", "/p/guard.h")];
+            of(&[&wrapper[..], &[("f", user), ("g", entry), ("A::TestBody", "/p/all.cc")]].concat())
+        };
+        let first = through("/p/pool.c", "/p/a.c");
+        let [other_path, other_user] = [through("/p/pool.c", "/p/b.c"), through("/p/queue.c", "/p/a.c")];
+        assert!(first.near == other_path.near && first.inner != other_path.inner);
+        assert_ne!(first.near, other_user.near);
+    }
+
+    #[test]
     fn the_instances_of_a_template_share_their_inner_code() {
         let through = |test: &str, caller: &str| {
             let (run, schedule) = (format!("run<{test}::$_0>"), format!("schedule<{test}::$_0>"));
@@ -217,6 +257,19 @@ mod tests {
         };
         assert_eq!(through("A::TestBody", "/p/a.h"), through("B::TestBody", "/p/a.h"));
         assert_ne!(through("A::TestBody", "/p/a.h"), through("A::TestBody", "/p/b.h"));
+    }
+
+    #[test]
+    fn what_only_starts_and_ends_a_test_is_sampled_like_a_runtime() {
+        let rust = |file: &str| format!("/rustc/0123/library/{file}");
+        let tokio = |file: &str| format!("/h/.cargo/registry/src/index/tokio-1.40.0/src/{file}");
+        let origin = |files: &[&str]| of(&Vec::from_iter(files.iter().map(|file| ("f", *file)))).origin;
+        let (send, harness, own) = (rust("std/src/sync/mpsc.rs"), rust("test/src/lib.rs"), "/p/src/lib.rs");
+        assert_eq!(origin(&[&send, &harness, own]), Origin::Runtime);
+        assert_eq!(origin(&[&send, own, &harness]), Origin::User);
+        let pool = tokio("runtime/blocking/pool.rs");
+        assert_eq!(origin(&[&pool, &tokio("runtime/builder.rs"), own]), Origin::Runtime);
+        assert_eq!(origin(&[&pool, &tokio("task/blocking.rs"), own]), Origin::User);
     }
 
     #[test]

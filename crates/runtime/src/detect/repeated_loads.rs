@@ -120,7 +120,7 @@ struct State {
     batch: [u32; SPIN_ROUNDS as usize],
     passed: usize,
     limit: usize,
-    has_passed_writes: bool,
+    passed_writes: u64,
     is_on: bool,
     /// An operation of the period can be repeated.
     has_known: bool,
@@ -139,7 +139,7 @@ static STATE: Held<State> = Held::new(State {
     batch: [0; SPIN_ROUNDS as usize],
     passed: 0,
     limit: 0,
-    has_passed_writes: false,
+    passed_writes: 0,
     is_on: false,
     has_known: false,
     operations: 0,
@@ -231,7 +231,7 @@ pub fn pass_write(write: Passed) -> bool {
     let entry = &mut state.entries[state.passed];
     (entry.kind, entry.key.address, entry.value, entry.detail) = (write.kind, write.address, write.value, write.detail);
     state.batch[state.passed % WRITES] = state.passed as u32;
-    (state.passed, state.has_passed_writes) = (state.passed + 1, true);
+    (state.passed, state.passed_writes) = (state.passed + 1, state.passed_writes + 1);
     true
 }
 
@@ -268,8 +268,10 @@ fn settle() {
     let entry = |index: &u32| &entries[*index as usize];
     let read = |index: &u32| (entry(index).kind, entry(index).key.address, entry(index).value);
     targets::passed(t.id, batch, read);
-    if core::mem::take(&mut state.has_passed_writes) {
+    let writes = core::mem::take(&mut state.passed_writes);
+    if writes > 0 {
         targets::passed_writes(t.id, batch.iter().map(read));
+        crate::sched::search::skipped(writes);
     }
     token::scheduler().account_loads(t, batch.iter().map(|load| entry(load).detail));
 }

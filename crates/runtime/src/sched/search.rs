@@ -79,6 +79,16 @@ fn unlocks_word(t: &Thread, next: &Operation) -> bool {
     innermost.is_some_and(is_word)
 }
 
+/// The running thread has made this many operations in a batch, at addresses that the search was not told.
+#[inline]
+pub fn skipped(count: u64) {
+    let scheduler = token::scheduler();
+    let is_alone = scheduler.threads.live.len() == 1;
+    if let Some(search) = scheduler.search().filter(|_| !is_alone) {
+        search.skipped(count);
+    }
+}
+
 /// The run ends.
 pub fn finish() {
     if let Some(observed) = token::scheduler().search().map(Search::finish) {

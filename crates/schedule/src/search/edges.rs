@@ -193,6 +193,7 @@ impl EdgeLog {
                     .or_else(|| Some(*self.index.get(&touch.object)? as usize));
                 if known.is_none() && location.added >= DENSE_OBJECTS && test == Test::None && !is_sampled(touch.object)
                 {
+                    self.edges.dropped += 1;
                     return;
                 }
                 location.close(&self.objects);
@@ -228,6 +229,11 @@ impl EdgeLog {
             executions: executions + u64::from(test != Test::Reversed),
             exhausted: exhausted + u64::from(test == Test::Exhausted),
         });
+    }
+
+    /// The runtime has made this many operations without reporting them.
+    pub fn skipped(&mut self, count: u64) {
+        self.edges.dropped += count;
     }
 
     /// The operation at this location was overtaken during a pause.

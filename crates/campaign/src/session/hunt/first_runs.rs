@@ -15,6 +15,8 @@ use std::time::{Duration, Instant};
 
 /// The limit of a first run, unless the user gives one.
 pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The same for a test. Unlike other programs it is meant to end, and a stress test can take minutes with detection.
+pub(in crate::session) const TEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// Later runs may take this many times as long as the first ones, and [`MIN_LIMIT`] at least.
 const PATIENCE: u32 = 20;
 const MIN_LIMIT: Duration = Duration::from_secs(10);
@@ -70,7 +72,12 @@ impl Executor<'_> {
         if scope != Scope::Beginning {
             // Only the user's limit and the total budget stop it.
             self.set_deadline(true);
-            self.bench.stage.set_limit(options.limit.unwrap_or(DEFAULT_TIMEOUT));
+            let usual = if self.is_in_suite {
+                TEST_TIMEOUT
+            } else {
+                DEFAULT_TIMEOUT
+            };
+            self.bench.stage.set_limit(options.limit.unwrap_or(usual));
         }
         let detection = match self.first_runs.given.take() {
             Some(given) => given,

@@ -72,6 +72,7 @@ impl Work<'_> {
                 occurrences_tested: progress.edges.occurrences_tested,
                 edges_shared: progress.edges.shared,
                 edges_in_runtime: progress.edges.in_runtime,
+                operations_skipped: progress.edges.operations_skipped,
                 ..Search::default()
             },
             ..Stats::default()

@@ -8,7 +8,7 @@ use crate::predict::detection::Detection;
 use crate::program::footprint::{Footprint, Footprints};
 use crate::program::known_code::try_exchanging_threads;
 use crate::session::continuation::Continuation;
-use crate::session::hunt::{first_detection, is_usable};
+use crate::session::hunt::{TEST_TIMEOUT, first_detection, is_usable};
 use crate::suite::discovery::Executed;
 use crate::suite::test_case::Test;
 use deadheat_confirm::harness::{Judgement, Printed, Rejection};
@@ -20,9 +20,6 @@ use deadheat_wire::record::Module;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The limit of a first run, unless the user gives one. Unlike other programs a test is meant to end, and a stress test can
-/// take minutes with detection.
-const TEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// Lines that are kept of a failing test's output.
 const OUTPUT_LINES: usize = 12;
 /// Characters that are kept of each of them.
