@@ -37,18 +37,32 @@ struct Overlay {
     is_renewed: bool,
 }
 
-/// When and how a directory was last changed.
-type Stamp = (i64, i64, u64, u64, u32, u32, u32);
+/// When and how a directory, and each file below it, was last changed. The files of an input are there before the first run.
+type Stamp = Vec<(PathBuf, [i64; 4], [u64; 3], [u32; 3])>;
 
-fn stamp(directory: &File) -> io::Result<Stamp> {
-    let is = directory.metadata()?;
-    let (uid, gid) = (is.uid(), is.gid());
-    Ok((is.ctime(), is.ctime_nsec(), is.nlink(), is.size(), is.mode(), uid, gid))
+/// It stops after `most` files.
+fn stamp(directory: &File, most: usize) -> io::Result<Stamp> {
+    let top = PathBuf::from(format!("/proc/self/fd/{}/.", directory.as_raw_fd()));
+    let (mut all, mut pending) = (Stamp::new(), vec![top]);
+    while let Some(path) = pending.pop().filter(|_| all.len() < most) {
+        let is = path.symlink_metadata()?;
+        if is.is_dir() && all.len() + 1 < most {
+            pending.extend(std::fs::read_dir(&path)?.flatten().map(|entry| entry.path()));
+        }
+        let times = [is.ctime(), is.ctime_nsec(), is.mtime(), is.mtime_nsec()];
+        all.push((
+            path,
+            times,
+            [is.ino(), is.nlink(), is.size()],
+            [is.mode(), is.uid(), is.gid()],
+        ));
+    }
+    Ok(all)
 }
 
 impl Overlay {
     fn is_unchanged(&self) -> bool {
-        stamp(&self.upper).is_ok_and(|now| now == self.stamp)
+        stamp(&self.upper, self.stamp.len()).is_ok_and(|now| now == self.stamp)
     }
 }
 
@@ -84,7 +98,7 @@ impl Overlays {
         let upper = File::open(Path::new(&root).join(base.strip_prefix("/").unwrap_or(base)).join(name))?;
         Ok(Overlay {
             directory,
-            stamp: stamp(&upper)?,
+            stamp: stamp(&upper, usize::MAX)?,
             upper,
             is_renewed,
         })
