@@ -8,5 +8,6 @@ pub mod linked_code;
 pub mod measuring;
 pub(crate) mod native;
 pub(crate) mod parts;
+pub mod recording;
 pub mod selecting;
 pub mod test_case;

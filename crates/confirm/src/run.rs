@@ -17,6 +17,7 @@ pub mod pool;
 pub(crate) mod processes;
 pub mod program;
 pub mod records;
+pub mod restored;
 pub(crate) mod scratch;
 pub(crate) mod server;
 pub mod tied;

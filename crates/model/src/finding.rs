@@ -48,6 +48,8 @@ pub enum Evidence {
     Unordered,
     /// It happened.
     Happened,
+    /// A run that cannot be repeated left the two accesses unordered. The finding stays suspected.
+    Observed,
 }
 
 /// What an outcome did.

@@ -150,6 +150,11 @@ pub enum Remaining {
     UncontrolledExec,
     /// The budget ended before the random schedules or the directed runs for a proven race did.
     RandomSchedules,
+    /// Programs that a test command started, whose runs could be neither repeated nor observed.
+    UnrepeatableTests {
+        /// How many.
+        count: u32,
+    },
 }
 
 impl Remaining {
@@ -173,6 +178,7 @@ impl Remaining {
             | (Some(UninstrumentedTests { count }), UninstrumentedTests { count: more })
             | (Some(TestsNotExecuted { count }), TestsNotExecuted { count: more })
             | (Some(UnfinishedTests { count }), UnfinishedTests { count: more })
+            | (Some(UnrepeatableTests { count }), UnrepeatableTests { count: more })
             | (Some(UnprovenRaces { count }), UnprovenRaces { count: more })
             | (Some(UnexploredBranches { count }), UnexploredBranches { count: more }) => {
                 *count = count.saturating_add(more);

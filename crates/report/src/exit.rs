@@ -15,9 +15,9 @@ pub const FAILED: u8 = 3;
 /// The status for a report: findings with at least the verdict `fail_on` count. A job that was
 /// interrupted before it found anything is not done.
 pub fn status(report: &Report, fail_on: Verdict, interrupted: bool) -> u8 {
-    match (report.count(fail_on), interrupted) {
-        (0, false) => NOTHING,
-        (0, true) => FAILED,
+    match (report.findings.iter().any(|finding| finding.counts_as() >= fail_on), interrupted) {
+        (false, false) => NOTHING,
+        (false, true) => FAILED,
         _ => FOUND,
     }
 }

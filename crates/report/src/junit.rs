@@ -30,7 +30,7 @@ impl Bug<'_> {
     fn fails(&self, options: &Options) -> bool {
         let main = self.main();
         let counts = |Threshold(least, confident)| main.verdict >= least || confident && main.confident;
-        main.verdict >= Verdict::Real || options.fail_on.is_some_and(counts)
+        self.group.entries.iter().any(|entry| entry.counts_as() >= Verdict::Real) || options.fail_on.is_some_and(counts)
     }
 }
 

@@ -82,6 +82,8 @@ pub enum Notice {
     },
     /// The test cases of this command could not be listed.
     TestsNotListed(String),
+    /// The scripts of these tests may judge the output of their programs.
+    ScriptsJudgeOutput(Vec<String>),
     /// Meson could not be asked for the private test data of a build directory.
     MesonDataUnread,
     /// This pattern of the configuration file matches no test.
@@ -369,6 +371,12 @@ impl fmt::Display for Notice {
             Notice::TestsNotListed(test) => write!(
                 f,
                 "`{test}` is hunted as a whole: its test cases cannot be listed, or not selected with its arguments"
+            ),
+            Notice::ScriptsJudgeOutput(tests) => write!(
+                f,
+                "a script reads the program's output in {}. A schedule that changes only that output is not noticed; \
+                 --whole-scripts hunts in each script as a whole",
+                crate::unproven::listed(tests)
             ),
             Notice::MesonDataUnread => f.write_str(
                 "`should_fail` is ignored, because the `meson` that configured the build directory cannot be run; install it, or configure the directory again",

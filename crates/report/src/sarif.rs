@@ -162,7 +162,7 @@ impl Writer<'_> {
         let mut result = json!({
             "ruleId": schema::name(&main.kind),
             "ruleIndex": self.kinds.range(..main.kind).count(),
-            "level": level(main.verdict),
+            "level": level(main.counts_as()),
             "message": message(&format!("{}: {}", words::verdict(main.verdict), words::summary(main))),
             "locations": [self.location(&at, primary_text)],
             "relatedLocations": related,

@@ -16,7 +16,7 @@ const FINDING_KINDS: [FindingKind; 8] = [
     FindingKind::Hang,
 ];
 const VERDICTS: [Verdict; 4] = [Verdict::Suspected, Verdict::Timing, Verdict::Real, Verdict::Harmful];
-const EVIDENCE: [Evidence; 3] = [Evidence::Created, Evidence::Unordered, Evidence::Happened];
+const EVIDENCE: [Evidence; 4] = [Evidence::Created, Evidence::Unordered, Evidence::Happened, Evidence::Observed];
 const HARM_KINDS: [HarmKind; 12] = [
     HarmKind::Signal,
     HarmKind::Assertion,

@@ -40,6 +40,8 @@ pub enum Trouble {
     TestsNotExamined(usize),
     /// This many shards are missing, damaged, or ended with an error.
     ShardsWithoutResult(usize),
+    /// The test command failed, for this reason.
+    CommandFailed(String),
 }
 
 impl Trouble {
@@ -76,6 +78,7 @@ impl fmt::Display for Trouble {
                 "the tests were not built with deadheat, so nothing was tested. Configure a new build directory with \
                  CC=deadheat-cc CXX=deadheat-c++ and build it",
             ),
+            Trouble::CommandFailed(why) => write!(f, "the test command failed ({why}), so it may have left tests out"),
             Trouble::ShardsWithoutResult(shards) => write!(
                 f,
                 "the result of {} is missing or partial; the report gives the reasons",

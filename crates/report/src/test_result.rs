@@ -130,11 +130,26 @@ pub enum Reason {
     Accepted,
     /// It was hunted outside a suite, so the store has no verdict.
     VerdictNotStored,
+    /// Its real run had detection. It cannot be repeated, so no other schedule was tried.
+    Observed,
+    /// A test command started it in a way that cannot be repeated, and it had no detection.
+    NotRepeatable(Unrepeatable),
     /// The message of an error, or a reason read from JSON.
     Text(String),
 }
 
 json_as_text!(Reason, Reason::Text);
+
+/// Why the run of a program that a test command started cannot be repeated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unrepeatable {
+    /// It talks to another process of the command, by a socket or a named pipe.
+    Peer,
+    /// Its input exceeds what is recorded.
+    LargeInput,
+    /// Its files could not all be recorded.
+    Lost,
+}
 
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -165,6 +180,14 @@ impl fmt::Display for Reason {
             Reason::DetectionOnly => f.write_str("it had detection only; raise --total-budget"),
             Reason::Accepted => f.write_str("its findings are in the baseline"),
             Reason::VerdictNotStored => f.write_str("it was hunted outside a suite, so no verdict is stored"),
+            Reason::Observed => f.write_str("checked once, while the command ran"),
+            Reason::NotRepeatable(why) => f.write_str(match why {
+                Unrepeatable::Peer => "it talks to another process of the command, so it cannot be repeated",
+                Unrepeatable::LargeInput => "its input is too large to be recorded; run it on a smaller one",
+                Unrepeatable::Lost => {
+                    "its files could not be recorded: there are too many, or the temporary directory is full"
+                }
+            }),
             Reason::Text(text) => f.write_str(text),
         }
     }
@@ -224,7 +247,7 @@ impl Report {
     fn ids_by_test(&self, least: Verdict) -> HashMap<String, Vec<String>> {
         let mut ids: HashMap<String, Vec<String>> = HashMap::new();
         for group in self.groups() {
-            let entries = group.entries.iter().filter(|entry| entry.verdict >= least);
+            let entries = group.entries.iter().filter(|entry| entry.counts_as() >= least);
             let tests: BTreeSet<&String> = entries.flat_map(|entry| &entry.tests).collect();
             for test in tests {
                 ids.entry(test.clone()).or_default().push(group.main().id.clone());
@@ -310,6 +333,7 @@ fn repeats_the_reason(left: &Remaining) -> bool {
             | Remaining::UninstrumentedTests { .. }
             | Remaining::TestsNotExecuted { .. }
             | Remaining::UnfinishedTests { .. }
+            | Remaining::UnrepeatableTests { .. }
             | Remaining::InputsNotHunted { .. }
             | Remaining::NotQuiet { quiet: 0 }
             | Remaining::Error

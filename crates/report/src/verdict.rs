@@ -166,6 +166,7 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
             format!("{} without an executed test case", count(n.into(), "test"))
         }
         Remaining::UnfinishedTests { count: n } => count(n.into(), "unfinished test"),
+        Remaining::UnrepeatableTests { count: n } => format!("{} that cannot be repeated", count(n.into(), "test")),
         Remaining::UnprovenRaces { count: n } => format!("{} not proven", count(n.into(), "unordered race")),
         Remaining::UncontrolledExec => "what the program does after exec".into(),
     };
@@ -185,6 +186,7 @@ fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::UninstrumentedTests { .. } => "build those tests with deadheat, or skip them in deadheat.toml",
         Remaining::TestsNotExecuted { .. } => "correct the commands that select no test case",
         Remaining::UnfinishedTests { .. } => "run those tests again",
+        Remaining::UnrepeatableTests { .. } => "hunt in those programs by themselves, or skip them in deadheat.toml",
         Remaining::UnprovenRaces { .. } => "build the code that the suspected races name with deadheat, or annotate it",
         Remaining::UncontrolledExec => "build the executed program with deadheat, and pass the environment on to it",
         // Whatever else is left then may well be a consequence.

@@ -22,6 +22,7 @@ pub mod reads_from;
 pub mod repeated_loads;
 pub mod repeated_writes;
 pub mod shadow;
+pub mod single_run;
 pub mod spin;
 pub mod statements;
 pub mod successions;

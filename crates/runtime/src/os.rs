@@ -6,6 +6,7 @@ pub mod ending;
 pub mod family;
 pub mod file_changes;
 pub mod inside;
+pub mod invocation;
 pub mod launches;
 pub mod observations;
 pub mod peer;

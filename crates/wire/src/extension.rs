@@ -35,6 +35,8 @@ pub struct Second {
     pub stall_limit: Option<StallLimit>,
     /// The run ends about this many scheduling points after its first thread was created; 0 if it does not.
     pub max_steps: u64,
+    /// It is a test command's real run, which cannot be repeated. Time is real, and a run of `Mode::Statements` checks all memory.
+    pub is_observed: bool,
 }
 
 /// A bound on stalls. It restricts when sleeps and timed waits expire, and not the order of the threads that can run.

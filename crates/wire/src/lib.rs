@@ -11,6 +11,7 @@
 //! - [`flow`]: how control gets from branches to lines, as a symbolic flavour tells it;
 //! - [`unseen`]: where uninstrumented code lies in a linked file;
 //! - [`usage`]: the functions, files and variables that a run used;
+//! - [`invocation`]: what the programs that a test command starts record about themselves;
 //! - [`channel`]: the file through which records pass, safe against a process that dies at any point.
 //!
 //! Architecture invariant: no unsafe and no I/O here; `no_std` with `alloc`.
@@ -23,6 +24,7 @@ pub mod calls;
 pub mod channel;
 pub mod extension;
 pub mod flow;
+pub mod invocation;
 pub mod lowering;
 pub mod object;
 pub mod plan;

@@ -2,6 +2,7 @@
 
 use super::archive::Source;
 use super::manifest::{InnerPath, Word};
+use deadheat_confirm::run::restored::{self, Kind};
 use std::collections::{BTreeMap, VecDeque};
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -54,9 +55,31 @@ pub struct NamedPaths {
     pub directories: Vec<PathBuf>,
     /// The absolute paths to rewrite.
     pub relocations: BTreeMap<Word, InnerPath>,
+    /// What the run must not find, although it exists.
+    pub absent: Vec<PathBuf>,
 }
 
 impl NamedPaths {
+    /// Adds an entry of the input's files.
+    pub fn restore(&mut self, name: &[u8], contents: &[u8], directory: &Path) {
+        let (name, kind) = restored::parse(name);
+        let path = directory.join(name);
+        let source = match kind {
+            Kind::Absent => return self.absent.push(path),
+            Kind::Directory => Source::Directory,
+            Kind::Replacement | Kind::File(_) => Source::Bytes(contents.into()),
+            // A bundle has no links, so it gets the file that this one leads to.
+            Kind::Link => match path.with_file_name(OsStr::from_bytes(contents)) {
+                target if target.is_file() => Source::File(target),
+                _ => return,
+            },
+        };
+        self.require(&path, source);
+        if kind != Kind::Replacement {
+            self.relocations.insert(Word::from(&path), InnerPath::mirroring(&path));
+        }
+    }
+
     /// Adds a file or directory, with the directories that `..` in its path passes through.
     pub fn require(&mut self, path: &Path, source: Source) {
         let mut prefix = PathBuf::new();
@@ -89,7 +112,10 @@ impl NamedPaths {
         if name.as_os_str().is_empty() || name.is_absolute() && is_system(name) && !name.starts_with(directory) {
             return;
         }
-        if path.is_file() && is_whole {
+        let is_absent = self.absent.iter().any(|absent| path.starts_with(absent));
+        if is_absent {
+            self.require(path.parent().unwrap_or(directory), Source::Directory);
+        } else if path.is_file() && is_whole {
             self.require(&path, Source::File(path.clone()));
         } else if path.is_file() {
             self.optional

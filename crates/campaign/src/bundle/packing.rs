@@ -19,7 +19,6 @@ use deadheat_report::text_file;
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, BufWriter};
-use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -191,10 +190,7 @@ impl Packer<'_> {
         let mut paths = NamedPaths::default();
         paths.require(&directory, Source::Directory);
         for (name, contents) in &program.chosen.files {
-            paths.require(
-                &directory.join(OsStr::from_bytes(name)),
-                Source::Bytes(contents.clone()),
-            );
+            paths.restore(name, contents, &directory);
         }
         let code = LoadedCode::of(&recorded.records, &program.file, &directory);
         for file in code.libraries.iter().chain(&code.children).chain([&program.file]) {

@@ -44,7 +44,7 @@ pub fn add(all: &mut BTreeMap<String, Finding>, mut finding: Finding) {
 
 /// The stronger verdict stands, of equal ones the first; the other input is noted.
 fn merged(first: Finding, second: Finding) -> Finding {
-    let (mut better, other) = if first.verdict >= second.verdict {
+    let (mut better, other) = if (first.verdict, first.counts_as()) >= (second.verdict, second.counts_as()) {
         (first, second)
     } else {
         (second, first)

@@ -234,7 +234,10 @@ fn chosen(chosen: &Chosen) -> Vec<String> {
         }
     });
     let files = chosen.files.iter();
-    let files = files.map(|(name, contents)| format!("file {} {}", String::from_utf8_lossy(name), shown(contents)));
+    let files = files.map(|(name, contents)| {
+        let name = deadheat_confirm::run::restored::parse(name).0;
+        format!("file {} {}", name.display(), shown(contents))
+    });
     variables.chain(files).chain(values).collect()
 }
 

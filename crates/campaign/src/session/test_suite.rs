@@ -6,6 +6,7 @@
 mod examination;
 mod first_run;
 mod fixtures;
+mod observed;
 mod queue;
 mod recorder;
 mod runner;
@@ -15,6 +16,7 @@ pub mod stored;
 use super::Session;
 use crate::options::{Hunt, HuntError, Options};
 use crate::store::Store;
+use crate::suite::recording::Recorded;
 use crate::suite::test_case::Test;
 use deadheat_confirm::{Isolation, Stage, StageOptions};
 use deadheat_planner::Effort;
@@ -187,7 +189,13 @@ pub(crate) fn name_tests(finding: &mut finding::Finding) {
 /// What keeps a suite from counting as tested.
 fn trouble(suite: &TestSuite, selected: &[Examination]) -> Option<Trouble> {
     let lacking = selected.iter().filter(|test| test.lacks_detection).count();
-    if lacking > 0 {
+    let failure = |test: &Test| match &test.recorded {
+        Some(Recorded::CommandFailed(reason)) => Some(reason.to_string()),
+        _ => None,
+    };
+    if let Some(why) = suite.tests.iter().find_map(failure) {
+        Some(Trouble::CommandFailed(why))
+    } else if lacking > 0 {
         Some(Trouble::TestsNotExamined(lacking))
     } else if suite.is_part {
         None

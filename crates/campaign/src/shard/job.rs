@@ -14,6 +14,9 @@ use std::collections::BTreeSet;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
+/// The start of [`Job::split`] for a launched test.
+const LAUNCHED: &str = "launched ";
+
 /// A file's name and a hash of its version. Checkouts may lie at different paths, so the directory is left out.
 pub type Build = (String, String);
 
@@ -142,7 +145,21 @@ impl Whole {
     }
 }
 
+impl Job {
+    /// Whether it is one test that a harness has launched. Any number of such jobs can be merged.
+    pub fn is_launched(&self) -> bool {
+        self.split.starts_with(LAUNCHED)
+    }
+}
+
 impl Part {
+    /// All tests of the launched command with this name.
+    pub fn launched(name: &str, tests: &[&Test]) -> Part {
+        let mut part = Whole::of_tests(tests).part(Shard { index: 1, count: 1 }, &Times::default());
+        part.job.split = format!("{LAUNCHED}{name}");
+        part
+    }
+
     /// Whether the unit at this position is the shard's.
     pub fn has(&self, position: usize) -> bool {
         self.units.binary_search_by_key(&position, |unit| unit.0).is_ok()

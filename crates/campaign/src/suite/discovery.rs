@@ -9,9 +9,11 @@ mod doctest;
 mod framework;
 mod gtest;
 mod meson;
+mod scripts;
 mod wildcard;
 
 pub use framework::{Executed, Framework};
+pub use scripts::{Scripts, TestCommand};
 
 use crate::program::input::hash_file;
 use crate::suite::test_case::{Test, file_name};
@@ -79,6 +81,8 @@ enum Origin {
     BuildSystem,
     Cargo,
     User,
+    /// A script or a test command.
+    Recording,
 }
 
 /// Collects the tests of several build directories and executables.
@@ -148,6 +152,11 @@ impl Discovery {
             }
         }
         command.framework = framework;
+        if origin == Origin::BuildSystem && matches!(command.obstacle, Some(Reason::NotInstrumented(_))) {
+            command.script = Some(command.name.clone());
+        } else if origin == Origin::Recording && framework.is_some() && is_query(&command.program.args) {
+            return;
+        }
         let may_split = !command.relations.has_effect() && !command.expected.is_of_whole_command();
         let Some(framework) = framework.filter(|_| may_split) else {
             return self.found.tests.push(command);
@@ -155,7 +164,7 @@ impl Discovery {
         framework.prepare(&mut command);
         match framework.cases(&command.program) {
             // A cargo target without tests is usual, but a test of a build system must not vanish.
-            Cases::Several(cases) if cases.is_empty() && origin == Origin::BuildSystem => {
+            Cases::Several(cases) if cases.is_empty() && matches!(origin, Origin::BuildSystem | Origin::Recording) => {
                 framework.expect_one_case(&mut command);
                 self.found.tests.push(command);
             }
@@ -184,6 +193,16 @@ impl Discovery {
             }
         }
     }
+}
+
+/// Whether these arguments make a test framework list its tests or print its help.
+pub fn is_query(arguments: &[OsString]) -> bool {
+    let prefixes = ["--list", "--gtest_list_tests", "--dt-list", "--help"];
+    arguments.iter().any(|word| {
+        prefixes
+            .iter()
+            .any(|prefix| word.as_bytes().starts_with(prefix.as_bytes()))
+    })
 }
 
 /// The test framework of an executable, or why it cannot be hunted.

@@ -1,11 +1,16 @@
 //! Runs a command natively, on the real file system: to list tests, and to set up and clean up fixtures.
 
-use deadheat_confirm::{End, Program, StopReason};
+use crate::suite::test_case::Test;
+use deadheat_confirm::harness::{Judgement, Printed, Rejection};
+use deadheat_confirm::{End, Outcome, Program, StopReason};
+use deadheat_report::test_result::Reason;
 use std::io::{self, Read, Seek};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+/// CTest's default timeout.
+pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1500);
 /// The limit for a program to list its tests.
 const LISTING_LIMIT: Duration = Duration::from_secs(60);
 /// Output beyond this size is not read.
@@ -53,17 +58,43 @@ pub fn run(program: &Program, must_stop: &dyn Fn() -> bool) -> io::Result<Finish
         poll = MAX_POLL.min(poll * 3 / 2);
     };
     deadheat_confirm::run::pool::files_changed();
-    let read = |mut file: std::fs::File| -> io::Result<String> {
-        let mut bytes = Vec::new();
-        file.rewind()?;
-        file.take(MAX_OUTPUT).read_to_end(&mut bytes)?;
-        Ok(String::from_utf8_lossy(&bytes).into_owned())
-    };
     Ok(Finished {
         end,
         stdout: read(stdout)?,
         stderr: read(stderr)?,
     })
+}
+
+/// What a command has written to a file.
+pub fn read(mut file: std::fs::File) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    file.rewind()?;
+    file.take(MAX_OUTPUT).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// Why a native run of a test fails under the test's rules, if it does.
+pub fn failure(test: &Test, end: End, stdout: &str, stderr: &str) -> Option<Reason> {
+    let printed = Printed {
+        stdout: stdout.as_bytes(),
+        stderr: stderr.as_bytes(),
+        is_whole: true,
+    };
+    match (end, test.expected.judge(end, printed)) {
+        (End::Stopped(_), _) => Some(Reason::TimedOut(test.timeout.unwrap_or(DEFAULT_TIMEOUT))),
+        (_, Judgement::Passed | Judgement::Skipped) => None,
+        (_, Judgement::Rejected(rejection)) => Some(reason_of(&rejection)),
+        (End::Exit(status), _) => Outcome::Exit(status).as_harm().map(Reason::Fails),
+        (End::Signal(signal), _) => Outcome::Signal { signal, address: None }.as_harm().map(Reason::Fails),
+    }
+}
+
+/// A harness's rejection as the reason of a test's result.
+pub fn reason_of(rejection: &Rejection) -> Reason {
+    match rejection {
+        Rejection::UnexpectedPass => Reason::UnexpectedPass,
+        rejection => Reason::WrongOutput(rejection.to_string()),
+    }
 }
 
 /// Runs a program with further arguments that make it list its tests. Returns its exit status and standard output.

@@ -1,6 +1,7 @@
 //! One test of a suite, as its build system and its test framework describe it.
 
 use crate::suite::discovery::Framework;
+use crate::suite::recording::Recorded;
 use deadheat_confirm::{Harness, Program};
 use deadheat_report::test_result::Reason;
 use regex_lite::Regex;
@@ -33,6 +34,10 @@ pub struct Test {
     pub has_harness_thread: bool,
     /// Why it cannot be hunted.
     pub obstacle: Option<Reason>,
+    /// What is left of its real run, if a command or a script has started it.
+    pub recorded: Option<Recorded>,
+    /// The build system's test whose script has started it.
+    pub script: Option<String>,
 }
 
 /// CTest's dependencies between tests. The names are unique across build directories.
@@ -78,6 +83,8 @@ impl Test {
             relations: Relations::default(),
             has_harness_thread: false,
             obstacle: None,
+            recorded: None,
+            script: None,
         }
     }
 
@@ -85,7 +92,8 @@ impl Test {
     pub fn is_named(&self, pattern: &Regex) -> bool {
         let prefix = format!("{}::", self.group);
         let bare = self.name.strip_prefix(&prefix).unwrap_or(&self.name);
-        pattern.is_match(&self.name) || pattern.is_match(bare) || pattern.is_match(&(prefix + bare))
+        let is_of_script = self.script.as_ref().is_some_and(|script| pattern.is_match(script));
+        is_of_script || pattern.is_match(&self.name) || pattern.is_match(bare) || pattern.is_match(&(prefix + bare))
     }
 
     /// Whether a pattern matches one of its labels.

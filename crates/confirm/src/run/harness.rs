@@ -31,6 +31,9 @@ pub struct Harness {
     /// The exit status by which it skips itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skip_status: Option<i32>,
+    /// An exit status that passes besides 0, because the test's script has accepted it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pass_status: Option<i32>,
     /// Output by which it skips itself.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub skip_output: Vec<Pattern>,
@@ -134,12 +137,12 @@ impl Harness {
 
     /// Whether a run that exits with status 0 can fail.
     pub fn can_reject(&self) -> bool {
-        self.is_of_whole_command() || !self.fail_output.is_empty() || self.tap.is_some()
+        self.failure.is_some() || !self.pass_output.is_empty() || !self.fail_output.is_empty() || self.tap.is_some()
     }
 
     /// Whether the rules apply to the whole command only, so that it cannot be split into test cases.
     pub fn is_of_whole_command(&self) -> bool {
-        self.failure.is_some() || !self.pass_output.is_empty()
+        self.failure.is_some() || !self.pass_output.is_empty() || self.pass_status.is_some()
     }
 
     /// Judges a run that ended by itself.
@@ -168,7 +171,7 @@ impl Harness {
         let needs_output = !self.pass_output.is_empty();
         if self.skip_status == Some(status) || self.skip_output.iter().any(|pattern| matches(&pattern)) {
             Judgement::Skipped
-        } else if status != 0 && !needs_output {
+        } else if status != 0 && self.pass_status != Some(status) && !needs_output {
             Judgement::Failed
         } else if let Some(pattern) = self.fail_output.iter().find(matches) {
             Judgement::Rejected(Rejection::ForbiddenOutput(pattern.clone()))

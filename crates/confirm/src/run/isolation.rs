@@ -9,8 +9,7 @@
 use crate::run::launch::{self, Namespaces};
 use crate::run::program::Program;
 pub use crate::run::working_copy::Copied;
-use std::ffi::OsStr;
-use std::os::unix::ffi::OsStrExt;
+use crate::run::restored;
 use std::path::{Component, Path, PathBuf};
 
 /// How runs are kept apart.
@@ -125,7 +124,7 @@ fn directories(program: &Program) -> Vec<PathBuf> {
             .find(|(k, _)| k == name)
             .map(|(_, v)| PathBuf::from(v))
     };
-    let mut wanted = vec![program.directory.clone(), "/tmp".into(), "/var/tmp".into()];
+    let mut wanted = vec![restored::existing_directory(&program.directory).into(), "/tmp".into(), "/var/tmp".into()];
     wanted.extend(variable("HOME"));
     wanted.extend(variable("TMPDIR"));
     for argument in &program.args {
@@ -138,8 +137,8 @@ fn directories(program: &Program) -> Vec<PathBuf> {
         wanted.extend(named.map(Path::to_path_buf));
     }
     let changed = program.chosen.files.iter();
-    let changed = changed.map(|(name, _)| program.directory.join(OsStr::from_bytes(name)));
-    wanted.extend(changed.filter_map(|path| path.parent().map(Path::to_path_buf)));
+    let changed = changed.map(|(name, _)| program.directory.join(restored::parse(name).0));
+    wanted.extend(changed.filter_map(|path| Some(restored::existing_directory(path.parent()?).into())));
     let mut wanted: Vec<PathBuf> = wanted
         .iter()
         .filter_map(|d| d.canonicalize().ok())

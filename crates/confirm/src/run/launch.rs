@@ -4,6 +4,7 @@
 //! since another thread of the tool may have held the allocator's lock at the fork.
 #![allow(unsafe_code)]
 
+use super::restored::Restoration;
 use std::ffi::{CStr, CString, OsStr, OsString};
 use std::fs::File;
 use std::io;
@@ -50,7 +51,7 @@ pub(crate) struct Launch<'a> {
     pub setup: Option<&'a str>,
     /// Files that are put in the place of others, in the run's own file system: names relative to `directory` or
     /// absolute, with their contents.
-    pub files: &'a [(Vec<u8>, Vec<u8>)],
+    pub files: &'a [&'a (Vec<u8>, Vec<u8>)],
     /// Put a supervisor between, which waits for all that the program leaves behind.
     pub supervised: bool,
     /// It is a fork server, whose overlays may be renewed.
@@ -66,16 +67,8 @@ struct Child0 {
     fixed_addresses: bool,
     stack_limit: Option<u64>,
     setup: Option<Setup>,
-    replacements: Vec<Replacement>,
+    replacements: Vec<Restoration>,
     supervised: bool,
-}
-
-/// A file in the place of another, with that one's mode and times.
-struct Replacement {
-    path: CString,
-    contents: Vec<u8>,
-    mode: libc::mode_t,
-    times: [libc::timespec; 2],
 }
 
 struct Private {
@@ -114,40 +107,6 @@ unsafe impl Sync for Setup {}
 
 pub(super) fn text(s: &OsStr) -> io::Result<CString> {
     CString::new(s.as_bytes()).map_err(|_| io::Error::from(io::ErrorKind::InvalidInput))
-}
-
-impl Replacement {
-    fn new(directory: &Path, (name, contents): &(Vec<u8>, Vec<u8>)) -> io::Result<Replacement> {
-        let own = std::fs::metadata(directory.join(OsStr::from_bytes(name)))?;
-        let time = |tv_sec, tv_nsec| libc::timespec { tv_sec, tv_nsec };
-        Ok(Replacement {
-            path: text(OsStr::from_bytes(name))?,
-            contents: contents.clone(),
-            mode: own.mode() & 0o7777,
-            times: [time(own.atime(), own.atime_nsec()), time(own.mtime(), own.mtime_nsec())],
-        })
-    }
-
-    fn put(&self) -> io::Result<()> {
-        // SAFETY: live C strings and buffers; the descriptor is this child's own.
-        unsafe {
-            succeeded(libc::unlink(self.path.as_ptr()))?;
-            let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_EXCL | libc::O_CLOEXEC;
-            let fd = libc::open(self.path.as_ptr(), flags, self.mode);
-            succeeded(fd)?;
-            let mut rest = self.contents.as_slice();
-            while !rest.is_empty() {
-                let n = libc::write(fd, rest.as_ptr().cast(), rest.len());
-                let Some(after) = usize::try_from(n).ok().and_then(|n| rest.get(n..)) else {
-                    return Err(io::Error::last_os_error());
-                };
-                rest = after;
-            }
-            succeeded(libc::fchmod(fd, self.mode))?;
-            succeeded(libc::futimens(fd, self.times.as_ptr()))?;
-            succeeded(libc::close(fd))
-        }
-    }
 }
 
 impl Setup {
@@ -369,11 +328,11 @@ impl Child0 {
             // SAFETY: a buffer of ours.
             unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &limit) };
         }
+        let files = |is_absolute: bool| self.replacements.iter().filter(move |file| file.is_absolute() == is_absolute);
+        files(true).try_for_each(Restoration::put)?;
         // SAFETY: a live C string.
         succeeded(unsafe { libc::chdir(self.directory.as_ptr()) })?;
-        for replacement in &self.replacements {
-            replacement.put()?;
-        }
+        files(false).try_for_each(Restoration::put)?;
         if let Some(setup) = &self.setup {
             setup.run()?;
         }
@@ -453,7 +412,7 @@ impl Launch<'_> {
             replacements: self
                 .files
                 .iter()
-                .map(|file| Replacement::new(self.directory, file))
+                .map(|file| Restoration::new(self.directory, file))
                 .collect::<io::Result<_>>()?,
             supervised: self.supervised,
         };

@@ -34,7 +34,8 @@ pub struct Chosen {
     pub variables: Vec<(Vec<u8>, Option<Vec<u8>>)>,
     /// Values of random numbers, time and marked buffers, as in the plan.
     pub values: Vec<(u32, Vec<Option<u8>>)>,
-    /// Files with other contents than they have: names relative to the working directory, or absolute.
+    /// Files with other contents than they have: names relative to the working directory, or absolute. See
+    /// [`crate::run::restored`] for other changes.
     pub files: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
@@ -71,9 +72,14 @@ pub enum ProgramError {
     Foreign(PathBuf),
     /// Built by an ordinary compiler.
     #[error(
-        "`{0}` was not built with deadheat.\n  Build it again, for example:\n    deadheat cc -g -O1 -pthread {1}.c -o {1}\n    CC=\"deadheat cc\" CXX=\"deadheat c++\" make\n    deadheat build -- make -j4\n  Objects of a ThreadSanitizer build only need to be linked again: deadheat cc -fsanitize=thread *.o"
+        "`{0}` was not built with deadheat.\n  Build it again, for example:\n    deadheat cc -g -O1 -pthread {1}.c -o {1}\n    CC=\"deadheat cc\" CXX=\"deadheat c++\" make\n    deadheat build -- make -j4\n  Objects of a ThreadSanitizer build only need to be linked again: deadheat cc -fsanitize=thread *.o\n  So does a host that loads an instrumented library. If it cannot be linked again, load the library from a small program of your own"
     )]
     NotBuilt(PathBuf, String),
+    /// Only linked by deadheat, and a run loaded no instrumented library.
+    #[error(
+        "`{0}` was not built with deadheat: it was only linked by it, and loaded no instrumented library.\n  Compile its sources, or those of its plugin, with `deadheat cc` or `deadheat c++`"
+    )]
+    NoSites(PathBuf),
     /// Built by another version of deadheat, or some of it was.
     #[error(
         "of the {of} source files in `{file}` {others} were compiled by another version of deadheat (layout {found}, this one's is {own}).\n  Build it again, all of it (make clean, or touch the sources)",
@@ -182,6 +188,8 @@ fn executable(path: &Path) -> bool {
 pub struct Build {
     /// Whether it still has debug information (stacks and variables have names with it).
     pub debug: bool,
+    /// Whether the file itself has instrumented code. If not, only a library that it loads can have some.
+    pub has_sites: bool,
 }
 
 /// Checks one file; see [`Program::check`].
@@ -201,7 +209,8 @@ pub fn check(file: &Path) -> Result<Build, ProgramError> {
     };
     let units = elf.section_by_name(UNITS);
     let units = units.and_then(|s| s.data().ok()).unwrap_or_default();
-    if units.is_empty() && !links_watched_code(&elf) {
+    let has_sites = !units.is_empty() || links_watched_code(&elf);
+    if !has_sites && !has_runtime(&elf) {
         let stem = file
             .file_name()
             .map(|n| n.to_string_lossy().into_owned())
@@ -222,7 +231,13 @@ pub fn check(file: &Path) -> Result<Build, ProgramError> {
     }
     Ok(Build {
         debug: elf.section_by_name(".debug_info").is_some(),
+        has_sites,
     })
+}
+
+/// Whether instrumented libraries find the runtime in this file.
+fn has_runtime(elf: &object::File<'_>) -> bool {
+    elf.dynamic_symbols().any(|symbol| symbol.is_definition() && symbol.name() == Ok("dh_register_module"))
 }
 
 /// Whether a record of the compiler driver says that objects with sites of some kind were linked into the file: code

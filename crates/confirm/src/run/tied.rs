@@ -18,3 +18,21 @@ pub fn tie_to_this_thread(command: &mut Command) -> &mut Command {
         })
     }
 }
+
+/// Gives the command's process this soft limit of `RLIMIT_LOCKS`, if the hard limit allows it
+/// ([`deadheat_wire::invocation::Mark`]).
+pub fn mark(command: &mut Command, limit: u64) -> &mut Command {
+    // SAFETY: only system calls on a buffer of ours, which are safe between fork and exec.
+    unsafe {
+        command.pre_exec(move || {
+            let mut limits = libc::rlimit {
+                rlim_cur: 0,
+                rlim_max: 0,
+            };
+            libc::getrlimit(libc::RLIMIT_LOCKS, &mut limits);
+            limits.rlim_cur = limit;
+            libc::setrlimit(libc::RLIMIT_LOCKS, &limits);
+            Ok(())
+        })
+    }
+}

@@ -32,7 +32,14 @@ impl Stage {
     /// Starts gdb and waits for it to end. `guide` is the JSON that describes `stops` to the scripts.
     pub fn debug(&self, plan: &Plan, stops: &[Option<StopAt>], guide: &str) -> io::Result<ExitStatus> {
         if let Some((name, _)) = self.program.chosen.files.first() {
-            let name = String::from_utf8_lossy(name);
+            let (name, kind) = crate::run::restored::parse(name);
+            let name = name.display();
+            if kind != crate::run::restored::Kind::Replacement {
+                return Err(io::Error::other(format!(
+                    "gdb runs the program on the real files, and `{name}` has changed since the test command ran the program; \
+                     make a bundle (deadheat bundle) and replay that with --gdb"
+                )));
+            }
             return Err(io::Error::other(format!(
                 "gdb runs the program on the real files, and the input changes `{name}`; write it out (deadheat explore \
                  --export DIR) and hunt with that file first"

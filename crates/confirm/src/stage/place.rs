@@ -12,11 +12,11 @@ use deadheat_wire::channel::{self, module_key};
 use deadheat_wire::plan::{PLAN_VARIABLE, Plan, RECORD_VARIABLE};
 use deadheat_wire::record::Module;
 use deadheat_wire::trace as trace_layout;
-use std::ffi::{OsStr, OsString};
+use crate::run::restored;
+use std::ffi::OsString;
 use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
@@ -160,7 +160,9 @@ impl Stage {
         if matches!(self.isolation, Isolation::Copy(_)) {
             set("PWD", work.into());
         }
-        set("TMPDIR", run.join("tmp"));
+        if !self.has_files_in_tmpdir() {
+            set("TMPDIR", run.join("tmp"));
+        }
         if layout.is_some() {
             set(PLAN_VARIABLE, run.join("plan"));
             set(RECORD_VARIABLE, run.join("record"));
@@ -170,6 +172,16 @@ impl Stage {
             true => command::padded(&self.program, environment),
             false => environment,
         }
+    }
+
+    /// Whether a test command has left files in the program's own `TMPDIR`, where it may look for them.
+    fn has_files_in_tmpdir(&self) -> bool {
+        let own = self.program.environment.iter().find(|(name, _)| name == "TMPDIR");
+        let mut files = self.program.chosen.files.iter().map(|(name, _)| restored::parse(name));
+        matches!(self.isolation, Isolation::Overlay { .. })
+            && own.is_some_and(|(_, directory)| {
+                files.any(|(name, kind)| kind != restored::Kind::Replacement && self.program.directory.join(name).starts_with(directory))
+            })
     }
 
     /// Working directory of a run.
@@ -182,17 +194,27 @@ impl Stage {
 
     /// An input that changes files needs runs that have their own.
     pub(super) fn check_files(&self) -> Result<(), RunError> {
-        for (name, _) in &self.program.chosen.files {
-            let name = Path::new(OsStr::from_bytes(name));
+        self.own_files().map(drop)
+    }
+
+    /// The files that are put in place before a run. An output that is left over stays if runs share it.
+    fn own_files(&self) -> Result<Vec<&restored::Entry>, RunError> {
+        let mut own = Vec::new();
+        for entry in &self.program.chosen.files {
+            let (name, kind) = restored::parse(&entry.0);
             let directory = &self.program.directory;
             let is_bypassed = |argument: &OsString| {
                 Path::new(argument) == directory.join(name) && !self.isolation.can_replace(argument.as_ref(), directory)
             };
-            if !self.isolation.can_replace(name, directory) || self.program.args.iter().any(is_bypassed) {
+            // A symbolic link may lead to the user's own files.
+            let is_direct = kind == restored::Kind::Replacement || restored::resolved(&directory.join(name)) == directory.join(name);
+            if is_direct && self.isolation.can_replace(name, directory) && !self.program.args.iter().any(is_bypassed) {
+                own.push(entry);
+            } else if kind != restored::Kind::Absent {
                 return Err(RunError::NotOwnFile(name.into()));
             }
         }
-        Ok(())
+        Ok(own)
     }
 
     /// Starts the program with this standard input; `supervised`: with somebody who waits for all that it leaves behind.
@@ -203,7 +225,7 @@ impl Stage {
         stdin: &OwnedFd,
         supervised: bool,
     ) -> Result<Child, RunError> {
-        self.check_files()?;
+        let files = self.own_files()?;
         let own = place.directory.join("");
         let private = match &self.isolation {
             Isolation::Overlay {
@@ -227,7 +249,7 @@ impl Stage {
             fixed_addresses: plan,
             stack_limit: unusual_stack().filter(|_| plan).map(|_| USUAL_STACK),
             setup: self.options.setup.as_deref(),
-            files: &self.program.chosen.files,
+            files: &files,
             supervised,
             is_server: !supervised,
             private,

@@ -27,9 +27,13 @@ pub enum Command {
     #[command(after_help = help::HUNT)]
     #[command(override_usage = "deadheat hunt [OPTIONS] -- PROGRAM [ARGS]...")]
     Hunt(Hunt),
-    /// Hunt in every test of a suite: CMake, Meson, cargo, GoogleTest, Catch2, doctest
+    /// Hunt in every test of a suite: CMake, Meson, cargo, a test executable, or any test command
     #[command(after_help = super::test::EXAMPLES)]
     Test(super::test::Test),
+    /// Run one test for a harness such as Bazel, Automake or nextest, and hunt in it
+    #[command(after_help = super::test::launch::EXAMPLES)]
+    #[command(override_usage = "deadheat launch [OPTIONS] PROGRAM [ARGS]...")]
+    Launch(super::test::launch::Launch),
     /// Generate inputs by symbolic execution, and list the candidate races of each
     #[command(after_help = help::EXPLORE)]
     #[command(override_usage = "deadheat explore [OPTIONS] -- PROGRAM [ARGS]...")]

@@ -75,13 +75,30 @@ pub fn tested(hunt: &Hunt, output: &Output, completeness: Completeness, tests_pr
     conclude(hunt, output, completeness, &options)
 }
 
+/// The same for a launched test, whose standard output belongs to its harness. `junit` is where the harness expects its report.
+pub fn launched(hunt: &Hunt, output: &Output, completeness: Completeness, junit: Option<&Path>) -> ExitCode {
+    let options = format::Options {
+        replay_commands: replay_commands(&hunt.report),
+        ..options(output, hunt.store.as_deref())
+    };
+    let write = |format, to: &mut dyn Write| format::write_to(&hunt.report, format, &options, to);
+    let written = print(&mut anstream::stderr(), &|to| write(Format::Human, to))
+        .and(output.output.as_ref().map_or(Ok(()), |_| deliver(&|to| write(output.format, to), output)))
+        .and(junit.map_or(Ok(()), |file| write_file(file, &format::write(&hunt.report, Format::Junit, &options))));
+    status_of(hunt, output, completeness, written)
+}
+
 fn conclude(hunt: &Hunt, output: &Output, completeness: Completeness, options: &format::Options) -> ExitCode {
     let written = deliver(&|to| format::write_to(&hunt.report, output.format, options, to), output);
+    status_of(hunt, output, completeness, written)
+}
+
+fn status_of(hunt: &Hunt, output: &Output, completeness: Completeness, written: Result<(), String>) -> ExitCode {
     if let Some(why) = &hunt.trouble {
         anstream::eprintln!("deadheat: error: {}", printable_lines(&why.to_string()));
     }
     // Tests that could not be examined do not hide the findings of the others.
-    let is_partial = matches!(hunt.trouble, Some(Trouble::TestsNotExamined(_) | Trouble::ShardsWithoutResult(_)));
+    let is_partial = matches!(hunt.trouble, Some(Trouble::TestsNotExamined(_) | Trouble::ShardsWithoutResult(_) | Trouble::CommandFailed(_)));
     if written.is_err() || hunt.trouble.is_some() && !is_partial {
         return failed(written);
     }

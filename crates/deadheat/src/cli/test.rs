@@ -2,6 +2,8 @@
 
 mod cargo_runner;
 pub mod cargo_targets;
+mod command;
+pub mod launch;
 
 use super::arguments::{Completeness, Output, Runs};
 use super::config::{Config, Configured, Scope};
@@ -14,7 +16,7 @@ use deadheat_campaign::report::test_result::TestResult;
 use deadheat_campaign::report::{Format, Notice};
 use deadheat_campaign::session::test_suite::{Settings, TestSuite};
 use deadheat_campaign::shard::job::{Whole, Work};
-use deadheat_campaign::suite::discovery::{BuildSystem, Discovery};
+use deadheat_campaign::suite::discovery::{BuildSystem, Discovered, Discovery};
 use deadheat_campaign::suite::test_case;
 use deadheat_campaign::{Extent, HuntError, Options, Session, store};
 use regex_lite::Regex;
@@ -31,6 +33,7 @@ const DEFAULT_BUDGET: Duration = Duration::from_secs(10);
 pub const EXAMPLES: &str = "\
 Examples:
 
+  deadheat build -- make && deadheat test --command 'make check'
   CC=deadheat-cc CXX=deadheat-c++ cmake -B build && cmake --build build
   deadheat test build                             every test of a CMake or Meson build
   deadheat test build/queue_test --filter Push    a GoogleTest, Catch2 or doctest executable
@@ -41,9 +44,9 @@ Each test case is hunted by itself, and a test that starts no thread costs one r
 ends as clean, findings, incomplete, failed by itself, single-threaded or skipped.
 deadheat.toml holds defaults and per-test overrides.
 
-Exit status: 0 no bug proven, 1 at least one bug proven, 2 wrong usage, 3 nothing was
-tested, a test could not be checked for races, or (with --require-complete) a test is
-incomplete or fails by itself; 101 cargo failed.";
+Exit status: 0 no bug found, 1 a bug was proven or a race was observed, 2 wrong usage,
+3 nothing was tested, the command failed, a test could not be checked for races, or (with
+--require-complete) a test is incomplete or fails by itself; 101 cargo failed.";
 
 /// Arguments of `deadheat test`.
 #[derive(Debug, Args)]
@@ -51,6 +54,12 @@ pub struct Test {
     /// CMake or Meson build directories, cargo workspaces or test executables; the current directory by default
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
+    /// Run this shell command once, such as 'make check', and hunt in each instrumented program that it starts
+    #[arg(long, value_name = "COMMAND", conflicts_with_all = ["paths", "arguments", "whole_scripts", "stdin"])]
+    command: Option<OsString>,
+    /// Hunt in each CTest or Meson test that is a script as a whole, so that its own checks judge every schedule
+    #[arg(long)]
+    whole_scripts: bool,
     #[command(flatten)]
     options: TestOptions,
     #[command(flatten)]
@@ -82,6 +91,8 @@ pub struct TestOptions {
     /// The configuration of a multi-configuration CMake build, as for ctest -C
     #[arg(long, value_name = "NAME")]
     build_config: Option<String>,
+    #[arg(skip)]
+    hunts_whole_scripts: bool,
     /// Analyse the bitcode of each test executable first, outside the budget, and try to prove those warnings too
     #[arg(long)]
     scan: bool,
@@ -105,6 +116,8 @@ pub enum Place {
     Cargo(PathBuf, Vec<OsString>),
     /// A test executable with its arguments.
     Executable(Program),
+    /// A shell command, and the shell that runs it.
+    Command(String, Program),
 }
 
 impl Place {
@@ -112,6 +125,7 @@ impl Place {
     fn is_narrowed(&self) -> bool {
         match self {
             Place::Build(..) => false,
+            Place::Command(..) => true,
             Place::Executable(program) => !program.args.is_empty(),
             Place::Cargo(_, arguments) => {
                 let mut parts = arguments.splitn(2, |word| word == "--");
@@ -153,7 +167,8 @@ impl Place {
             cargo(&absolute)
         } else {
             Err(Refusal::Usage(format!(
-                "{} is not a CMake or Meson build directory, a cargo workspace or a test executable",
+                "{} is not a CMake or Meson build directory, a cargo workspace or a test executable. For any other \
+                 project, name the command that runs its tests: deadheat test --command 'make check'",
                 path.display()
             )))
         }
@@ -163,6 +178,14 @@ impl Place {
         match self {
             Place::Build(_, directory) | Place::Cargo(directory, _) => directory,
             Place::Executable(program) => &program.file,
+            Place::Command(_, shell) => &shell.directory,
+        }
+    }
+
+    fn name(&self) -> String {
+        match self {
+            Place::Command(name, _) => name.clone(),
+            place => place.path().to_string_lossy().into_owned(),
         }
     }
 
@@ -177,7 +200,8 @@ impl Place {
 }
 
 /// `deadheat test`.
-pub fn test(test: Test, notices: Vec<Notice>) -> ExitCode {
+pub fn test(mut test: Test, notices: Vec<Notice>) -> ExitCode {
+    test.options.hunts_whole_scripts = test.whole_scripts;
     match places(&test) {
         Ok(places) => run(&places, test.options, notices),
         Err(refusal) => refusal.exit(),
@@ -187,7 +211,12 @@ pub fn test(test: Test, notices: Vec<Notice>) -> ExitCode {
 fn places(test: &Test) -> Result<Vec<Place>, Refusal> {
     let here = [PathBuf::from(".")];
     let mut places: Vec<Place> = Vec::new();
-    for path in if test.paths.is_empty() { &here[..] } else { &test.paths } {
+    places.extend(test.command.as_deref().map(command::place).transpose()?);
+    for path in if test.paths.is_empty() && places.is_empty() {
+        &here[..]
+    } else {
+        &test.paths
+    } {
         let place = Place::of(path, test)?;
         if !places.iter().any(|known| known.path() == place.path()) {
             places.push(place);
@@ -212,16 +241,23 @@ pub fn run(places: &[Place], mut given: TestOptions, notices: Vec<Notice>) -> Ex
     given.serve(places, notices).unwrap_or_else(|refusal| refusal.exit())
 }
 
+/// What follows from the options and the configuration file.
+struct Prepared {
+    config: Config,
+    command_line: Scope,
+    options: Options,
+}
+
 impl TestOptions {
-    fn serve(&mut self, places: &[Place], mut notices: Vec<Notice>) -> Result<ExitCode, Refusal> {
+    /// Checks the options and reads the configuration, before anything is built or run.
+    fn prepare(&mut self, homes: &[PathBuf]) -> Result<Prepared, Refusal> {
         if self.runs.input.is_some() {
             return Err(Refusal::Usage(
                 "--input cannot be used with `deadheat test`, where each test is its own input".into(),
             ));
         }
         self.sharding.prepare(&mut self.output)?;
-        let homes: Vec<PathBuf> = places.iter().take(1).flat_map(Place::homes).collect();
-        let config = self.configured.load(&homes, self.output.quiet)?;
+        let config = self.configured.load(homes, self.output.quiet)?;
         let command_line = Scope::of_command_line(self.budget, &self.runs);
         config.complete(&mut self.runs, &mut self.completeness);
         self.output.fail_by_default_on(config.fail_on);
@@ -231,38 +267,61 @@ impl TestOptions {
         if self.budget.is_some_and(|budget| budget.is_zero()) && self.runs.runs.is_none() {
             return Err(Refusal::Usage("--budget 0s leaves no time for a single run".into()));
         }
-        // Wrong options are refused before anything is built.
-        let options = hunting::reporting(Extent::Hunt, total, &self.runs, &self.output)?;
+        Ok(Prepared {
+            options: hunting::reporting(Extent::Hunt, total, &self.runs, &self.output)?,
+            config,
+            command_line,
+        })
+    }
+
+    /// The suite of these tests, with the settings of those that are selected.
+    fn suite(&self, name: String, store: PathBuf, found: Discovered, prepared: &Prepared) -> TestSuite {
+        let settings = |test| {
+            self.selects(test)
+                .then(|| settings(test, &prepared.config, &prepared.command_line, &prepared.options))
+        };
+        TestSuite {
+            name,
+            store,
+            is_part: false,
+            is_narrowed: false,
+            settings: found.tests.iter().map(settings).collect(),
+            tests: found.tests,
+            notices: found.notices,
+        }
+    }
+
+    fn serve(&mut self, places: &[Place], notices: Vec<Notice>) -> Result<ExitCode, Refusal> {
+        let homes: Vec<PathBuf> = places.iter().take(1).flat_map(Place::homes).collect();
+        let prepared = self.prepare(&homes)?;
+        let options = &prepared.options;
         let mut discovery = Discovery::default();
         let mut default_store = None;
         for place in places {
-            match self.discover(place, &mut discovery)? {
+            match self.discover(place, &mut discovery, options)? {
                 ControlFlow::Continue(store) => default_store = default_store.or(Some(store)),
                 ControlFlow::Break(status) => return Ok(status),
             }
         }
+        let store = self.runs.store.clone().or(default_store).unwrap_or_default();
+        if places.iter().any(|place| matches!(place, Place::Build(..))) {
+            self.add_scripts(&mut discovery, &store, &prepared)?;
+        }
         let mut found = discovery.finish();
-        let stdin = stdin::capture(self.runs.stdin.as_deref()).map_err(Refusal::Failed)?;
+        // A test command has had the standard input itself.
+        let stdin = match places {
+            [Place::Command(..)] => Vec::new(),
+            _ => stdin::capture(self.runs.stdin.as_deref()).map_err(Refusal::Failed)?,
+        };
         found
             .tests
             .iter_mut()
             .for_each(|test| test.program.stdin.clone_from(&stdin));
-        notices.append(&mut found.notices);
-        notices.extend(config.unused(&found.tests));
-        let settings = |test| {
-            self.selects(test)
-                .then(|| settings(test, &config, &command_line, &options))
-        };
-        let names: Vec<_> = places.iter().map(|place| place.path().to_string_lossy()).collect();
-        let mut suite = TestSuite {
-            name: names.join(" "),
-            store: self.runs.store.clone().or(default_store).unwrap_or_default(),
-            is_part: false,
-            is_narrowed: places.iter().any(Place::is_narrowed),
-            settings: found.tests.iter().map(settings).collect(),
-            tests: found.tests,
-            notices,
-        };
+        found.notices.splice(0..0, notices);
+        found.notices.extend(prepared.config.unused(&found.tests));
+        let names: Vec<_> = places.iter().map(Place::name).collect();
+        let mut suite = self.suite(names.join(" "), store, found, &prepared);
+        suite.is_narrowed = places.iter().any(Place::is_narrowed);
         let request = Request {
             store: suite.store.clone(),
             is_default_store: self.runs.store.is_none(),
@@ -291,7 +350,7 @@ impl TestOptions {
             (suite.store, suite.is_part) = (share.store.clone(), true);
         }
         if self.scan {
-            super::scan::add_warnings(&mut suite, &options)?;
+            super::scan::add_warnings(&mut suite, options)?;
         }
         let on_stdout = self.output.format == Format::Human && self.output.output.is_none();
         let counted = |test: &TestResult| test.clone().failing_on(self.output.fail_on.0);
@@ -304,7 +363,7 @@ impl TestOptions {
                 false => Ok(()),
             };
         };
-        let mut hunt = Session::start(&options).run_tests(suite, &print)?;
+        let mut hunt = Session::start(options).run_tests(suite, &print)?;
         share.map_or(Ok(()), |share| share.finish(&mut hunt))?;
         hunt.report.tests = hunt.report.tests.iter().map(counted).collect();
         if on_stdout && !hunt.report.tests.is_empty() {
@@ -314,7 +373,12 @@ impl TestOptions {
     }
 
     /// Adds the tests of a place, and returns the place's store. Breaks with the exit status if there is nothing to run.
-    fn discover(&self, place: &Place, discovery: &mut Discovery) -> Result<ControlFlow<ExitCode, PathBuf>, Refusal> {
+    fn discover(
+        &self,
+        place: &Place,
+        discovery: &mut Discovery,
+        options: &Options,
+    ) -> Result<ControlFlow<ExitCode, PathBuf>, Refusal> {
         let directory = match place {
             Place::Cargo(directory, arguments) => return cargo_targets::discover(directory, arguments, discovery),
             Place::Build(system, directory) => {
@@ -325,6 +389,10 @@ impl TestOptions {
             Place::Executable(program) => {
                 discovery.add_executable(program.clone());
                 program.file.parent().unwrap_or(&program.directory)
+            }
+            Place::Command(name, shell) => {
+                self.add_command(name, shell, discovery, options)?;
+                &shell.directory
             }
         };
         Ok(ControlFlow::Continue(directory.join(store::DIRECTORY)))

@@ -1,10 +1,12 @@
 //! `deadheat test` on the projects in `inputs`. The ignored tests compile a lot; `make test-full` runs them.
 
 mod cargo;
+mod commands;
 mod configuration;
 mod executed;
 mod frameworks;
 mod harness;
+mod launcher;
 #[path = "../programs/mod.rs"]
 mod programs;
 mod project;

@@ -100,7 +100,7 @@ impl<'a> Overview<'a> {
             Some(_) => "nothing new found",
             None => "nothing real found",
         };
-        (self.report.count(Verdict::Real) == 0).then_some((class, text))
+        (self.report.count(Verdict::Real) + self.report.count_observed() == 0).then_some((class, text))
     }
 
     fn completeness(&self) -> Option<String> {

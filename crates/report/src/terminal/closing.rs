@@ -78,6 +78,14 @@ pub fn evidence(finding: &Finding, verbose: bool) -> String {
         };
         format!("{share} ({} of such runs, 95 % confidence)", interval.percent())
     });
+    if finding.evidence == Some(Evidence::Observed) {
+        let doubt = finding
+            .unproven
+            .as_ref()
+            .map(|why| crate::reading::printable(&why.to_string()).into());
+        let what: String = doubt.unwrap_or_else(|| words::evidence(Evidence::Observed).into());
+        return format!("observed once, with no replay: {what}");
+    }
     let Some(evidence) = finding.evidence else {
         if let Some(why) = &finding.unproven {
             return format!("not proven: {}", crate::reading::printable(&why.to_string()));

@@ -49,7 +49,9 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
 
 fn totals(out: &mut String, report: &Report, options: &Options) -> Result {
     let (harmful, real) = (report.count(Verdict::Harmful), report.count(Verdict::Real));
+    let observed = report.count_observed();
     let totals = match (real, harmful) {
+        (0, _) if observed > 0 => paint(BOLD, "nothing proven"),
         (0, _) if report.stats.baseline.is_some() => paint(BOLD, "nothing new found"),
         (0, _) => paint(BOLD, "nothing real found"),
         (_, 0) => paint(colour(Verdict::Real), format!("{real} real")),
@@ -62,7 +64,14 @@ fn totals(out: &mut String, report: &Report, options: &Options) -> Result {
         0 => totals,
         timing => format!("{totals}, {}", count(timing as u64, "timing assumption")),
     };
-    match report.count(Verdict::Suspected) - report.count(Verdict::Timing) {
+    let totals = match observed {
+        0 => totals,
+        _ => format!(
+            "{totals}, {}",
+            paint(colour(Verdict::Real), format!("{observed} observed"))
+        ),
+    };
+    match (report.count(Verdict::Suspected) - report.count(Verdict::Timing)).saturating_sub(observed) {
         0 => write!(out, "{totals}"),
         suspected if options.suspected || report.findings.iter().all(Finding::is_listed_by_default) => {
             write!(out, "{totals}, {suspected} suspected")

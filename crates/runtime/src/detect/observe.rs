@@ -101,7 +101,10 @@ pub fn start(plan: &'static Plan) {
         Mode::Statements { .. } | Mode::ReadsFromStatements { .. } | Mode::SampledStatements { .. } => {
             begin_detection(observer, Purpose::Statements, Keep::Both);
             statements::start(&[]);
-            crate::detect::hand_offs::start();
+            match plan.extension.second.is_observed {
+                true => crate::detect::single_run::start(),
+                false => crate::detect::hand_offs::start(),
+            }
         }
         Mode::Functions => {
             observer.purpose = Purpose::Functions;
@@ -229,6 +232,7 @@ pub fn finish() {
 pub fn forked(t: ThreadId) {
     OBSERVER.get().unjoined = 0;
     unordered::forked(t);
+    crate::detect::single_run::forked();
     crate::detect::hazards::forked();
     refresh(t);
 }

@@ -8,7 +8,7 @@
 use crate::base::frames::Frame;
 use crate::base::held::Held;
 use crate::detect::shadow::{self, HAS_SETS, cell, side};
-use crate::detect::{annotations, observe, range};
+use crate::detect::{annotations, observe, range, single_run};
 use crate::direct::{freed_accesses, targets};
 use crate::memory;
 use crate::memory::{heap, stack, stacks};
@@ -122,6 +122,9 @@ pub fn check(address: u64, len: u64, desc: u64, frame: Frame) {
     }
     let run = RUN.get();
     let Some(whole) = decode(run, desc) else { return };
+    if single_run::is_on() {
+        return check_all(run, &whole, desc, ByteRange { start: address, len }, frame);
+    }
     if address & 7 <= 8u64.wrapping_sub(len) && len <= 8 && whole.kind != SiteKind::Group {
         let granule = address & !7;
         // SAFETY: the access lies within a granule that has a shadow.
@@ -145,6 +148,25 @@ pub fn check(address: u64, len: u64, desc: u64, frame: Frame) {
             }
         }
     });
+}
+
+/// A check in an observed run, which has no flags.
+fn check_all(run: &mut Run, whole: &Site, desc: u64, checked: ByteRange, frame: Frame) {
+    let thread = token::me_unsettled().map_or(ThreadId::MAIN, |t| t.id);
+    let flags = |site: &Site| AccessFlags {
+        write: site.kind.writes(),
+        atomic: false,
+        inexact: (site.flags | whole.flags) & FLAG_INEXACT != 0,
+    };
+    let granules = || deadheat_detect::parts(checked.start, checked.len);
+    if whole.kind != SiteKind::Group {
+        return single_run::access(thread, whole, flags(whole), (checked, frame), granules());
+    }
+    for part in site::group(desc) {
+        let Some(site) = decode(run, part.desc) else { continue };
+        let touched = granules().map(|(granule, _)| (granule, part.touches(checked.start, checked.len, granule).0));
+        single_run::access(thread, &site, flags(&site), (checked, frame), touched.filter(|(_, mask)| *mask != 0));
+    }
 }
 
 /// Whether this check has not been made in this moment of the running thread; it has then.
@@ -211,6 +233,9 @@ pub fn atomic(thread: ThreadId, context: u32, site: &Site, event: &AtomicEvent) 
         len: event.size.into(),
     };
     let frame = token::thread(thread).map_or(Frame::default(), |t| t.frame);
+    if single_run::is_on() {
+        return single_run::access(thread, &Site { kind, ..*site }, flags, (bytes, frame), event.parts());
+    }
     for (granule, mask) in event.parts() {
         // SAFETY: read only where there is a shadow.
         if !shadow::covered(granule, 8).is_empty() && unsafe { *cell(granule) } != 0 {
@@ -344,7 +369,7 @@ pub fn allocated(t: ThreadId, at: Frame, start: u64, size: u64, whole: u64) {
         return;
     }
     // During the start-up it is not known yet which granules are flagged.
-    let mut any = crate::base::settings::in_start_up();
+    let mut any = crate::base::settings::in_start_up() || single_run::is_on();
     range::flagged(start, whole, |_| any = true);
     if any {
         heap::allocated(t, at, start, size);
@@ -354,6 +379,7 @@ pub fn allocated(t: ThreadId, at: Frame, start: u64, size: u64, whole: u64) {
 
 /// The bytes are another object's from now on.
 pub fn forget(start: u64, len: u64) {
+    single_run::forget(start, len);
     if let Some(detector) = &mut RUN.get().detector {
         detector.forgotten(start, len);
         refresh();
@@ -362,6 +388,7 @@ pub fn forget(start: u64, len: u64) {
 
 /// The run ends: records the pairs.
 pub fn finish() {
+    single_run::finish();
     let run = RUN.get();
     let Some(detector) = &run.detector else { return };
     for (n, pair) in detector.pairs().iter().enumerate() {

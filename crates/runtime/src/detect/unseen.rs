@@ -6,13 +6,13 @@
 //!
 //! A trap reports the entry. While it is lifted the thread counts as inside. It is set again before the thread's next checked
 //! access or atomic operation, and at a switch. None of this is a scheduling point. Only runs that prove unordered races or
-//! read stale values set traps, from the first thread on.
+//! read stale values set traps, from the first thread on. An observed run sets them until the first entry.
 
 use crate::base::held::Held;
 use crate::base::images::Image;
 use crate::base::sys::sys;
 use crate::base::{report, settings};
-use crate::detect::{observe, weak};
+use crate::detect::{observe, single_run, weak};
 use crate::direct::unordered;
 use crate::sched::{tls, token};
 use crate::site::traps::{self, Region};
@@ -53,7 +53,12 @@ static HAS_UNCONTROLLED: AtomicBool = AtomicBool::new(false);
 /// Whether this run needs to know about unseen code.
 pub fn is_followed() -> bool {
     let proves = matches!(settings::mode(), Some(Mode::Confirm(targets)) if targets.unordered);
-    proves || weak::is_planned()
+    proves || weak::is_planned() || single_run::is_on()
+}
+
+/// Whether such code may have run since the second thread was created. Only an observed run knows that.
+pub fn may_have_run() -> bool {
+    STATE.get().has_ended
 }
 
 /// Whether this run may set traps.
@@ -81,6 +86,7 @@ pub fn add(region: Region) {
         if let Some(t) = token::me() {
             enter(t.id, UnseenPlace::File(name));
         }
+        end_if_observed();
     }
 }
 
@@ -98,9 +104,15 @@ pub fn end() {
     traps::lift();
 }
 
+fn end_if_observed() {
+    if single_run::is_on() && !STATE.get().has_ended {
+        end();
+    }
+}
+
 /// Handles a fault at this code address if it is a trap's.
 pub fn hit(address: u64) -> bool {
-    traps::exist()
+    let is_trap = traps::exist()
         && traps::hit(address, |name| {
             IS_INSIDE.store(true, Relaxed);
             HAS_UNCONTROLLED.fetch_or(tls::thread().is_null(), Relaxed);
@@ -108,13 +120,18 @@ pub fn hit(address: u64) -> bool {
             if let Some(t) = token::me_unsettled() {
                 enter(t.id, UnseenPlace::File(name.into()));
             }
-        })
+        });
+    if is_trap {
+        end_if_observed();
+    }
+    is_trap
 }
 
 /// The thread is about to execute assembly that was not decoded, or has executed it.
 pub fn at_assembly(thread: ThreadId, site: &Site) {
     if STATE.get().has_begun && is_followed() {
         enter(thread, UnseenPlace::Assembly(site.id));
+        end_if_observed();
         site::watch_machine_accesses();
     }
 }
@@ -171,7 +188,7 @@ pub fn kernel_mask(mask: u64) -> u64 {
 fn enter(thread: ThreadId, place: UnseenPlace) {
     order(thread);
     let reported = &mut STATE.get().reported;
-    if observe::looks_for_unordered() && !reported.contains(&place) {
+    if (observe::looks_for_unordered() || single_run::is_on()) && !reported.contains(&place) {
         reported.push(place.clone());
         report::write(&Record::Notice(Notice::EnteredUnseen(place)));
     }

@@ -27,7 +27,7 @@ fn status(error: c_int) -> c_int {
 interpose! {
     fn thrd_create(t; thread: *mut pthread_t, start: StartRoutine, argument: *mut c_void) -> c_int {
         status(threads::create(t, thread, core::ptr::null_mut(), start, argument))
-    }
+    } recorded { crate::os::invocation::note_thread() }
     fn thrd_join(t; thread: pthread_t, result: *mut c_int) -> c_int {
         let mut value: *mut c_void = core::ptr::null_mut();
         let error = threads::join(t, thread, &mut value, NEVER);

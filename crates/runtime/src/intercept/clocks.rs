@@ -18,6 +18,7 @@ const TICK_OF_TIMES: u64 = 10_000_000;
 /// The clock's value; one read costs time.
 fn read(t: &mut Thread, id: c_int) -> u64 {
     clock::tick();
+    clock::catch_up();
     t.idle_calls += 1;
     if t.idle_calls > READS {
         t.idle_calls = 0;

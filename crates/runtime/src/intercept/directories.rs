@@ -15,7 +15,7 @@ macro_rules! using {
         fn $name(_t; $path: Path $(, $p: $ty)*) -> $r {
             usage::file(FileUse::$use, AT_FDCWD, $path);
             real!($name: fn(Path $(, $ty)*) -> $r)($path $(, $p)*)
-        }
+        } recorded { usage::file(FileUse::$use, AT_FDCWD, $path) }
     )* } };
 }
 

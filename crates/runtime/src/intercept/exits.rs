@@ -109,6 +109,7 @@ pub unsafe fn leave(status: c_int) -> ! {
 /// Ends the process at once.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn _exit(status: c_int) -> ! {
+    crate::os::invocation::note_exit(status);
     if token::active() {
         ending::finish(EndKind::Exit(status & 255), None);
     }

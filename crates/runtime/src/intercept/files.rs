@@ -130,19 +130,35 @@ unsafe fn open_at(t: &mut Thread, directory: c_int, path: *const c_char, flags: 
     }
 }
 
+/// A native run that a test command records is about to open a file.
+fn note_opening(directory: c_int, path: *const c_char, flags: c_int) {
+    match flags & libc::O_ACCMODE == libc::O_WRONLY {
+        true => usage::before_change(directory, path),
+        false => usage::file(usage::of_open(flags), directory, path),
+    }
+}
+
 interpose! {
     fn open(t; path: *const c_char, flags: c_int, mode: c_uint) -> c_int { open_at(t, libc::AT_FDCWD, path, flags, mode) }
+    recorded { note_opening(libc::AT_FDCWD, path, flags) }
     fn open64(t; path: *const c_char, flags: c_int, mode: c_uint) -> c_int { open_at(t, libc::AT_FDCWD, path, flags, mode) }
+    recorded { note_opening(libc::AT_FDCWD, path, flags) }
     fn __open_2(t; path: *const c_char, flags: c_int) -> c_int { open_at(t, libc::AT_FDCWD, path, flags, 0) }
+    recorded { note_opening(libc::AT_FDCWD, path, flags) }
     fn __open64_2(t; path: *const c_char, flags: c_int) -> c_int { open_at(t, libc::AT_FDCWD, path, flags, 0) }
+    recorded { note_opening(libc::AT_FDCWD, path, flags) }
     fn openat(t; directory: c_int, path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
         open_at(t, directory, path, flags, mode)
     }
+    recorded { note_opening(directory, path, flags) }
     fn openat64(t; directory: c_int, path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
         open_at(t, directory, path, flags, mode)
     }
+    recorded { note_opening(directory, path, flags) }
     fn __openat_2(t; directory: c_int, path: *const c_char, flags: c_int) -> c_int { open_at(t, directory, path, flags, 0) }
+    recorded { note_opening(directory, path, flags) }
     fn __openat64_2(t; directory: c_int, path: *const c_char, flags: c_int) -> c_int { open_at(t, directory, path, flags, 0) }
+    recorded { note_opening(directory, path, flags) }
     fn close(t; fd: c_int) -> c_int {
         note(fd, false);
         crate::os::timers::closes(fd);

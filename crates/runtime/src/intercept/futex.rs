@@ -390,6 +390,8 @@ pub unsafe extern "C" fn syscall(number: usize, a: usize, b: usize, c: usize, d:
             }
         }
         super::thread_state::comes(t, number as i64, a as i32);
+    } else if crate::os::invocation::is_recorded() {
+        crate::os::usage::system_call(number as i64, [a, b, c, d, e, f]);
     }
     // SAFETY: the caller's system call.
     let result = c_result(unsafe { syscall6(number, a, b, c, d, e, f) });

@@ -28,7 +28,7 @@ macro_rules! told {
             let result = real!($name: fn($($ty),*) -> $r)($($p),*);
             observe::told(t.id, ObjectKind::Descriptor, None);
             result
-        }
+        } $(recorded { usage::file(FileUse::$use, $at, $path) })?
     )* } };
 }
 
@@ -69,18 +69,41 @@ macro_rules! changing {
         fn $name(t; $($p: $ty),*) -> $r {
             file_changes::attempt();
             $($uses;)?
+            $(before(Change::$change, $at, $path);)*
             let result = real!($name: fn($($ty),*) -> $r)($($p),*);
             $(match Change::$change {
                 Change::Temporary => usage::temporary($path),
                 _ => usage::file(FileUse::Existence, $at, $path),
             })*
+            $(after(Change::$change, $path);)*
             $(if result as isize != -1 {
                 file_changes::changed(Change::$change, $at, $path);
             })*
             observe::told(t.id, ObjectKind::Descriptor, None);
             result
+        } recorded {
+            $($uses;)?
+            $(before(Change::$change, $at, $path);)*
+            let result = real!($name: fn($($ty),*) -> $r)($($p),*);
+            $(after(Change::$change, $path);)*
+            return result;
         }
     )* } };
+}
+
+/// A call is about to make this change.
+fn before(change: Change, directory: c_int, path: Path) {
+    if !matches!(change, Change::Temporary) {
+        usage::before_change(directory, path);
+    }
+}
+
+/// A call has tried to make this change.
+unsafe fn after(change: Change, path: Path) {
+    if matches!(change, Change::Temporary) && !path.is_null() {
+        // SAFETY: the template that the call has filled in.
+        crate::os::invocation::note_temporary(unsafe { c_string(path) });
+    }
 }
 
 changing! {
@@ -175,8 +198,13 @@ interpose! {
                 file_changes::shared(format!("port {}", u16::from_be(field(1))));
             }
         }
+        crate::os::invocation::note_bound(fd);
         observe::told(t.id, ObjectKind::Descriptor, None);
         result
+    } recorded {
+        let result = real!(bind: fn(c_int, *const c_void, c_uint) -> c_int)(fd, address, len);
+        crate::os::invocation::note_bound(fd);
+        return result;
     }
     fn shm_open(t; name: Path, flags: c_int, mode: c_uint) -> c_int {
         let is_openmp = c_string(name).starts_with(b"/__KMP_REGISTERED_LIB_");
@@ -239,6 +267,11 @@ macro_rules! opens {
             }
             observe::told(t.id, ObjectKind::Descriptor, None);
             result
+        } recorded {
+            match !mode.is_null() && c_string(mode).iter().any(|letter| b"r+".contains(letter)) {
+                true => usage::file(of_stream(mode), AT_FDCWD, path),
+                false => usage::before_change(AT_FDCWD, path),
+            }
         }
     )* } };
 }

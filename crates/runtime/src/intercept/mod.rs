@@ -87,13 +87,18 @@ use core::ffi::{CStr, c_void};
 use deadheat_wire::record::{Notice, Record};
 
 /// `interpose! { fn name(thread; arguments…) -> type { … } }`: an exported function that stands in front of
-/// the real one of this name; `thread` is the calling thread's record.
+/// the real one of this name; `thread` is the calling thread's record. A block after `recorded` runs before the real function in
+/// a thread that is not under control, if a test command records the process.
 macro_rules! interpose {
-    ($($(#[$m:meta])* fn $name:ident($t:ident; $($p:ident: $ty:ty),*) -> $r:ty $body:block)*) => { $(
+    ($($(#[$m:meta])* fn $name:ident($t:ident; $($p:ident: $ty:ty),*) -> $r:ty $body:block $(recorded $recorded:block)?)*) => { $(
         $(#[$m])*
         #[unsafe(no_mangle)]
         pub unsafe extern "C" fn $name($($p: $ty),*) -> $r {
             let Some($t) = $crate::sched::token::me() else {
+                $(if $crate::os::invocation::is_recorded() {
+                    // SAFETY: as the C library's function of this name demands.
+                    unsafe { $recorded }
+                })?
                 // SAFETY: the arguments are the caller's for this very function.
                 return unsafe { $crate::base::real::real!($name: fn($($ty),*) -> $r)($($p),*) };
             };

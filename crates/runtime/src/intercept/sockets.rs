@@ -189,5 +189,8 @@ interpose! {
         crate::os::peer::stirred();
         c_result(sys!(libc::SYS_shutdown, fd, how)) as c_int
     }
-    fn connect(t; fd: c_int, address: *const c_void, len: u32) -> c_int { connect_to(t, fd, address, len) }
+    fn connect(t; fd: c_int, address: *const c_void, len: u32) -> c_int {
+        crate::os::invocation::note_connection(address, len);
+        connect_to(t, fd, address, len)
+    } recorded { crate::os::invocation::note_connection(address, len) }
 }

@@ -32,6 +32,8 @@ macro_rules! system_calls {
             if let Some(t) = token::me() {
                 observe::told(t.id, ObjectKind::Descriptor, None);
                 $(usage::file(FileUse::Status, $at, $path);)?
+            } else if crate::os::invocation::is_recorded() {
+                $(usage::file(FileUse::Status, $at, $path);)?
             }
             // SAFETY: the caller's arguments; the kernel's structure is the C library's.
             unsafe {

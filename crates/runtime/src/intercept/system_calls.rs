@@ -150,7 +150,7 @@ unsafe fn processors(number: c_long, thread: c_int, size: usize, mask: usize) ->
 unsafe extern "C" fn dh_system_call(number: usize, a: usize, b: usize, c: usize, d: usize, e: usize, f: usize) -> isize {
     // SAFETY: the calling thread's own `errno`, and the program's system call.
     unsafe {
-        if !crate::sched::token::running() {
+        if !crate::sched::token::running() && !crate::os::invocation::is_recorded() {
             return crate::base::sys::syscall6(number, a, b, c, d, e, f);
         }
         let errno = libc::__errno_location();

@@ -351,7 +351,7 @@ fn room_for(size: usize) -> bool {
 interpose! {
     fn pthread_create(t; pthread: *mut pthread_t, attributes: *mut pthread_attr_t, start: StartRoutine, argument: *mut c_void) -> c_int {
         create(t, pthread, attributes, start, argument)
-    }
+    } recorded { crate::os::invocation::note_thread() }
     fn pthread_join(t; pthread: pthread_t, result: *mut *mut c_void) -> c_int {
         join(t, pthread, result, NEVER)
     }

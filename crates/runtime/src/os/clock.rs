@@ -1,7 +1,8 @@
 //! Virtual time: one clock for all clock reads and time-outs.
 //!
 //! It counts nanoseconds since the start of the run, advances by a microsecond per scheduling point and
-//! clock read, and jumps to the next deadline when every thread waits for time.
+//! clock read, and jumps to the next deadline when every thread waits for time. In an observed run it follows the
+//! machine's clock instead.
 
 use crate::base::held::Held;
 use crate::base::sys::sys;
@@ -21,6 +22,8 @@ struct Clock {
     slept: u64,
     /// Operations that are still to take a [`FAST_TICK`].
     fast: u64,
+    /// The machine's clock at the start, if this one follows it; else 0.
+    origin: u64,
     epoch: u64,
     timer: u64,
     interval: u64,
@@ -30,6 +33,7 @@ static CLOCK: Held<Clock> = Held::new(Clock {
     now: 0,
     slept: 0,
     fast: 0,
+    origin: 0,
     epoch: 0,
     timer: NEVER,
     interval: 0,
@@ -38,6 +42,26 @@ static CLOCK: Held<Clock> = Held::new(Clock {
 /// Sets the real-time clock at start.
 pub fn start(epoch: u64) {
     CLOCK.get().epoch = epoch;
+}
+
+/// The clock follows the machine's from now on.
+pub fn follow_real_time() {
+    let clock = CLOCK.get();
+    (clock.epoch, clock.origin) = (super::observations::time_of_day(libc::CLOCK_REALTIME), real_time());
+}
+
+/// Whether it does.
+#[inline(always)]
+pub fn is_real() -> bool {
+    CLOCK.get().origin != 0
+}
+
+/// Reads the machine's clock, if this one follows it.
+#[inline]
+pub fn catch_up() {
+    if is_real() {
+        CLOCK.get().now = real_time() - CLOCK.get().origin;
+    }
 }
 
 /// Time passed.
@@ -54,6 +78,9 @@ pub fn tick() {
 #[inline]
 pub fn ticks(count: u64) {
     let clock = CLOCK.get();
+    if is_real() {
+        return;
+    }
     let fast = count.min(clock.fast);
     clock.fast -= fast;
     clock.now += fast * FAST_TICK + (count - fast) * TICK;
@@ -61,7 +88,7 @@ pub fn ticks(count: u64) {
 
 /// A thread has made `count` loop iterations without a scheduling point. Each takes a nanosecond.
 pub fn iterations(count: u64) {
-    if !is_fast() {
+    if !is_fast() && !is_real() {
         work_to(after(count));
     }
 }
@@ -160,6 +187,7 @@ pub unsafe fn relative(time: *const timespec) -> Option<u64> {
 
 /// Deadline so many nanoseconds from now.
 pub fn after(nanoseconds: u64) -> u64 {
+    catch_up();
     now().saturating_add(nanoseconds).min(NEVER - 1)
 }
 

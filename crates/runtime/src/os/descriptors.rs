@@ -228,6 +228,15 @@ fn connection(fd: i32) -> Option<u64> {
     Some(own.wrapping_add(other) & ((1 << 61) - 1))
 }
 
+/// Whether this run is observed, and another process is at the other end of this Unix socket.
+fn has_observed_peer(fd: i32) -> bool {
+    let (mut peer, mut len) = ([0i32; 3], size_of::<libc::ucred>() as u32);
+    crate::base::settings::plan().is_some_and(|plan| plan.extension.second.is_observed)
+        // SAFETY: the kernel fills our buffer.
+        && unsafe { sys!(libc::SYS_getsockopt, fd, libc::SOL_SOCKET, libc::SO_PEERCRED, peer.as_mut_ptr(), &raw mut len) } == 0
+        && ![0, crate::base::sys::getpid()].contains(&peer[0])
+}
+
 /// Whether the run predicts: there an order that only the world outside kept is not taken for one.
 fn predicts() -> bool {
     crate::base::settings::mode().is_some_and(deadheat_wire::plan::Mode::detects)
@@ -306,7 +315,10 @@ fn edge(fd: i32) -> Option<u64> {
     match stat.st_mode & libc::S_IFMT {
         libc::S_IFIFO => Some(OTHERS | stat.st_ino),
         libc::S_IFREG | libc::S_IFDIR | libc::S_IFBLK | libc::S_IFCHR => None,
-        libc::S_IFSOCK if predicts() => Some(connection(fd).map_or(OTHERS, |key| OTHERS | 1 << 61 | key)),
+        libc::S_IFSOCK if predicts() => {
+            let key = connection(fd).or_else(|| has_observed_peer(fd).then_some(stat.st_ino));
+            Some(key.map_or(OTHERS, |key| OTHERS | 1 << 61 | key))
+        }
         _ => Some(OTHERS),
     }
 }

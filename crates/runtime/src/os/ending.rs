@@ -243,6 +243,7 @@ pub fn finish(how: EndKind, place: Option<Place>) {
 
 /// Gives up: says why on standard error and, if there is a record file, there.
 pub fn refuse(why: &str) -> ! {
+    crate::os::invocation::fall_back();
     crate::base::sys::say(&alloc::format!("deadheat: {why}"));
     report::write(&Record::Notice(deadheat_wire::record::Notice::Text(why.into())));
     finish(EndKind::Refused, None);

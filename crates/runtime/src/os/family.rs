@@ -243,7 +243,7 @@ pub fn settle() {
 
 /// Waits until others rest, so that all that they did can be seen.
 pub fn come_to_rest() {
-    if !scheduler().others {
+    if !scheduler().others || clock::is_real() {
         return;
     }
     let waiting = WAITING.get();

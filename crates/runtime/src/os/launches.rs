@@ -57,15 +57,20 @@ pub unsafe fn describe(directory: c_int, file: *const c_char, arguments: *const 
 
 /// The target of a symbolic link, whose path ends in NUL. Empty if there is none.
 fn link(path: &str) -> String {
+    String::from_utf8_lossy(&link_target(path)).into_owned()
+}
+
+/// The same as bytes.
+pub fn link_target(path: &str) -> Vec<u8> {
     let mut target = alloc::vec![0u8; libc::PATH_MAX as usize];
     // SAFETY: a terminated path and a buffer of ours.
     let length = unsafe { sys!(libc::SYS_readlink, path.as_ptr(), target.as_mut_ptr(), target.len()) };
     target.truncate(length.max(0) as usize);
-    String::from_utf8_lossy(&target).into_owned()
+    target
 }
 
 /// The soft and the hard limit.
-fn limits() -> [u64; 2] {
+pub fn limits() -> [u64; 2] {
     let mut limits = [0; 2];
     // SAFETY: the kernel fills the buffer.
     unsafe { sys!(libc::SYS_prlimit64, 0i32, libc::RLIMIT_LOCKS, 0usize, &raw mut limits) };

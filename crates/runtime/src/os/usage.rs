@@ -1,11 +1,14 @@
 //! Records what a process uses, for the footprint of a test: the functions that it entered, paths, and variables.
 //!
-//! A name is recorded once, when it is first used. The marks of the functions are recorded at the end of the process.
+//! A name is recorded once, when it is first used. The marks of the functions are recorded at the end of the process. A native run
+//! reports its paths here too if a test command records it ([`invocation`]), and they go only there.
 
 use crate::base::bytes::c_string;
 use crate::base::held::Held;
 use crate::base::sys::sys;
 use crate::base::{images, report, settings};
+use crate::os::invocation;
+use crate::sched::token;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::ffi::{c_long, c_void};
@@ -113,10 +116,21 @@ pub fn file(how: FileUse, directory: c_int, name: *const c_char) {
     }
 }
 
+/// The process is about to change or replace the path at `name`, without reading it.
+pub fn before_change(directory: c_int, name: *const c_char) {
+    if let Some(name) = Some(name).filter(|_| invocation::is_recorded()).and_then(readable) {
+        invocation::note_path(FileUse::Existence, directory, name);
+    }
+}
+
 /// The process uses a path that is absolute or relative to the descriptor `directory`.
 pub fn path(how: FileUse, directory: c_int, name: &[u8]) {
     // An empty path stands for the descriptor, whose file was recorded when it was opened.
     if name.is_empty() {
+        return;
+    }
+    invocation::note_path(how, directory, name);
+    if token::me_unsettled().is_none() {
         return;
     }
     match absolute(directory, name) {
@@ -211,7 +225,7 @@ pub fn system_call(number: c_long, [a, b, c, ..]: [usize; 6]) {
         libc::SYS_link | libc::SYS_rename => (FileUse::Tree, first),
         libc::SYS_linkat | libc::SYS_renameat | libc::SYS_renameat2 => (FileUse::Tree, second),
         libc::SYS_symlink | libc::SYS_symlinkat | libc::SYS_io_uring_setup | libc::SYS_mount | libc::SYS_chroot => {
-            return record(Use::Unknown);
+            return token::me_unsettled().map_or((), |_| record(Use::Unknown));
         }
         _ => return,
     };

@@ -16,7 +16,7 @@ use crate::base::{images, report};
 use crate::concolic;
 use crate::detect::observe;
 use crate::os::ending::refuse;
-use crate::os::{clock, ending};
+use crate::os::{clock, ending, invocation};
 use crate::sched::{switching, token};
 use crate::site;
 use alloc::format;
@@ -37,6 +37,8 @@ unsafe extern "C" fn before_all(_count: c_int, arguments: *const *const c_char, 
     let Some(path) = (unsafe { variable(environment, plan::PLAN_VARIABLE) }) else {
         crate::intercept::forward();
         crate::os::launches::report_uncontrolled();
+        // SAFETY: the loader's lists, and nothing else has run.
+        unsafe { invocation::begin(arguments, environment) };
         return;
     };
     // SAFETY: the loader's lists, and nothing else has run.
@@ -57,6 +59,9 @@ unsafe extern "C" fn before_all(_count: c_int, arguments: *const *const c_char, 
     let plan = read_plan(path);
     // SAFETY: as above.
     let record = unsafe { variable(environment, plan::RECORD_VARIABLE) };
+    if plan.extension.second.is_observed {
+        invocation::attach_observed(record.unwrap_or_default(), arguments, environment);
+    }
     if !record.is_some_and(report::start) {
         refuse("the record file cannot be mapped");
     }
@@ -64,6 +69,7 @@ unsafe extern "C" fn before_all(_count: c_int, arguments: *const *const c_char, 
     // SAFETY: the loader's environment.
     unsafe { crate::intercept::exec::start(environment) };
     take_control(plan, checked);
+    invocation::has_started();
     clear_stack();
 }
 
@@ -184,7 +190,13 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
         s.saturating_mul(1_000_000_000) + plan.epoch_ns % 1_000_000_000
     }));
     clock::inherit_timer();
-    crate::intercept::random::start(plan.input_seed);
+    let mut input_seed = plan.input_seed;
+    if plan.extension.second.is_observed {
+        clock::follow_real_time();
+        // Servers that talk to each other must not draw the same ids.
+        input_seed = clock::real_time() ^ (crate::base::sys::getpid() as u64) << 40;
+    }
+    crate::intercept::random::start(input_seed);
     crate::os::family::begin();
     *PLAN.get() = Some(plan);
     let Some(plan) = PLAN.get().as_ref() else { return };

@@ -20,6 +20,7 @@ use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
 use crate::detect::check::{self, Use};
+use crate::detect::single_run;
 use crate::detect::shadow::{self, cell};
 use crate::detect::{functions, granules, range, statements};
 use crate::direct::targets;
@@ -335,15 +336,15 @@ fn run_two(address: u64, len: u64, site: u64, code: Code, frame: Frame) {
     }
     let within = (address ^ (address + len - 1)) < 8;
     // SAFETY: the granule has a shadow.
-    if within && unsafe { *cell(address) } == 0 {
+    if within && unsafe { *cell(address) } == 0 && !single_run::is_on() {
         return;
     }
     // A call of fixed size that was made in this moment already adds nothing.
     if code.size() > 0 && !statements::first_check(address, site) {
         return;
     }
-    let mut flagged = within;
-    if !within {
+    let mut flagged = within || single_run::is_on();
+    if !flagged {
         range::flagged(address, len, |_| flagged = true);
     }
     if flagged && call_site(site, code, [MemoryOrder::Relaxed; 2]).on {

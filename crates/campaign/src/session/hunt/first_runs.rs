@@ -53,6 +53,19 @@ pub(in crate::session) fn first_detection(stage: &Stage) -> Result<Detection, Ru
     Detection::first_run(stage, Schedule::first().apply(&plan), true)
 }
 
+/// Refuses a host without instrumented code whose whole run has loaded none either.
+pub(in crate::session) fn require_sites(stage: &Stage, run: &Run) -> Result<(), deadheat_confirm::ProgramError> {
+    let has_loaded = run
+        .records
+        .modules
+        .iter()
+        .any(|module| module.sites > 0 || module.calls);
+    match has_loaded || Outcome::of(run).inconclusive() || stage.program.check()?.has_sites {
+        true => Ok(()),
+        false => Err(deadheat_confirm::ProgramError::NoSites(stage.program.file.clone())),
+    }
+}
+
 /// Whether a hunt can build on this first run without baseline runs: it did not fail, and showed nothing that those must explain.
 pub(in crate::session) fn is_usable(run: &Run) -> bool {
     let (outcome, records) = (Outcome::of(run), &run.records);
@@ -84,6 +97,7 @@ impl Executor<'_> {
             None => self.first_run(scope, passes)?,
         };
         let first = &detection.first;
+        require_sites(&self.bench.stage, first)?;
         self.bench.stage.know_modules(&first.records.modules);
         let has_ended = !Outcome::of(first).inconclusive();
         if has_ended {

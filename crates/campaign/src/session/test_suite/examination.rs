@@ -73,6 +73,7 @@ impl Examination {
                 Some(Remaining::UninstrumentedTests { count: 1 }),
             ),
             Reason::SetupFailed(_) => (TestStatus::Incomplete, Some(Remaining::FailingTests { count: 1 })),
+            Reason::NotRepeatable(_) => (TestStatus::Incomplete, Some(Remaining::UnrepeatableTests { count: 1 })),
             Reason::Text(_) => (TestStatus::Incomplete, Some(Remaining::Error)),
             _ => (TestStatus::Incomplete, Some(Remaining::InputsNotHunted { count: 1 })),
         };
@@ -97,9 +98,12 @@ impl Examination {
         (result.reason, result.output, self.lacks_detection) = (Some(reason), output, false);
     }
 
-    fn give_up(&mut self, error: &HuntError, first: Option<&FirstRun>) {
+    pub fn give_up(&mut self, error: &HuntError, first: Option<&FirstRun>) {
         self.leave_out(match error {
             HuntError::Interrupted => Reason::NotStarted,
+            HuntError::Program(deadheat_confirm::ProgramError::NoSites(file)) => {
+                Reason::NotInstrumented(file.file_name().unwrap_or_default().to_string_lossy().into_owned())
+            }
             HuntError::Endless(limit) => Reason::Stopped(*limit),
             HuntError::Spent => Reason::TooSlow(first.map(|first| first.elapsed).unwrap_or_default()),
             error => Reason::Text(error.to_string()),
@@ -172,7 +176,7 @@ impl Examination {
         Ok(if self.needs_real_system { again } else { first })
     }
 
-    fn conclude(&mut self, status: TestStatus, remaining: Vec<Remaining>) {
+    pub fn conclude(&mut self, status: TestStatus, remaining: Vec<Remaining>) {
         (self.result.status, self.result.remaining) = (status, remaining);
         (self.result.reason, self.lacks_detection) = (None, false);
         self.result.output.clear();

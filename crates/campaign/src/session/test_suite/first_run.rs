@@ -8,10 +8,11 @@ use crate::predict::detection::Detection;
 use crate::program::footprint::{Footprint, Footprints};
 use crate::program::known_code::try_exchanging_threads;
 use crate::session::continuation::Continuation;
-use crate::session::hunt::{TEST_TIMEOUT, first_detection, is_usable};
+use crate::session::hunt::{TEST_TIMEOUT, first_detection, is_usable, require_sites};
 use crate::suite::discovery::Executed;
+use crate::suite::native::reason_of;
 use crate::suite::test_case::Test;
-use deadheat_confirm::harness::{Judgement, Printed, Rejection};
+use deadheat_confirm::harness::{Judgement, Printed};
 use deadheat_confirm::{Baseline, End, Host, Oracle, Outcome, Run, Stage, StageOptions};
 use deadheat_planner::Effort;
 use deadheat_report::test_result::Reason;
@@ -85,6 +86,7 @@ impl FirstRun {
         let mut stage = Stage::new(test.program.clone(), stage_options(options, limit, common.host))?;
         try_exchanging_threads(&mut stage);
         let detection = first_detection(&stage)?;
+        require_sites(&stage, &detection.first)?;
         let mut run = detection.first.clone();
         let detection = is_usable(&run).then_some(detection);
         // The child of a death test dies on purpose.
@@ -204,13 +206,6 @@ fn failure(run: &Run, outcome: &Outcome) -> Option<Reason> {
     match (outcome, &run.judgement) {
         (Outcome::Check(_), Some(Judgement::Rejected(rejection))) => Some(reason_of(rejection)),
         _ => outcome.as_harm().map(Reason::Fails),
-    }
-}
-
-pub(super) fn reason_of(rejection: &Rejection) -> Reason {
-    match rejection {
-        Rejection::UnexpectedPass => Reason::UnexpectedPass,
-        rejection => Reason::WrongOutput(rejection.to_string()),
     }
 }
 

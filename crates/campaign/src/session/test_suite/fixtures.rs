@@ -4,36 +4,23 @@ use super::first_run;
 use crate::program::input::shell_word;
 use crate::suite::native;
 use crate::suite::test_case::Test;
-use deadheat_confirm::harness::{self, Judgement, Printed};
-use deadheat_confirm::{End, Outcome};
+use deadheat_confirm::{End, harness};
 use deadheat_report::test_result::Reason;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
-use std::time::{Duration, Instant};
-
-/// CTest's default timeout.
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1500);
+use std::time::Instant;
 
 /// Why a test failed in its real run, with the end of its output.
 pub(super) type Failure = (Reason, String);
 
 /// Runs a test natively on the real file system.
 pub(super) fn apply(test: &Test, must_stop: &dyn Fn() -> bool) -> Result<(), Failure> {
-    let (begun, timeout) = (Instant::now(), test.timeout.unwrap_or(DEFAULT_TIMEOUT));
+    let (begun, timeout) = (Instant::now(), test.timeout.unwrap_or(native::DEFAULT_TIMEOUT));
     let finished = native::run(&test.program, &|| must_stop() || begun.elapsed() > timeout);
     let finished = finished.map_err(|error| (Reason::Text(format!("it cannot be started: {error}")), String::new()))?;
-    let printed = Printed {
-        stdout: finished.stdout.as_bytes(),
-        stderr: finished.stderr.as_bytes(),
-        is_whole: true,
-    };
-    let reason = match (finished.end, test.expected.judge(finished.end, printed)) {
-        (End::Stopped(_), _) if must_stop() => Some(Reason::NotStarted),
-        (End::Stopped(_), _) => Some(Reason::TimedOut(timeout)),
-        (_, Judgement::Passed | Judgement::Skipped) => None,
-        (_, Judgement::Rejected(rejection)) => Some(first_run::reason_of(&rejection)),
-        (End::Exit(status), _) => Outcome::Exit(status).as_harm().map(Reason::Fails),
-        (End::Signal(signal), _) => Outcome::Signal { signal, address: None }.as_harm().map(Reason::Fails),
+    let reason = match finished.end {
+        End::Stopped(_) if must_stop() => Some(Reason::NotStarted),
+        end => native::failure(test, end, &finished.stdout, &finished.stderr),
     };
     let output = finished.stdout + &finished.stderr;
     reason.map_or(Ok(()), |reason| Err((reason, first_run::tail(&output))))

@@ -1,7 +1,7 @@
 //! Takes the tests of a suite through their first runs and then, wave by wave, through their searches.
 
 use super::examination::Examination;
-use super::first_run::Common;
+use super::first_run::{self, Common};
 use super::queue::{self, Graph, Turn};
 use super::recorder::Recorder;
 use super::sharing::Sharing;
@@ -17,6 +17,7 @@ use crate::session::Session;
 use crate::session::continuation::Continuation;
 use crate::session::hunt::{InSuite, reserve};
 use crate::session::unstored::Unstored;
+use crate::suite::recording::Recorded;
 use crate::suite::test_case::Test;
 use deadheat_confirm::Host;
 use deadheat_planner::{Effort, suite};
@@ -29,6 +30,8 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 /// A test may always have 1/N of what is left of the total budget. Most need far less than an equal share, and a few
 /// endless ones still leave time for the others.
 const SHARE_DIVISOR: u32 = 4;
+/// The limit for a run of a program that its test command had to kill.
+const KILLED_LIMIT: std::time::Duration = std::time::Duration::from_secs(10);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
@@ -245,6 +248,42 @@ impl<'a> Runner<'a> {
         if let Some(reason) = obstacle {
             return examination.leave_out(reason);
         }
+        match &test.recorded {
+            None => self.hunt(pass, test, options, examination),
+            Some(Recorded::Repeatable(_)) if self.is_over() => {}
+            Some(Recorded::Repeatable(snapshot)) => match snapshot.restore(&test.program) {
+                Ok(program) => {
+                    let options = Options {
+                        limit: options.limit.or((!snapshot.has_exited).then_some(KILLED_LIMIT)),
+                        ..options.clone()
+                    };
+                    self.hunt(
+                        pass,
+                        &Test {
+                            program,
+                            ..test.clone()
+                        },
+                        &options,
+                        examination,
+                    );
+                }
+                Err(error) => examination.leave_out(Reason::Text(format!("its input cannot be restored: {error}"))),
+            },
+            Some(Recorded::Observed(_, files)) => {
+                if let Err(error) = examination.observe(test, files, options, &self.recorder.store()) {
+                    examination.give_up(&error, None);
+                }
+            }
+            Some(Recorded::SingleThreaded) => {
+                examination.conclude(TestStatus::SingleThreaded, Vec::new());
+                examination.result.runs = 1;
+            }
+            Some(Recorded::ScriptFailed(reason, output)) => examination.fail(reason.clone(), first_run::tail(output)),
+            Some(Recorded::CommandFailed(reason)) => examination.fail(reason.clone(), String::new()),
+        }
+    }
+
+    fn hunt(&self, pass: Pass, test: &Test, options: &Options, examination: &mut Examination) {
         if self.is_over() {
             return;
         }

@@ -1,11 +1,12 @@
 //! Finds the records in the stores that a merge is given, and checks that they belong to one job.
 
 use super::MergeError;
+use crate::shard::Shard;
 use crate::shard::job::Job;
 use crate::shard::record::{self, Header};
 use crate::store::{Store, StoreError};
 use deadheat_report::notice::{Mismatch, ShardNotice};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// One run of one shard.
@@ -36,6 +37,9 @@ pub(super) fn find(named: &[PathBuf]) -> Result<(Job, Vec<Attempt>, Vec<ShardNot
     for store in stores.values() {
         read(store, &mut attempts, &mut notices)?;
     }
+    if attempts.iter().all(|attempt| attempt.header.job.is_launched()) {
+        join_launched(&mut attempts);
+    }
     attempts.sort_by_cached_key(|attempt| {
         let header = &attempt.header;
         let flaws = (header.interrupted, header.error.is_some(), !header.complete);
@@ -52,14 +56,49 @@ pub(super) fn find(named: &[PathBuf]) -> Result<(Job, Vec<Attempt>, Vec<ShardNot
     Ok((first.header.job.clone(), attempts, notices))
 }
 
+/// Makes each launched test a shard of one job.
+fn join_launched(attempts: &mut [Attempt]) {
+    let names: BTreeSet<String> = attempts
+        .iter()
+        .map(|attempt| attempt.header.job.split.clone())
+        .collect();
+    let names = Vec::from_iter(names);
+    let count = names.len() as u32;
+    for Attempt { header, .. } in attempts {
+        let index = names.partition_point(|name| *name <= header.job.split) as u32;
+        header.shard = Shard { index, count };
+        header.job.split.clone_from(&names[0]);
+        (header.job.count, header.job.builds) = (count, BTreeSet::new());
+    }
+}
+
+/// The stores anywhere below a directory, as a harness leaves them. Symbolic links are not followed.
+fn below(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let inner = entries
+        .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))
+        .map(|entry| entry.path());
+    inner
+        .flat_map(|path| if is_store(&path) { vec![path] } else { below(&path) })
+        .collect()
+}
+
+fn is_store(path: &Path) -> bool {
+    Store::exists(path) || !record::files(path).is_empty()
+}
+
 /// A store, or the stores that a directory holds.
 fn expand(path: &Path) -> Vec<PathBuf> {
-    let is_store = |path: &Path| Store::exists(path) || !record::files(path).is_empty();
     let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
     let inside: Vec<PathBuf> = entries
         .map(|entry| entry.path())
         .filter(|path| is_store(path))
         .collect();
+    let inside = if inside.is_empty() && !is_store(path) {
+        below(path)
+    } else {
+        inside
+    };
     match inside.is_empty() || !record::files(path).is_empty() {
         true => vec![path.into()],
         false => inside,

@@ -30,7 +30,8 @@ pub(super) struct Total {
     ranks: HashMap<String, (bool, usize)>,
     /// The ids of proven findings whose runs were lost with a damaged store.
     without_run: Vec<String>,
-    tests: BTreeMap<usize, TestResult>,
+    /// By the launched test that they belong to, if any, and their position.
+    tests: BTreeMap<(u32, usize), TestResult>,
     stored_tests: Vec<StoredTest>,
     stats: Stats,
     own_notices: Vec<Notice>,
@@ -129,7 +130,13 @@ impl Total {
         let unstored = report.tests.iter().filter(|test| !stored.contains(&test.name));
         self.stored_tests
             .extend(unstored.map(|test| StoredTest::without_result(test, 0)));
-        self.tests.extend(body.positions.into_iter().zip(report.tests));
+        let launched = if self.job.is_launched() { index } else { 0 };
+        self.tests.extend(
+            body.positions
+                .into_iter()
+                .map(|position| (launched, position))
+                .zip(report.tests),
+        );
         self.stored_tests.extend(body.tests);
         let mut stats = report.stats;
         for (accepted, unchecked) in stats.baseline.iter_mut().flatten().zip(body.unchecked) {

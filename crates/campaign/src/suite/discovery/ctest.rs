@@ -57,6 +57,7 @@ fn command(listed: &ctest::Test, directory: &Path, configuration: Option<&str>) 
         labels: texts("LABELS"),
         timeout: timeout.filter(|timeout| !timeout.is_zero()),
         expected: Harness {
+            pass_status: None,
             failure: is_set("WILL_FAIL").then_some(ExpectedFailure::Exit),
             skip_status: number("SKIP_RETURN_CODE").map(|status| status as i32),
             skip_output: patterns("SKIP_REGULAR_EXPRESSION"),

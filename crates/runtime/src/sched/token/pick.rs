@@ -109,7 +109,8 @@ impl Scheduler {
     /// Earliest deadline, and whether somebody waits for the outside.
     pub(super) fn outlook(&self) -> (u64, bool) {
         let mut deadline = timers::signal_deadline();
-        let mut external = false;
+        // In real time nothing can be skipped, and a wait without an end is the program's own.
+        let mut external = clock::is_real();
         let mut timer = false;
         for t in self.threads.iter() {
             deadline = deadline.min(t.deadline);
@@ -188,6 +189,7 @@ impl Scheduler {
         if self.step >= self.next_look {
             self.look_at_long_run();
         }
+        clock::catch_up();
         self.picks = self.picks.wrapping_add(1);
         let due = self.picks.is_multiple_of(self.poll_every);
         let told = core::mem::take(&mut self.told);
@@ -300,11 +302,18 @@ impl Scheduler {
             let spinners = core::mem::take(&mut self.enabled);
             let before = clock::now();
             self.idles(None, Cause::Yield);
-            if clock::now() != before {
+            clock::catch_up();
+            if clock::is_real() && self.list(wants) {
+                return true;
+            }
+            if clock::now() != before && !clock::is_real() {
                 return self.list(wants);
             }
             self.enabled = spinners;
             return true;
+        }
+        if clock::is_real() {
+            return self.wait_in_real_time(deadline, wants);
         }
         if peer::present() {
             match peer::idle() {
@@ -335,6 +344,17 @@ impl Scheduler {
             stuck::deadlock();
         }
         self.jump(deadline, wants)
+    }
+
+    /// One wait for descriptors, signals or the deadline, in a run whose clock is the machine's.
+    fn wait_in_real_time(&mut self, deadline: u64, wants: bool) -> bool {
+        clock::catch_up();
+        let left = if deadline == NEVER { NEVER } else { deadline.saturating_sub(clock::now()).max(1) };
+        // An unseen thread or another process may write to memory that a thread waits on.
+        descriptors::poll(if unmodelled::may_wake() { left.min(PEER_WAIT) } else { left });
+        clock::catch_up();
+        signals::collect();
+        self.list(wants)
     }
 
     /// Time goes to the earliest deadline.

@@ -1,0 +1,197 @@
+//! The races that a program showed in the real run of a test command. That run cannot be repeated, so none of them is proven.
+
+use super::examination::Examination;
+use crate::findings::describe::Names;
+use crate::findings::identity;
+use crate::options::{Hunt, HuntError, Options};
+use crate::predict::candidate::Candidates;
+use crate::predict::detection::{self, Listing};
+use crate::predict::earlier::Earlier;
+use crate::predict::limits::Limits;
+use crate::program::input::Input;
+use crate::program::site_index::SiteIndex;
+use crate::store::{Store, StoreError};
+use crate::suite::test_case::Test;
+use deadheat_confirm::{Case, End, Output, Records, Run, RunError};
+use deadheat_model::{Evidence, Verdict};
+use deadheat_report::cause::{self, Sources};
+use deadheat_report::finding::{self, Finding, Report, Stats};
+use deadheat_report::test_result::{Reason, TestStatus};
+use deadheat_report::unproven::Unproven;
+use deadheat_report::{Notice, Remaining};
+use deadheat_wire::plan::Policy;
+use deadheat_wire::record::{self, UnseenPlace};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+fn read(file: &Path) -> Result<Listing, RunError> {
+    let records = File::open(file).and_then(|file| Records::read(&file, &[]));
+    let run = Run {
+        records: records.map_err(RunError::Files)?,
+        end: End::Exit(0),
+        stdout: Output::default(),
+        stderr: Output::default(),
+        elapsed: Duration::ZERO,
+        trace: None,
+        client: None,
+        objection: None,
+        judgement: None,
+    };
+    Ok(Listing {
+        run,
+        follows_reads: false,
+    })
+}
+
+/// The unseen code that a run has entered.
+fn unseen_places(records: &Records, sites: &SiteIndex) -> Vec<String> {
+    let place = |notice: &record::Notice| match notice {
+        record::Notice::EnteredUnseen(UnseenPlace::File(place)) | record::Notice::OrderUnknown { place } => {
+            Some(place.clone())
+        }
+        record::Notice::EnteredUnseen(UnseenPlace::Assembly(site)) => {
+            Some(format!("assembly in {}", sites.function(*site).name))
+        }
+        _ => None,
+    };
+    records.notices.iter().filter_map(place).collect()
+}
+
+/// Adds the races of a run. Of two with the same fingerprint, the one without a doubt stays.
+fn add_races(listing: &Listing, sites: &SiteIndex, all: &mut BTreeMap<String, Finding>) {
+    let mut candidates = Candidates::default();
+    candidates.add(
+        listing,
+        &detection::plan(Policy::Fifo).scheduling(),
+        sites,
+        &Earlier::default(),
+    );
+    let (untracked, mut names) = (sites.untracked_code(), Names::new(sites));
+    for candidate in candidates.in_order() {
+        let unproven = match (
+            candidate.precise,
+            [untracked.clone(), unseen_places(&listing.run.records, sites)].concat(),
+        ) {
+            (true, _) if untracked.is_empty() => None,
+            (_, places) if places.is_empty() => Some(Unproven::NotShown),
+            (_, places) => Some(Unproven::UnseenCode { places }),
+        };
+        if all
+            .get(&candidate.fingerprint())
+            .is_none_or(|known| known.unproven.is_some() && unproven.is_none())
+        {
+            let finding = Finding {
+                evidence: Some(Evidence::Observed),
+                unproven,
+                ..names.race(&candidate, &Case::new(candidate.targets.clone()))
+            };
+            all.insert(candidate.fingerprint(), finding);
+        }
+    }
+}
+
+/// The report of all observed runs of a program. Its findings are neither located nor stored yet.
+fn report(files: &[PathBuf], options: &Options) -> Result<Report, HuntError> {
+    let (mut findings, mut limits, mut sites) = (BTreeMap::new(), Limits::default(), SiteIndex::default());
+    for file in files {
+        let listing = read(file)?;
+        limits.add(&listing.run);
+        if !listing.run.records.pairs.is_empty() {
+            if !sites.is_of(&listing.run.records.modules) {
+                sites = SiteIndex::read(&listing.run.records.modules);
+            }
+            add_races(&listing, &sites, &mut findings);
+        }
+    }
+    let mut suppressed: BTreeMap<String, usize> = BTreeMap::new();
+    findings.retain(|_, finding| {
+        options
+            .suppressions
+            .suppresses(finding)
+            .map(|rule| *suppressed.entry(rule).or_default() += 1)
+            .is_none()
+    });
+    let mut stats = Stats {
+        suppressed: suppressed.values().sum::<usize>() as u32,
+        ..Stats::default()
+    };
+    stats.suppressions.extend(&options.suppressions);
+    let doubtful = findings.values().filter(|finding| finding.unproven.is_some()).count() as u32;
+    let unproven = (doubtful > 0).then_some(Remaining::UnprovenRaces { count: doubtful });
+    stats.conclude(
+        unproven
+            .into_iter()
+            .chain(limits.cut_detection().then_some(Remaining::DetectionLimit))
+            .collect(),
+    );
+    let suppressed = suppressed
+        .into_iter()
+        .map(|(rule, findings)| Notice::Suppressed { rule, findings });
+    Ok(Report {
+        version: finding::VERSION,
+        program: finding::Program::default(),
+        findings: findings.into_values().collect(),
+        stats,
+        notices: limits.told().into_iter().chain(suppressed).collect(),
+        tests: Vec::new(),
+    })
+}
+
+fn save(findings: &mut [Finding], input: &Input, store: &Store) -> Result<(), StoreError> {
+    let (command, mut sources) = (identity::command(input), Sources::default());
+    findings
+        .iter_mut()
+        .for_each(|finding| identity::locate(finding, &command, &mut sources));
+    cause::assign(findings.iter_mut());
+    store.together(|| {
+        store.save_input(input)?;
+        for finding in findings.iter_mut() {
+            store.identify(finding)?;
+            store.save(finding, input.program, input.hash(), None)?;
+        }
+        Ok(())
+    })
+}
+
+impl Examination {
+    /// Takes the result of a test from the record files of its observed runs.
+    pub fn observe(
+        &mut self,
+        test: &Test,
+        files: &[PathBuf],
+        options: &Options,
+        store: &Store,
+    ) -> Result<(), HuntError> {
+        let begun = Instant::now();
+        // The command may have deleted the program, or its directory.
+        let options = options
+            .with_suppressions_of(&test.program)
+            .map_or_else(|_| options.clone(), |(own, _)| own);
+        let input = options.input_with_outputs(&test.program).map_err(RunError::Files)?;
+        let mut hunt = Hunt::of(report(files, &options)?);
+        save(&mut hunt.report.findings, &input, store)?;
+        (hunt.handed_on.input, hunt.store) = (input.hash(), store.directory().map(Into::into));
+        let remaining = hunt.report.stats.remaining.clone();
+        self.conclude(
+            if remaining.is_empty() {
+                TestStatus::Clean
+            } else {
+                TestStatus::Incomplete
+            },
+            remaining,
+        );
+        let new = match &options.baseline {
+            Some(baseline) => baseline.new_entries(&hunt.report.findings),
+            None => hunt.report.findings.iter().collect(),
+        };
+        let groups = cause::grouped(new.into_iter().filter(|finding| finding.counts_as() >= Verdict::Real));
+        self.result
+            .set_findings(groups.iter().map(|group| group.main().id.clone()).collect());
+        (self.result.reason, self.result.threaded) = (Some(Reason::Observed), true);
+        (self.result.runs, self.result.seconds) = (files.len() as u64, begun.elapsed().as_secs_f64());
+        self.hunt = Some(hunt);
+        Ok(())
+    }
+}

@@ -1,0 +1,224 @@
+//! Tests that are found by running a command for real: the user's own, or a script that a build system lists as a test.
+
+use super::{Discovery, Origin};
+use crate::suite::native;
+use crate::suite::recording::{Context, Recorded, Recording};
+use crate::suite::test_case::Test;
+use deadheat_confirm::{End, Harness, Program};
+use deadheat_report::Notice;
+use deadheat_report::test_result::Reason;
+use std::collections::BTreeSet;
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Instant;
+
+/// The directory in a store for programs that a command has built and not kept.
+const PROGRAMS: &str = "programs";
+
+/// A command that starts tests.
+#[derive(Debug)]
+pub struct TestCommand {
+    /// What reports call it.
+    pub name: String,
+    /// The command.
+    pub program: Program,
+    /// Its standard input, output and error.
+    pub streams: [Stdio; 3],
+    /// A harness has started it as one test, and judges its exit status.
+    pub is_launched: bool,
+}
+
+/// How the scripts of build systems are treated.
+pub struct Scripts<'a> {
+    /// Scripts that are not selected do not run.
+    pub is_selected: &'a dyn Fn(&Test) -> bool,
+    /// An instrumented program that runs its arguments as a command. With it, each script is hunted as a whole.
+    pub host: Option<&'a Path>,
+    /// The suite's store.
+    pub store: &'a Path,
+    /// Whether the user has interrupted the suite.
+    pub must_stop: &'a dyn Fn() -> bool,
+}
+
+impl Discovery {
+    /// Runs a command and adds the programs that it starts. Returns how it ended, and whether any of them was instrumented.
+    pub fn add_command(
+        &mut self,
+        command: TestCommand,
+        store: &Path,
+        must_stop: &dyn Fn() -> bool,
+    ) -> io::Result<(End, bool)> {
+        let recording = Recording::new()?;
+        let end = recording.run(&command.program, command.streams, must_stop)?;
+        let mut whole = Test::new(&command.name, command.program);
+        whole.expected.skip_status = command.is_launched.then_some(77);
+        let failure = native::failure(&whole, end, "", "");
+        let context = Context {
+            directory: &whole.program.directory,
+            has_passed: failure.is_none(),
+            programs: &store.join(PROGRAMS),
+        };
+        let tests = recording.started(context)?.tests;
+        let has_tests = !tests.is_empty();
+        match command.is_launched {
+            true => self.add_of_script(&whole, tests),
+            false => tests.into_iter().for_each(|test| self.add_recorded(test)),
+        }
+        whole.group.clone_from(&whole.name);
+        match failure {
+            Some(reason) if command.is_launched => whole.recorded = Some(Recorded::ScriptFailed(reason, String::new())),
+            Some(reason) => whole.recorded = Some(Recorded::CommandFailed(reason)),
+            None if has_tests => return Ok((end, true)),
+            None => whole.obstacle = Some(Reason::NotInstrumented(command.name)),
+        }
+        self.found.tests.push(whole);
+        Ok((end, has_tests))
+    }
+
+    /// Replaces each selected script by the programs that it starts. Their fixtures are set up for that, and cleaned up again.
+    pub fn add_scripts(&mut self, scripts: &Scripts<'_>) -> io::Result<()> {
+        let listed = std::mem::take(&mut self.found.tests);
+        let (mut applied, mut judging) = (BTreeSet::new(), Vec::new());
+        let mut result = Ok(());
+        for test in &listed {
+            let is_wanted = test.script.is_some() && !test.relations.is_fixture() && (scripts.is_selected)(test);
+            if !is_wanted || result.is_err() || (scripts.must_stop)() {
+                self.found.tests.push(test.clone());
+            } else if let Some(host) = scripts.host {
+                self.found.tests.push(hosted(test, host));
+            } else {
+                apply_prerequisites(test, &listed, &mut applied, scripts.must_stop);
+                result = self
+                    .add_script(test, scripts)
+                    .map(|judges| judging.extend(judges.then(|| test.name.clone())));
+            }
+        }
+        let set_up: BTreeSet<&String> = applied
+            .iter()
+            .flat_map(|test| &listed[*test].relations.sets_up)
+            .collect();
+        for cleanup in listed
+            .iter()
+            .filter(|test| test.relations.cleans_up.iter().any(|fixture| set_up.contains(fixture)))
+        {
+            apply(cleanup, &|| false);
+        }
+        self.found
+            .notices
+            .extend((!judging.is_empty()).then_some(Notice::ScriptsJudgeOutput(judging)));
+        result
+    }
+
+    /// Returns whether the script may judge the output of a program.
+    fn add_script(&mut self, script: &Test, scripts: &Scripts<'_>) -> io::Result<bool> {
+        let (recording, stdout, stderr) = (Recording::new()?, tempfile::tempfile()?, tempfile::tempfile()?);
+        let own_output = stdout.metadata().map(|file| (file.dev(), file.ino()))?;
+        let streams = [Stdio::null(), stdout.try_clone()?.into(), stderr.try_clone()?.into()];
+        let (begun, timeout) = (Instant::now(), script.timeout.unwrap_or(native::DEFAULT_TIMEOUT));
+        let must_stop = || (scripts.must_stop)() || begun.elapsed() > timeout;
+        let end = recording.run(&script.program, streams, &must_stop);
+        let Some(end) = end.ok().filter(|_| !(scripts.must_stop)()) else {
+            self.found.tests.push(script.clone());
+            return Ok(false);
+        };
+        let (stdout, stderr) = (native::read(stdout)?, native::read(stderr)?);
+        let failure = native::failure(script, end, &stdout, &stderr);
+        let started = recording.started(Context {
+            directory: &script.program.directory,
+            has_passed: failure.is_none(),
+            programs: &scripts.store.join(PROGRAMS),
+        })?;
+        if started.tests.is_empty() {
+            self.found.tests.push(script.clone());
+            return Ok(false);
+        }
+        self.add_of_script(script, started.tests);
+        // Other tests may need its effect.
+        if failure.is_some() || script.relations.key.is_some() {
+            self.found.tests.push(Test {
+                name: format!("{} (script)", script.name),
+                obstacle: failure.is_none().then_some(Reason::Fixture),
+                recorded: failure.map(|reason| Recorded::ScriptFailed(reason, stdout + &stderr)),
+                ..script.clone()
+            });
+        }
+        Ok(script.expected.can_reject() || started.outputs.iter().any(|output| *output != own_output))
+    }
+
+    /// The only program of a script takes the script's name.
+    fn add_of_script(&mut self, script: &Test, tests: Vec<Test>) {
+        let is_alone = tests.len() == 1;
+        for mut test in tests {
+            test.name = if is_alone {
+                script.name.clone()
+            } else {
+                format!("{}: {}", script.name, test.name)
+            };
+            test.expected = Harness {
+                fail_output: script
+                    .expected
+                    .fail_output
+                    .iter()
+                    .filter(|_| is_alone)
+                    .cloned()
+                    .collect(),
+                ..test.expected
+            };
+            (test.group, test.script) = (script.name.clone(), Some(script.name.clone()));
+            (test.labels, test.serial, test.locks) = (script.labels.clone(), script.serial, script.locks.clone());
+            (test.relations.requires, test.relations.depends) =
+                (script.relations.requires.clone(), script.relations.depends.clone());
+            self.add_recorded(test);
+        }
+    }
+
+    fn add_recorded(&mut self, test: Test) {
+        match test.recorded {
+            Some(Recorded::Repeatable(_)) => self.add(test, Origin::Recording),
+            _ => self.found.tests.push(test),
+        }
+    }
+}
+
+/// The script as a test that the host starts.
+fn hosted(script: &Test, host: &Path) -> Test {
+    let mut test = script.clone();
+    test.program.args.insert(0, script.program.file.clone().into());
+    test.program.args.insert(1, script.program.name.clone());
+    (test.program.file, test.program.name, test.obstacle) = (host.into(), host.into(), None);
+    test
+}
+
+/// Its failure shows in the script that needs it, and is reported when it has its own turn.
+fn apply(test: &Test, must_stop: &dyn Fn() -> bool) {
+    let (begun, timeout) = (Instant::now(), test.timeout.unwrap_or(native::DEFAULT_TIMEOUT));
+    if test.obstacle != Some(Reason::Disabled) {
+        let _ = native::run(&test.program, &|| must_stop() || begun.elapsed() > timeout);
+    }
+}
+
+/// Runs the setups and dependencies of a test that have not run yet.
+fn apply_prerequisites(test: &Test, all: &[Test], applied: &mut BTreeSet<usize>, must_stop: &dyn Fn() -> bool) {
+    let own = &test.relations;
+    if own.requires.is_empty() && own.depends.is_empty() {
+        return;
+    }
+    for (number, other) in all.iter().enumerate() {
+        let is_needed = other
+            .relations
+            .sets_up
+            .iter()
+            .any(|fixture| own.requires.contains(fixture))
+            || other
+                .relations
+                .key
+                .as_ref()
+                .is_some_and(|key| own.depends.contains(key));
+        if is_needed && applied.insert(number) {
+            apply_prerequisites(other, all, applied, must_stop);
+            apply(other, must_stop);
+        }
+    }
+}

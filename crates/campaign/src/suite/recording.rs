@@ -1,0 +1,159 @@
+//! The real run of a test command, during which each instrumented program records how it was started.
+//!
+//! The programs run natively, so the command sees their real output, effects and speed. They are hunted after it has ended. One
+//! that may be a server or a client runs with detection instead, since its run may not be repeatable.
+
+mod family;
+mod invocation;
+mod names;
+mod snapshot;
+
+pub use snapshot::Snapshot;
+
+use crate::suite::test_case::Test;
+use deadheat_confirm::run::tied;
+use deadheat_confirm::{End, Program, StopReason};
+use deadheat_report::test_result::Reason;
+use deadheat_wire::channel;
+use deadheat_wire::invocation::{self as layout, Mark};
+use deadheat_wire::plan::{Mode, Plan, Policy};
+use invocation::Invocation;
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Scheduling points after which an observed thread lets others run. Its peers wait in real time.
+const OBSERVED_QUANTUM: u32 = 10_000;
+const MAX_POLL: Duration = Duration::from_millis(20);
+
+/// The directory that the programs of one command write to. It is removed with the last test that needs it.
+#[derive(Debug)]
+pub struct Recording {
+    directory: tempfile::TempDir,
+    /// A program whose environment was cleared finds the directory by this descriptor.
+    descriptor: File,
+}
+
+/// What the real run of a command has left for one test.
+#[derive(Clone, Debug)]
+pub enum Recorded {
+    /// It is hunted with these files.
+    Repeatable(Arc<Snapshot>),
+    /// The record files of its observed runs.
+    Observed(Arc<Recording>, Vec<PathBuf>),
+    /// It had one thread, and only started other programs or talked to them.
+    SingleThreaded,
+    /// The test is a script of a build system, which failed with this output.
+    ScriptFailed(Reason, String),
+    /// The test is the user's command, which failed.
+    CommandFailed(Reason),
+}
+
+/// How the real run of a command went.
+#[derive(Clone, Copy, Debug)]
+pub struct Context<'a> {
+    /// Its working directory.
+    pub directory: &'a Path,
+    /// Whether it passed, and so has accepted the exit status of each program.
+    pub has_passed: bool,
+    /// Where programs are kept that it has built and then deleted or rebuilt.
+    pub programs: &'a Path,
+}
+
+/// The tests of a command, sorted by name, so that a parallel command gives the same list each time.
+#[derive(Debug, Default)]
+pub struct Started {
+    /// One for each distinct invocation. None is split into test cases yet.
+    pub tests: Vec<Test>,
+    /// The device and inode of the standard output of each invocation that had a file or a pipe.
+    pub outputs: Vec<(u64, u64)>,
+}
+
+impl Recording {
+    /// Makes the directory.
+    pub fn new() -> io::Result<Arc<Recording>> {
+        let directory = tempfile::Builder::new().prefix("deadheat-command-").tempdir()?;
+        let path = |name: &str| directory.path().join(name);
+        let mode = Mode::Statements {
+            granules: Vec::new(),
+            lock_words: Vec::new(),
+        };
+        let mut plan = Plan::new(mode, Policy::Fifo);
+        (plan.quantum, plan.record_schedule) = (OBSERVED_QUANTUM, false);
+        plan.extension.second.is_observed = true;
+        fs::create_dir(path(layout::COPIES))?;
+        fs::create_dir(path(layout::INVOCATIONS))?;
+        fs::write(path(layout::HEADER), channel::MAGIC)?;
+        fs::write(path(layout::PLAN), plan.encode())?;
+        let descriptor = File::open(directory.path())?;
+        Ok(Arc::new(Recording { directory, descriptor }))
+    }
+
+    /// Runs the command on the real file system, until it ends or `must_stop` returns true.
+    pub fn run(
+        &self,
+        command: &Program,
+        [stdin, stdout, stderr]: [Stdio; 3],
+        must_stop: &dyn Fn() -> bool,
+    ) -> io::Result<End> {
+        let mark = Mark {
+            tool: std::process::id(),
+            descriptor: self.descriptor.as_raw_fd() as u32,
+            invocation: 0,
+        };
+        let mut process = Command::new(&command.file);
+        process
+            .arg0(&command.name)
+            .args(&command.args)
+            .current_dir(&command.directory);
+        process.env_clear().envs(command.environment.iter().cloned());
+        process.env(layout::VARIABLE, std::path::absolute(self.directory.path())?);
+        process.stdin(stdin).stdout(stdout).stderr(stderr);
+        let mut child = tied::mark(&mut process, mark.encode()).spawn()?;
+        let mut poll = Duration::from_micros(500);
+        let end = loop {
+            if let Some(status) = child.try_wait()? {
+                break status
+                    .code()
+                    .map_or(End::Signal(status.signal().unwrap_or(0)), End::Exit);
+            } else if must_stop() {
+                child.kill()?;
+                child.wait()?;
+                break End::Stopped(StopReason::TimeLimit);
+            }
+            std::thread::sleep(poll);
+            poll = MAX_POLL.min(poll * 3 / 2);
+        };
+        deadheat_confirm::run::pool::files_changed();
+        Ok(end)
+    }
+
+    /// The tests of the command that has run.
+    pub fn started(self: &Arc<Recording>, context: Context<'_>) -> io::Result<Started> {
+        let mut invocations = Vec::new();
+        for entry in fs::read_dir(self.directory.path().join(layout::INVOCATIONS))? {
+            invocations.extend(Invocation::read(entry?.path())?);
+        }
+        invocations.sort_by_key(|invocation| invocation.command.started);
+        Ok(Started {
+            outputs: invocations
+                .iter()
+                .filter_map(|invocation| invocation.command.stdout)
+                .collect(),
+            tests: family::tests(self, &invocations, context)?,
+        })
+    }
+
+    /// Where the copy of this version of a file is, if there is one.
+    fn copy(&self, version: u64) -> PathBuf {
+        self.directory
+            .path()
+            .join(layout::COPIES)
+            .join(format!("{version:016x}"))
+    }
+}

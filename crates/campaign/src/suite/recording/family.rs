@@ -1,0 +1,181 @@
+//! From invocations to tests: which belong together, which can be repeated, and which are the same.
+
+use super::invocation::Invocation;
+use super::names::{self, Names, Variables};
+use super::snapshot::{self, Snapshot};
+use super::{Context, Recorded, Recording};
+use crate::program::input::hash_file;
+use crate::suite::discovery::Framework;
+use crate::suite::test_case::{Test, file_name};
+use deadheat_report::test_result::{Reason, Unrepeatable};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::fs;
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// The exit status by which a test of Automake, Meson and many scripts skips itself.
+const SKIPPED: i32 = 77;
+
+/// An invocation, then those that a hunt of it starts again and follows.
+struct Family<'a> {
+    members: Vec<&'a Invocation>,
+    /// It has started programs that are tests of their own.
+    is_driver: bool,
+}
+
+/// A program with threads, or one that starts itself, is hunted with its children. Any other is like a script.
+fn families(invocations: &[Invocation]) -> Vec<Family<'_>> {
+    let mut families: Vec<Family<'_>> = Vec::new();
+    let mut numbers: HashMap<u32, usize> = HashMap::new();
+    for own in invocations {
+        let of_parent = numbers.get(&own.command.parent).copied();
+        let takes_it = |number: &usize| {
+            let root = families[*number].members[0];
+            root.is_threaded() || root.command.file == own.command.file
+        };
+        let number = of_parent.filter(takes_it).unwrap_or_else(|| {
+            of_parent
+                .into_iter()
+                .for_each(|number| families[number].is_driver = true);
+            families.push(Family {
+                members: Vec::new(),
+                is_driver: false,
+            });
+            families.len() - 1
+        });
+        families[number].members.push(own);
+        numbers.insert(own.id, number);
+    }
+    families
+}
+
+impl Family<'_> {
+    fn any(&self, has: impl Fn(&Invocation) -> bool) -> bool {
+        self.members.iter().any(|member| has(member))
+    }
+
+    /// Whether it serves others, or talks to a server of the command. `served` has the addresses of all families.
+    fn has_peer(&self, served: &HashSet<u64>, file: &Path) -> bool {
+        let bound: BTreeSet<u64> = self.members.iter().flat_map(|member| &member.bound).copied().collect();
+        let connected: BTreeSet<u64> = self
+            .members
+            .iter()
+            .flat_map(|member| &member.connected)
+            .copied()
+            .collect();
+        let serves = bound.difference(&connected).next().is_some() && Framework::of(file).is_none();
+        serves
+            || connected.difference(&bound).any(|address| served.contains(address))
+            || self.any(|member| member.names_pipe)
+    }
+}
+
+/// The executable as it was, which is a copy if the command has deleted or rebuilt it.
+fn executable(recording: &Recording, invocation: &Invocation, file: PathBuf, programs: &Path) -> io::Result<PathBuf> {
+    let copy = recording.copy(invocation.command.version);
+    let is_unchanged = file
+        .metadata()
+        .is_ok_and(|now| snapshot::version(&now) == invocation.command.version);
+    if is_unchanged || !copy.exists() || hash_file(&file).ok() == Some(hash_file(&copy)?) {
+        return Ok(file);
+    }
+    let directory = std::path::absolute(programs)?.join(format!("{:016x}", hash_file(&copy)?));
+    let kept = directory.join(file.file_name().unwrap_or_default());
+    if !kept.exists() {
+        fs::create_dir_all(&directory)?;
+        let draft = tempfile::NamedTempFile::new_in(&directory)?.into_temp_path();
+        fs::copy(&copy, &draft)?;
+        fs::set_permissions(&draft, fs::Permissions::from_mode(0o755))?;
+        draft.persist(&kept)?;
+    }
+    Ok(kept)
+}
+
+/// What tells apart the tests that have the same name.
+type Identity = (Variables, String);
+
+/// The tests of invocations that are in the order of their starts.
+pub(super) fn tests(
+    recording: &Arc<Recording>,
+    invocations: &[Invocation],
+    context: Context<'_>,
+) -> io::Result<Vec<Test>> {
+    let names = Names::new(context.directory);
+    let served = invocations
+        .iter()
+        .flat_map(|invocation| &invocation.bound)
+        .copied()
+        .collect();
+    let mut by_name: BTreeMap<String, BTreeMap<Identity, Test>> = BTreeMap::new();
+    let mut observed: BTreeMap<PathBuf, Vec<&Invocation>> = BTreeMap::new();
+    for family in families(invocations) {
+        let root = family.members[0];
+        let mut test = Test::new("", root.program());
+        let original = test.program.file.clone();
+        test.program.file = executable(recording, root, original.clone(), context.programs)?;
+        let snapshot = Snapshot::of(recording, &family.members)?;
+        let obstacle = match () {
+            () if family.has_peer(&served, &test.program.file) => Some(Unrepeatable::Peer),
+            () if family.any(|member| member.is_lost) => Some(Unrepeatable::Lost),
+            () => snapshot.obstacle(),
+        };
+        let is_threaded = family.any(Invocation::is_threaded);
+        for member in &family.members {
+            if member.has_races || member.has_observed_threads && obstacle.is_some() {
+                observed.entry(member.program().file).or_default().push(member);
+            }
+        }
+        let mut inputs = None;
+        match obstacle {
+            _ if !is_threaded && (family.is_driver || obstacle.is_some()) => {
+                test.recorded = Some(Recorded::SingleThreaded)
+            }
+            Some(why) if family.any(|member| member.has_unobserved_threads) => {
+                test.obstacle = Some(Reason::NotRepeatable(why))
+            }
+            Some(_) => continue,
+            None => {
+                inputs = Some(snapshot.key(&names));
+                test.recorded = Some(Recorded::Repeatable(snapshot.into()));
+                test.obstacle = (!test.program.file.exists()).then_some(Reason::NotBuilt);
+                test.expected.skip_status = root.status.filter(|status| *status == SKIPPED);
+                test.expected.pass_status = root
+                    .status
+                    .filter(|status| context.has_passed && ![0, SKIPPED].contains(status));
+            }
+        }
+        let arguments: Vec<String> = test.program.args.iter().map(|word| names.plain(word)).collect();
+        let build = (test.program.file != original).then(|| test.program.file.parent().and_then(Path::file_name));
+        let rest = format!(
+            "{:?}",
+            (names.plain(original.as_ref()), arguments, inputs, &test.obstacle, build)
+        );
+        let identity = (names.variables(&test.program), rest);
+        by_name
+            .entry(names.of(&test.program))
+            .or_default()
+            .entry(identity)
+            .or_insert(test);
+    }
+    for runs in observed.into_values() {
+        let mut test = Test::new("", runs[0].program());
+        test.recorded = Some(Recorded::Observed(
+            recording.clone(),
+            runs.iter().map(|run| run.record()).collect(),
+        ));
+        let identity = (Variables::new(), names.plain(test.program.file.as_ref()));
+        by_name
+            .entry(format!("{} (observed)", file_name(&test.program)))
+            .or_default()
+            .insert(identity, test);
+    }
+    let mut tests = Vec::new();
+    for (name, alike) in by_name {
+        let variables: Vec<&Variables> = alike.keys().map(|(variables, _)| variables).collect();
+        let names = names::told_apart(&name, &variables);
+        tests.extend(alike.into_values().zip(names).map(|(test, name)| Test { name, ..test }));
+    }
+    Ok(tests)
+}

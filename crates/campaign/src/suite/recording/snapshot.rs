@@ -1,0 +1,282 @@
+//! The standard input and the files of an invocation. They are read only while its test is examined.
+
+use super::Recording;
+use super::invocation::{HARNESS_FILES, Invocation, path};
+use super::names::Names;
+use crate::program::input::hash_file;
+use deadheat_confirm::Program;
+use deadheat_confirm::run::restored::{self, Entry, Kind};
+use deadheat_report::test_result::Unrepeatable;
+use deadheat_wire::invocation::{self as layout, PathState};
+use rustix::fs::{FileType, FlockOperation};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+use std::fs::{self, File, Metadata};
+use std::io;
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How often the copy of a pipe is waited for, a millisecond each time. A daemon keeps its pipe open.
+const LOCK_TRIES: u32 = 200;
+/// A file that was not read is restored as zeroes, up to this size.
+const MAX_UNREAD: u64 = 1 << 20;
+
+/// What was at a path.
+#[derive(Debug)]
+struct Found {
+    state: PathState,
+    /// The target of a link, or the entries of a directory.
+    detail: Vec<u8>,
+}
+
+/// See the module.
+#[derive(Debug)]
+pub struct Snapshot {
+    recording: Arc<Recording>,
+    stdin: Option<PathBuf>,
+    paths: BTreeMap<PathBuf, Found>,
+    /// Whether the real run exited. If not, the command has killed it, and a repetition may never end.
+    pub has_exited: bool,
+}
+
+pub(super) fn version(file: &Metadata) -> u64 {
+    let changed = file.ctime() as u64 * 1_000_000_000 + file.ctime_nsec() as u64;
+    layout::version(file.dev(), file.ino(), file.size(), changed)
+}
+
+impl Found {
+    fn file_type(&self) -> Option<FileType> {
+        (self.state.mode != 0).then(|| FileType::from_raw_mode(self.state.mode))
+    }
+
+    /// The entries of a directory that was read, with whether each is a directory.
+    fn listing(&self) -> Option<BTreeMap<OsString, bool>> {
+        const NAME: usize = 19;
+        const DIRECTORY: u8 = 4;
+        let (mut entries, mut rest) = (BTreeMap::new(), &self.detail[..]);
+        while let Some([.., low, high, kind]) = rest.first_chunk::<NAME>() {
+            let (entry, after) = rest.split_at_checked(u16::from_le_bytes([*low, *high]).into())?;
+            let name = entry.get(NAME..)?.split(|byte| *byte == 0).next()?;
+            if name != b"." && name != b".." {
+                entries.insert(OsString::from_vec(name.into()), *kind == DIRECTORY);
+            }
+            rest = after;
+        }
+        (self.state.is_read && self.file_type() == Some(FileType::Directory)).then_some(entries)
+    }
+
+    /// Whether the file was not read, and was written or created afterwards.
+    fn is_output(&self, now: Option<&Metadata>) -> bool {
+        !self.state.is_read && now.is_some_and(|now| now.is_file() && version(now) != self.state.version)
+    }
+}
+
+impl Snapshot {
+    /// The first of the invocations has started the others. Each path counts as it was first found.
+    pub(super) fn of(recording: &Arc<Recording>, invocations: &[&Invocation]) -> io::Result<Snapshot> {
+        let mut paths: BTreeMap<PathBuf, Found> = BTreeMap::new();
+        for entry in invocations
+            .iter()
+            .flat_map(|invocation| fs::read_dir(&invocation.directory))
+            .flatten()
+        {
+            let entry = entry?;
+            if entry.file_name().as_bytes().starts_with(layout::PATH.as_bytes()) {
+                let bytes = fs::read(entry.path())?;
+                let Some((state, rest)) = PathState::decode(&bytes) else {
+                    continue;
+                };
+                let mut parts = rest.splitn(2, |byte| *byte == 0);
+                let name = restored::resolved(path(parts.next().unwrap_or_default()));
+                let found = Found {
+                    state,
+                    detail: parts.next().unwrap_or_default().into(),
+                };
+                // Two spellings of one path may have been used at different times.
+                let is_earlier = |known: &Found| known.state.mode == 0 || state.mode != 0 && known.state.is_read;
+                if !paths.get(&name).is_some_and(is_earlier) {
+                    paths.insert(name, found);
+                }
+            }
+        }
+        let root = invocations[0];
+        for (_, file) in root
+            .variables()
+            .filter(|(name, _)| HARNESS_FILES.iter().any(|own| name == own))
+        {
+            paths.remove(&restored::resolved(file.as_ref()));
+        }
+        let absent: BTreeSet<PathBuf> = paths
+            .iter()
+            .filter(|(_, found)| found.state.mode == 0)
+            .map(|(name, _)| name.clone())
+            .collect();
+        paths.retain(|name, found| {
+            found.state != PathState::TEMPORARY && !name.ancestors().skip(1).any(|above| absent.contains(above))
+        });
+        let stdin = Some(root.directory.join(layout::STDIN)).filter(|file| !root.is_stdin_unread && file.exists());
+        if let Some(file) = stdin.as_ref().map(File::open).transpose()? {
+            let is_whole = |_: &u32| rustix::fs::flock(&file, FlockOperation::NonBlockingLockShared).is_ok();
+            (0..LOCK_TRIES)
+                .take_while(|n| !is_whole(n))
+                .for_each(|_| std::thread::sleep(Duration::from_millis(1)));
+        }
+        Ok(Snapshot {
+            recording: recording.clone(),
+            stdin,
+            paths,
+            has_exited: root.status.is_some(),
+        })
+    }
+
+    /// Why it cannot be restored, if it cannot.
+    pub(super) fn obstacle(&self) -> Option<Unrepeatable> {
+        let is_large = |file: &PathBuf| file.metadata().is_ok_and(|file| file.len() > layout::MAX_BYTES);
+        let mut changed = self.paths.iter().filter(|(name, found)| {
+            found.state.is_read
+                && found.state.size > layout::MAX_BYTES
+                && !name.metadata().is_ok_and(|now| version(&now) == found.state.version)
+        });
+        if self
+            .paths
+            .values()
+            .any(|found| found.file_type() == Some(FileType::Fifo))
+        {
+            return Some(Unrepeatable::Peer);
+        }
+        (self.stdin.iter().any(is_large) || changed.next().is_some()).then_some(Unrepeatable::LargeInput)
+    }
+
+    /// A hash of what the program has read. Names of temporary directories and earlier outputs do not count.
+    pub(super) fn key(&self, names: &Names) -> blake3::Hash {
+        let contents = |file: &Path| {
+            file.metadata()
+                .ok()
+                .filter(|file| file.len() > 0)
+                .and_then(|_| hash_file(file).ok())
+        };
+        let inputs = self
+            .paths
+            .iter()
+            .filter(|(name, found)| !found.is_output(name.metadata().ok().as_ref()));
+        let describe = |(name, found): (&PathBuf, &Found)| {
+            let read = found
+                .state
+                .is_read
+                .then(|| contents(&self.recording.copy(found.state.version)));
+            let target =
+                (found.file_type() == Some(FileType::Symlink)).then(|| names.plain(path(&found.detail).as_ref()));
+            format!(
+                "{:?}",
+                (
+                    names.plain(name.as_ref()),
+                    found.file_type(),
+                    read,
+                    target,
+                    found.listing()
+                )
+            )
+        };
+        // The parent of a missing file is recorded only because that is missing.
+        let is_mere_directory = |found: &Found| found.file_type() == Some(FileType::Directory) && !found.state.is_read;
+        let inputs: BTreeSet<String> = inputs
+            .filter(|(_, found)| !is_mere_directory(found))
+            .map(describe)
+            .collect();
+        blake3::hash(format!("{:?}", (inputs, self.stdin.as_deref().and_then(contents))).as_bytes())
+    }
+
+    /// The program with its standard input, and with the files that have changed since it ran.
+    pub fn restore(&self, program: &Program) -> io::Result<Program> {
+        let mut changes: BTreeMap<PathBuf, (Kind, Vec<u8>)> = BTreeMap::new();
+        for (name, found) in &self.paths {
+            let now = name.symlink_metadata().ok();
+            if let Some(change) = self.change(name, found, now.as_ref())? {
+                changes.insert(name.clone(), change);
+            }
+            if let Some(listing) = found.listing().filter(|_| !is_shared_directory(name)) {
+                restore_listing(name, &listing, &mut changes);
+            }
+        }
+        let present = changes.iter().filter(|(_, (kind, _))| *kind != Kind::Absent);
+        let needed = present
+            .filter_map(|(name, _)| name.parent())
+            .chain([&*program.directory]);
+        let missing = needed.flat_map(Path::ancestors).filter(|directory| !directory.is_dir());
+        for directory in missing.map(PathBuf::from).collect::<Vec<_>>() {
+            changes.insert(directory, (Kind::Directory, Vec::new()));
+        }
+        let entry = |(name, (kind, contents)): (PathBuf, (Kind, Vec<u8>))| -> Entry {
+            let relative = name
+                .strip_prefix(&program.directory)
+                .ok()
+                .filter(|rest| *rest != Path::new(""));
+            (restored::name(relative.unwrap_or(&name), kind), contents)
+        };
+        let mut restored = program.clone();
+        restored.chosen.files = changes.into_iter().map(entry).collect();
+        if let Some(file) = &self.stdin {
+            restored.stdin = fs::read(file)?;
+        }
+        Ok(restored)
+    }
+
+    /// What turns a path back into what was found there. None if it is still that.
+    fn change(&self, name: &Path, found: &Found, now: Option<&Metadata>) -> io::Result<Option<(Kind, Vec<u8>)>> {
+        let state = found.state;
+        let file = Kind::File(state.mode & 0o7777);
+        Ok(match found.file_type() {
+            None => now.map(|_| (Kind::Absent, Vec::new())),
+            Some(FileType::Directory) if !now.is_some_and(Metadata::is_dir) => Some((Kind::Directory, Vec::new())),
+            Some(FileType::Symlink) if !name.read_link().is_ok_and(|target| target == path(&found.detail)) => {
+                Some((Kind::Link, found.detail.clone()))
+            }
+            Some(FileType::RegularFile) if now.is_some_and(|now| version(now) == state.version) => None,
+            Some(FileType::RegularFile) if state.is_read => {
+                let then = fs::read(self.recording.copy(state.version))?;
+                let is_same = now.is_some_and(|now| (now.mode(), now.size()) == (state.mode, state.size))
+                    && fs::read(name)? == then;
+                (!is_same).then_some((file, then))
+            }
+            Some(FileType::RegularFile) if !now.is_some_and(Metadata::is_file) => {
+                Some((file, vec![0; state.size.min(MAX_UNREAD) as usize]))
+            }
+            Some(_) => None,
+        })
+    }
+}
+
+/// Other processes, and deadheat's own runs, keep files there.
+fn is_shared_directory(directory: &Path) -> bool {
+    std::env::temp_dir().starts_with(directory)
+        || ["/tmp", "/var/tmp"]
+            .iter()
+            .any(|shared| Path::new(shared).starts_with(directory))
+}
+
+/// Gives a directory the entries that it had. The states of single paths come later in the order, and replace these.
+fn restore_listing(
+    directory: &Path,
+    then: &BTreeMap<OsString, bool>,
+    changes: &mut BTreeMap<PathBuf, (Kind, Vec<u8>)>,
+) {
+    let now = fs::read_dir(directory).into_iter().flatten().flatten();
+    let now: BTreeSet<OsString> = now.map(|entry| entry.file_name()).collect();
+    for name in now
+        .iter()
+        .filter(|name| !then.contains_key(*name) && *name != crate::store::DIRECTORY)
+    {
+        changes.insert(directory.join(name), (Kind::Absent, Vec::new()));
+    }
+    for (name, is_directory) in then.iter().filter(|(name, _)| !now.contains(*name)) {
+        let kind = if *is_directory {
+            Kind::Directory
+        } else {
+            Kind::File(0o644)
+        };
+        changes.insert(directory.join(name), (kind, Vec::new()));
+    }
+}

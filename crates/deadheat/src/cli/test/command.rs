@@ -1,0 +1,125 @@
+//! `--command`, and the scripts of build systems: tests that are found by running something for real.
+
+use super::{Place, Prepared, TestOptions, settings};
+use crate::cli::hunting::Refusal;
+use deadheat_campaign::confirm::{End, Program};
+use deadheat_campaign::report::Format;
+use deadheat_campaign::suite::discovery::{Discovery, Scripts, TestCommand};
+use deadheat_campaign::suite::test_case::Test;
+use deadheat_campaign::{HuntError, Options, store};
+use std::ffi::OsStr;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::atomic::Ordering::Relaxed;
+
+const SCRIPT_HOST: &str = include_str!("script_host.c");
+
+/// The place of `--command`.
+pub(super) fn place(command: &OsStr) -> Result<Place, Refusal> {
+    let name = command.to_string_lossy().trim().to_owned();
+    if name.is_empty() {
+        return Err(Refusal::Usage(
+            "--command is empty; name the command that runs the tests".into(),
+        ));
+    }
+    Ok(Place::Command(
+        name,
+        program("/bin/sh".as_ref(), &["-c".into(), command.into()])?,
+    ))
+}
+
+/// A command with this process's whole environment, since it may build with deadheat too.
+pub(super) fn program(name: &OsStr, arguments: &[std::ffi::OsString]) -> Result<Program, Refusal> {
+    let mut program = Program::find(name, arguments.to_vec()).map_err(HuntError::from)?;
+    program.environment = std::env::vars_os().collect();
+    Ok(program)
+}
+
+pub(super) fn not_recorded(error: io::Error) -> Refusal {
+    Refusal::Failed(format!("the test command cannot be run or recorded: {error}"))
+}
+
+impl TestOptions {
+    /// Runs the user's command. Its output goes to standard error if a report for a machine goes to standard output.
+    pub(super) fn add_command(
+        &self,
+        name: &str,
+        shell: &Program,
+        discovery: &mut Discovery,
+        options: &Options,
+    ) -> Result<(), Refusal> {
+        let is_reserved = self.output.format != Format::Human && self.output.output.is_none();
+        let stdout = if is_reserved {
+            io::stderr().into()
+        } else {
+            Stdio::inherit()
+        };
+        let command = TestCommand {
+            name: name.into(),
+            program: shell.clone(),
+            streams: [Stdio::inherit(), stdout, Stdio::inherit()],
+            is_launched: false,
+        };
+        let store = self.runs.store.clone().unwrap_or_else(|| store::DIRECTORY.into());
+        let added = discovery.add_command(command, &store, &|| options.interrupted.load(Relaxed));
+        let failure = match added.map_err(not_recorded)? {
+            _ if options.interrupted.load(Relaxed) => return Err(HuntError::Interrupted.into()),
+            (_, true) => return Ok(()),
+            (End::Exit(0), _) => "",
+            _ => "failed, and ",
+        };
+        Err(Refusal::Failed(format!(
+            "`{name}` {failure}started no program that was built with deadheat, so nothing was tested.\n  Build the project \
+             again, for example: make clean && deadheat build -- make\n  If the harness caches results, make it run the tests again"
+        )))
+    }
+
+    /// Runs the selected tests that are scripts or have a wrapper.
+    pub(super) fn add_scripts(
+        &self,
+        discovery: &mut Discovery,
+        store: &Path,
+        prepared: &Prepared,
+    ) -> Result<(), Refusal> {
+        let Prepared {
+            config,
+            command_line,
+            options,
+        } = prepared;
+        let host = self.hunts_whole_scripts.then(|| script_host(store)).transpose();
+        let host =
+            host.map_err(|error| Refusal::Failed(format!("the program that starts scripts cannot be built: {error}")))?;
+        let scripts = Scripts {
+            is_selected: &|test: &Test| self.selects(test) && !settings(test, config, command_line, options).skip,
+            host: host.as_deref(),
+            store,
+            must_stop: &|| options.interrupted.load(Relaxed),
+        };
+        discovery.add_scripts(&scripts).map_err(not_recorded)
+    }
+}
+
+/// Builds the program that starts a script under control. It stays in the store, for replays.
+fn script_host(store: &Path) -> io::Result<PathBuf> {
+    let directory = std::path::absolute(store)?.join("programs");
+    std::fs::create_dir_all(&directory)?;
+    let draft = tempfile::tempdir_in(&directory)?;
+    std::fs::write(draft.path().join("script_host.c"), SCRIPT_HOST)?;
+    let mut compiler = Command::new(std::env::current_exe()?);
+    compiler.args([
+        "cc",
+        "-O1",
+        "-ffile-compilation-dir=.",
+        "script_host.c",
+        "-o",
+        "script_host",
+    ]);
+    let output = compiler.current_dir(draft.path()).stdin(Stdio::null()).output()?;
+    if !output.status.success() {
+        return Err(io::Error::other(String::from_utf8_lossy(&output.stderr).into_owned()));
+    }
+    let host = directory.join("script_host");
+    std::fs::rename(draft.path().join("script_host"), &host)?;
+    Ok(host)
+}

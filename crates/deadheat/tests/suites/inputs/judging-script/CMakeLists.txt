@@ -1,0 +1,7 @@
+cmake_minimum_required(VERSION 3.20)
+project(judging C)
+find_package(Threads REQUIRED)
+enable_testing()
+add_executable(sum sum.c)
+target_link_libraries(sum Threads::Threads)
+add_test(NAME prints_two COMMAND sh -c "test \"$(./sum)\" = 2")

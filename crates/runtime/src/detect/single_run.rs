@@ -1,0 +1,189 @@
+//! Detection in an observed run, which cannot be repeated ([`deadheat_detect::RecentAccesses`]).
+//!
+//! It takes the place of run 2's detector. The context word matches no cell, so every check reaches [`super::statements`]. A race is
+//! recorded at once, since a server is often killed.
+
+use crate::base::frames::Frame;
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::base::report;
+use crate::detect::{annotations, check, observe, statements, unseen};
+use crate::direct::targets;
+use crate::memory::{self, stack, stacks};
+use crate::sched::token;
+use crate::site::{self, Site};
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use deadheat_detect::{AccessFlags, Lockset, RecentAccess, RecentAccesses};
+use deadheat_model::{Access, ByteRange, SiteId, SiteKind, ThreadId};
+use deadheat_wire::record::{Notice, Pair, Record, Witness};
+use hashbrown::{HashMap, HashSet};
+
+/// The most origins that are told apart by their locks. Further ones are recorded as holding none.
+const MAX_ORIGINS: usize = 1 << 22;
+
+/// Where an access is made, and under which locks.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Origin {
+    site: SiteId,
+    kind: SiteKind,
+    stack: u32,
+    locks: Lockset,
+}
+
+#[derive(Default)]
+struct Origins {
+    list: Vec<Origin>,
+    numbers: HashMap<Origin, u32, FixedState>,
+}
+
+impl Origins {
+    fn number(&mut self, mut origin: Origin) -> u32 {
+        if self.list.len() >= MAX_ORIGINS {
+            origin.locks = Lockset::EMPTY;
+        }
+        *self.numbers.entry(origin).or_insert_with(|| {
+            self.list.push(origin);
+            self.list.len() as u32 - 1
+        })
+    }
+}
+
+#[derive(Default)]
+struct Run {
+    accesses: RecentAccesses,
+    origins: Origins,
+    /// The pairs of sites that are recorded, and whether they race for certain.
+    reported: HashSet<(SiteId, SiteId, bool), FixedState>,
+}
+
+static RUN: Held<Option<Box<Run>>> = Held::new(None);
+
+/// All memory is checked from now on.
+pub fn start() {
+    *RUN.get() = Some(Box::default());
+    check::set_context(u32::MAX);
+}
+
+/// Whether this run is observed.
+#[inline(always)]
+pub fn is_on() -> bool {
+    RUN.get().is_some()
+}
+
+/// The other threads are gone in the child of a fork, and its memory is its own.
+pub fn forked() {
+    if let Some(run) = RUN.get() {
+        // Freeing the pages would copy them.
+        core::mem::forget(core::mem::take(&mut run.accesses));
+    }
+}
+
+/// The bytes belong to another object from now on.
+pub fn forget(start: u64, len: u64) {
+    if let Some(run) = RUN.get() {
+        run.accesses.forget(start, len);
+    }
+}
+
+/// The running thread executes a statement that touches these granules, each with a mask of its bytes.
+#[inline]
+pub fn access(
+    thread: ThreadId,
+    site: &Site,
+    flags: AccessFlags,
+    (bytes, frame): (ByteRange, Frame),
+    granules: impl Iterator<Item = (u64, u8)>,
+) {
+    let (Some(run), Some(clocks)) = (RUN.get(), observe::clocks()) else {
+        return;
+    };
+    if token::scheduler().threads.count() == 1 || annotations::excuse(thread, flags.write, bytes) {
+        return;
+    }
+    let context = clocks.context(thread, flags.atomic);
+    let (locks, epoch) = (clocks.context_of(context).lockset, clocks.full_epoch(thread));
+    let (mut number, mut races) = (None, Vec::new());
+    let mut origin = || {
+        let pc = if site.nop == 0 { site::nop_of(site.id) } else { site.nop };
+        run.origins.number(Origin {
+            site: site.id,
+            kind: site.kind,
+            stack: stacks::number(Frame { pc, ..frame }, true, stack::bounds(frame.frame)),
+            locks,
+        })
+    };
+    for (granule, mask) in granules {
+        // The parts of a large block that were never used need no history.
+        if site.kind == SiteKind::Free && !run.accesses.has_page(granule) {
+            continue;
+        }
+        let new = RecentAccess {
+            thread,
+            epoch,
+            witness: 0,
+            mask,
+            flags,
+        };
+        let race = |old: &RecentAccess, new: &RecentAccess| {
+            if races
+                .iter()
+                .all(|(_, known, _): &(u64, RecentAccess, _)| known.witness != old.witness)
+            {
+                races.push((granule, *old, *new));
+            }
+        };
+        let witness = || *number.get_or_insert_with(&mut origin);
+        run.accesses.access(clocks, granule, new, witness, race);
+    }
+    for (granule, old, new) in races {
+        run.report(granule, [old, new], frame);
+    }
+}
+
+impl Run {
+    #[cold]
+    fn report(&mut self, granule: u64, pair: [RecentAccess; 2], frame: Frame) {
+        let origin = |access: &RecentAccess| self.origins.list[access.witness as usize];
+        let [a, b] = pair.each_ref().map(|access| origin(access).site);
+        let precise = pair.iter().all(|access| !access.flags.inexact) && !unseen::may_have_run();
+        if !self.reported.insert((a.min(b), a.max(b), precise)) {
+            return;
+        }
+        let first_byte = |mask: u8| granule + u64::from(mask.trailing_zeros());
+        let [first, second] = pair.each_ref().map(|access| {
+            let origin = origin(access);
+            let bytes = ByteRange {
+                start: first_byte(access.mask),
+                len: access.mask.count_ones().into(),
+            };
+            Witness {
+                access: Access {
+                    thread: access.thread,
+                    site: origin.site,
+                    kind: origin.kind,
+                    bytes,
+                },
+                stack: stacks::get(origin.stack),
+                held: statements::locks(origin.locks),
+                before: Vec::new(),
+            }
+        });
+        targets::note_frame(frame);
+        report::write(&Record::Pair(Pair {
+            first,
+            second,
+            precise,
+            memory: memory::of(first_byte(pair[0].mask & pair[1].mask)),
+            count: 1,
+        }));
+    }
+}
+
+/// The run ends.
+pub fn finish() {
+    if let Some(count @ 1..) = RUN.get().as_ref().map(|run| run.accesses.restarts) {
+        let what = "histories of all memory dropped".into();
+        report::write(&Record::Notice(Notice::Cut { what, count }));
+    }
+}

@@ -1,0 +1,61 @@
+//! Paths that are built without allocating, since any thread or signal handler of a native run may need one.
+
+/// At most `N - 1` bytes, and a NUL. Text that does not fit makes it empty for good, which names no file.
+#[derive(Clone)]
+pub struct Text<const N: usize> {
+    bytes: [u8; N],
+    len: usize,
+}
+
+impl<const N: usize> Text<N> {
+    pub const EMPTY: Text<N> = Text { bytes: [0; N], len: 0 };
+
+    /// Appends bytes.
+    pub fn push(&mut self, more: impl AsRef<[u8]>) -> &mut Self {
+        let end = self.len + more.as_ref().len();
+        if end < N {
+            self.bytes[self.len..end].copy_from_slice(more.as_ref());
+            (self.bytes[end], self.len) = (0, end);
+        } else {
+            (self.bytes[0], self.len) = (0, N);
+        }
+        self
+    }
+
+    /// Appends 16 hexadecimal digits.
+    pub fn hex(&mut self, number: u64) -> &mut Self {
+        self.push(core::array::from_fn::<u8, 16, _>(|at| {
+            b"0123456789abcdef"[(number >> (60 - 4 * at)) as usize & 15]
+        }))
+    }
+
+    /// Appends decimal digits.
+    pub fn decimal(&mut self, number: u32) -> &mut Self {
+        if number >= 10 {
+            self.decimal(number / 10);
+        }
+        self.push([b'0' + (number % 10) as u8])
+    }
+
+    /// Replaces the text by what a system call writes into the buffer; it returns the length, or an error.
+    pub fn fill(&mut self, call: impl FnOnce(*mut u8, usize) -> isize) -> Option<()> {
+        self.len = usize::try_from(call(self.bytes.as_mut_ptr(), N - 1)).ok()?;
+        self.bytes[self.len] = 0;
+        Some(())
+    }
+
+    /// Keeps the first bytes.
+    pub fn truncate(&mut self, len: usize) {
+        if len < self.as_bytes().len() {
+            (self.bytes[len], self.len) = (0, len);
+        }
+    }
+
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.bytes[..self.len % N]
+    }
+
+    pub fn as_ptr(&self) -> *const u8 {
+        self.bytes.as_ptr()
+    }
+}
