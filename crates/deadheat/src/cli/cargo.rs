@@ -22,6 +22,7 @@ cargo deadheat: finds, proves and replays concurrency bugs in Rust programs
 Usage: cargo deadheat COMMAND [HUNT OPTIONS] [CARGO OPTIONS] [-- ARGUMENTS]
 
   test    Hunt in each test, and write one report
+  nextest Run cargo nextest, and hunt in each test that it starts
   hunt    Hunt in the program that cargo run would start
   build   Build with instrumentation
   run     Build with instrumentation, and run natively
@@ -65,6 +66,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         "run" | "r" => build("run", rest),
         "hunt" => hunt(rest),
         "test" | "t" => return test(rest),
+        "nextest" => nextest(rest),
         "select" => select(rest),
         "report" | "replay" | "bundle" | "verify" => stored(command, rest),
         cargo_targets::RUNNER => return cargo_targets::record(rest),
@@ -74,7 +76,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         }
         other => {
             return super::misused(&format!(
-                "cargo deadheat has no command `{other}`; the commands are test, hunt, build, run, select, report, replay, bundle and verify"
+                "cargo deadheat has no command `{other}`; the commands are test, nextest, hunt, build, run, select, report, replay, bundle and verify"
             ));
         }
     };
@@ -94,6 +96,17 @@ fn hunt(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     words.append(&mut split.hunt);
     words.push("--".into());
     finished(cargo.command("run", &split.cargo, Some(&words))?)
+}
+
+/// `cargo nextest run` with `deadheat launch` as its runner.
+fn nextest(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
+    let arguments = arguments.strip_prefix(&["run".into()]).unwrap_or(arguments);
+    let cargo = Cargo::prepare(arguments)?;
+    let mut split = Split::of::<TestOptions>(arguments);
+    let results = cargo.target().join("launched");
+    let mut words = vec![runner("deadheat")?, "launch".into(), "--results".into(), results.into()];
+    words.append(&mut split.hunt);
+    finished(cargo.command("nextest run", &split.cargo, Some(&words))?)
 }
 
 /// The options of `cargo deadheat test` that are not cargo's.

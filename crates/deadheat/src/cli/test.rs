@@ -33,7 +33,7 @@ const DEFAULT_BUDGET: Duration = Duration::from_secs(10);
 pub const EXAMPLES: &str = "\
 Examples:
 
-  deadheat build -- make && deadheat test --command 'make check'
+  deadheat test --command 'make check'            builds with deadheat; any harness
   CC=deadheat-cc CXX=deadheat-c++ cmake -B build && cmake --build build
   deadheat test build                             every test of a CMake or Meson build
   deadheat test build/queue_test --filter Push    a GoogleTest, Catch2 or doctest executable
@@ -54,7 +54,7 @@ pub struct Test {
     /// CMake or Meson build directories, cargo workspaces or test executables; the current directory by default
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// Run this shell command once, such as 'make check', and hunt in each instrumented program that it starts
+    /// Run this shell command once with deadheat's compilers, such as 'make check', and hunt in each instrumented program that it starts
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["paths", "arguments", "whole_scripts", "stdin"])]
     command: Option<OsString>,
     /// Hunt in each CTest or Meson test that is a script as a whole, so that its own checks judge every schedule

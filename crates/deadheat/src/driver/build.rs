@@ -76,6 +76,11 @@ pub fn build(command: &[OsString]) -> ExitCode {
     }
 }
 
+/// The variables with which any command builds with deadheat.
+pub fn variables() -> Vec<(&'static str, OsString)> {
+    environment(&installation::directory())
+}
+
 /// The variables that a build is given.
 fn environment(parts: &Path) -> Vec<(&'static str, OsString)> {
     let bin = installation::bin();

@@ -38,6 +38,8 @@ pub fn real(line: &CommandLine, clang: &Path) -> Option<PathBuf> {
     let chosen = line.last_value("-fuse-ld=").unwrap_or_default();
     let name = match chosen.to_str()? {
         "" | "ld" => "ld".to_owned(),
+        // Bazel asks the compiler where lld is, and passes the answer back. That answer names this program.
+        path if path.ends_with("/deadheat/linker/ld") => "ld.lld".to_owned(),
         path if path.starts_with('/') => return installation::which(chosen),
         flavour => format!("ld.{flavour}"),
     };

@@ -42,7 +42,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-pub use build::build;
+pub use build::{build, variables as build_variables};
 
 /// What the driver was called to compile by default; file names and `-x` override it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

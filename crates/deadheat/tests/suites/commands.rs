@@ -183,13 +183,7 @@ fn a_failure_counts_unless_the_command_accepts_it() {
 #[test]
 fn a_program_that_the_command_builds_and_deletes_is_kept() {
     let project = Project::copy("commands", "rebuilt");
-    let mut command = project.0.tool(&[
-        "test",
-        "--format=json",
-        "--command=make count && echo race | ./count - && rm count",
-    ]);
-    command.env("CC", crate::programs::dist().join("bin/deadheat-cc"));
-    let report = Report::of(command);
+    let report = run(&project, "make count && echo race | ./count - && rm count");
     assert_eq!(report.with("findings"), "count -", "{report:#?}");
     assert_eq!(
         project

@@ -134,6 +134,10 @@ interpose! {
     fn sysv_signal(_t; signal: c_int, address: usize) -> usize {
         simple(signal, address, libc::SA_RESETHAND | libc::SA_NODEFER)
     }
+    /// What `signal` is compiled to under a strict C or POSIX standard.
+    fn __sysv_signal(_t; signal: c_int, address: usize) -> usize {
+        simple(signal, address, libc::SA_RESETHAND | libc::SA_NODEFER)
+    }
     fn siginterrupt(_t; signal: c_int, interrupts: c_int) -> c_int {
         let mut handler = signals::handler(signal);
         handler.flags = if interrupts != 0 { handler.flags & !libc::SA_RESTART } else { handler.flags | libc::SA_RESTART };

@@ -23,10 +23,17 @@ pub(super) fn place(command: &OsStr) -> Result<Place, Refusal> {
             "--command is empty; name the command that runs the tests".into(),
         ));
     }
-    Ok(Place::Command(
-        name,
-        program("/bin/sh".as_ref(), &["-c".into(), command.into()])?,
-    ))
+    let mut shell = program("/bin/sh".as_ref(), &["-c".into(), command.into()])?;
+    // A harness often builds its tests first. A compiler of deadheat's that the user has named may have options.
+    let is_ours = |name: &str| name != "PATH" && std::env::var(name).is_ok_and(|value| value.contains("deadheat"));
+    for (name, value) in crate::driver::build_variables()
+        .into_iter()
+        .filter(|(name, _)| !is_ours(name))
+    {
+        shell.environment.retain(|(known, _)| known != name);
+        shell.environment.push((name.into(), value));
+    }
+    Ok(Place::Command(name, shell))
 }
 
 /// A command with this process's whole environment, since it may build with deadheat too.
@@ -70,8 +77,8 @@ impl TestOptions {
             _ => "failed, and ",
         };
         Err(Refusal::Failed(format!(
-            "`{name}` {failure}started no program that was built with deadheat, so nothing was tested.\n  Build the project \
-             again, for example: make clean && deadheat build -- make\n  If the harness caches results, make it run the tests again"
+            "`{name}` {failure}started no program that was built with deadheat, so nothing was tested.\n  Remove the \
+             earlier build, and let the command build again: make clean && deadheat test --command 'make check'\n  If the harness caches results, make it run the tests again"
         )))
     }
 

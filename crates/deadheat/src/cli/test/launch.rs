@@ -28,7 +28,7 @@ Examples:
 
   bazel test --config=deadheat //...        with --run_under='deadheat launch' in .bazelrc
   make check LOG_COMPILER='deadheat launch'
-  CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='deadheat launch' cargo deadheat nextest run
+  cargo deadheat nextest                    cargo nextest run, with this as its runner
   deadheat merge .deadheat/launched         one report of all launched tests
 
 The test runs once as usual, with its own output. The report follows on standard error,

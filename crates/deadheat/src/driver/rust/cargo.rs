@@ -58,7 +58,7 @@ impl Cargo {
         runner: Option<&[OsString]>,
     ) -> Result<Command, DriverError> {
         let mut command = Command::new(&self.program);
-        command.arg(name);
+        command.args(name.split(' '));
         if !names(before_dashes(arguments), "--target") {
             command.args(["--target", TARGET]);
         }
