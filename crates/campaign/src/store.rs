@@ -368,6 +368,12 @@ impl Store {
         Ok(inputs)
     }
 
+    /// Whether the finding with this label was seen in the real run of a test command.
+    pub fn is_observed(&self, label: &str) -> Result<bool, StoreError> {
+        let sql = "SELECT EXISTS (SELECT 1 FROM findings WHERE fingerprint = ?1 AND body ->> 'evidence' = 'observed')";
+        Ok(self.connection.query_row(sql, [self.fingerprint(label)?], |row| row.get(0))?)
+    }
+
     /// The inputs with a suspicion of this label, the latest first.
     pub fn owners(&self, label: &str) -> Result<Vec<Input>, StoreError> {
         let number: Option<i64> = label.trim_start_matches(['F', 'f']).parse().ok();

@@ -167,7 +167,7 @@ impl Baseline {
                     seen.entry(known.cause.clone()).or_insert(Status::NotProven);
                 }
             }
-            if group.main().verdict > Verdict::Suspected {
+            if group.entries.iter().any(|entry| entry.counts_as() > Verdict::Suspected) {
                 seen.extend(causes.into_iter().map(|cause| (cause.into(), Status::Known)));
             }
         }
@@ -183,7 +183,7 @@ impl Baseline {
             .entries
             .iter()
             .zip(&self.commands)
-            .filter(|(entry, _)| entry.verdict > Verdict::Suspected);
+            .filter(|(entry, _)| entry.counts_as() > Verdict::Suspected);
         for (entry, own) in proven.clone() {
             // No hunt has the empty command, so an entry without commands stays unchecked.
             let own = own.iter().cloned().chain(own.is_empty().then(String::new));
@@ -264,7 +264,7 @@ pub fn lines(report: &Report) -> Vec<String> {
     };
     let with = |status| accepted.iter().filter(move |accepted| accepted.status == status);
     let (new, known, fixed) = (
-        report.count(Verdict::Real),
+        report.count(Verdict::Real) + report.count_observed(),
         with(Status::Known).count(),
         with(Status::Fixed).count(),
     );

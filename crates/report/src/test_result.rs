@@ -149,6 +149,8 @@ pub enum Unrepeatable {
     LargeInput,
     /// Its files could not all be recorded.
     Lost,
+    /// It passed in the real run, and fails when it is repeated.
+    Fails,
 }
 
 impl fmt::Display for Reason {
@@ -183,6 +185,9 @@ impl fmt::Display for Reason {
             Reason::Observed => f.write_str("checked once, while the command ran"),
             Reason::NotRepeatable(why) => f.write_str(match why {
                 Unrepeatable::Peer => "it talks to another process of the command, so it cannot be repeated",
+                Unrepeatable::Fails => {
+                    "it passed under the command, but fails when repeated; it needs something that was not recorded"
+                }
                 Unrepeatable::LargeInput => "its input is too large to be recorded; run it on a smaller one",
                 Unrepeatable::Lost => {
                     "its files could not be recorded: there are too many, or the temporary directory is full"

@@ -22,7 +22,7 @@ use total::Total;
 pub enum MergeError {
     /// None of the stores has a finished shard.
     #[error(
-        "there is no finished shard to merge; name the stores of commands that ran with --shard{}",
+        "there is no finished shard to merge; name the stores of commands that ran with --shard, or of launched tests{}",
         .0.iter().map(|notice| format!("\n  {notice}")).collect::<String>()
     )]
     NoShard(Vec<ShardNotice>),

@@ -37,6 +37,11 @@ pub enum Error {
     Unknown(String, String),
     #[error("{0} was not shown yet, so there is no execution to repeat; `deadheat confirm {0} -- PROGRAM` tries it")]
     Suspected(String),
+    #[error(
+        "{0} was observed in a test command's real run, which cannot be repeated. To check a fix, run that command again; to \
+         prove the race, give the program a client: deadheat hunt --with CLIENT -- PROGRAM"
+    )]
+    Observed(String),
     #[error("the warnings of a scan have no run to repeat; `deadheat hunt --scan -- PROGRAM` tries to prove them")]
     OfScan,
     #[error("the input of {0} is not in the store")]
@@ -83,6 +88,7 @@ pub fn store_directory(given: Option<&Path>, program: Option<&Program>) -> PathB
 pub fn not_recorded(store: &Store, id: &str) -> Error {
     let directory = store.directory().unwrap_or(Path::new("")).display();
     match store.owners(id) {
+        Ok(_) if store.is_observed(id).unwrap_or(false) => Error::Observed(id.into()),
         Ok(owners) if owners.is_empty() && store.directory().is_some_and(has_scan) => Error::OfScan,
         Ok(owners) if owners.is_empty() => Error::Unknown(id.into(), directory.to_string()),
         Ok(_) => Error::Suspected(id.into()),

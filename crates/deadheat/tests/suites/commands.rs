@@ -212,6 +212,14 @@ fn a_server_is_checked_in_its_real_run() {
     assert!(finding["verdict"] == "suspected" && finding["evidence"] == "observed" && finding["replay"].is_null());
     let accesses = finding["accesses"].as_array().unwrap();
     assert!(accesses.len() == 2 && accesses.iter().all(|access| access["stack"][0]["function"] == "serve"));
+    let (status, refusal) = project.0.run(&["replay", "--store=race", "F1"]);
+    assert!(status == 3 && refusal.contains("was observed"), "{refusal}");
+    let stored = project.json("report", &["--store=race", "--all"]);
+    assert_eq!(
+        (stored.status, stored.with("findings")),
+        (1, racy.with("findings")),
+        "{stored:#?}"
+    );
     let (_, listed) = project.0.run(&["report", "--store=race"]);
     assert!(
         listed.contains("requests") && listed.contains("observed once"),
@@ -229,4 +237,18 @@ fn a_server_is_checked_in_its_real_run() {
         "{unseen:#?}"
     );
     assert!(first_finding(&unseen)["unproven"].to_string().contains("libspin"));
+}
+
+#[test]
+fn a_program_that_needs_an_inherited_descriptor_is_not_blamed() {
+    let project = built("descriptors", &["count"]);
+    let script =
+        "set -e; echo race > in; ./count /dev/fd/3 3< in; ln -s /dev/fd/7 link; echo calm > in; ./count link 7< in";
+    let report = run(&project, script);
+    assert_eq!(report.with("findings"), "count (observed)", "{report:#?}");
+    assert_eq!(report.with("incomplete"), "count link");
+    assert_eq!(
+        report.test("count link")["remaining"][0]["reason"],
+        "unrepeatable-tests"
+    );
 }

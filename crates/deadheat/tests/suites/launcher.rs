@@ -44,4 +44,5 @@ fn skips_and_uninstrumented_tests_keep_their_own_status() {
     assert_eq!(status(&["--no-such-option", "true"]), 2);
     let merged = project.json("merge", &[".deadheat/launched"]);
     assert!(!merged.is_complete(), "{merged:#?}");
+    assert_eq!(merged.with("skipped"), "sh -c 'exit 77'");
 }

@@ -116,7 +116,7 @@ impl<'a> Recorder<'a> {
                 .collect(),
             libraries: hashed.filter(|(_, hash)| *hash != program).collect(),
             proven: reported()
-                .filter(|finding| finding.verdict > Verdict::Suspected)
+                .filter(|finding| finding.counts_as() > Verdict::Suspected)
                 .count(),
             unfinished: false,
         }

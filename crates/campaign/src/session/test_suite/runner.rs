@@ -21,7 +21,7 @@ use crate::suite::recording::Recorded;
 use crate::suite::test_case::Test;
 use deadheat_confirm::Host;
 use deadheat_planner::{Effort, suite};
-use deadheat_report::test_result::{Reason, TestStatus};
+use deadheat_report::test_result::{Reason, TestStatus, Unrepeatable};
 use deadheat_wire::record::Module;
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -253,19 +253,26 @@ impl<'a> Runner<'a> {
             Some(Recorded::Repeatable(_)) if self.is_over() => {}
             Some(Recorded::Repeatable(snapshot)) => match snapshot.restore(&test.program) {
                 Ok(program) => {
-                    let options = Options {
-                        limit: options.limit.or((!snapshot.has_exited).then_some(KILLED_LIMIT)),
-                        ..options.clone()
+                    let limit = options.limit.or(snapshot.status.is_none().then_some(KILLED_LIMIT));
+                    let restored = Test {
+                        program,
+                        ..test.clone()
                     };
                     self.hunt(
                         pass,
-                        &Test {
-                            program,
-                            ..test.clone()
+                        &restored,
+                        &Options {
+                            limit,
+                            ..options.clone()
                         },
-                        &options,
                         examination,
                     );
+                    // Its cases may depend on each other, so only a whole program is known to have passed.
+                    let has_passed =
+                        test.framework.is_none() && (snapshot.status == Some(0) || test.expected.pass_status.is_some());
+                    if has_passed && examination.result.status == TestStatus::FailedByItself {
+                        examination.leave_out(Reason::NotRepeatable(Unrepeatable::Fails));
+                    }
                 }
                 Err(error) => examination.leave_out(Reason::Text(format!("its input cannot be restored: {error}"))),
             },

@@ -200,7 +200,7 @@ fn findings_of(store: &Store, test: &mut StoredTest) -> Result<Vec<Finding>, Sto
         None => Vec::new(),
     };
     findings.retain(|finding| !test.left_out.contains(&finding.fingerprint));
-    let proven = findings.iter().filter(|f| f.verdict > Verdict::Suspected).count();
+    let proven = findings.iter().filter(|f| f.counts_as() > Verdict::Suspected).count();
     // Version 8 of the store has no count.
     let expected = test.proven.max((test.result.status == TestStatus::Findings).into());
     if test.unfinished || proven < expected {

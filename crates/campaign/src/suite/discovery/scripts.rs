@@ -67,10 +67,14 @@ impl Discovery {
             false => tests.into_iter().for_each(|test| self.add_recorded(test)),
         }
         whole.group.clone_from(&whole.name);
+        if command.is_launched && has_tests {
+            whole.name += " (script)";
+        }
         match failure {
             Some(reason) if command.is_launched => whole.recorded = Some(Recorded::ScriptFailed(reason, String::new())),
             Some(reason) => whole.recorded = Some(Recorded::CommandFailed(reason)),
             None if has_tests => return Ok((end, true)),
+            None if end != End::Exit(0) => whole.obstacle = Some(Reason::SkipsItself),
             None => whole.obstacle = Some(Reason::NotInstrumented(command.name)),
         }
         self.found.tests.push(whole);

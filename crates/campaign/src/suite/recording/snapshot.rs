@@ -38,8 +38,8 @@ pub struct Snapshot {
     recording: Arc<Recording>,
     stdin: Option<PathBuf>,
     paths: BTreeMap<PathBuf, Found>,
-    /// Whether the real run exited. If not, the command has killed it, and a repetition may never end.
-    pub has_exited: bool,
+    /// The exit status of the real run. Without one, the command has killed it, and a repetition may never end.
+    pub status: Option<i32>,
 }
 
 pub(super) fn version(file: &Metadata) -> u64 {
@@ -128,7 +128,7 @@ impl Snapshot {
             recording: recording.clone(),
             stdin,
             paths,
-            has_exited: root.status.is_some(),
+            status: root.status,
         })
     }
 

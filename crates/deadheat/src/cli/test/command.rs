@@ -14,6 +14,9 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::Ordering::Relaxed;
 
 const SCRIPT_HOST: &str = include_str!("script_host.c");
+const REBUILD: &str = ".
+  Remove the earlier build, and let the command build again: make clean && deadheat test --command 'make check'
+  If the harness caches results, make it run the tests again";
 
 /// The place of `--command`.
 pub(super) fn place(command: &OsStr) -> Result<Place, Refusal> {
@@ -70,15 +73,14 @@ impl TestOptions {
         };
         let store = self.runs.store.clone().unwrap_or_else(|| store::DIRECTORY.into());
         let added = discovery.add_command(command, &store, &|| options.interrupted.load(Relaxed));
-        let failure = match added.map_err(not_recorded)? {
+        let (failure, advice) = match added.map_err(not_recorded)? {
             _ if options.interrupted.load(Relaxed) => return Err(HuntError::Interrupted.into()),
             (_, true) => return Ok(()),
-            (End::Exit(0), _) => "",
-            _ => "failed, and ",
+            (End::Exit(0), _) => ("", REBUILD),
+            _ => ("failed, and ", ""),
         };
         Err(Refusal::Failed(format!(
-            "`{name}` {failure}started no program that was built with deadheat, so nothing was tested.\n  Remove the \
-             earlier build, and let the command build again: make clean && deadheat test --command 'make check'\n  If the harness caches results, make it run the tests again"
+            "`{name}` {failure}started no program that was built with deadheat, so nothing was tested{advice}"
         )))
     }
 

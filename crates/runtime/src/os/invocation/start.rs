@@ -112,8 +112,15 @@ pub unsafe fn begin(arguments: Strings, environment: Strings) {
     let is_pipe = |argument: &[u8]| {
         status(libc::AT_FDCWD, argument.as_ptr(), 0).is_some_and(|file| file.st_mode & libc::S_IFMT == libc::S_IFIFO)
     };
+    let is_inherited = |argument: &[u8]| {
+        let number = argument
+            .strip_prefix(b"/dev/fd/")
+            .or(argument.strip_prefix(b"/proc/self/fd/"));
+        number.is_some_and(|number| !matches!(number, [b'0'..=b'2']))
+    };
     // SAFETY: as above.
-    let names_pipe = unsafe { strings(arguments) }.any(|word| is_pipe(word) && !word.starts_with(b"/dev/std"));
+    let mut words = unsafe { strings(arguments) };
+    let names_pipe = words.any(|word| is_inherited(word) || is_pipe(word) && !word.starts_with(b"/dev/std"));
     if names_pipe {
         mark(marker::PIPE, None);
     }
