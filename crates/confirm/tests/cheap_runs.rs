@@ -428,7 +428,8 @@ int main(void) {
 fn a_busy_loop_takes_virtual_time_so_that_short_sleeps_beside_it_are_cheap() {
     let built = Built::new("busy", BUSY_LOOPS);
     let plan = Plan::new(Mode::Granules { per_signature: 16 }, Policy::Fifo);
-    let output = built.stage().run(&plan).unwrap().stdout.text();
+    let run = built.stage().run(&plan).unwrap();
+    let output = run.stdout.text();
     let turns = |line: &str| line.parse::<u32>().unwrap().div_ceil(plan.back_edges);
     // A sleep lasts for two turns of the plain loop, and for one with fences.
     let turns: Vec<u32> = output.lines().map(turns).collect();

@@ -202,7 +202,8 @@ mod tests {
 
     #[test]
     fn only_the_last_component_may_be_a_link_or_missing() {
-        let temporary = tempfile::tempdir().unwrap();
+        let scratch = crate::run::scratch::Scratch::new().unwrap();
+        let temporary = scratch.run().unwrap();
         let here = temporary.path().canonicalize().unwrap();
         std::fs::create_dir_all(here.join("a/b")).unwrap();
         std::os::unix::fs::symlink("a/b", here.join("link")).unwrap();

@@ -82,7 +82,7 @@ pub fn evidence(finding: &Finding, verbose: bool) -> String {
         let doubt = finding
             .unproven
             .as_ref()
-            .map(|why| crate::reading::printable(&why.to_string()).into());
+            .map(|why| crate::reading::printable(&why.to_string()));
         let what: String = doubt.unwrap_or_else(|| words::evidence(Evidence::Observed).into());
         return format!("observed once, with no replay: {what}");
     }

@@ -69,11 +69,10 @@ fn invocation_directory(command: &Name, id: u32) -> Name {
 /// Makes the directory of a new invocation, and returns its id.
 fn new_invocation(command: &Name) -> Option<u32> {
     let ids = (0..Mark::MAX_ID).map(|n| (getpid() as u32 + n) % Mark::MAX_ID + 1);
-    // SAFETY: a path with its end.
     let make = |id: u32| {
-        (id, unsafe {
-            sys!(libc::SYS_mkdir, invocation_directory(command, id).as_ptr(), 0o700)
-        })
+        let path = invocation_directory(command, id);
+        // SAFETY: a path with its end.
+        (id, unsafe { sys!(libc::SYS_mkdir, path.as_ptr(), 0o700) })
     };
     let (id, result) = ids.map(make).find(|(_, result)| *result != -(libc::EEXIST as isize))?;
     (result == 0).then_some(id)
