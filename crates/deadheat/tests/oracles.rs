@@ -72,7 +72,8 @@ fn a_native_run_that_meets_the_bug_does_not_turn_the_oracle_off() {
     // The first native run is rejected as if it had lost the update. Every one is, once the marker cannot be made.
     let harms_with = |marker: &str| {
         let unlucky = format!("test -z \"$DEADHEAT_PLAN\" && ! test -e {marker} && {{ touch {marker}; exit 5; }}");
-        harms(&place, &["--check", &format!("{unlucky}; grep -q '^2$'")]).1
+        let store = format!("--store=store-{}", marker.len());
+        harms(&place, &[&store, "--check", &format!("{unlucky}; grep -q '^2$'")]).1
     };
     let told = harms_with("marker");
     assert!(told.contains("harmful data race on global `sum`"), "{told}");

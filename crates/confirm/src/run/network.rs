@@ -57,7 +57,7 @@ pub(crate) fn was_used(pid: u32) -> bool {
 }
 
 /// Whether the program or one of its libraries calls one of these functions. A file that cannot be read may.
-pub(crate) fn imports_any(program: &Path, records: &Records, functions: &[&str]) -> bool {
+fn imports_any(program: &Path, records: &Records, functions: &[&str]) -> bool {
     let loaded = records.modules.iter().map(|m| &m.path);
     let loaded = loaded.chain(records.libraries(0).map(|(path, _)| path));
     let own = |path: &&Path| {

@@ -3,7 +3,6 @@
 use super::{End, Prepared, Run, RunError, Stage, StopReason};
 use crate::run::command::{self, Shape};
 use crate::run::isolation::Isolation;
-use crate::run::network;
 use crate::run::output::Growing;
 use crate::run::pool::{self, Kind};
 use crate::run::records::Records;
@@ -14,7 +13,6 @@ use deadheat_wire::server::{MAGIC, Patches};
 use std::fs::File;
 use std::io;
 use std::path::Path;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Instant, SystemTime};
 
@@ -30,7 +28,6 @@ pub(super) struct Serving {
     served: AtomicU64,
     /// The servers that a run left unusable.
     lost: AtomicU64,
-    may_load_twice: OnceLock<bool>,
 }
 
 /// A server that a stage has taken for one run.
@@ -206,13 +203,11 @@ impl Stage {
     /// Gives the server fresh overlays after a run with these records, which is cheaper than a new server. Returns whether it is usable.
     pub(super) fn renew_overlays(&self, server: &mut Server, records: &Records) -> bool {
         // The loader knows a library by its device, which a fresh overlay changes. `dlopen` could then load it a second time.
-        let may_load_twice = || {
-            records.libraries(0).any(|(path, _)| Path::new(path) != self.program.file && server.covers(path.as_ref()))
-                && network::imports_any(&self.program.file, records, &["dlopen", "dlmopen"])
-        };
+        let mut libraries = records.libraries(0).map(|(path, _)| Path::new(path));
+        let may_load_twice = libraries.any(|path| path != self.program.file && server.covers(path));
         self.program.chosen.files.is_empty()
             && records.ended.is_some()
-            && !*self.serving.may_load_twice.get_or_init(may_load_twice)
+            && !may_load_twice
             && server.renew_overlays()
     }
 
