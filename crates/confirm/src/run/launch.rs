@@ -260,6 +260,10 @@ fn open_as(path: &CStr, number: i32) -> io::Result<()> {
     unsafe {
         let fd = libc::open(path.as_ptr(), libc::O_PATH | libc::O_CLOEXEC);
         succeeded(fd)?;
+        // The tool has that many descriptors open when it keeps many fork servers, and `dup3` refuses equal numbers.
+        if fd == number {
+            return Ok(());
+        }
         succeeded(libc::dup3(fd, number, libc::O_CLOEXEC))?;
         succeeded(libc::close(fd))
     }
@@ -513,4 +517,23 @@ pub(crate) fn probe(namespaces: Namespaces, directories: &[PathBuf], run: &Path)
         private: Some((namespaces, directories, run)),
     };
     launch.spawn()?.wait().map(|_| ())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_can_be_opened_as_the_lowest_free_descriptor() {
+        let mut command = Command::new("/bin/true");
+        // SAFETY: system calls only, in a child that has one thread.
+        unsafe {
+            command.pre_exec(|| {
+                let lowest = libc::dup(2);
+                libc::close(lowest);
+                open_as(c"/", lowest)
+            })
+        };
+        assert!(command.status().unwrap().success());
+    }
 }
