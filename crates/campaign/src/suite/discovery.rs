@@ -196,12 +196,12 @@ impl Discovery {
 }
 
 /// Whether these arguments make a test framework list its tests or print its help.
-pub fn is_query(arguments: &[OsString]) -> bool {
-    let prefixes = ["--list", "--gtest_list_tests", "--dt-list", "--help"];
-    arguments.iter().any(|word| {
-        prefixes
-            .iter()
-            .any(|prefix| word.as_bytes().starts_with(prefix.as_bytes()))
+fn is_query(arguments: &[OsString]) -> bool {
+    let mut words = arguments.iter().filter_map(|word| word.to_str());
+    words.any(|word| {
+        ["--list", "--gtest_list_tests", "--help"].contains(&word)
+            || word.starts_with("--list-")
+            || word.starts_with("--dt-list-")
     })
 }
 

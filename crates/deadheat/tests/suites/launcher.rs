@@ -46,3 +46,11 @@ fn skips_and_uninstrumented_tests_keep_their_own_status() {
     assert!(!merged.is_complete(), "{merged:#?}");
     assert_eq!(merged.with("skipped"), "sh -c 'exit 77'");
 }
+
+#[test]
+fn an_argument_that_looks_like_a_listing_does_not_hide_a_test() {
+    let project = built("launcher-listen", &["count"]);
+    project.0.write("--listen", "race\n");
+    let (status, output) = project.0.run(&["launch", BUDGET, "./count", "--listen"]);
+    assert_eq!(status, 1, "{output}");
+}

@@ -10,7 +10,7 @@ use deadheat_campaign::report::{Notice, exit};
 use deadheat_campaign::shard::job::Part;
 use deadheat_campaign::shard::record;
 use deadheat_campaign::store::{self, StoreError};
-use deadheat_campaign::suite::discovery::{self, Discovery, TestCommand};
+use deadheat_campaign::suite::discovery::{Discovery, TestCommand};
 use deadheat_campaign::{HuntError, Session};
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
@@ -112,7 +112,8 @@ impl Launch {
             return Err(Refusal::Usage(format!("unknown option {}", self.words[0].display())));
         }
         let program = command::program(&self.words[0], &self.words[1..])?;
-        if discovery::is_query(&program.args) {
+        // nextest asks for the list of tests through its runner.
+        if program.args.starts_with(&["--list".into(), "--format".into()]) {
             return Err(command::not_recorded(
                 Command::new(&self.words[0]).args(&program.args).exec(),
             ));
