@@ -2,7 +2,7 @@
 //! input. A pure engine: traces in, inputs out; no I/O, no clock.
 //!
 //! - [`expression`], [`simplify`](Store), [`evaluate`]: bit-vector expressions, hash-consed; [`symbols`]: what they depend on;
-//! - [`solver`], [`bit_blast`], [`sat_solver`], `z3_solver`: satisfiability under assumptions, with cores;
+//! - [`solver`], [`bit_blast`], [`sat_solver`]: satisfiability under assumptions, with cores;
 //! - [`path`]: the constraints of one run, imported from its trace and held against its concrete values; `accesses`:
 //!   what it read and wrote between them; `aliases`: whether two threads' addresses are equal;
 //! - [`query`]: slicing by shared symbols, the model cache, and the re-check of every model;
@@ -34,8 +34,6 @@ pub mod search;
 mod simplify;
 pub mod solver;
 pub mod symbols;
-#[cfg(feature = "z3")]
-pub mod z3_solver;
 
 pub use corpus::Corpus;
 pub use distance::Flow;

@@ -268,13 +268,7 @@ proptest! {
         let mut builder = Builder::new(vec![[0, 0]]);
         steps.into_iter().for_each(|s| builder.step(s));
         let literals = literals(&builder, signs);
-        let found = judge(&mut SatSolver::default(), &builder.store, &literals)?;
-        if !found {
-            // The core was shown unsatisfiable by exhaustive search.
-            return Ok(());
-        }
-        #[cfg(feature = "z3")]
-        prop_assert!(judge(&mut deadheat_explore::z3_solver::Z3Solver::default(), &builder.store, &literals)?);
+        judge(&mut SatSolver::default(), &builder.store, &literals)?;
     }
 }
 

@@ -1,5 +1,7 @@
 //! Who calls whom.
 
+use petgraph::algo::kosaraju_scc;
+use petgraph::graph::{DiGraph, NodeIndex};
 use deadheat_ir::FunctionId;
 
 /// Calls and their targets.
@@ -128,50 +130,26 @@ impl CallGraph {
     }
 }
 
-/// Strongly connected components of a graph, successors first (Tarjan, SIAM J. Comput. 1972, without recursion).
-pub fn components(edges: &[Vec<FunctionId>]) -> Vec<Vec<FunctionId>> {
-    const NEW: u32 = u32::MAX;
-    let (mut index, mut low) = (vec![NEW; edges.len()], vec![0u32; edges.len()]);
-    let mut open = vec![false; edges.len()];
-    let (mut stack, mut result) = (Vec::new(), Vec::new());
-    let mut next = 0;
-    for root in 0..edges.len() {
-        if index[root] != NEW {
-            continue;
-        }
-        let mut calls: Vec<(usize, usize)> = vec![(root, 0)];
-        while let Some(&mut (node, ref mut edge)) = calls.last_mut() {
-            if *edge == 0 {
-                (index[node], low[node], open[node]) = (next, next, true);
-                next += 1;
-                stack.push(node);
-            }
-            if let Some(to) = edges[node].get(*edge).map(|to| to.index()) {
-                *edge += 1;
-                if index[to] == NEW {
-                    calls.push((to, 0));
-                } else if open[to] {
-                    low[node] = low[node].min(index[to]);
-                }
-                continue;
-            }
-            calls.pop();
-            if let Some(&(caller, _)) = calls.last() {
-                low[caller] = low[caller].min(low[node]);
-            }
-            if low[node] == index[node] {
-                let start = stack.iter().rposition(|member| *member == node).unwrap_or(0);
-                let mut component: Vec<FunctionId> = stack
-                    .drain(start..)
-                    .map(|member| FunctionId::new(member as u32))
-                    .collect();
-                component.iter().for_each(|member| open[member.index()] = false);
-                component.sort_unstable();
-                result.push(component);
-            }
-        }
+/// The strongly connected components of a graph, successors first, each in ascending order.
+pub fn strong_components<Node: Copy>(edges: &[Vec<Node>], index: impl Fn(Node) -> usize) -> Vec<Vec<usize>> {
+    let mut graph = DiGraph::<(), ()>::with_capacity(edges.len(), edges.iter().map(Vec::len).sum());
+    let nodes: Vec<_> = edges.iter().map(|_| graph.add_node(())).collect();
+    for (from, targets) in nodes.iter().zip(edges) {
+        graph.extend_with_edges(targets.iter().map(|to| (*from, nodes[index(*to)])));
     }
-    result
+    // petgraph's version of Tarjan's algorithm is recursive, and call chains can be long.
+    let sorted = |members: Vec<NodeIndex>| {
+        let mut members: Vec<usize> = members.into_iter().map(NodeIndex::index).collect();
+        members.sort_unstable();
+        members
+    };
+    kosaraju_scc(&graph).into_iter().map(sorted).collect()
+}
+
+/// Strongly connected components of a call graph, successors first.
+pub fn components(edges: &[Vec<FunctionId>]) -> Vec<Vec<FunctionId>> {
+    let functions = |members: Vec<usize>| members.into_iter().map(|n| FunctionId::new(n as u32)).collect();
+    strong_components(edges, |to| to.index()).into_iter().map(functions).collect()
 }
 
 #[cfg(test)]

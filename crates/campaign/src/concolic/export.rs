@@ -132,15 +132,8 @@ fn script(program: &Program, setup: Option<&str>, differences: &str, beyond: boo
 }
 
 fn quoted(bytes: &[u8]) -> Vec<u8> {
-    let mut text = vec![b'\''];
-    for byte in bytes {
-        match byte {
-            b'\'' => text.extend(b"'\\''"),
-            other => text.push(*other),
-        }
-    }
-    text.push(b'\'');
-    text
+    let quoted = shlex::bytes::Quoter::new().allow_nul(true).quote(bytes);
+    quoted.unwrap_or_default().into_owned()
 }
 
 #[cfg(test)]

@@ -1,12 +1,13 @@
 //! Replay tokens: an execution as a line of text that can be sent to someone with the same program.
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use deadheat_wire::plan::{Plan, PlanError};
 use deadheat_wire::released;
 use serde::{Deserialize, Serialize};
 
 /// First characters of a token.
 const PREFIX: &str = "dh1.";
-const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /// What a token names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,32 +51,14 @@ impl Token {
     pub fn encode(&self) -> String {
         let bytes = postcard::to_allocvec(self).unwrap_or_default();
         let check = crate::program::hash::Fnv::default().bytes(&bytes).number() as u16;
-        let mut text = String::from(PREFIX);
         let all: Vec<u8> = check.to_le_bytes().into_iter().chain(bytes).collect();
-        for chunk in all.chunks(3) {
-            let word = chunk
-                .iter()
-                .enumerate()
-                .fold(0u32, |w, (n, b)| w | u32::from(*b) << (16 - 8 * n));
-            for n in 0..=chunk.len() {
-                text.push(char::from(DIGITS[(word >> (18 - 6 * n)) as usize & 63]));
-            }
-        }
-        text
+        format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(all))
     }
 
     /// From text.
     pub fn decode(text: &str) -> Result<Token, TokenError> {
         let body = text.trim().strip_prefix(PREFIX).ok_or(TokenError::Form)?;
-        let mut bytes = Vec::new();
-        for chunk in body.as_bytes().chunks(4) {
-            let mut word = 0u32;
-            for (n, c) in chunk.iter().enumerate() {
-                let digit = DIGITS.iter().position(|d| d == c).ok_or(TokenError::Damaged)?;
-                word |= (digit as u32) << (18 - 6 * n);
-            }
-            bytes.extend((1..chunk.len()).map(|n| (word >> (24 - 8 * n)) as u8));
-        }
+        let bytes = URL_SAFE_NO_PAD.decode(body).map_err(|_| TokenError::Damaged)?;
         let (check, body) = bytes.split_at_checked(2).ok_or(TokenError::Damaged)?;
         if (crate::program::hash::Fnv::default().bytes(body).number() as u16).to_le_bytes() != check {
             return Err(TokenError::Damaged);

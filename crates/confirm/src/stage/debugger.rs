@@ -95,6 +95,5 @@ impl Stage {
 
 /// A space and a word for the shell with which gdb starts the program.
 fn quoted(word: &OsStr) -> Vec<u8> {
-    let pieces: Vec<&[u8]> = word.as_bytes().split(|byte| *byte == b'\'').collect();
-    [b" '", &pieces.join(&b"'\\''"[..])[..], b"'"].concat()
+    [b" ", &*shlex::bytes::try_quote(word.as_bytes()).unwrap_or_default()].concat()
 }

@@ -101,49 +101,9 @@ pub fn heights(graph: &[Vec<usize>]) -> Vec<usize> {
     heights
 }
 
-/// The strongly connected components, callees first (Tarjan, without recursion).
+/// The strongly connected components, callees first.
 pub fn components(graph: &[Vec<usize>]) -> Vec<Vec<usize>> {
-    const UNSEEN: usize = usize::MAX;
-    let count = graph.len();
-    let (mut index, mut low, mut open) = (vec![UNSEEN; count], vec![0; count], vec![false; count]);
-    let (mut path, mut components, mut next) = (Vec::new(), Vec::new(), 0);
-    for start in 0..count {
-        if index[start] != UNSEEN {
-            continue;
-        }
-        let mut calls = vec![(start, 0)];
-        while let Some(&mut (node, ref mut at)) = calls.last_mut() {
-            if *at == 0 && index[node] == UNSEEN {
-                (index[node], low[node], open[node]) = (next, next, true);
-                next += 1;
-                path.push(node);
-            }
-            match graph[node].get(*at).copied() {
-                Some(to) => {
-                    *at += 1;
-                    if index[to] == UNSEEN {
-                        calls.push((to, 0));
-                    } else if open[to] {
-                        low[node] = low[node].min(index[to]);
-                    }
-                }
-                None => {
-                    calls.pop();
-                    if let Some((caller, _)) = calls.last() {
-                        low[*caller] = low[*caller].min(low[node]);
-                    }
-                    if low[node] == index[node] {
-                        let from = path.iter().rposition(|n| *n == node).unwrap_or(0);
-                        let mut component: Vec<usize> = path.split_off(from);
-                        component.iter().for_each(|n| open[*n] = false);
-                        component.sort_unstable();
-                        components.push(component);
-                    }
-                }
-            }
-        }
-    }
-    components
+    deadheat_points_to::call_graph::strong_components(graph, |to| to)
 }
 
 #[cfg(test)]

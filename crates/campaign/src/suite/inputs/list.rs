@@ -3,7 +3,7 @@
 //! Each line holds shell words, of which the leading ones may be `stdin=FILE`, `env=NAME=VALUE`, `cwd=DIR` or
 //! `files=DIR`. Nothing is expanded, and `#` begins a comment. Parsing opens no file and stops at the first limit.
 
-use std::str::Chars;
+use shlex::Shlex;
 
 /// The maximum number of inputs in one list.
 pub const MAX_INPUTS: usize = 10_000;
@@ -89,34 +89,14 @@ impl Line {
 
 /// Splits a line into at most `limit` words, as a shell does.
 fn words(line: &str, limit: usize) -> Result<Vec<String>, SyntaxError> {
-    let mut words = Vec::new();
-    let mut word: Option<String> = None;
-    let mut characters = line.chars();
-    while let Some(character) = characters.next() {
-        match character {
-            '#' if word.is_none() => break,
-            _ if character.is_whitespace() => words.extend(word.take()),
-            _ if words.len() == limit => return Err(SyntaxError::TooManyWords),
-            '\'' | '"' => quoted(character, &mut characters, word.get_or_insert_default())?,
-            '\\' => word.get_or_insert_default().extend(characters.next()),
-            _ => word.get_or_insert_default().push(character),
-        }
-    }
-    words.extend(word);
-    Ok(words)
-}
-
-/// Appends the characters before the closing quote to a word.
-fn quoted(quote: char, characters: &mut Chars<'_>, word: &mut String) -> Result<(), SyntaxError> {
-    loop {
-        match characters.next().ok_or(SyntaxError::OpenQuote)? {
-            character if character == quote => return Ok(()),
-            '\\' if quote == '"' => match characters.next().ok_or(SyntaxError::OpenQuote)? {
-                escaped @ ('"' | '\\' | '$' | '`') => word.push(escaped),
-                other => word.extend(['\\', other]),
-            },
-            character => word.push(character),
-        }
+    // A backslash at the end escapes nothing, and is dropped.
+    let backslashes = line.len() - line.trim_end_matches('\\').len();
+    let mut lexer = Shlex::new(&line[..line.len() - backslashes % 2]);
+    let words: Vec<String> = lexer.by_ref().take(limit + 1).collect();
+    match () {
+        () if words.len() > limit => Err(SyntaxError::TooManyWords),
+        () if lexer.had_error => Err(SyntaxError::OpenQuote),
+        () => Ok(words),
     }
 }
 
@@ -129,6 +109,7 @@ mod tests {
         let split = |line| words(line, 10).unwrap();
         assert_eq!(split(r#"a 'b c' "d\"e" f\ g '' # h"#), ["a", "b c", "d\"e", "f g", ""]);
         assert_eq!(words("'a", 10), Err(SyntaxError::OpenQuote));
+        assert_eq!(split(r"a b\\\"), ["a", r"b\"]);
         assert!(split("  # nothing").is_empty());
         assert_eq!(words("a b c", 2), Err(SyntaxError::TooManyWords));
         assert_eq!(words("a b # c", 2).unwrap(), ["a", "b"]);
