@@ -190,6 +190,8 @@ pub enum Limit {
     UncontrolledProgram(String),
     /// A stopped run flagged memory, and no time was left to find the statements.
     ConflictsNotExamined,
+    /// An observed race is in a library that the test command has deleted or rebuilt.
+    ObservedLibraryGone,
     /// Some code is instrumented for ThreadSanitizer.
     SanitizerCode,
     /// A call that the scheduler does not model.
@@ -586,6 +588,10 @@ impl fmt::Display for Limit {
                 "the program runs `{}` outside deadheat's control, so bugs in it are not found; build it with deadheat, and \
                  do not clear DEADHEAT_PLAN and DEADHEAT_RECORD from its environment",
                 program.escape_debug()
+            ),
+            Limit::ObservedLibraryGone => f.write_str(
+                "a race was observed in a library that the command has since deleted or rebuilt, so it cannot be shown; \
+                 let the command keep the library",
             ),
             Limit::ConflictsNotExamined => f.write_str(
                 "a stopped run saw two threads access the same memory without a common lock, and no time was left to \

@@ -6,7 +6,7 @@ use deadheat_confirm::{End, Outcome, Program, StopReason};
 use deadheat_report::test_result::Reason;
 use std::io::{self, Read, Seek};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// CTest's default timeout.
@@ -32,7 +32,7 @@ pub struct Finished {
 /// wait, because output goes to files.
 pub fn run(program: &Program, must_stop: &dyn Fn() -> bool) -> io::Result<Finished> {
     let (stdout, stderr) = (tempfile::tempfile()?, tempfile::tempfile()?);
-    let mut child = Command::new(&program.file)
+    let child = Command::new(&program.file)
         .arg0(&program.name)
         .args(&program.args)
         .current_dir(&program.directory)
@@ -42,6 +42,15 @@ pub fn run(program: &Program, must_stop: &dyn Fn() -> bool) -> io::Result<Finish
         .stdout(stdout.try_clone()?)
         .stderr(stderr.try_clone()?)
         .spawn()?;
+    Ok(Finished {
+        end: wait(child, must_stop)?,
+        stdout: read(stdout)?,
+        stderr: read(stderr)?,
+    })
+}
+
+/// Waits for a command that runs on the real file system, and kills it when `must_stop` returns true.
+pub fn wait(mut child: Child, must_stop: &dyn Fn() -> bool) -> io::Result<End> {
     let mut poll = Duration::from_micros(500);
     let end = loop {
         if let Some(status) = child.try_wait()? {
@@ -58,11 +67,7 @@ pub fn run(program: &Program, must_stop: &dyn Fn() -> bool) -> io::Result<Finish
         poll = MAX_POLL.min(poll * 3 / 2);
     };
     deadheat_confirm::run::pool::files_changed();
-    Ok(Finished {
-        end,
-        stdout: read(stdout)?,
-        stderr: read(stderr)?,
-    })
+    Ok(end)
 }
 
 /// What a command has written to a file.

@@ -10,9 +10,10 @@ mod snapshot;
 
 pub use snapshot::Snapshot;
 
+use crate::suite::native;
 use crate::suite::test_case::Test;
 use deadheat_confirm::run::tied;
-use deadheat_confirm::{End, Program, StopReason};
+use deadheat_confirm::{End, Program};
 use deadheat_report::test_result::Reason;
 use deadheat_wire::channel;
 use deadheat_wire::invocation::{self as layout, Mark};
@@ -21,15 +22,13 @@ use invocation::Invocation;
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
 
 /// Scheduling points after which an observed thread lets others run. Its peers wait in real time.
 const OBSERVED_QUANTUM: u32 = 10_000;
-const MAX_POLL: Duration = Duration::from_millis(20);
 
 /// The directory that the programs of one command write to. It is removed with the last test that needs it.
 #[derive(Debug)]
@@ -42,16 +41,25 @@ pub struct Recording {
 /// What the real run of a command has left for one test.
 #[derive(Clone, Debug)]
 pub enum Recorded {
-    /// It is hunted with these files.
+    /// Its runs get these files.
     Repeatable(Arc<Snapshot>),
-    /// The record files of its observed runs.
-    Observed(Arc<Recording>, Vec<PathBuf>),
+    /// It had detection during the real run.
+    Observed(Arc<Recording>, Vec<ObservedRun>),
     /// It had one thread, and only started other programs or talked to them.
     SingleThreaded,
     /// The test is a script of a build system, which failed with this output.
     ScriptFailed(Reason, String),
     /// The test is the user's command, which failed.
     CommandFailed(Reason),
+}
+
+/// One process that had detection during the real run.
+#[derive(Clone, Debug)]
+pub struct ObservedRun {
+    /// Its record file.
+    pub record: PathBuf,
+    /// The path of its executable at that time.
+    pub program: PathBuf,
 }
 
 /// How the real run of a command went.
@@ -114,23 +122,7 @@ impl Recording {
         process.env_clear().envs(command.environment.iter().cloned());
         process.env(layout::VARIABLE, std::path::absolute(self.directory.path())?);
         process.stdin(stdin).stdout(stdout).stderr(stderr);
-        let mut child = tied::mark(&mut process, mark.encode()).spawn()?;
-        let mut poll = Duration::from_micros(500);
-        let end = loop {
-            if let Some(status) = child.try_wait()? {
-                break status
-                    .code()
-                    .map_or(End::Signal(status.signal().unwrap_or(0)), End::Exit);
-            } else if must_stop() {
-                child.kill()?;
-                child.wait()?;
-                break End::Stopped(StopReason::TimeLimit);
-            }
-            std::thread::sleep(poll);
-            poll = MAX_POLL.min(poll * 3 / 2);
-        };
-        deadheat_confirm::run::pool::files_changed();
-        Ok(end)
+        native::wait(tied::mark(&mut process, mark.encode()).spawn()?, must_stop)
     }
 
     /// The tests of the command that has run.

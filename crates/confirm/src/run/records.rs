@@ -188,6 +188,11 @@ impl Seen {
 }
 
 impl Records {
+    /// Whether the run has loaded any instrumented code.
+    pub fn has_sites(&self) -> bool {
+        self.modules.iter().any(|module| module.sites > 0 || module.calls)
+    }
+
     /// Threads other than a main thread, in all processes.
     pub fn started_threads(&self) -> usize {
         let threads = self.processes.iter().flat_map(|process| &process.threads);

@@ -6,7 +6,7 @@
 
 use super::arguments::{Hunt, Select};
 use super::combinations;
-use super::test::{self, Place, TestOptions, cargo_targets};
+use super::test::{self, Place, TestOptions, cargo_shim, cargo_targets};
 use crate::driver::DriverError;
 use crate::driver::rust::cargo::{Cargo, before_dashes, chooses_tests, names, runner};
 use clap::{Args, CommandFactory, FromArgMatches, Parser};
@@ -69,6 +69,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         "nextest" => nextest(rest),
         "select" => select(rest),
         "report" | "replay" | "bundle" | "verify" => stored(command, rest),
+        cargo_shim::SUBCOMMAND => cargo_shim::run(rest),
         cargo_targets::RUNNER => return cargo_targets::record(rest),
         "--help" | "-h" | "help" => {
             anstream::println!("{HELP}");

@@ -1,6 +1,7 @@
 //! `deadheat test` and `cargo deadheat test`: finds the tests of a suite, hunts in each, and writes one report.
 
 mod cargo_runner;
+pub(super) mod cargo_shim;
 pub mod cargo_targets;
 mod command;
 pub mod launch;

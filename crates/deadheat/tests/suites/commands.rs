@@ -252,3 +252,25 @@ fn a_program_that_needs_an_inherited_descriptor_is_not_blamed() {
         "unrepeatable-tests"
     );
 }
+
+#[test]
+fn cargo_test_is_a_command_like_any_other() {
+    let project = Project::copy("command-line", "cargo-command");
+    let script = "unset CARGO_TARGET_DIR RUSTFLAGS; cargo build && test -x target/debug/command-line && FROM_RUNNER=1 cargo -q test";
+    let report = run(&project, script);
+    let statuses = ["findings", "clean"].map(|status| report.with(status));
+    assert_eq!(statuses, ["racy", "locked"], "{report:#?}");
+}
+
+#[test]
+fn an_observed_server_may_be_deleted_and_must_be_instrumented() {
+    let project = built("deleted-server", &["client"]);
+    let serve = "./server s race & ./client s; kill -9 $!; wait; rm s server";
+    let deleted = run(&project, &format!("make server; {serve}"));
+    assert_eq!(deleted.with("findings"), "server (observed)", "{deleted:#?}");
+    assert_eq!(first_finding(&deleted)["accesses"][0]["stack"][0]["function"], "serve");
+
+    let link = "cc -w -c server.c spin.c && $CC -pthread server.o spin.o -o server";
+    let linked = run(&project, &format!("{link}; {serve}"));
+    assert_eq!(linked.with("incomplete"), "server (observed)", "{linked:#?}");
+}

@@ -55,12 +55,7 @@ pub(in crate::session) fn first_detection(stage: &Stage) -> Result<Detection, Ru
 
 /// Refuses a host without instrumented code whose whole run has loaded none either.
 pub(in crate::session) fn require_sites(stage: &Stage, run: &Run) -> Result<(), deadheat_confirm::ProgramError> {
-    let has_loaded = run
-        .records
-        .modules
-        .iter()
-        .any(|module| module.sites > 0 || module.calls);
-    match has_loaded || Outcome::of(run).inconclusive() || stage.program.check()?.has_sites {
+    match run.records.has_sites() || Outcome::of(run).inconclusive() || stage.program.check()?.has_sites {
         true => Ok(()),
         false => Err(deadheat_confirm::ProgramError::NoSites(stage.program.file.clone())),
     }

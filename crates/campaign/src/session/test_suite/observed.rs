@@ -11,11 +11,13 @@ use crate::predict::limits::Limits;
 use crate::program::input::Input;
 use crate::program::site_index::SiteIndex;
 use crate::store::{Store, StoreError};
+use crate::suite::recording::ObservedRun;
 use crate::suite::test_case::Test;
-use deadheat_confirm::{Case, End, Output, Records, Run, RunError};
+use deadheat_confirm::{Case, End, Output, ProgramError, Records, Run, RunError};
 use deadheat_model::{Evidence, Verdict};
 use deadheat_report::cause::{self, Sources};
 use deadheat_report::finding::{self, Finding, Report, Stats};
+use deadheat_report::notice::Limit;
 use deadheat_report::test_result::{Reason, TestStatus};
 use deadheat_report::unproven::Unproven;
 use deadheat_report::{Notice, Remaining};
@@ -23,13 +25,20 @@ use deadheat_wire::plan::Policy;
 use deadheat_wire::record::{self, UnseenPlace};
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
-fn read(file: &Path) -> Result<Listing, RunError> {
-    let records = File::open(file).and_then(|file| Records::read(&file, &[]));
+/// `program` is the executable as it was then, which is a copy if the command has deleted or rebuilt it.
+fn read(observed: &ObservedRun, program: &Path) -> Result<Listing, RunError> {
+    let records = File::open(&observed.record).and_then(|file| Records::read(&file, &[]));
+    let mut records = records.map_err(RunError::Files)?;
+    for module in &mut records.modules {
+        if Path::new(module.path.trim_end_matches(" (deleted)")) == observed.program {
+            module.path = program.to_string_lossy().into_owned();
+        }
+    }
     let run = Run {
-        records: records.map_err(RunError::Files)?,
+        records,
         end: End::Exit(0),
         stdout: Output::default(),
         stderr: Output::default(),
@@ -93,17 +102,32 @@ fn add_races(listing: &Listing, sites: &SiteIndex, all: &mut BTreeMap<String, Fi
 }
 
 /// The report of all observed runs of a program. Its findings are neither located nor stored yet.
-fn report(files: &[PathBuf], options: &Options) -> Result<Report, HuntError> {
+fn report(runs: &[ObservedRun], program: &Path, options: &Options) -> Result<Report, HuntError> {
     let (mut findings, mut limits, mut sites) = (BTreeMap::new(), Limits::default(), SiteIndex::default());
-    for file in files {
-        let listing = read(file)?;
+    let (mut has_sites, mut has_unnamed_races) = (false, false);
+    for run in runs {
+        let listing = read(run, program)?;
         limits.add(&listing.run);
+        has_sites |= listing.run.records.has_sites();
         if !listing.run.records.pairs.is_empty() {
             if !sites.is_of(&listing.run.records.modules) {
                 sites = SiteIndex::read(&listing.run.records.modules);
             }
             add_races(&listing, &sites, &mut findings);
+            let mut witnesses = listing
+                .run
+                .records
+                .pairs
+                .iter()
+                .flat_map(|pair| [&pair.first, &pair.second]);
+            has_unnamed_races |= witnesses.any(|witness| sites.site(witness.access.site).is_none());
         }
+    }
+    if !has_sites {
+        return Err(ProgramError::NoSites(program.into()).into());
+    }
+    if has_unnamed_races {
+        limits.say(Limit::ObservedLibraryGone);
     }
     let mut suppressed: BTreeMap<String, usize> = BTreeMap::new();
     findings.retain(|_, finding| {
@@ -124,6 +148,7 @@ fn report(files: &[PathBuf], options: &Options) -> Result<Report, HuntError> {
         unproven
             .into_iter()
             .chain(limits.cut_detection().then_some(Remaining::DetectionLimit))
+            .chain(limits.lost_control().then_some(Remaining::UncontrolledExec))
             .collect(),
     );
     let suppressed = suppressed
@@ -160,17 +185,17 @@ impl Examination {
     pub fn observe(
         &mut self,
         test: &Test,
-        files: &[PathBuf],
+        runs: &[ObservedRun],
         options: &Options,
         store: &Store,
     ) -> Result<(), HuntError> {
         let begun = Instant::now();
-        // The command may have deleted the program, or its directory.
+        // The command may have deleted the program's directory.
         let options = options
             .with_suppressions_of(&test.program)
             .map_or_else(|_| options.clone(), |(own, _)| own);
         let input = options.input_with_outputs(&test.program).map_err(RunError::Files)?;
-        let mut hunt = Hunt::of(report(files, &options)?);
+        let mut hunt = Hunt::of(report(runs, &test.program.file, &options)?);
         save(&mut hunt.report.findings, &input, store)?;
         (hunt.handed_on.input, hunt.store) = (input.hash(), store.directory().map(Into::into));
         let remaining = hunt.report.stats.remaining.clone();
@@ -190,7 +215,7 @@ impl Examination {
         self.result
             .set_findings(groups.iter().map(|group| group.main().id.clone()).collect());
         (self.result.reason, self.result.threaded) = (Some(Reason::Observed), true);
-        (self.result.runs, self.result.seconds) = (files.len() as u64, begun.elapsed().as_secs_f64());
+        (self.result.runs, self.result.seconds) = (runs.len() as u64, begun.elapsed().as_secs_f64());
         self.hunt = Some(hunt);
         Ok(())
     }

@@ -3,7 +3,7 @@
 use super::invocation::Invocation;
 use super::names::{self, Names, Variables};
 use super::snapshot::{self, Snapshot};
-use super::{Context, Recorded, Recording};
+use super::{Context, ObservedRun, Recorded, Recording};
 use crate::program::input::hash_file;
 use crate::suite::discovery::Framework;
 use crate::suite::test_case::{Test, file_name};
@@ -25,7 +25,7 @@ struct Family<'a> {
     is_driver: bool,
 }
 
-/// A program with threads, or one that starts itself, is hunted with its children. Any other is like a script.
+/// A program with threads, or one that starts itself, is tested together with its children. Any other is like a script.
 fn families(invocations: &[Invocation]) -> Vec<Family<'_>> {
     let mut families: Vec<Family<'_>> = Vec::new();
     let mut numbers: HashMap<u32, usize> = HashMap::new();
@@ -93,7 +93,7 @@ fn executable(recording: &Recording, invocation: &Invocation, file: PathBuf, pro
     Ok(kept)
 }
 
-/// What tells apart the tests that have the same name.
+/// What distinguishes tests that have the same name.
 type Identity = (Variables, String);
 
 /// The tests of invocations that are in the order of their starts.
@@ -124,7 +124,8 @@ pub(super) fn tests(
         let is_threaded = family.any(Invocation::is_threaded);
         for member in &family.members {
             if member.has_races || member.has_observed_threads && obstacle.is_some() {
-                observed.entry(member.program().file).or_default().push(member);
+                let kept = executable(recording, member, member.program().file, context.programs)?;
+                observed.entry(kept).or_default().push(member);
             }
         }
         let mut inputs = None;
@@ -159,11 +160,17 @@ pub(super) fn tests(
             .entry(identity)
             .or_insert(test);
     }
-    for runs in observed.into_values() {
+    for (file, runs) in observed {
         let mut test = Test::new("", runs[0].program());
+        test.obstacle = (!file.exists()).then_some(Reason::NotBuilt);
+        test.program.file = file;
+        let observed = |run: &&Invocation| ObservedRun {
+            record: run.record(),
+            program: run.program().file,
+        };
         test.recorded = Some(Recorded::Observed(
             recording.clone(),
-            runs.iter().map(|run| run.record()).collect(),
+            runs.iter().map(observed).collect(),
         ));
         let identity = (Variables::new(), names.plain(test.program.file.as_ref()));
         by_name

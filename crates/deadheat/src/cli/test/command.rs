@@ -1,6 +1,6 @@
 //! `--command`, and the scripts of build systems: tests that are found by running something for real.
 
-use super::{Place, Prepared, TestOptions, settings};
+use super::{Place, Prepared, TestOptions, cargo_shim, settings};
 use crate::cli::hunting::Refusal;
 use deadheat_campaign::confirm::{End, Program};
 use deadheat_campaign::report::Format;
@@ -65,13 +65,19 @@ impl TestOptions {
         } else {
             Stdio::inherit()
         };
+        let store = self.runs.store.clone().unwrap_or_else(|| store::DIRECTORY.into());
+        let mut program = shell.clone();
+        if let Some(shim) = cargo_shim::install(&store).map_err(not_recorded)?
+            && let Some((_, path)) = program.environment.iter_mut().find(|(name, _)| name == "PATH")
+        {
+            *path = [shim.as_os_str(), path].join(OsStr::new(":"));
+        }
         let command = TestCommand {
             name: name.into(),
-            program: shell.clone(),
+            program,
             streams: [Stdio::inherit(), stdout, Stdio::inherit()],
             is_launched: false,
         };
-        let store = self.runs.store.clone().unwrap_or_else(|| store::DIRECTORY.into());
         let added = discovery.add_command(command, &store, &|| options.interrupted.load(Relaxed));
         let (failure, advice) = match added.map_err(not_recorded)? {
             _ if options.interrupted.load(Relaxed) => return Err(HuntError::Interrupted.into()),

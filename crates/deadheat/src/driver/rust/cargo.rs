@@ -95,7 +95,7 @@ impl Cargo {
 }
 
 /// The cargo that called us, else the one on the path.
-fn program() -> PathBuf {
+pub fn program() -> PathBuf {
     std::env::var_os("CARGO").map_or_else(|| "cargo".into(), PathBuf::from)
 }
 
