@@ -7,6 +7,7 @@ pub mod guard;
 pub(crate) mod interned;
 pub mod path_map;
 pub mod relative_lockset;
+pub(crate) mod stable_names;
 pub mod state;
 pub mod symbolic_value;
 pub mod waited;

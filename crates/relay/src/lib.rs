@@ -29,7 +29,6 @@ pub mod confidence;
 pub mod contexts;
 pub mod domain;
 pub mod exec;
-mod hooks;
 pub mod options;
 pub mod program;
 pub mod scan;

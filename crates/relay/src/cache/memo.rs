@@ -10,7 +10,7 @@
 //! What a run has not used is not kept on, so that the memo is as large as one program's results.
 
 mod content;
-pub(crate) mod identity;
+mod identity;
 mod instruction_names;
 mod sharing;
 

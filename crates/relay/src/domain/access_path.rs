@@ -31,7 +31,7 @@ pub enum Root {
     /// The value of the function's formal with this number on entry.
     Formal(u16),
     /// The address of the symbol with this number.
-    Global(#[serde(with = "crate::hooks::symbol_number")] u32),
+    Global(#[serde(with = "crate::domain::stable_names::symbol_number")] u32),
     /// The address of what this instruction allocates on the stack.
     Local(Site),
     /// The address of what this call allocates.

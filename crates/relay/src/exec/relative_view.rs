@@ -97,7 +97,7 @@ enum Event {
 
 /// A function by number.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-struct Callee(#[serde(with = "crate::hooks::function_number")] u32);
+struct Callee(#[serde(with = "crate::domain::stable_names::function_number")] u32);
 
 impl From<FunctionId> for Callee {
     fn from(function: FunctionId) -> Callee {

@@ -80,7 +80,7 @@ pub struct Summary {
     /// The cases; none: it does not return.
     pub cases: Vec<Case>,
     /// What each creation in it, and below it, starts.
-    #[serde(with = "crate::hooks::creations")]
+    #[serde(with = "crate::domain::stable_names::creations")]
     pub creations: BTreeMap<Site, BTreeSet<SymbolId>>,
     /// Those whose function its caller decides on.
     pub decided_by_caller: BTreeSet<Site>,

@@ -9,6 +9,7 @@ use super::instruction_names::{Instructions, Named};
 use super::sharing::{Common, Sharing};
 use crate::domain::access_path::Site;
 use crate::domain::digest::{Wide, digest};
+use crate::domain::stable_names::{self, Kind, Naming, function_number};
 use crate::program::subject::Subject;
 use deadheat_ir::{Constant, ConstantId, Linkage, SymbolId, SymbolKind};
 use rayon::prelude::*;
@@ -184,10 +185,10 @@ impl Identities {
 
     /// A value with names in the place of numbers: a table of them, and the value.
     pub(super) fn write(self: &Arc<Self>, value: &impl Serialize) -> Option<Vec<u8>> {
-        CURRENT.set(Some(Names::of(self, Vec::new())));
-        let written = postcard::to_stdvec(value);
-        let names = CURRENT.take()?;
-        let mut all = postcard::to_stdvec(&names.table).ok()?;
+        CURRENT.set(Some(Names::of(self)));
+        let (written, table) = stable_names::with(self.clone(), Vec::new(), || postcard::to_stdvec(value));
+        CURRENT.set(None);
+        let mut all = postcard::to_stdvec(&table).ok()?;
         all.extend(written.ok()?);
         Some(all)
     }
@@ -201,8 +202,8 @@ impl Identities {
     /// A value that was written so, or its beginning; none if it names what is not here.
     pub(super) fn read<T: DeserializeOwned>(self: &Arc<Self>, written: &[u8]) -> Option<T> {
         let (table, rest) = postcard::take_from_bytes(written).ok()?;
-        CURRENT.set(Some(Names::of(self, table)));
-        let value = postcard::from_bytes(rest);
+        CURRENT.set(Some(Names::of(self)));
+        let (value, _) = stable_names::with(self.clone(), table, || postcard::from_bytes(rest));
         CURRENT.set(None);
         value.ok()
     }
@@ -211,8 +212,6 @@ impl Identities {
 /// The names in one value.
 pub(super) struct Names {
     pub(super) identities: Arc<Identities>,
-    table: Vec<u64>,
-    places: FxHashMap<u64, u32>,
     pub(super) sharing: Sharing,
 }
 
@@ -222,21 +221,11 @@ pub(super) fn with_names<T>(with: impl FnOnce(&mut Names) -> T) -> Option<T> {
 }
 
 impl Names {
-    fn of(identities: &Arc<Identities>, table: Vec<u64>) -> Names {
+    fn of(identities: &Arc<Identities>) -> Names {
         Names {
             identities: Arc::clone(identities),
-            table,
-            places: FxHashMap::default(),
             sharing: Sharing::default(),
         }
-    }
-
-    fn place(&mut self, name: u64) -> u32 {
-        let table = &mut self.table;
-        *self.places.entry(name).or_insert_with(|| {
-            table.push(name);
-            table.len() as u32 - 1
-        })
     }
 }
 
@@ -292,66 +281,19 @@ impl<'de> Deserialize<'de> for Site {
     }
 }
 
-/// What each creation starts, written by names.
-pub(crate) mod creations {
-    use super::symbol_number;
-    use crate::domain::access_path::Site;
-    use deadheat_ir::SymbolId;
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-    use std::collections::{BTreeMap, BTreeSet};
-
-    #[derive(Serialize, Deserialize)]
-    struct Symbol(#[serde(with = "symbol_number")] u32);
-
-    type Creations = BTreeMap<Site, BTreeSet<SymbolId>>;
-
-    pub(crate) fn serialize<S: Serializer>(creations: &Creations, to: S) -> Result<S::Ok, S::Error> {
-        let symbols = |all: &BTreeSet<SymbolId>| all.iter().map(|s| Symbol(s.number())).collect::<Vec<_>>();
-        to.collect_seq(creations.iter().map(|(site, all)| (site, symbols(all))))
-    }
-
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Creations, D::Error> {
-        let all: Vec<(Site, Vec<Symbol>)> = Deserialize::deserialize(from)?;
-        let symbols = |all: Vec<Symbol>| all.into_iter().map(|s| SymbolId::new(s.0)).collect();
-        Ok(all.into_iter().map(|(site, all)| (site, symbols(all))).collect())
-    }
-}
-
-macro_rules! named {
-    ($($(#[$doc:meta])* $module:ident $name:ident $numbers:ident;)*) => {$(
-        $(#[$doc])*
-        pub(crate) mod $module {
-            use super::{CURRENT, NAME};
-            use serde::de::{Deserialize, Deserializer, Error};
-            use serde::ser::{self, Serialize, Serializer};
-
-            pub(crate) fn serialize<S: Serializer>(number: &u32, to: S) -> Result<S::Ok, S::Error> {
-                let place = CURRENT.with_borrow_mut(|names| {
-                    let names = names.as_mut()?;
-                    let name = names.identities.$name(*number);
-                    Some(names.place(name))
-                });
-                place.ok_or_else(|| ser::Error::custom("no names"))?.serialize(to)
-            }
-
-            pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<u32, D::Error> {
-                let place = u32::deserialize(from)?;
-                let number = CURRENT.with_borrow(|names| {
-                    let names = names.as_ref()?;
-                    match *names.table.get(place as usize)? {
-                        name if name & NAME == 0 => u32::try_from(name).ok(),
-                        name => names.identities.$numbers.get(&name).copied(),
-                    }
-                });
-                number.ok_or_else(|| D::Error::custom("gone"))
-            }
+impl Naming for Identities {
+    fn name(&self, kind: Kind, number: u32) -> u64 {
+        match kind {
+            Kind::Symbol => self.symbol(number),
+            Kind::Function => self.function(number),
         }
-    )*};
-}
+    }
 
-named! {
-    /// A symbol's number, written as its name.
-    symbol_number symbol symbol_of;
-    /// A function's number, written as its name.
-    function_number function function_of;
+    fn number(&self, kind: Kind, name: u64) -> Option<u32> {
+        match kind {
+            _ if name & NAME == 0 => u32::try_from(name).ok(),
+            Kind::Symbol => self.symbol_of.get(&name).copied(),
+            Kind::Function => self.function_of(name),
+        }
+    }
 }

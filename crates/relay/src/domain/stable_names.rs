@@ -1,0 +1,108 @@
+//! Serialises the numbers of symbols and functions as names that stay the same when other files change.
+//!
+//! A value holds indices into a table of its names. Serde passes no context, so the table belongs to the thread meanwhile.
+
+use rustc_hash::FxHashMap;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use std::cell::RefCell;
+use std::sync::Arc;
+
+/// What a number stands for.
+#[derive(Clone, Copy)]
+pub(crate) enum Kind {
+    Symbol,
+    Function,
+}
+
+/// The names of one program.
+pub(crate) trait Naming {
+    fn name(&self, kind: Kind, number: u32) -> u64;
+    fn number(&self, kind: Kind, name: u64) -> Option<u32>;
+}
+
+struct Table {
+    naming: Arc<dyn Naming>,
+    names: Vec<u64>,
+    indices: FxHashMap<u64, u32>,
+}
+
+thread_local! {
+    static TABLE: RefCell<Option<Table>> = const { RefCell::new(None) };
+}
+
+/// Reads or writes a value whose table starts with these names. Returns the final table too.
+pub(crate) fn with<T>(naming: Arc<dyn Naming>, names: Vec<u64>, work: impl FnOnce() -> T) -> (T, Vec<u64>) {
+    let indices = FxHashMap::default();
+    TABLE.set(Some(Table { naming, names, indices }));
+    let result = work();
+    (result, TABLE.take().map(|table| table.names).unwrap_or_default())
+}
+
+fn write<S: Serializer>(kind: Kind, number: u32, to: S) -> Result<S::Ok, S::Error> {
+    let index = TABLE.with_borrow_mut(|table| {
+        let Table { naming, names, indices } = table.as_mut()?;
+        Some(*indices.entry(naming.name(kind, number)).or_insert_with_key(|name| {
+            names.push(*name);
+            names.len() as u32 - 1
+        }))
+    });
+    index.ok_or_else(|| ser::Error::custom("no names"))?.serialize(to)
+}
+
+fn read<'de, D: Deserializer<'de>>(kind: Kind, from: D) -> Result<u32, D::Error> {
+    let index = u32::deserialize(from)? as usize;
+    let number = TABLE.with_borrow(|table| {
+        let table = table.as_ref()?;
+        table.naming.number(kind, *table.names.get(index)?)
+    });
+    number.ok_or_else(|| de::Error::custom("gone"))
+}
+
+macro_rules! named {
+    ($(#[$doc:meta])* $module:ident, $kind:ident) => {
+        $(#[$doc])*
+        pub(crate) mod $module {
+            pub(crate) fn serialize<S: serde::Serializer>(number: &u32, to: S) -> Result<S::Ok, S::Error> {
+                super::write(super::Kind::$kind, *number, to)
+            }
+
+            pub(crate) fn deserialize<'de, D: serde::Deserializer<'de>>(from: D) -> Result<u32, D::Error> {
+                super::read(super::Kind::$kind, from)
+            }
+        }
+    };
+}
+
+named! {
+    /// A symbol's number, written as its name.
+    symbol_number, Symbol
+}
+named! {
+    /// A function's number, written as its name.
+    function_number, Function
+}
+
+/// What each creation starts, written by names.
+pub(crate) mod creations {
+    use super::symbol_number;
+    use crate::domain::access_path::Site;
+    use deadheat_ir::SymbolId;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+    use std::collections::{BTreeMap, BTreeSet};
+
+    #[derive(Serialize, Deserialize)]
+    struct Symbol(#[serde(with = "symbol_number")] u32);
+
+    type Creations = BTreeMap<Site, BTreeSet<SymbolId>>;
+
+    pub(crate) fn serialize<S: Serializer>(creations: &Creations, to: S) -> Result<S::Ok, S::Error> {
+        let symbols = |all: &BTreeSet<SymbolId>| all.iter().map(|s| Symbol(s.number())).collect::<Vec<_>>();
+        to.collect_seq(creations.iter().map(|(site, all)| (site, symbols(all))))
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Creations, D::Error> {
+        let all: Vec<(Site, Vec<Symbol>)> = Deserialize::deserialize(from)?;
+        let symbols = |all: Vec<Symbol>| all.into_iter().map(|s| SymbolId::new(s.0)).collect();
+        Ok(all.into_iter().map(|(site, all)| (site, symbols(all))).collect())
+    }
+}
