@@ -5,6 +5,7 @@
 //! not counted. `cargo xtask bench select` compares detection over many inputs with and without a selection,
 //! `cargo xtask bench explore` the exploration of inputs with AFL++.
 
+mod against;
 mod differential;
 mod explore;
 mod kernel;
@@ -145,17 +146,22 @@ pub fn run(arguments: &[String]) -> Outcome {
     {
         return starts::child(Path::new(program));
     }
-    let usage = "usage: cargo xtask bench [--runs N] [--kernels A,B]";
-    let (mut runs, mut chosen) = (7, None);
+    let usage = "usage: cargo xtask bench [--runs N] [--kernels A,B] [--against DIST]";
+    let (mut runs, mut chosen, mut other) = (7, None, None);
     for option in arguments.chunks(2) {
         match option {
             [name, value] if name == "--runs" => runs = value.parse::<usize>().map_err(|_| usage)?.max(1),
             [name, value] if name == "--kernels" => chosen = Some(value.split(',').collect::<Vec<_>>()),
+            [name, value] if name == "--against" => other = Some(Path::new(value)),
             _ => return Err(usage.into()),
         }
     }
     let directory = layout::target().join("bench");
     fs::create_dir_all(&directory)?;
+    if let Some(other) = other {
+        let names = chosen.unwrap_or_else(|| KERNELS.map(|(name, _)| name).into());
+        return against::run(other, &names, runs, &directory);
+    }
     let mut results = Vec::new();
     for (name, role) in KERNELS {
         if chosen.as_ref().is_none_or(|list| list.contains(&name)) {

@@ -1,7 +1,7 @@
 //! Checks that imports inside a crate only go down its layers.
 //!
 //! The layers of a crate are the list items of its `lib.rs` comment, top to bottom. Each is a top-level module, or
-//! several that may use each other. A module named `hooks` lists the exceptions, and every layer may use it.
+//! several that may use each other. There are no exceptions: a layer of the runtime calls upwards through `events`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ fn layers(lib: &str) -> Vec<Vec<&str>> {
     names.map(|names| names.split("`], [`").collect()).collect()
 }
 
-fn rust_files(directory: &Path) -> Vec<PathBuf> {
+pub fn rust_files(directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
@@ -55,16 +55,13 @@ fn imports(source: &str, depth: usize) -> Vec<&str> {
 /// What is wrong with the file at `path`, which is relative to the crate's `src`.
 fn violations(layers: &[Vec<&str>], path: &Path, source: &str) -> Vec<String> {
     let own = Path::new(path.iter().next().unwrap()).file_stem().unwrap();
-    if own == "hooks" {
-        return Vec::new();
-    }
     let Some(level) = layers.iter().position(|layer| layer.iter().any(|name| own == *name)) else {
         return vec![format!("{} is in none of the layers that lib.rs lists", path.display())];
     };
     let depth = path.iter().count() - usize::from(path.ends_with("mod.rs"));
     let imports = imports(source, depth).into_iter();
     imports
-        .filter(|import| *import != "hooks" && !layers[level..].concat().contains(import))
+        .filter(|import| !layers[level..].concat().contains(import))
         .map(|import| {
             format!(
                 "{} uses `crate::{import}`, which is not a layer at or below its own",
@@ -86,6 +83,23 @@ fn imports_go_down_the_layers() {
             wrong.extend(violations(&layers, file.strip_prefix(&src).unwrap(), &source));
         }
         assert!(wrong.is_empty(), "in {name}:\n{}", wrong.join("\n"));
+    }
+}
+
+#[test]
+fn the_runtimes_upward_interface_is_small() {
+    let src = layout::root().join("crates/runtime/src");
+    let events = fs::read_to_string(src.join("events.rs")).unwrap();
+    let entries = events
+        .split_once("\ninterface! {")
+        .unwrap()
+        .1
+        .matches("\n    fn ")
+        .count();
+    assert!((1..=25).contains(&entries), "{entries} entries");
+    for file in rust_files(&src).iter().filter(|file| !file.ends_with("events.rs")) {
+        let has_own = fs::read_to_string(file).unwrap().contains("extern \"Rust\"");
+        assert!(!has_own, "{} bypasses the layers", file.display());
     }
 }
 

@@ -1,9 +1,10 @@
-//! `cargo xtask lint`: rustfmt and clippy on every Rust file that is new since the first release, and mypy on the
-//! Python that runs in gdb.
+//! `cargo xtask lint`: rustfmt and clippy on every Rust file that is new since the first release, mypy on the
+//! Python, and the check of the runtime's borrows.
 //!
-//! Both tools work on whole crates, which mix old and new files. So rustfmt gets each new file on standard input, and
+//! rustfmt and clippy work on whole crates, which mix old and new files. So rustfmt gets each new file on standard input, and
 //! clippy's warnings are filtered by file: any warning in a new file is an error, as under `-D warnings`.
 
+mod borrows;
 mod clippy;
 mod exempt;
 
@@ -51,6 +52,9 @@ fn lint(cargo: Command) -> Result<String, Box<dyn std::error::Error>> {
     if !passes_mypy(&root)? {
         problems += 1;
     }
+    if !borrows::passes(&root)? {
+        problems += 1;
+    }
     let (warnings, output) = clippy::warnings(cargo, &new)?;
     for warning in warnings {
         eprint!("{warning}");
@@ -59,7 +63,10 @@ fn lint(cargo: Command) -> Result<String, Box<dyn std::error::Error>> {
     if problems > 0 {
         return Err(format!("{problems} problems").into());
     }
-    eprintln!("lint: {} new files pass rustfmt and clippy; mypy passes", new.len());
+    eprintln!(
+        "lint: {} new files pass rustfmt and clippy; mypy and the borrow check pass",
+        new.len()
+    );
     Ok(output)
 }
 
@@ -99,7 +106,8 @@ fn passes_mypy(root: &Path) -> Result<bool, Box<dyn std::error::Error>> {
         "--no-error-summary",
         "--cache-dir",
     ]);
-    mypy.arg(layout::target().join("mypy")).arg(GDB_PACKAGE);
+    mypy.arg(layout::target().join("mypy"))
+        .args([GDB_PACKAGE, borrows::SCRIPT]);
     Ok(mypy.current_dir(root).status()?.success())
 }
 

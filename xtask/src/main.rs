@@ -5,6 +5,8 @@ mod bench;
 mod build;
 mod cases;
 mod cluster;
+#[cfg(test)]
+mod cycles;
 mod dependencies;
 #[cfg(test)]
 mod edges;
@@ -43,7 +45,7 @@ const COMMANDS: &[Command] = &[
     ),
     (
         "lint",
-        "[--update]: rustfmt and clippy on the files that are new since the first release, and mypy; \
+        "[--update]: rustfmt and clippy on the files that are new since the first release, mypy, and the runtime's borrows; \
          --update records moves and deletions of older files",
         lint::run,
     ),
@@ -65,7 +67,7 @@ const COMMANDS: &[Command] = &[
     ),
     (
         "bench",
-        "[--runs N] [--kernels A,B]: measures the modes against native and ThreadSanitizer; \
+        "[--runs N] [--kernels A,B] [--against DIST]: measures the modes against native and ThreadSanitizer; \
          `bench select`: detection over many inputs with a selection against all; \
          `bench verdict`: whole hunts of real programs against ThreadSanitizer; \
          `bench differential`: mutants that ThreadSanitizer reports must be proven",

@@ -1,4 +1,4 @@
-//! Schedules to the first failure under one published policy at a time, on the engine that a hunt uses.
+//! Schedules to the first failure under one policy at a time, on the engine that a hunt uses.
 //!
 //! `baselines TRIALS SCHEDULES PROGRAM [ARGUMENT…]` prints a line for each policy, with the number of the first schedule
 //! that failed in each trial, or `-`. Scheduling points are synchronisation and the statements of all pairs that phase 1
@@ -7,9 +7,9 @@
 use deadheat_campaign::confirm::baseline::FIFO_RUNS;
 use deadheat_campaign::confirm::candidate::Rules;
 use deadheat_campaign::confirm::{Baseline, Outcome, Program, Stage, StageOptions};
-use deadheat_campaign::search::watched::watched;
 use deadheat_campaign::phase_one::PhaseOne;
 use deadheat_campaign::search::summary;
+use deadheat_campaign::search::watched::watched;
 use deadheat_planner::policies::Policies;
 use deadheat_wire::plan::{Mode, Plan, Policy};
 
@@ -18,10 +18,14 @@ const USAGE: &str = "usage: baselines TRIALS SCHEDULES PROGRAM [ARGUMENT...]";
 /// The policy of the schedule with a number.
 type Numbered = fn(&Policies, u32) -> Policy;
 
-const POLICIES: [(&str, Numbered); 3] = [
+const POLICIES: [(&str, Numbered); 7] = [
     ("PCT", Policies::pct),
     ("POS", Policies::pos),
     ("random", |policies, number| policies.random(number, 1024)),
+    ("walk", |policies, number| policies.random(number, 205)),
+    ("SURW", Policies::surw),
+    ("overtaken", |policies, number| policies.overtaken(number, Vec::new())),
+    ("stale", Policies::stale),
 ];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {

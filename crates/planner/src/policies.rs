@@ -82,7 +82,8 @@ impl Policies {
         Policy::Pos { seed }
     }
 
-    fn surw(&self, number: u32) -> Policy {
+    /// A walk weighted by the remaining work of each thread.
+    pub fn surw(&self, number: u32) -> Policy {
         Policy::Surw {
             seed: self.seed_of(number),
             counts: self.counts.clone(),

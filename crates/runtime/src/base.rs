@@ -1,10 +1,14 @@
 //! System calls, own memory, the plan and the record file.
 
 pub mod bytes;
+pub mod exported;
+pub mod fixed_addresses;
 pub mod frames;
 pub mod hash;
 pub mod held;
 pub mod images;
+pub mod not_modelled;
+pub mod objects;
 pub mod processor;
 pub mod real;
 pub mod region;

@@ -6,4 +6,5 @@ pub mod meeting;
 pub mod quarantine;
 pub mod reuse;
 pub mod targets;
+pub mod thread_states;
 pub mod unordered;

@@ -1,17 +1,19 @@
 //! The library that is linked into programs: it takes control of their threads when a plan asks for
 //! it, and is out of the way when none does.
 //!
-//! Layers, top to bottom. Those on one line use each other. A layer reaches a higher one only through [`hooks`].
-//! - [`process`]: taking control, and forking further runs;
+//! Layers, top to bottom. Those on one line use each other. A layer reaches a higher one only through [`events`].
+//! - [`wiring`]: which observers get each event;
+//! - [`process`]: taking control, forking further runs, and the last records;
 //! - [`intercept`]: one file per family of interposed functions;
 //! - [`concolic`]: expressions over the input, in a program's symbolic flavour;
 //! - [`direct`], [`detect`], [`site`]: directed runs, detection, and the instrumented statements that both use;
-//! - [`os`], [`sched`]: time, descriptors, signals and processes; threads, waits and switches;
+//! - [`os`], [`sched`]: time, descriptors, signals and processes; scheduling points, waits and switches;
 //! - [`memory`]: heap blocks, stacks and mappings;
+//! - [`events`]: what the layers below the observers announce;
+//! - [`thread`]: the records of threads, and what each waits for;
 //! - [`base`]: system calls, own memory, the plan, the record file.
 //!
-//! No reference to shared state lives across a thread switch: a thread is a handle ([`sched::thread::Thread`]), and the
-//! scheduler and other statics are fetched again after a call that may switch.
+//! All state consists of cells and checked borrows ([`base::held`]). No borrow lives across a thread switch.
 //!
 //! Invariants: exactly one thread holds the token and only it touches scheduler state; no thread
 //! blocks in the kernel by itself; the program's `malloc` and no interposed function are ever called
@@ -30,10 +32,12 @@ mod base;
 mod concolic;
 mod detect;
 mod direct;
-mod hooks;
+mod events;
 mod intercept;
 mod memory;
 mod os;
 mod process;
 mod sched;
 mod site;
+mod thread;
+mod wiring;

@@ -1,17 +1,18 @@
 //! What an address belongs to: a heap block, a thread's stack, thread-local storage, static data, a mapping.
 
 pub mod heap;
-pub mod objects;
 pub mod stack;
 pub mod stacks;
+pub mod starts;
 pub mod unwind;
 
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use crate::base::sys::sys;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::ops::Range;
 use deadheat_model::{ObjectId, ThreadId};
 use deadheat_wire::record::{Memory, Record, StackFrame};
@@ -35,10 +36,13 @@ static AREAS: Held<Vec<Area>> = Held::new(Vec::new());
 const STATIC_TLS: u64 = 64 << 10;
 
 /// A thread begins: notes its stack and forgets all accesses to it, since it may have been another's.
-/// Called on that thread.
-pub fn thread_started(thread: ThreadId) {
-    let areas = AREAS.get();
-    let (pointer, frame) = (crate::memory::stack::thread_pointer(), crate::base::frames::frame_pointer());
+/// Called on that thread. Returns its stack.
+pub fn thread_started(thread: ThreadId) -> Range<u64> {
+    let areas = &mut *AREAS.borrow_mut();
+    let (pointer, frame) = (
+        crate::memory::stack::thread_pointer(),
+        crate::base::frames::frame_pointer(),
+    );
     let known = areas
         .iter()
         .find(|a| !a.live && a.pointer == pointer)
@@ -61,14 +65,12 @@ pub fn thread_started(thread: ThreadId) {
         pointer,
         live: true,
     };
-    if thread != ThreadId::MAIN {
-        crate::hooks::observe::forget(stack.start, end - stack.start);
-    }
+    stack.start..end
 }
 
 /// A thread ended; its stack may go to another.
 pub fn thread_ended(thread: ThreadId) {
-    if let Some(area) = AREAS.get().get_mut(thread.index()) {
+    if let Some(area) = AREAS.borrow_mut().get_mut(thread.index()) {
         area.live = false;
     }
 }
@@ -81,7 +83,7 @@ static TOLD: Held<HashSet<ObjectId, FixedState>> = Held::new(HashSet::with_hashe
 
 /// Records what these objects were allocated in, where the records do not say so yet.
 pub fn tell(objects: impl IntoIterator<Item = ObjectId>) {
-    let told = TOLD.get();
+    let told = &mut *TOLD.borrow_mut();
     let mut fresh = Vec::new();
     for object in objects {
         if told.len() < MOST_TOLD && told.insert(object) {
@@ -104,7 +106,7 @@ pub fn allocated(address: u64) -> Option<Memory> {
         return Some(block);
     }
     AREAS
-        .get()
+        .borrow()
         .iter()
         .enumerate()
         .rev()
@@ -163,7 +165,7 @@ fn enclosing(thread: ThreadId, area: &Area, address: u64) -> Vec<StackFrame> {
         stack: frame.stack,
     };
     let (mut below, mut last, mut found) = (None, None::<Frame>, Vec::new());
-    let at = crate::hooks::targets::frame_of(thread);
+    let at = crate::thread::table::frame_of(thread);
     crate::memory::stack::frames(
         at,
         false,
@@ -186,7 +188,7 @@ fn enclosing(thread: ThreadId, area: &Area, address: u64) -> Vec<StackFrame> {
 
 /// Bytes of static thread-local storage of all loaded modules.
 fn local_size() -> u64 {
-    static SIZE: Held<u64> = Held::new(0);
+    static SIZE: Shared<Cell<u64>> = Shared::cell(0);
     unsafe extern "C" fn add(info: *mut libc::dl_phdr_info, _: usize, sum: *mut libc::c_void) -> i32 {
         // SAFETY: the loader gives a module's headers; `sum` is ours.
         unsafe {
@@ -200,12 +202,11 @@ fn local_size() -> u64 {
         }
         0
     }
-    let size = SIZE.get();
-    if *size == 0 {
+    if SIZE.get() == 0 {
         // SAFETY: the call-back has the right shape.
-        unsafe { crate::base::images::each(add, (size as *mut u64).cast()) };
+        unsafe { crate::base::images::each(add, SIZE.as_ptr().cast()) };
     }
-    *size
+    SIZE.get()
 }
 
 /// The file that an address was loaded from, and the distance between its addresses and the file's.
@@ -245,7 +246,7 @@ fn loaded_at(address: u64) -> Option<(String, u64)> {
 /// Path of the executable, without links.
 pub fn executable() -> String {
     static PATH: Held<Option<String>> = Held::new(None);
-    PATH.get().get_or_insert_with(ask_for_executable).clone()
+    PATH.borrow_mut().get_or_insert_with(ask_for_executable).clone()
 }
 
 fn ask_for_executable() -> String {

@@ -1,12 +1,15 @@
 //! The scheduler: threads, waits, switches and runs that are stuck.
 
+pub mod cancel;
+pub mod policy;
+pub mod readiness;
+pub mod running;
 pub mod search;
 pub mod stall;
+pub mod stall_time;
+pub mod state;
 pub mod stuck;
 pub mod switching;
 pub mod tasks;
-pub mod thread;
-pub mod tls;
 pub mod token;
 pub mod trail;
-pub mod wait;

@@ -41,6 +41,11 @@ pub struct Kernel {
 impl Kernel {
     /// Builds the kernel three ways into a directory.
     pub fn build(name: &str, directory: &Path) -> Result<Kernel, Box<dyn Error>> {
+        Kernel::build_with(&layout::dist(), name, directory)
+    }
+
+    /// The same with this installation of deadheat.
+    pub fn build_with(dist: &Path, name: &str, directory: &Path) -> Result<Kernel, Box<dyn Error>> {
         let source = layout::root().join(format!("benches/kernels/{name}.c"));
         let build = |suffix: &str, mut compiler: Command, flags: &[&str]| -> Result<PathBuf, String> {
             let file = directory.join(format!("{name}.{suffix}"));
@@ -54,7 +59,7 @@ impl Kernel {
             Ok(file)
         };
         let clang = || Command::new("clang-22");
-        let mut tool = Command::new(layout::dist().join(part::TOOL));
+        let mut tool = Command::new(dist.join(part::TOOL));
         tool.arg("cc");
         let native = build("native", clang(), &[])?;
         let tsan = build("tsan", clang(), &["-fsanitize=thread"])?;

@@ -92,9 +92,13 @@ unsafe extern "C" fn visit(info: *mut dl_phdr_info, _size: usize, images: *mut c
         let at = |h: &libc::Elf64_Phdr| (info.dlpi_addr + h.p_vaddr) as *const [u64; 2];
         let names = dynamic.map(|h| names(info.dlpi_addr, at(h), is_executable));
         let (imports, defines, versions) = names.unwrap_or_default();
-        let code = headers.iter().filter(|h| h.p_type == libc::PT_LOAD && h.p_flags & libc::PF_X != 0);
+        let code = headers
+            .iter()
+            .filter(|h| h.p_type == libc::PT_LOAD && h.p_flags & libc::PF_X != 0);
         images.push(Image {
-            code: code.map(|h| info.dlpi_addr + h.p_vaddr..info.dlpi_addr + h.p_vaddr + h.p_memsz).collect(),
+            code: code
+                .map(|h| info.dlpi_addr + h.p_vaddr..info.dlpi_addr + h.p_vaddr + h.p_memsz)
+                .collect(),
             name,
             bias: info.dlpi_addr,
             imports,
@@ -149,8 +153,9 @@ unsafe fn names(base: Elf64_Addr, mut entry: *const [u64; 2], is_executable: boo
         let table = core::slice::from_raw_parts(symbols as *const Elf64_Sym, defined as usize);
         let strong = table.iter().filter(|s| s.st_shndx != 0 && s.st_info >> 4 == STB_GLOBAL);
         let named = strong.filter_map(|s| string(strings, s.st_name));
-        let ours =
-            |name: &&str| *name == "malloc" || crate::hooks::start::synchronises(name) && crate::hooks::intercept::exports(name);
+        let ours = |name: &&str| {
+            *name == "malloc" || crate::base::exported::synchronises(name) && crate::base::exported::exports(name)
+        };
         (
             imports,
             named.filter(ours).collect(),

@@ -6,15 +6,17 @@
 //! back ([`release`]), and the process is as any other from then on: no mask has to be made up. So it is when the
 //! processor has much other work: the process may move then.
 
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::base::sys::{getpid, sys};
 use core::arch::x86_64::_rdtsc;
+use core::cell::Cell;
 
 /// Processors that fit into a mask: 1,024, as in the C library's.
 const WORDS: usize = 16;
 /// A mask of processors.
 pub type Mask = [u64; WORDS];
 
+#[derive(Clone, Copy)]
 struct Pinned {
     /// What the process was started with.
     all: Mask,
@@ -51,7 +53,7 @@ impl Times {
     }
 }
 
-static PINNED: Held<Option<Pinned>> = Held::new(None);
+static PINNED: Shared<Cell<Option<Pinned>>> = Shared::cell(None);
 
 /// The processors of a thread, 0 for the calling one.
 fn of(thread: i32) -> Option<Mask> {
@@ -86,7 +88,7 @@ pub fn start() {
     one[at as usize / 64] = 1 << (at % 64);
     if all != one && set(0, &one) {
         let looked = Times::now();
-        *PINNED.get() = Some(Pinned { all, one, looked });
+        PINNED.set(Some(Pinned { all, one, looked }));
     }
 }
 
@@ -97,12 +99,12 @@ pub fn forked() {
 
 /// Gives a process of one thread back the processors that it was started with; returns whether it was pinned.
 pub fn unpin() -> bool {
-    PINNED.get().take().is_some_and(|pinned| set(0, &pinned.all))
+    PINNED.take().is_some_and(|pinned| set(0, &pinned.all))
 }
 
 /// All threads get back what the process was started with.
 pub fn release() {
-    let Some(pinned) = PINNED.get().take() else { return };
+    let Some(pinned) = PINNED.take() else { return };
     threads(|thread| {
         set(thread, &pinned.all);
     });
@@ -121,9 +123,10 @@ pub fn look() {
 }
 
 #[cold]
-fn look_closely(pinned: &mut Pinned) {
+fn look_closely(pinned: Pinned) {
     let now = Times::now();
-    let before = core::mem::replace(&mut pinned.looked, now);
+    let before = pinned.looked;
+    PINNED.set(Some(Pinned { looked: now, ..pinned }));
     let (passed, used) = (now.passed - before.passed, now.used - before.used);
     if used < passed / 4 * 3 {
         release();
@@ -132,7 +135,7 @@ fn look_closely(pinned: &mut Pinned) {
 
 /// Makes a call that starts another program, which gets the processors that this one was started with.
 pub fn lent<T>(call: impl FnOnce() -> T) -> T {
-    let Some(all) = PINNED.get().as_ref().map(|pinned| pinned.all) else {
+    let Some(all) = PINNED.get().map(|pinned| pinned.all) else {
         return call();
     };
     set(0, &all);
@@ -145,7 +148,7 @@ pub fn lent<T>(call: impl FnOnce() -> T) -> T {
 
 /// What a thread of this process (0: the calling one) is to be told, if its processors are not the kernel's answer.
 pub fn told(thread: i32, answer: &[u8]) -> Option<Mask> {
-    let pinned = PINNED.get().as_ref()?;
+    let pinned = PINNED.get()?;
     let size = answer.len().min(size_of::<Mask>());
     let is_one = answer[..size] == pinned.one.map(u64::to_le_bytes).as_flattened()[..size];
     // SAFETY: asks whether there is such a thread.

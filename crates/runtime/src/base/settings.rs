@@ -1,23 +1,27 @@
 //! The plan of this run.
 
-use crate::base::held::Held;
+use crate::base::bytes::c_string;
+use crate::base::held::Shared;
+use core::cell::Cell;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use deadheat_wire::plan;
 use deadheat_wire::plan::{Mode, Plan};
+use libc::c_char;
 
 /// Exit status when the runtime cannot do its job.
 pub const REFUSED: i32 = 70;
 
 /// Set at the start, and again in a forked run.
-pub static PLAN: Held<Option<Plan>> = Held::new(None);
+pub static PLAN: Shared<Cell<Option<&'static Plan>>> = Shared::cell(None);
 
 /// What the run watches; `None` in a plain run.
 pub fn mode() -> Option<&'static Mode> {
-    PLAN.get().as_ref().map(|p| &p.mode)
+    PLAN.get().map(|p| &p.mode)
 }
 
 /// The plan; `None` in a plain run.
 pub fn plan() -> Option<&'static Plan> {
-    PLAN.get().as_ref()
+    PLAN.get()
 }
 
 static IN_START_UP: AtomicBool = AtomicBool::new(true);
@@ -31,4 +35,31 @@ pub fn in_start_up() -> bool {
 /// Ends the start-up. Returns whether it was still running.
 pub fn leave_start_up() -> bool {
     IN_START_UP.swap(false, Relaxed)
+}
+
+/// Value of an environment variable with its NUL.
+///
+/// # Safety
+/// `environment` is an environment.
+pub unsafe fn variable(mut environment: *const *const c_char, name: &str) -> Option<&'static [u8]> {
+    // SAFETY: ends in a null pointer; strings live as long as the process.
+    unsafe {
+        while !(*environment).is_null() {
+            let text: &'static [u8] = c_string(*environment);
+            if let Some(value) = text.strip_prefix(name.as_bytes()).and_then(|v| v.strip_prefix(b"=")) {
+                return Some(core::slice::from_raw_parts(value.as_ptr(), value.len() + 1));
+            }
+            environment = environment.add(1);
+        }
+    }
+    None
+}
+
+/// Whether a process that begins with this environment is controlled.
+///
+/// # Safety
+/// It is an environment.
+pub unsafe fn is_controlled(environment: *const *const c_char) -> bool {
+    // SAFETY: the caller's.
+    unsafe { variable(environment, plan::PLAN_VARIABLE) }.is_some()
 }

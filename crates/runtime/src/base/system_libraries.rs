@@ -3,11 +3,11 @@
 //! Beside any other library, the lack of a happens-before edge proves nothing. `cargo xtask symbols` lists what must be
 //! classified before a newer version is added here.
 
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::base::images::{self, Image};
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::ops::Range;
+use core::cell::Cell;
 
 /// The start of a file's name, and of a symbol version that the file defines. A project may have a `libutil.so` of its
 /// own, but that has no such version. libc++ is missing: its `call_once` publishes with an atomic store of its own.
@@ -82,12 +82,13 @@ const UNREPORTED_BY_OPENMP: [&str; 6] = [
 ];
 
 /// The addresses of `libomp`, once it is loaded.
-static OPENMP: Held<Range<u64>> = Held::new(0..0);
+static OPENMP: Shared<Cell<(u64, u64)>> = Shared::cell((0, 0));
 
 /// Whether this code address is in `libomp`.
 #[inline]
 pub fn is_openmp(address: u64) -> bool {
-    OPENMP.get().contains(&address)
+    let (start, end) = OPENMP.get();
+    (start..end).contains(&address)
 }
 
 fn is_unreported_by_openmp(import: &&str) -> bool {
@@ -106,7 +107,7 @@ pub fn opaque(images: &[Image]) -> Vec<String> {
             let extent = images::extents()
                 .into_iter()
                 .find(|extent| extent.contains(&image.bias));
-            *OPENMP.get() = extent.unwrap_or_default();
+            OPENMP.set(extent.map_or((0, 0), |extent| (extent.start, extent.end)));
             return images
                 .iter()
                 .flat_map(|image| &image.imports)

@@ -8,7 +8,7 @@
 use super::nodes::on;
 use super::sources::supply_from;
 use crate::base::held::Held;
-use crate::os::descriptors::file;
+use crate::detect::kernel_edges::file;
 use alloc::vec::Vec;
 use deadheat_wire::trace::source;
 use libc::{c_int, iovec};
@@ -31,7 +31,7 @@ static CONNECTIONS: Held<Connections> = Held::new(Connections {
 
 /// Before `connect`.
 pub fn connects() {
-    CONNECTIONS.get().connects = true;
+    CONNECTIONS.borrow_mut().connects = true;
 }
 
 /// Before a call that sends or receives with these flags.
@@ -40,7 +40,8 @@ pub fn used(fd: c_int, flags: c_int) {
         connects();
     }
     if flags & libc::MSG_PEEK != 0 {
-        let accepted = CONNECTIONS.get().accepted.iter_mut();
+        let mut connections = CONNECTIONS.borrow_mut();
+        let accepted = connections.accepted.iter_mut();
         accepted
             .filter(|(known, _)| *known == file(fd))
             .for_each(|(_, taken)| *taken = MOST_BYTES);
@@ -50,12 +51,12 @@ pub fn used(fd: c_int, flags: c_int) {
 /// In a child process.
 pub fn forked() {
     connects();
-    CONNECTIONS.get().accepted.clear();
+    CONNECTIONS.borrow_mut().accepted.clear();
 }
 
 /// After `accept`, with its result.
 pub fn accepted(fd: c_int) -> c_int {
-    let all = CONNECTIONS.get();
+    let all = &mut *CONNECTIONS.borrow_mut();
     let of_connection = |(number, _): &(u32, _)| source::split(*number).0 == source::CONNECTION;
     let is_wanted = on() || crate::base::settings::plan().is_some_and(|plan| plan.values.iter().any(of_connection));
     let is_client = crate::os::peer::present() && !all.connects;
@@ -70,9 +71,9 @@ pub fn accepted(fd: c_int) -> c_int {
 /// # Safety
 /// The parts are writable.
 pub unsafe fn received(fd: c_int, parts: &[iovec], got: isize, flags: c_int) {
-    let accepted = &mut CONNECTIONS.get().accepted;
+    let accepted = &mut CONNECTIONS.borrow_mut().accepted;
     let is_stream = flags & (libc::MSG_OOB | libc::MSG_ERRQUEUE) == 0;
-    if accepted.is_empty() || got <= 0 || !is_stream || crate::sched::token::scheduler().others {
+    if accepted.is_empty() || got <= 0 || !is_stream || crate::sched::state::scheduler().others.get() {
         return;
     }
     let socket = file(fd);

@@ -61,7 +61,7 @@ struct Source {
 
 /// At start, single-threaded.
 pub fn start() {
-    let files = FILES.get();
+    let files = &mut *FILES.borrow_mut();
     files.standard_input = status(0).map(|s| (s.st_dev, s.st_ino));
     let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     let mut name = [0u8; NAME];
@@ -87,7 +87,7 @@ fn of(fd: c_int) -> Option<Source> {
         return None;
     }
     let status = status(fd)?;
-    if Some((status.st_dev, status.st_ino)) == FILES.get().standard_input {
+    if Some((status.st_dev, status.st_ino)) == FILES.borrow().standard_input {
         return Some(Source {
             number: source::number(source::STDIN, 0),
             size: u32::try_from(status.st_size).ok()?,
@@ -103,23 +103,24 @@ fn of(fd: c_int) -> Option<Source> {
 }
 
 fn of_status(fd: c_int, status: &libc::stat) -> Option<Source> {
-    let files = FILES.get();
-    let is_own = (status.st_mtime, status.st_mtime_nsec) >= files.began;
+    let is_own = (status.st_mtime, status.st_mtime_nsec) >= FILES.borrow().began;
     if status.st_mode & libc::S_IFMT != libc::S_IFREG || is_own {
         return None;
     }
     let size = u32::try_from(status.st_size).unwrap_or(u32::MAX);
     let file = (status.st_dev, status.st_ino);
-    let place = files.known.iter().position(|k| k.file == file).unwrap_or_else(|| {
+    let place = FILES.borrow().known.iter().position(|k| k.file == file);
+    let place = place.unwrap_or_else(|| {
         let decided = decide(fd, size);
         if decided.is_none() {
             nodes::count(trace::FILES_LEFT_OUT_AT);
         }
         let (source, longest) = decided.unwrap_or((0, 0));
+        let mut files = FILES.borrow_mut();
         files.known.push(Known { file, source, longest });
         files.known.len() - 1
     });
-    let known = &files.known[place];
+    let known = &FILES.borrow().known[place];
     (known.source != 0).then_some(Source {
         number: known.source,
         size,
@@ -130,8 +131,8 @@ fn of_status(fd: c_int, status: &libc::stat) -> Option<Source> {
 /// Whether a file that is read for the first time is input: its source and how long it may be.
 fn decide(fd: c_int, size: u32) -> Option<(u32, u32)> {
     let symbolic = symbolic()?;
-    let files = FILES.get();
     let name = name(fd)?;
+    let files = FILES.borrow();
     let given = symbolic.files.iter().find(|f| f.0 == name);
     let is_known = given.is_some() || !name.starts_with(b"/");
     let inputs = files.known.iter().filter(|k| k.source != 0).count();
@@ -150,7 +151,7 @@ fn name(fd: c_int) -> Option<Vec<u8>> {
     // SAFETY: a terminated path and a buffer of ours.
     let length = unsafe { sys!(libc::SYS_readlink, path.as_ptr(), name.as_mut_ptr(), NAME) };
     let name = name.get(..usize::try_from(length).ok()?)?;
-    let own = name.strip_prefix(FILES.get().directory.as_slice());
+    let own = name.strip_prefix(FILES.borrow().directory.as_slice());
     let within = own.and_then(|rest| rest.strip_prefix(b"/"));
     (length < NAME as isize).then(|| within.unwrap_or(name).to_vec())
 }
@@ -202,7 +203,7 @@ pub fn mapped(fd: c_int, address: u64, len: usize, offset: i64) {
     let Some(source) = of(fd) else { return };
     let there = u64::from(source.size).saturating_sub(offset as u64).min(len as u64);
     mark(&source, offset as u64, address, there as usize);
-    FILES.get().mapped.push((address, there));
+    FILES.borrow_mut().mapped.push((address, there));
 }
 
 /// Memory is given back.
@@ -211,7 +212,7 @@ pub fn unmapped(address: u64, len: usize) {
         return;
     }
     let end = address.saturating_add(len as u64);
-    FILES.get().mapped.retain(|(start, len)| {
+    FILES.borrow_mut().mapped.retain(|(start, len)| {
         let is_gone = *start >= address && *start < end;
         if is_gone {
             memory::clear(*start, *len);
@@ -243,7 +244,7 @@ fn length(source: &Source) -> (u32, u32) {
     };
     let own = source::number(kind, low);
     let whole = word(own, 0, &source.size.to_le_bytes());
-    let bounded = &mut FILES.get().bounded;
+    let bounded = &mut FILES.borrow_mut().bounded;
     if !bounded.contains(&own) {
         bounded.push(own);
         let within = source.size <= source.longest;

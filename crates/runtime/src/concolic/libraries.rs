@@ -20,7 +20,7 @@ static NAMED: Held<Vec<(*const c_char, *mut u32)>> = Held::new(Vec::new());
 /// The hash that a container is to use. It is the same for a key throughout the run.
 #[unsafe(no_mangle)]
 extern "C" fn dh_sym_hash(hash: u64) -> u64 {
-    let colliding = COLLIDING.get();
+    let colliding = &mut *COLLIDING.borrow_mut();
     match colliding.binary_search(&hash) {
         Ok(_) => 0,
         Err(_) if colliding.len() >= MAX_COLLIDING => hash,
@@ -38,7 +38,7 @@ unsafe extern "C" fn dh_sym_called(slot: &mut usize, callee: usize, name: *const
         return;
     }
     nodes::count(trace::FOREIGN_AT);
-    let named = NAMED.get();
+    let named = &mut *NAMED.borrow_mut();
     if let Some((_, word)) = named.iter().find(|(known, _)| *known == name) {
         // SAFETY: the note's first word, in the mapped trace.
         unsafe {

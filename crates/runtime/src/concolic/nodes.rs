@@ -1,32 +1,33 @@
 //! The trace in the making: nodes and constraints.
 
 use super::touches;
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::base::sys::sys;
+use core::cell::Cell;
 use core::ptr::null_mut;
 use deadheat_wire::plan::Symbolic;
 use deadheat_wire::trace::{self, Constraint, Node, constraint, op};
 
 struct Trace {
     /// Null where no expressions are made.
-    file: *mut u8,
+    file: Cell<*mut u8>,
     /// The same file; in every run that is to tell of hits.
-    hits: *mut u8,
-    nodes: u32,
-    constraints: u32,
+    hits: Cell<*mut u8>,
+    nodes: Cell<u32>,
+    constraints: Cell<u32>,
 }
 
-static TRACE: Held<Trace> = Held::new(Trace {
-    file: null_mut(),
-    hits: null_mut(),
-    nodes: 1,
-    constraints: 0,
+static TRACE: Shared<Trace> = Shared(Trace {
+    file: Cell::new(null_mut()),
+    hits: Cell::new(null_mut()),
+    nodes: Cell::new(1),
+    constraints: Cell::new(0),
 });
 
 /// Whether this run is traced.
 #[inline(always)]
 pub fn on() -> bool {
-    !TRACE.get().file.is_null()
+    !TRACE.file.get().is_null()
 }
 
 /// Maps the trace file and the shadow; says why not.
@@ -60,12 +61,12 @@ pub fn start(symbolic: &Symbolic) -> Result<(), &'static str> {
     if !super::memory::map() || symbolic.touches && !touches::start() {
         return Err("no address space for the shadow of symbolic memory");
     }
-    let t = TRACE.get();
-    t.hits = at;
+    let t = &*TRACE;
+    t.hits.set(at);
     if symbolic.hits_alone {
         return Ok(());
     }
-    t.file = at;
+    t.file.set(at);
     super::sharing::start();
     write_word(trace::NODE_COUNT_AT, 1);
     Ok(())
@@ -73,23 +74,24 @@ pub fn start(symbolic: &Symbolic) -> Result<(), &'static str> {
 
 /// A child process has its own memory, but the trace is its parent's.
 pub fn forked() {
-    let t = TRACE.get();
-    (t.file, t.hits) = (null_mut(), null_mut());
+    let t = &*TRACE;
+    t.file.set(null_mut());
+    t.hits.set(null_mut());
     touches::stop();
 }
 
 /// The mapped file.
 pub fn file() -> *mut u8 {
-    TRACE.get().file
+    TRACE.file.get()
 }
 
 /// Constraints so far.
 pub fn segment() -> u32 {
-    TRACE.get().constraints
+    TRACE.constraints.get()
 }
 
 fn word(at: usize) -> *mut u32 {
-    TRACE.get().file.wrapping_add(at) as *mut u32
+    TRACE.file.get().wrapping_add(at) as *mut u32
 }
 
 pub fn write_word(at: usize, value: u32) {
@@ -128,7 +130,7 @@ pub fn name(source: u32, name: &[u8]) -> Option<*mut u32> {
         if used + 8 + name.len() > trace::NAME_ROOM {
             return None;
         }
-        let to = TRACE.get().file.add(trace::NAMES_AT + used);
+        let to = TRACE.file.get().add(trace::NAMES_AT + used);
         core::ptr::copy_nonoverlapping(source.to_le_bytes().as_ptr(), to, 4);
         core::ptr::copy_nonoverlapping((name.len() as u32).to_le_bytes().as_ptr(), to.add(4), 4);
         core::ptr::copy_nonoverlapping(name.as_ptr(), to.add(8), name.len());
@@ -158,7 +160,7 @@ pub unsafe fn set_hits_aside(rows: usize, end: usize) {
 /// The number of the running thread.
 pub fn thread() -> u16 {
     // SAFETY: the thread's record is ours or null.
-    unsafe { crate::sched::tls::thread().as_ref() }.map_or(0, |t| t.id.0 as u16)
+    unsafe { crate::thread::tls::thread().as_ref() }.map_or(0, |t| t.id.0 as u16)
 }
 
 /// Writes the hits of the program's branches.
@@ -168,7 +170,7 @@ pub fn thread() -> u16 {
 pub unsafe fn hits(rows: *const u8, end: *const u8) {
     const MAX_CONCURRENT: usize = 2048;
     let mut concurrent = alloc::vec::Vec::new();
-    let file = TRACE.get().hits;
+    let file = TRACE.hits.get();
     if file.is_null() {
         return;
     }
@@ -206,32 +208,32 @@ pub fn signed(value: u64, width: u32) -> i64 {
 pub fn node(id: u32) -> Node {
     // SAFETY: numbers given out lie below the count, within the mapped file.
     unsafe {
-        let nodes = TRACE.get().file.add(trace::NODES_AT) as *const Node;
+        let nodes = TRACE.file.get().add(trace::NODES_AT) as *const Node;
         nodes.add(id as usize).read()
     }
 }
 
 /// A new node; 0 (concrete) when the trace is full.
 pub fn make(node: Node) -> u32 {
-    let t = TRACE.get();
-    if t.file.is_null() {
+    let t = &*TRACE;
+    if t.file.get().is_null() {
         return 0;
     }
-    if t.nodes >= trace::MOST_NODES {
+    if t.nodes.get() >= trace::MOST_NODES {
         count(trace::CUT_NODES_AT);
         return 0;
     }
-    let id = t.nodes;
+    let id = t.nodes.get();
     // SAFETY: below the bound, within the mapped file.
     unsafe {
-        let nodes = t.file.add(trace::NODES_AT) as *mut Node;
+        let nodes = t.file.get().add(trace::NODES_AT) as *mut Node;
         nodes.add(id as usize).write(Node {
             value: mask(node.value, node.width.into()),
             ..node
         });
     }
-    t.nodes += 1;
-    write_word(trace::NODE_COUNT_AT, t.nodes);
+    t.nodes.update(|old| old + 1);
+    write_word(trace::NODE_COUNT_AT, t.nodes.get());
     id
 }
 
@@ -302,11 +304,11 @@ pub fn or_constant(id: u32, value: u64, width: u32) -> u32 {
 
 /// A constraint of the path.
 pub fn constrain(site: u64, id: u32, taken: bool, kind: u8) {
-    let t = TRACE.get();
-    if t.file.is_null() || id == 0 {
+    let t = &*TRACE;
+    if t.file.get().is_null() || id == 0 {
         return;
     }
-    if t.constraints >= trace::MOST_CONSTRAINTS {
+    if t.constraints.get() >= trace::MOST_CONSTRAINTS {
         count(trace::CUT_CONSTRAINTS_AT);
         return;
     }
@@ -316,8 +318,8 @@ pub fn constrain(site: u64, id: u32, taken: bool, kind: u8) {
     let thread = thread();
     // SAFETY: below the bound, within the mapped file.
     unsafe {
-        let rows = t.file.add(trace::CONSTRAINTS_AT) as *mut Constraint;
-        rows.add(t.constraints as usize).write(Constraint {
+        let rows = t.file.get().add(trace::CONSTRAINTS_AT) as *mut Constraint;
+        rows.add(t.constraints.get() as usize).write(Constraint {
             site,
             node: id,
             thread,
@@ -330,6 +332,6 @@ pub fn constrain(site: u64, id: u32, taken: bool, kind: u8) {
             },
         });
     }
-    t.constraints += 1;
-    write_word(trace::CONSTRAINT_COUNT_AT, t.constraints);
+    t.constraints.update(|old| old + 1);
+    write_word(trace::CONSTRAINT_COUNT_AT, t.constraints.get());
 }

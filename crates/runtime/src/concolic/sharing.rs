@@ -45,13 +45,13 @@ pub(super) fn start() {
     let local = 0u8;
     // SAFETY: asks for the end of the heap.
     let heap = unsafe { sys!(libc::SYS_brk, 0usize) } as u64;
-    let mappings = crate::sched::tls::symbolic_slots() as u64;
-    SHARING.get().anchors = [&raw const SHARING as u64, heap, &raw const local as u64, mappings];
+    let mappings = crate::thread::tls::symbolic_slots() as u64;
+    SHARING.borrow_mut().anchors = [&raw const SHARING as u64, heap, &raw const local as u64, mappings];
 }
 
 /// Before a thread is created.
 pub fn thread_starts() {
-    let sharing = SHARING.get();
+    let sharing = &mut *SHARING.borrow_mut();
     if !on() || core::mem::replace(&mut sharing.has_threads, true) {
         return;
     }
@@ -73,12 +73,12 @@ pub fn thread_starts() {
 
 /// Whether a second thread was started.
 pub(super) fn has_threads() -> bool {
-    SHARING.get().has_threads
+    SHARING.borrow().has_threads
 }
 
 /// Notes a thread's first access by a statement. `node` is the expression of the address, or 0.
 pub(super) fn accessed(site: u64, (node, address): (u32, u64), size: u64, writes: bool, is_look_up: bool) {
-    let sharing = SHARING.get();
+    let sharing = &mut *SHARING.borrow_mut();
     let (class, thread) = (usize::from(node == 0), nodes::thread());
     let noted = &mut sharing.noted[class];
     if !sharing.has_threads || noted.len() >= MAX_NOTED[class] || noted.contains(&(site, thread)) {
@@ -111,8 +111,9 @@ pub(super) fn accessed_tagged(site: u64, address: u64, width: u32, writes: bool)
     if !memory::is_watched(address) {
         return;
     }
-    let (sharing, size) = (SHARING.get(), width.div_ceil(8).into());
+    let size = width.div_ceil(8).into();
     accessed(site, (0, address), size, writes, false);
+    let mut sharing = SHARING.borrow_mut();
     sharing.seen = sharing.seen.saturating_add(1);
     if sharing.seen > MAX_SEEN {
         memory::unwatch(address, size);

@@ -43,7 +43,7 @@ static SOURCES: Held<Sources> = Held::new(Sources {
 
 /// The run ends: what the branches were.
 pub fn finish() {
-    let (from, to) = SOURCES.get().rows;
+    let (from, to) = SOURCES.borrow().rows;
     if from != 0 {
         // SAFETY: the rows that the program's own start code named.
         unsafe { nodes::hits(from as *const u8, to as *const u8) };
@@ -52,7 +52,7 @@ pub fn finish() {
 
 /// See [`nodes::set_hits_aside`].
 pub(super) fn set_hits_aside() {
-    let (from, to) = SOURCES.get().rows;
+    let (from, to) = SOURCES.borrow().rows;
     // SAFETY: the rows that the program's own start code named.
     unsafe { nodes::set_hits_aside(from, to) };
 }
@@ -64,7 +64,7 @@ pub fn symbolic() -> Option<&'static deadheat_wire::plan::Symbolic> {
 
 /// The next `len` bytes of a source: their first offset.
 fn advance(source: u32, len: u32) -> u32 {
-    let used = &mut SOURCES.get().used;
+    let used = &mut SOURCES.borrow_mut().used;
     if let Some(known) = used.iter_mut().find(|u| u.0 == source) {
         known.1 = known.1.saturating_add(len);
         return known.1 - len;
@@ -196,7 +196,7 @@ mod slot {
 
 /// `function` returns a value with this expression.
 fn returns(function: usize, number: u32) {
-    let slots = crate::sched::tls::symbolic_slots();
+    let slots = crate::thread::tls::symbolic_slots();
     // SAFETY: this thread's own block.
     unsafe {
         (slots.add(slot::RETURNED) as *mut usize).write(if number == 0 { 0 } else { function });
@@ -206,7 +206,7 @@ fn returns(function: usize, number: u32) {
 
 /// The expression of this function's n-th argument.
 fn argument(function: usize, n: usize) -> u32 {
-    let slots = crate::sched::tls::symbolic_slots();
+    let slots = crate::thread::tls::symbolic_slots();
     // SAFETY: this thread's own block.
     unsafe {
         let callee = slots.add(slot::CALLEE) as *mut usize;
@@ -297,7 +297,7 @@ unsafe extern "C" fn dh_sym_variable(variable: *const c_char, set: *mut c_int) -
 
 /// Tells the name behind a hash; false if another name has it already.
 pub fn tell(number: u32, own: &[u8]) -> bool {
-    let named = &mut SOURCES.get().named;
+    let named = &mut SOURCES.borrow_mut().named;
     if let Some(known) = named.iter().find(|n| n.0 == number) {
         return known.1 == own;
     }
@@ -308,7 +308,7 @@ pub fn tell(number: u32, own: &[u8]) -> bool {
 
 #[unsafe(no_mangle)]
 extern "C" fn dh_sym_branches(from: usize, to: usize) {
-    SOURCES.get().rows = (from, to);
+    SOURCES.borrow_mut().rows = (from, to);
 }
 
 /// Models' own assumptions: the condition's expression is this call's argument.
@@ -330,7 +330,7 @@ fn assume(function: usize, holds: c_int) {
 /// The program's own inputs: bytes that the tool may choose.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn deadheat_symbolic(at: *mut u8, len: usize, label: *const c_char) {
-    if crate::sched::token::me().is_none() {
+    if crate::sched::running::me().is_none() {
         return;
     }
     // SAFETY: the caller's name.
@@ -346,12 +346,11 @@ unsafe extern "C" fn deadheat_symbolic(at: *mut u8, len: usize, label: *const c_
 /// Inputs for which this does not hold are of no interest: the run ends.
 #[unsafe(no_mangle)]
 extern "C" fn deadheat_assume(holds: c_int) {
-    if crate::sched::token::me().is_none() {
+    if crate::sched::running::me().is_none() {
         return;
     }
     assume(deadheat_assume as *const () as usize, holds);
     if holds == 0 {
-        // SAFETY: ends the process.
-        unsafe { crate::hooks::intercept::leave(0) };
+        crate::os::ending::exit_now(0);
     }
 }

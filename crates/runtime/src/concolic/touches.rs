@@ -8,8 +8,9 @@
 
 use super::memory;
 use super::nodes::{self, file, segment};
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::base::sys::sys;
+use core::cell::Cell;
 use deadheat_wire::trace::{self, OPAQUE, SHARED, Touch};
 
 /// Bytes of the program's that numbers exist for, as of the other shadows.
@@ -23,27 +24,27 @@ const MOST: u32 = 1 << 24;
 const LARGE: u64 = 1 << 18;
 
 struct Touches {
-    on: bool,
-    rows: u32,
+    on: Cell<bool>,
+    rows: Cell<u32>,
     /// First row of the segment, whose rows lie behind it.
-    first: u32,
-    segment: u32,
-    history: u64,
-    place: u64,
+    first: Cell<u32>,
+    segment: Cell<u32>,
+    history: Cell<u64>,
+    place: Cell<u64>,
     /// The segment in which something opaque happened last, plus one.
-    opaque: u32,
-    left: u32,
+    opaque: Cell<u32>,
+    left: Cell<u32>,
 }
 
-static TOUCHES: Held<Touches> = Held::new(Touches {
-    on: false,
-    rows: 0,
-    first: 0,
-    segment: 0,
-    history: 0,
-    place: 0,
-    opaque: 0,
-    left: MOST,
+static TOUCHES: Shared<Touches> = Shared(Touches {
+    on: Cell::new(false),
+    rows: Cell::new(0),
+    first: Cell::new(0),
+    segment: Cell::new(0),
+    history: Cell::new(0),
+    place: Cell::new(0),
+    opaque: Cell::new(0),
+    left: Cell::new(MOST),
 });
 
 /// Reserves the numbers; whether that worked.
@@ -56,13 +57,13 @@ pub fn start() -> bool {
         sys!(libc::SYS_madvise, ROWS, SPAN / 2, libc::MADV_DONTDUMP);
         got as u64
     };
-    TOUCHES.get().on = got == ROWS;
+    TOUCHES.on.set(got == ROWS);
     got == ROWS
 }
 
 /// A child process is not traced.
 pub fn stop() {
-    TOUCHES.get().on = false;
+    TOUCHES.on.set(false);
 }
 
 fn mixed(hash: u64, with: u64) -> u64 {
@@ -72,20 +73,20 @@ fn mixed(hash: u64, with: u64) -> u64 {
 
 fn thread() -> u16 {
     // SAFETY: the thread's record is ours or null.
-    unsafe { crate::sched::tls::thread().as_ref() }.map_or(0, |t| t.id.0 as u16)
+    unsafe { crate::thread::tls::thread().as_ref() }.map_or(0, |t| t.id.0 as u16)
 }
 
 /// Whether an input went on is part of where its reader stands.
 pub fn input_went(site: u64, on: bool) {
-    let t = TOUCHES.get();
-    if t.on {
-        t.history = mixed(mixed(t.history, site), on.into());
+    let t = &*TOUCHES;
+    if t.on.get() {
+        t.history.set(mixed(mixed(t.history.get(), site), on.into()));
     }
 }
 
 /// Where the program stands at the branch whose constraint comes now.
 pub fn place() -> u64 {
-    core::mem::take(&mut TOUCHES.get().place)
+    TOUCHES.place.take()
 }
 
 fn number(granule: u64) -> *mut u32 {
@@ -98,33 +99,33 @@ fn row(n: u32) -> *mut Touch {
 
 /// A new row; null if there is no room.
 fn add(at: u64) -> *mut Touch {
-    let t = TOUCHES.get();
-    if t.rows >= trace::MOST_TOUCHES {
-        nodes::once(trace::CUT_TOUCHES_AT, t.segment + 1);
+    let t = &*TOUCHES;
+    if t.rows.get() >= trace::MOST_TOUCHES {
+        nodes::once(trace::CUT_TOUCHES_AT, t.segment.get() + 1);
         return core::ptr::null_mut();
     }
-    let new = row(t.rows);
+    let new = row(t.rows.get());
     // SAFETY: within the mapped file.
     unsafe {
         new.write(Touch {
             at,
-            segment: t.segment,
+            segment: t.segment.get(),
             thread: thread(),
             ..Touch::default()
         });
     }
-    t.rows += 1;
-    nodes::write_word(trace::TOUCH_COUNT_AT, t.rows);
+    t.rows.update(|old| old + 1);
+    nodes::write_word(trace::TOUCH_COUNT_AT, t.rows.get());
     new
 }
 
 /// The row of a granule in this segment; null if there is no room.
 fn of(granule: u64) -> *mut Touch {
-    let t = TOUCHES.get();
+    let t = &*TOUCHES;
     // SAFETY: the shadow covers every address; rows below the count lie within the mapped file.
     unsafe {
         let last = *number(granule);
-        if last > t.first && (*row(last - 1)).at == granule {
+        if last > t.first.get() && (*row(last - 1)).at == granule {
             let known = row(last - 1);
             if (*known).thread != thread() {
                 (*known).thread = SHARED;
@@ -133,26 +134,27 @@ fn of(granule: u64) -> *mut Touch {
         }
         let new = add(granule);
         if !new.is_null() {
-            *number(granule) = t.rows;
+            *number(granule) = t.rows.get();
         }
         new
     }
 }
 
 fn begin() -> bool {
-    let t = TOUCHES.get();
-    if !t.on {
+    let t = &*TOUCHES;
+    if !t.on.get() {
         return false;
     }
-    t.left -= 1;
-    if t.left == 0 {
-        t.on = false;
-        nodes::once(trace::CUT_TOUCHES_AT, t.segment + 1);
+    t.left.update(|old| old - 1);
+    if t.left.get() == 0 {
+        t.on.set(false);
+        nodes::once(trace::CUT_TOUCHES_AT, t.segment.get() + 1);
         return false;
     }
     let now = segment();
-    if now != t.segment {
-        (t.segment, t.first) = (now, t.rows);
+    if now != t.segment.get() {
+        t.segment.set(now);
+        t.first.set(t.rows.get());
     }
     true
 }
@@ -170,7 +172,7 @@ fn granules(address: u64, length: u64, mut each: impl FnMut(u64, u8)) {
 
 /// The hash of an access by a statement, at what was asked so far.
 fn access(statement: u64) -> u64 {
-    mixed(mixed(TOUCHES.get().history, statement), thread().into())
+    mixed(mixed(TOUCHES.history.get(), statement), thread().into())
 }
 
 /// Bytes are about to be read by a statement.
@@ -231,17 +233,17 @@ extern "C" fn dh_sym_wrote(address: u64, length: u64, statement: u64) {
 /// Something is asked of code without instrumentation: a hash of what, and from where.
 #[unsafe(no_mangle)]
 extern "C" fn dh_sym_asks(what: u64) {
-    let t = TOUCHES.get();
-    if t.on {
-        t.history = mixed(mixed(t.history, what), thread().into());
+    let t = &*TOUCHES;
+    if t.on.get() {
+        t.history.set(mixed(mixed(t.history.get(), what), thread().into()));
     }
 }
 
 /// Code of which nothing is known runs here.
 #[unsafe(no_mangle)]
 extern "C" fn dh_sym_opaque() {
-    if begin() && TOUCHES.get().opaque != TOUCHES.get().segment + 1 {
-        TOUCHES.get().opaque = TOUCHES.get().segment + 1;
+    if begin() && TOUCHES.opaque.get() != TOUCHES.segment.get() + 1 {
+        TOUCHES.opaque.set(TOUCHES.segment.get() + 1);
         add(OPAQUE);
     }
 }
@@ -249,8 +251,9 @@ extern "C" fn dh_sym_opaque() {
 /// A branch on input comes next; `calls` is a hash of the calls that led there.
 #[unsafe(no_mangle)]
 extern "C" fn dh_sym_stands(calls: u64) {
-    let t = TOUCHES.get();
-    if t.on {
-        t.place = mixed(mixed(t.history, calls), thread().into()).max(1);
+    let t = &*TOUCHES;
+    if t.on.get() {
+        t.place
+            .set(mixed(mixed(t.history.get(), calls), thread().into()).max(1));
     }
 }

@@ -4,10 +4,11 @@
 //! do among themselves is a misuse. A lock is reported once, since its record is wrong from then on.
 
 use crate::base::held::Held;
+use crate::base::objects;
 use crate::detect::misuse::{self, Other};
 use crate::detect::observe;
-use crate::sched::thread::Thread;
 use crate::sched::token::{self, point};
+use crate::thread::{Thread, table};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use deadheat_model::{LockMode, MisuseKind, ObjectKind, Operation, ThreadId};
@@ -50,14 +51,19 @@ impl Lock {
         }
         let is_owner = |holder: &&Holder| self.owner.is_some_and(|(actor, _)| actor == holder.actor);
         let owner = self.holders.iter().find(is_owner);
-        let other = owner.and_then(|holder| holding(token::thread(holder.thread)?, KIND, address));
+        let other = owner.and_then(|holder| holding(table::thread(holder.thread)?, KIND, address));
         misuse::tell(t, kind, &[(KIND, address)], other, true);
     }
 }
 
 /// A thread with the place where it locked a lock that it holds.
 fn holding(t: &Thread, kind: ObjectKind, address: u64) -> Option<Other> {
-    let spot = t.locks.iter().rfind(|held| (held.0, held.1) == (kind, address))?.3;
+    let spot = t
+        .locks
+        .borrow()
+        .iter()
+        .rfind(|held| (held.0, held.1) == (kind, address))?
+        .3;
     let at = [spot.call, spot.caller].into_iter().filter(|pc| *pc != 0).collect();
     Some(Other { thread: t.id, at })
 }
@@ -65,8 +71,13 @@ fn holding(t: &Thread, kind: ObjectKind, address: u64) -> Option<Other> {
 /// The program asserts that `t` holds no lock of any kind.
 pub fn must_hold_none(t: &Thread) {
     use ObjectKind::{Mutex, RwLock, SpinLock};
-    let held = t.locks.iter().find(|held| matches!(held.0, Mutex | RwLock | SpinLock));
-    if let Some(&(kind, address, ..)) = held {
+    let held = t
+        .locks
+        .borrow()
+        .iter()
+        .copied()
+        .find(|held| matches!(held.0, Mutex | RwLock | SpinLock));
+    if let Some((kind, address, ..)) = held {
         let own = holding(t, kind, address);
         misuse::tell(t, MisuseKind::HeldInWrongContext, &[(kind, address)], own, true);
     }
@@ -78,17 +89,18 @@ pub fn created(address: u64, flags: u32) {
         return is_static(address);
     }
     end(address);
-    LOCKS.get().entry(address).or_default().flags = flags;
+    LOCKS.borrow_mut().entry(address).or_default().flags = flags;
 }
 
 /// A lock is initialised statically, so it may be in use before its constructor runs.
 pub fn is_static(address: u64) {
-    LOCKS.get().entry(address).or_default().flags |= LINKER_INIT;
+    LOCKS.borrow_mut().entry(address).or_default().flags |= LINKER_INIT;
 }
 
 /// `t` has locked it, `times` times at once.
-pub fn locked(t: &mut Thread, actor: Actor, address: u64, mode: LockMode, flags: u32, times: u32) {
-    let lock = LOCKS.get().entry(address).or_default();
+pub fn locked(t: &Thread, actor: Actor, address: u64, mode: LockMode, flags: u32, times: u32) {
+    let mut locks = LOCKS.borrow_mut();
+    let lock = locks.entry(address).or_default();
     lock.flags |= flags & (LINKER_INIT | NOT_STATIC);
     match (&mut lock.owner, mode) {
         (None, LockMode::Write) => lock.owner = Some((actor, times)),
@@ -105,12 +117,14 @@ pub fn locked(t: &mut Thread, actor: Actor, address: u64, mode: LockMode, flags:
         thread: t.id,
         depth: times,
     });
+    drop(locks);
     token::acquired(t, KIND, address, mode);
 }
 
 /// `t` is about to unlock it, once or, with `all`, as often as it has locked it. Returns how often that is.
-pub fn unlocks(t: &mut Thread, actor: Actor, address: u64, mode: LockMode, all: bool) -> u32 {
-    let lock = LOCKS.get().entry(address).or_default();
+pub fn unlocks(t: &Thread, actor: Actor, address: u64, mode: LockMode, all: bool) -> u32 {
+    let mut locks = LOCKS.borrow_mut();
+    let lock = locks.entry(address).or_default();
     let mut times = 1;
     match (lock.owner, mode) {
         (Some((owner, depth)), LockMode::Write) if owner == actor => {
@@ -129,7 +143,8 @@ pub fn unlocks(t: &mut Thread, actor: Actor, address: u64, mode: LockMode, all: 
     holder.depth = holder.depth.saturating_sub(times);
     if holder.depth == 0 {
         lock.holders.remove(at);
-        point(Operation::Release(KIND, observe::object(address)));
+        drop(locks);
+        point(Operation::Release(KIND, objects::object(address)));
         token::released(t, KIND, address);
     }
     times
@@ -137,7 +152,8 @@ pub fn unlocks(t: &mut Thread, actor: Actor, address: u64, mode: LockMode, all: 
 
 /// `t` destroys it.
 pub fn destroys(t: &Thread, address: u64, flags: u32) {
-    let lock = LOCKS.get().entry(address).or_default();
+    let mut locks = LOCKS.borrow_mut();
+    let lock = locks.entry(address).or_default();
     // Other threads may still use a static lock while its destructor runs at exit.
     if (flags | lock.flags) & LINKER_INIT != 0 || flags & !lock.flags & NOT_STATIC != 0 {
         return;
@@ -145,13 +161,14 @@ pub fn destroys(t: &Thread, address: u64, flags: u32) {
     if lock.owner.is_some() {
         lock.report(t, MisuseKind::DestroyHeld, address);
     }
+    drop(locks);
     end(address);
 }
 
 /// Whoever held the lock does not hold a new one at its address.
 fn end(address: u64) {
-    let holders = LOCKS.get().remove(&address).unwrap_or_default().holders;
-    for holder in holders.iter().filter_map(|holder| token::thread(holder.thread)) {
+    let holders = LOCKS.borrow_mut().remove(&address).unwrap_or_default().holders;
+    for holder in holders.iter().filter_map(|holder| table::thread(holder.thread)) {
         token::released(holder, KIND, address);
     }
     observe::destroyed(address, 1);
@@ -160,7 +177,7 @@ fn end(address: u64) {
 /// The memory belongs to other objects from now on.
 #[inline(always)]
 pub fn forget(start: u64, len: u64) {
-    let locks = LOCKS.get();
+    let locks = &mut *LOCKS.borrow_mut();
     if !locks.is_empty() {
         let within = start..start.saturating_add(len);
         locks.extract_if(within, |_, _| true).for_each(drop);

@@ -3,9 +3,11 @@
 //! Kept apart from the detector, whose hot paths ask nothing: where an access would be noted for a report it is asked
 //! whether the program excused it. So excused accesses still cost what others do, and are counted.
 
-use crate::base::held::Held;
-use crate::sched::token;
+use crate::base::held::{Held, Shared};
+use crate::sched::running;
+use crate::thread::table;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::ops::Range;
 use deadheat_model::{ByteRange, ThreadId};
 use deadheat_wire::record::{Notice, Record};
@@ -15,73 +17,79 @@ const MOST: usize = 4096;
 
 struct Annotations {
     /// Whether anything was ever said.
-    any: bool,
-    benign: Vec<Range<u64>>,
-    hidden: u64,
-    cut: u64,
+    any: Cell<bool>,
+    benign: Held<Vec<Range<u64>>>,
+    hidden: Cell<u64>,
+    cut: Cell<u64>,
 }
 
-static ANNOTATIONS: Held<Annotations> = Held::new(Annotations {
-    any: false,
-    benign: Vec::new(),
-    hidden: 0,
-    cut: 0,
+static ANNOTATIONS: Shared<Annotations> = Shared(Annotations {
+    any: Cell::new(false),
+    benign: Held::new(Vec::new()),
+    hidden: Cell::new(0),
+    cut: Cell::new(0),
 });
 
 /// Races on these bytes are meant.
 pub fn benign(start: u64, len: u64) {
-    let all = ANNOTATIONS.get();
-    all.any = true;
+    let all = &*ANNOTATIONS;
+    all.any.set(true);
     let range = start..start.saturating_add(len.max(1));
-    if all.benign.contains(&range) {
+    if all.benign.borrow().contains(&range) {
         return;
     }
-    if all.benign.len() >= MOST {
-        all.cut += 1;
+    if all.benign.borrow().len() >= MOST {
+        all.cut.update(|old| old + 1);
         return;
     }
-    all.benign.push(range);
+    all.benign.borrow_mut().push(range);
 }
 
 /// The memory is another object's from now on.
 #[inline(always)]
 pub fn forgotten(start: u64, len: u64) {
-    super::annotated_locks::forget(start, len);
-    let all = ANNOTATIONS.get();
-    if !all.benign.is_empty() {
+    let all = &*ANNOTATIONS;
+    if !all.benign.borrow().is_empty() {
         let end = start.saturating_add(len);
-        all.benign.retain(|range| range.start < start || range.end > end);
+        all.benign
+            .borrow_mut()
+            .retain(|range| range.start < start || range.end > end);
     }
 }
 
 /// The running thread's accesses are not to be looked at, or are again.
 pub fn ignore(reads: i32, writes: i32) {
-    ANNOTATIONS.get().any = true;
-    if let Some(t) = token::me() {
-        t.ignores[0] = t.ignores[0].saturating_add_signed(reads);
-        t.ignores[1] = t.ignores[1].saturating_add_signed(writes);
+    ANNOTATIONS.any.set(true);
+    if let Some(t) = running::me() {
+        t.ignores
+            .update(|[r, w]| [r.saturating_add_signed(reads), w.saturating_add_signed(writes)]);
     }
 }
 
 /// Whether the program excused this access, which is counted.
 #[inline(always)]
 pub fn excuse(thread: ThreadId, writes: bool, bytes: ByteRange) -> bool {
-    ANNOTATIONS.get().any && is_excused(thread, writes, bytes)
+    ANNOTATIONS.any.get() && is_excused(thread, writes, bytes)
 }
 
 #[cold]
 fn is_excused(thread: ThreadId, writes: bool, bytes: ByteRange) -> bool {
-    let all = ANNOTATIONS.get();
+    if ignores(thread, writes) {
+        return true;
+    }
     let end = bytes.start.saturating_add(bytes.len);
-    let ignored = token::thread(thread).is_some_and(|t| t.ignores[usize::from(writes)] > 0);
-    let excused = ignored || all.benign.iter().any(|r| bytes.start < r.end && r.start < end);
-    all.hidden += u64::from(excused);
-    excused
+    let is_benign = ANNOTATIONS
+        .benign
+        .borrow()
+        .iter()
+        .any(|r| bytes.start < r.end && r.start < end);
+    ANNOTATIONS.hidden.update(|count| count + u64::from(is_benign));
+    is_benign
 }
 
 /// The run ends: says how much was excused.
 pub fn finish() {
-    let Annotations { hidden, cut, .. } = *ANNOTATIONS.get();
+    let (hidden, cut) = (ANNOTATIONS.hidden.get(), ANNOTATIONS.cut.get());
     if hidden > 0 {
         crate::base::report::write(&Record::Notice(Notice::Excused { count: hidden }));
     }
@@ -89,4 +97,12 @@ pub fn finish() {
         let what = "ranges of benign races".into();
         crate::base::report::write(&Record::Notice(Notice::Cut { what, count: cut }));
     }
+}
+
+/// Whether the thread ignores its accesses of this kind, wherever they are. If so, the access is counted.
+#[inline]
+pub fn ignores(thread: ThreadId, writes: bool) -> bool {
+    let is_ignored = table::thread(thread).is_some_and(|t| t.ignores.get()[usize::from(writes)] > 0);
+    ANNOTATIONS.hidden.update(|count| count + u64::from(is_ignored));
+    is_ignored
 }

@@ -5,24 +5,25 @@
 //! blocks, which is the proof.
 
 use crate::base::hash::FixedState;
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
+use core::cell::Cell;
 use deadheat_wire::record::Record;
 use hashbrown::HashSet;
 
 /// The blocks that were freed and not allocated again.
 static FREED: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
-static REPORTED: Held<bool> = Held::new(false);
+static REPORTED: Shared<Cell<bool>> = Shared::cell(false);
 
 /// The program got this block.
 #[inline]
 pub fn allocated(block: u64) {
-    FREED.get().remove(&block);
+    FREED.borrow_mut().remove(&block);
 }
 
 /// The program frees this block.
 #[inline]
 pub fn freed(block: u64) {
-    if !FREED.get().insert(block) && !core::mem::replace(REPORTED.get(), true) {
+    if !FREED.borrow_mut().insert(block) && !REPORTED.replace(true) {
         crate::base::report::write(&Record::FreedTwice);
     }
 }

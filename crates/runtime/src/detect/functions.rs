@@ -18,14 +18,18 @@ mod resting;
 pub use resting::INSTANCES;
 
 use crate::base::frames::Frame as CodeFrame;
-use crate::base::held::Held;
+use crate::base::held::{Held, RefMut, Shared};
 use crate::base::report;
-use crate::detect::observe;
+use crate::detect::clocks;
 use crate::memory::{stack, unwind};
-use crate::sched::token;
-use crate::site::{FunctionSite, Switch, reached};
+use crate::sched::running;
+use crate::site::functions::FunctionSite;
+use crate::site::patch::Switch;
+use crate::site::reached;
+use crate::thread::table;
 use alloc::vec::Vec;
 use core::arch::global_asm;
+use core::cell::Cell;
 use core::mem::{offset_of, size_of};
 use core::ops::Range;
 use deadheat_detect::{Ended, Entered, FunctionInstances, Limits};
@@ -60,15 +64,15 @@ const _: () = assert!(size_of::<Now>() == 24 && size_of::<Frame>() == 48);
 #[repr(C)]
 struct Running {
     /// Its record; 1 while none is measured.
-    thread: u64,
+    thread: Cell<u64>,
     /// Behind its last frame.
-    top: *mut Frame,
+    top: Cell<*mut Frame>,
     /// End of the room for frames.
-    limit: *mut Frame,
+    limit: Cell<*mut Frame>,
     /// Counts whatever changes its state.
-    events: u64,
+    events: Cell<u64>,
     /// Its present state; number 0 while it is not known.
-    now: Now,
+    now: Cell<Now>,
 }
 
 /// A thread that does not run.
@@ -88,12 +92,12 @@ struct Measuring {
     resting: Resting,
 }
 
-static RUNNING: Held<Running> = Held::new(Running {
-    thread: 1,
-    top: core::ptr::null_mut(),
-    limit: core::ptr::null_mut(),
-    events: 0,
-    now: UNKNOWN,
+static RUNNING: Shared<Running> = Shared(Running {
+    thread: Cell::new(1),
+    top: Cell::new(core::ptr::null_mut()),
+    limit: Cell::new(core::ptr::null_mut()),
+    events: Cell::new(0),
+    now: Cell::new(UNKNOWN),
 });
 
 const UNKNOWN: Now = Now {
@@ -212,7 +216,7 @@ pub fn handlers() -> [u64; 2] {
 
 /// Begins measuring.
 pub fn start() {
-    *MEASURING.get() = Some(Measuring {
+    *MEASURING.borrow_mut() = Some(Measuring {
         entries: Vec::new(),
         seen: Vec::new(),
         threads: Vec::new(),
@@ -225,12 +229,14 @@ pub fn start() {
 /// Whether functions are measured.
 #[inline]
 pub fn on() -> bool {
-    MEASURING.get().is_some()
+    MEASURING.borrow().is_some()
 }
 
 /// The number of a function that has not got one.
 pub fn number(entry: SiteId) -> u32 {
-    let Some(measuring) = MEASURING.get() else { return 0 };
+    let Some(measuring) = &mut *MEASURING.borrow_mut() else {
+        return 0;
+    };
     measuring.entries.push(entry);
     measuring.seen.push(0);
     measuring.entries.len() as u32 - 1
@@ -240,7 +246,7 @@ pub fn number(entry: SiteId) -> u32 {
 #[inline]
 pub fn changed() {
     unknown();
-    if let Some(measuring) = MEASURING.get() {
+    if let Some(measuring) = &mut *MEASURING.borrow_mut() {
         measuring.review();
         if let Some(thread) = measuring.running
             && let Some(rested) = measuring.resting.rested(thread)
@@ -254,20 +260,26 @@ pub fn changed() {
 /// The running thread's locks may change from now on without a word.
 #[inline]
 pub fn unknown() {
-    let running = RUNNING.get();
-    running.events += 1;
-    running.now.entered.state = 0;
+    let running = &*RUNNING;
+    running.events.update(|old| old + 1);
+    let mut now = running.now.get();
+    now.entered.state = 0;
+    running.now.set(now);
 }
 
 /// This thread runs now.
 pub fn switched(to: ThreadId) {
-    let Some(measuring) = MEASURING.get() else { return };
-    let running = RUNNING.get();
+    let Some(measuring) = &mut *MEASURING.borrow_mut() else {
+        return;
+    };
+    let running = &*RUNNING;
     unknown();
     reached::switched(to);
     if measuring.running == Some(to) {
         // The thread's record may be known only now.
-        running.thread = token::thread(to).map_or(1, |t| &raw const *t as u64);
+        running
+            .thread
+            .set(table::thread(to).map_or(1, |t| &raw const *t as u64));
         return;
     }
     measuring.put_away(running);
@@ -278,11 +290,13 @@ pub fn switched(to: ThreadId) {
     // SAFETY: within the vector's room, or just behind it.
     unsafe {
         let start = thread.frames.as_mut_ptr();
-        running.top = start.add(thread.used);
-        running.limit = start.add(thread.frames.len());
+        running.top.set(start.add(thread.used));
+        running.limit.set(start.add(thread.frames.len()));
     }
-    running.events = thread.events + 1;
-    running.thread = token::thread(to).map_or(1, |t| &raw const *t as u64);
+    running.events.set(thread.events + 1);
+    running
+        .thread
+        .set(table::thread(to).map_or(1, |t| &raw const *t as u64));
     measuring.running = Some(to);
     if measuring.resting.any() {
         let frames = &thread.frames[..thread.used];
@@ -307,8 +321,8 @@ impl Measuring {
         let Some(of) = self.running else { return };
         if let Some(thread) = self.threads.get_mut(of.index()) {
             // SAFETY: both point into the thread's frames.
-            thread.used = unsafe { running.top.offset_from(thread.frames.as_ptr()) } as usize;
-            thread.events = running.events;
+            thread.used = unsafe { running.top.get().offset_from(thread.frames.as_ptr()) } as usize;
+            thread.events = running.events.get();
         }
     }
 
@@ -316,11 +330,11 @@ impl Measuring {
     fn frames(&self, running: &Running, thread: ThreadId) -> &[Frame] {
         let frames = &self.threads[thread.index()].frames;
         // SAFETY: both point into the thread's frames.
-        &frames[..unsafe { running.top.offset_from(frames.as_ptr()) } as usize]
+        &frames[..unsafe { running.top.get().offset_from(frames.as_ptr()) } as usize]
     }
 
     fn era(&mut self, thread: ThreadId) -> Option<Era> {
-        Some(self.instances.era(observe::clocks()?, thread))
+        Some(self.instances.era(&mut *clocks::clocks()?, thread))
     }
 
     /// Wakes the functions that must not rest in the running thread's era.
@@ -337,11 +351,11 @@ impl Measuring {
     /// Finds the instances without a frame that the running thread is in, if this is its stack.
     #[cold]
     fn outlive(&mut self, thread: ThreadId) {
-        let Some(at) = token::me_unsettled().filter(|t| t.id == thread).map(|t| t.frame) else {
+        let Some(at) = table::me_unsettled().filter(|t| t.id == thread).map(|t| t.frame.get()) else {
             return;
         };
         let calls = stack::walk(at, false, stack::bounds(at.frame));
-        let framed: Vec<u32> = self.frames(RUNNING.get(), thread).iter().map(|f| f.function).collect();
+        let framed: Vec<u32> = self.frames(&*RUNNING, thread).iter().map(|f| f.function).collect();
         let starts = calls
             .iter()
             .rev()
@@ -352,38 +366,38 @@ impl Measuring {
 
     /// The running thread enters a function.
     #[inline]
-    fn push(&mut self, running: &mut Running, thread: ThreadId, function: u32, stack: u64) {
-        if running.top >= running.limit {
+    fn push(&mut self, running: &Running, thread: ThreadId, function: u32, stack: u64) {
+        if running.top.get() >= running.limit.get() {
             self.grow(running, thread);
         }
-        if running.now.entered.state == 0
-            && let Some(clocks) = observe::clocks()
+        if running.now.get().entered.state == 0
+            && let Some(clocks) = &mut clocks::clocks()
         {
-            running.now = Now {
+            running.now.set(Now {
                 takings: clocks.takings(thread),
                 entered: self.instances.entered(clocks, thread),
-            };
+            });
         }
         // SAFETY: there is room for one.
         unsafe {
-            *running.top = Frame {
+            running.top.get().write(Frame {
                 stack,
-                events: running.events,
-                now: running.now,
+                events: running.events.get(),
+                now: running.now.get(),
                 function,
-            };
-            running.top = running.top.add(1);
+            });
+            running.top.set(running.top.get().add(1));
         }
     }
 
     /// The running thread's last frame ends.
-    fn pop(&mut self, running: &mut Running, thread: ThreadId) -> Frame {
+    fn pop(&mut self, running: &Running, thread: ThreadId) -> Frame {
         // SAFETY: callers have looked at the frame, which is not the bottom.
         let frame = unsafe {
-            running.top = running.top.sub(1);
-            *running.top
+            running.top.set(running.top.get().sub(1));
+            *running.top.get()
         };
-        self.end(running.events == frame.events, thread, &frame);
+        self.end(running.events.get() == frame.events, thread, &frame);
         frame
     }
 
@@ -394,8 +408,8 @@ impl Measuring {
             entered: frame.now.entered,
             takings: frame.now.takings,
         };
-        match observe::clocks() {
-            Some(clocks) if !unchanged => self.instances.ended(clocks, ended),
+        match clocks::clocks() {
+            Some(mut clocks) if !unchanged => self.instances.ended(&mut clocks, ended),
             _ => {
                 let seen = &mut self.seen[frame.function as usize];
                 if core::mem::replace(seen, frame.now.entered.state) != frame.now.entered.state {
@@ -406,7 +420,7 @@ impl Measuring {
     }
 
     /// Makes room for more frames of the running thread.
-    fn grow(&mut self, running: &mut Running, of: ThreadId) {
+    fn grow(&mut self, running: &Running, of: ThreadId) {
         self.put_away(running);
         let Some(thread) = self.threads.get_mut(of.index()) else {
             return;
@@ -416,8 +430,8 @@ impl Measuring {
         // SAFETY: within the vector's room.
         unsafe {
             let start = thread.frames.as_mut_ptr();
-            running.top = start.add(thread.used);
-            running.limit = start.add(thread.frames.len());
+            running.top.set(start.add(thread.used));
+            running.limit.set(start.add(thread.frames.len()));
         }
     }
 }
@@ -425,16 +439,18 @@ impl Measuring {
 /// The frame on top.
 fn last(running: &Running) -> Frame {
     // SAFETY: there is always the bottom.
-    unsafe { *running.top.sub(1) }
+    unsafe { *running.top.get().sub(1) }
 }
 
 /// The running thread enters or leaves a function, and the short way is not enough.
 pub fn at_site(site: &FunctionSite, frame: &CodeFrame) {
-    let Some(thread) = token::me().map(|t| t.id) else {
+    let Some(thread) = running::me().map(|t| t.id) else {
         return;
     };
-    let Some(measuring) = of_running(thread) else { return };
-    let (running, function) = (RUNNING.get(), site.function);
+    let Some(mut measuring) = of_running(thread) else {
+        return;
+    };
+    let (running, function) = (&*RUNNING, site.function);
     if site.site.kind == SiteKind::Entry {
         while last(running).stack <= frame.stack {
             measuring.pop(running, thread);
@@ -466,7 +482,7 @@ pub fn at_site(site: &FunctionSite, frame: &CodeFrame) {
             break frame;
         }
     };
-    if own.events == running.events {
+    if own.events == running.events.get() {
         site.seen.set(own.now.entered.state);
     }
     site.left.set(site.left.get() - 1);
@@ -481,7 +497,9 @@ pub fn at_site(site: &FunctionSite, frame: &CodeFrame) {
 
 /// These sites, each with its function, can be switched off and on.
 pub fn may_rest(sites: Vec<(u32, Switch)>) {
-    let Some(measuring) = MEASURING.get() else { return };
+    let Some(measuring) = &mut *MEASURING.borrow_mut() else {
+        return;
+    };
     sites
         .into_iter()
         .for_each(|(function, site)| measuring.resting.add(function, site));
@@ -489,33 +507,39 @@ pub fn may_rest(sites: Vec<(u32, Switch)>) {
 
 /// The program is going to choose the protection of these pages: no code in them is written from now on.
 pub fn protects(pages: Range<u64>) {
-    let Some(measuring) = MEASURING.get() else { return };
+    let Some(measuring) = &mut *MEASURING.borrow_mut() else {
+        return;
+    };
     measuring.resting.end_within(core::slice::from_ref(&pages));
     reached::end_within(&pages);
 }
 
 /// Code in these ranges was unloaded.
 pub fn forget(gone: &[Range<u64>]) {
-    let Some(measuring) = MEASURING.get() else { return };
+    let Some(measuring) = &mut *MEASURING.borrow_mut() else {
+        return;
+    };
     measuring.resting.forget(gone);
     reached::forget(gone);
 }
 
 /// The measuring, with this thread as the one that runs.
 #[inline(always)]
-fn of_running(thread: ThreadId) -> Option<&'static mut Measuring> {
-    if MEASURING.get().as_ref()?.running != Some(thread) {
+fn of_running(thread: ThreadId) -> Option<RefMut<'static, Measuring>> {
+    if MEASURING.borrow().as_ref()?.running != Some(thread) {
         switched(thread);
     }
-    MEASURING.get().as_mut()
+    MEASURING.some_mut()
 }
 
 /// The running thread enters a function whose sites are calls; its frame is made. Another function with the same stack
 /// pointer may be one that this was inlined into.
 #[inline]
 pub fn entered_by_call(thread: ThreadId, function: u32, stack: u64) {
-    let Some(measuring) = of_running(thread) else { return };
-    let running = RUNNING.get();
+    let Some(mut measuring) = of_running(thread) else {
+        return;
+    };
+    let running = &*RUNNING;
     let is_left = |frame: Frame| frame.stack < stack || frame.stack == stack && frame.function == function;
     while is_left(last(running)) {
         measuring.pop(running, thread);
@@ -527,8 +551,10 @@ pub fn entered_by_call(thread: ThreadId, function: u32, stack: u64) {
 /// frames were left by `longjmp` it looks the same, and the function is taken to end later.
 #[inline]
 pub fn left_by_call(thread: ThreadId, stack: u64) {
-    let Some(measuring) = of_running(thread) else { return };
-    let running = RUNNING.get();
+    let Some(mut measuring) = of_running(thread) else {
+        return;
+    };
+    let running = &*RUNNING;
     if last(running).stack != BOTTOM.stack {
         measuring.pop(running, thread);
     }
@@ -539,8 +565,8 @@ pub fn left_by_call(thread: ThreadId, stack: u64) {
 
 /// The number of the function whose sites are calls, and in which the running thread is with this stack pointer.
 pub fn around(stack: u64) -> Option<u32> {
-    let thread = token::current();
-    let (measuring, running) = (of_running(thread)?, RUNNING.get());
+    let thread = running::current();
+    let (mut measuring, running) = (of_running(thread)?, &*RUNNING);
     while last(running).stack < stack {
         measuring.pop(running, thread);
     }
@@ -549,10 +575,12 @@ pub fn around(stack: u64) -> Option<u32> {
 
 /// The thread ran its last code.
 pub fn thread_ended(thread: ThreadId) {
-    let Some(measuring) = MEASURING.get() else { return };
+    let Some(measuring) = &mut *MEASURING.borrow_mut() else {
+        return;
+    };
     if measuring.running == Some(thread) {
-        measuring.put_away(RUNNING.get());
-        RUNNING.get().thread = 1;
+        measuring.put_away(&*RUNNING);
+        RUNNING.thread.set(1);
         measuring.running = None;
     }
     measuring.leave(thread);
@@ -587,23 +615,23 @@ impl Measuring {
 /// A thread is going to be created.
 pub fn creates() {
     if on() {
-        reached::begin(token::current());
+        reached::begin(running::current());
     }
 }
 
 /// The run ends, with all threads where they are.
 pub fn finish() {
-    let running = RUNNING.get();
-    let Some(mut measuring) = MEASURING.get().take() else {
+    let running = &*RUNNING;
+    let Some(mut measuring) = MEASURING.borrow_mut().take() else {
         return;
     };
     reached::finish(&measuring.entries);
     measuring.put_away(running);
-    running.thread = 1;
+    running.thread.set(1);
     for thread in 0..measuring.threads.len() as u32 {
         measuring.leave(ThreadId(thread));
     }
-    if let Some(clocks) = observe::clocks() {
+    if let Some(clocks) = &mut clocks::clocks() {
         report::write(&Record::Functions(Functions {
             entries: measuring.entries,
             spans: measuring.instances.grouped(clocks),

@@ -6,10 +6,11 @@
 //! Until the first thread is created nothing is checked: creation orders all of it before everything else. Nor is it
 //! while every thread that was created has been joined: what they did is ordered before what comes, so it is forgotten.
 
-use crate::base::held::Held;
+use crate::base::held::{Held, RefMut, Shared};
 use crate::detect::memo::{self, Step};
 use crate::detect::shadow::{self, HAS_SETS, IS_UNIFORM, cell, set, side};
-use crate::detect::{check, observe, reads_from};
+use crate::detect::{annotations, check, clocks, reads_from};
+use core::cell::Cell;
 use deadheat_detect::{AtomicEvent, Covered, Flags, Granules, HappensBefore};
 use deadheat_model::ThreadId;
 use deadheat_wire::record::{self, Record};
@@ -24,6 +25,8 @@ enum Verdict {
     Known,
     /// Suspicious, but the signature had its share.
     Cut,
+    /// Suspicious, but the thread ignores such accesses. The cell is unchanged, so that a later access is still checked.
+    Ignored,
 }
 
 /// A suspicious step that was cut so often in a row that it is made without asking.
@@ -52,55 +55,57 @@ const REFUSED: usize = 1024;
 const CONTEXTS: usize = 1024;
 
 struct Run {
-    detector: Option<Granules>,
+    detector: Held<Option<Granules>>,
     /// Contexts by (thread, lockset, epoch).
-    contexts: [((u32, u32, u32), u32); CONTEXTS],
-    refused: [Refused; REFUSED],
+    contexts: Held<[((u32, u32, u32), u32); CONTEXTS]>,
+    refused: Held<[Refused; REFUSED]>,
     /// Whether any of those is in use.
-    has_refused: bool,
+    has_refused: Cell<bool>,
     /// Statements by [`memo::statement`], and how often in a row they were asked for and flagged nothing.
-    asked: [(u64, u32); ASKED],
+    asked: Held<[(u64, u32); ASKED]>,
     /// Suspicious steps made without asking.
-    cut: u64,
+    cut: Cell<u64>,
     /// Version of the running thread's clock.
-    version: u32,
+    version: Cell<u32>,
     /// Whether all other threads that ever ran have been joined.
-    alone: bool,
-    outside: u64,
-    atomic_conflicts: u64,
+    alone: Cell<bool>,
+    outside: Cell<u64>,
+    atomic_conflicts: Cell<u64>,
 }
 
-static RUN: Held<Run> = Held::new(Run {
-    detector: None,
-    contexts: [((u32::MAX, 0, 0), 0); CONTEXTS],
-    refused: [Refused {
-        key: (0, 0, 0, 0, false, 0),
-        next: 0,
-        next_set: 0,
-        count: 0,
-    }; REFUSED],
-    has_refused: false,
-    asked: [(0, 0); ASKED],
-    cut: 0,
-    version: 0,
-    alone: true,
-    outside: 0,
-    atomic_conflicts: 0,
+static RUN: Shared<Run> = Shared(Run {
+    detector: Held::new(None),
+    contexts: Held::new([((u32::MAX, 0, 0), 0); CONTEXTS]),
+    refused: Held::new(
+        [Refused {
+            key: (0, 0, 0, 0, false, 0),
+            next: 0,
+            next_set: 0,
+            count: 0,
+        }; REFUSED],
+    ),
+    has_refused: Cell::new(false),
+    asked: Held::new([(0, 0); ASKED]),
+    cut: Cell::new(0),
+    version: Cell::new(0),
+    alone: Cell::new(true),
+    outside: Cell::new(0),
+    atomic_conflicts: Cell::new(0),
 });
 
 /// Starts run 1; at most so many granules are flagged per signature (0: no limit).
 pub fn start(per_signature: u32) {
-    RUN.get().detector = Some(Granules::new(per_signature));
+    *RUN.detector.borrow_mut() = Some(Granules::new(per_signature));
 }
 
 /// A second thread exists from now on.
 pub fn not_alone() {
-    RUN.get().alone = false;
+    RUN.alone.set(false);
 }
 
 /// Every thread that was ever created has been joined.
 pub fn alone_again() {
-    RUN.get().alone = true;
+    RUN.alone.set(true);
     check::set_context(0);
     shadow::clear_all();
 }
@@ -108,30 +113,30 @@ pub fn alone_again() {
 /// So many accesses had no shadow.
 #[cold]
 pub fn outside(accesses: u64) {
-    RUN.get().outside += accesses;
+    RUN.outside.update(|old| old + accesses);
 }
 
 /// The running thread's moment changed: its context goes into the modules' words.
 #[inline]
 pub fn refresh(thread: ThreadId) {
-    let run = RUN.get();
-    if run.alone {
+    let run = &*RUN;
+    if run.alone.get() {
         return;
     }
-    let Some(clocks) = observe::clocks() else { return };
+    let Some(clocks) = &mut clocks::clocks() else { return };
     let version = clocks.version(thread);
     let key = (thread.0, clocks.lockset(thread).0, clocks.hybrid_epoch(thread));
-    let slot = &mut run.contexts[(key.1.wrapping_mul(2) ^ key.0) as usize % CONTEXTS];
+    let slot = &mut run.contexts.borrow_mut()[(key.1.wrapping_mul(2) ^ key.0) as usize % CONTEXTS];
     if slot.0 != key {
         *slot = (key, clocks.context(thread, false));
     }
     let context = slot.1;
     let old = check::context();
-    if context == old && version == run.version {
+    if context == old && version == run.version.get() {
         return;
     }
     memo::enter(context, version);
-    run.version = version;
+    run.version.set(version);
     if context != old {
         check::set_context(context);
     }
@@ -152,7 +157,7 @@ pub fn access(address: u64, len: u64, write: bool, site: u64) {
 
 /// The running thread accesses a granule that has a shadow.
 pub fn granule(at: u64, write: bool, site: u64) {
-    let (run, context) = (RUN.get(), check::context());
+    let (run, context) = (&*RUN, check::context());
     // SAFETY: the granule has a shadow.
     unsafe {
         if *side(at) & IS_UNIFORM != 0 {
@@ -173,9 +178,9 @@ pub fn granule(at: u64, write: bool, site: u64) {
             put(at, step.next, had, step.next_set);
             return;
         }
-        let key = (found, had, context, run.version, write, site);
-        let refused = &mut run.refused[refused_slot(found, site)];
-        if run.has_refused && refused.key == key && refused.count >= REFUSALS && !Flags::samples(at) {
+        let key = (found, had, context, run.version.get(), write, site);
+        let refused = &mut run.refused.borrow_mut()[refused_slot(found, site)];
+        if run.has_refused.get() && refused.key == key && refused.count >= REFUSALS && !Flags::samples(at) {
             let Refused { next, next_set, .. } = *refused;
             memo::refuse(
                 site,
@@ -188,11 +193,11 @@ pub fn granule(at: u64, write: bool, site: u64) {
                     version: 0,
                 },
             );
-            run.cut += 1;
+            run.cut.update(|old| old + 1);
             put(at, next, had, next_set);
             return;
         }
-        if let (Some(detector), Some(clocks)) = (&mut run.detector, observe::clocks()) {
+        if let (Some(detector), Some(clocks)) = (&mut *run.detector.borrow_mut(), &mut clocks::clocks()) {
             let (Step { next, next_set, .. }, verdict) = step(detector, clocks, at, context, write, site, covered);
             match verdict {
                 Verdict::Clean => memo::learn(
@@ -205,16 +210,17 @@ pub fn granule(at: u64, write: bool, site: u64) {
                         version: 0,
                     },
                 ),
+                Verdict::Ignored => {}
                 Verdict::Flagged => (*asked(site, write), refused.count) = (0, 0),
                 Verdict::Known if *asked(site, write) < EXHAUSTED => {
                     *asked(site, write) += 1;
                     refused.count = 0;
                 }
                 Verdict::Known | Verdict::Cut => {
-                    let asked = asked(site, write);
+                    let mut asked = asked(site, write);
                     let late = *asked >= EXHAUSTED;
                     *asked = asked.saturating_add(1);
-                    run.has_refused = true;
+                    run.has_refused.set(true);
                     let count = if refused.key == key { refused.count + 1 } else { 1 };
                     *refused = Refused {
                         key,
@@ -229,13 +235,15 @@ pub fn granule(at: u64, write: bool, site: u64) {
 }
 
 /// How often in a row the statement was asked for and flagged nothing.
-fn asked(site: u64, write: bool) -> &'static mut u32 {
+fn asked(site: u64, write: bool) -> RefMut<'static, u32> {
     let statement = memo::statement(site, write);
-    let asked = &mut RUN.get().asked[(statement.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 52) as usize % ASKED];
-    if asked.0 != statement {
-        *asked = (statement, 0);
-    }
-    &mut asked.1
+    RUN.asked.borrow_mut().map(|all| {
+        let asked = &mut all[(statement.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 52) as usize % ASKED];
+        if asked.0 != statement {
+            *asked = (statement, 0);
+        }
+        &mut asked.1
+    })
 }
 
 /// Takes the reads-from edge of an access that finds this cell; see [`reads_from::accessed`].
@@ -243,9 +251,9 @@ fn asked(site: u64, write: bool) -> &'static mut u32 {
 fn take_read_edge(at: u64, cell: u64, store: Option<u64>) {
     let context = check::context();
     if reads_from::accessed(at, context, cell as u32, store)
-        && let Some(clocks) = observe::clocks()
+        && let Some(thread) = clocks::clocks().map(|clocks| clocks.context_of(context).thread)
     {
-        refresh(clocks.context_of(context).thread);
+        refresh(thread);
     }
 }
 
@@ -295,9 +303,14 @@ unsafe fn step(
         let had = if *side(at) & HAS_SETS != 0 { *set(at) } else { 0 };
         let next = detector.transition(clocks, context, w, r, had, write, covered);
         let to = u64::from(next.r) << 32 | u64::from(next.w);
-        put(at, to, had, next.set);
+        let is_ignored = next.suspicious && annotations::ignores(clocks.context_of(context).thread, write);
+        if !is_ignored {
+            put(at, to, had, next.set);
+        }
         let verdict = if !next.suspicious {
             Verdict::Clean
+        } else if is_ignored {
+            Verdict::Ignored
         } else if detector.flag(clocks, at, context, w, r, had, write, site) {
             record_flag(at);
             Verdict::Flagged
@@ -306,7 +319,7 @@ unsafe fn step(
         } else {
             Verdict::Cut
         };
-        if next.suspicious {
+        if next.suspicious && !is_ignored {
             crate::detect::suspicions::note(at, site);
         }
         (
@@ -334,8 +347,8 @@ pub fn plain_successor(at: u64, word: u64, write: bool) -> Option<u64> {
     if reads_from::enabled() && !write {
         take_read_edge(at, word, None);
     }
-    let detector = RUN.get().detector.as_mut()?;
-    let clocks = observe::clocks()?;
+    let mut detector = RUN.detector.some_mut()?;
+    let clocks = &mut clocks::clocks()?;
     let (w, r) = (word as u32, (word >> 32) as u32);
     let next = detector.transition(clocks, check::context(), w, r, 0, write, Covered::Move);
     if next.suspicious || next.set != 0 {
@@ -358,13 +371,13 @@ pub fn plain_successor(at: u64, word: u64, write: bool) -> Option<u64> {
 /// The running thread's atomic operation, in its context for atomics.
 #[inline(always)]
 pub fn atomic(context: u32, event: &AtomicEvent, site: u64) {
-    let run = RUN.get();
-    if run.alone {
+    let run = &*RUN;
+    if run.alone.get() {
         return;
     }
     for (at, _) in event.parts() {
         if shadow::covered(at, 8).is_empty() {
-            run.outside += 1;
+            run.outside.update(|old| old + 1);
             continue;
         }
         // SAFETY: the granule has a shadow.
@@ -378,10 +391,11 @@ pub fn atomic(context: u32, event: &AtomicEvent, site: u64) {
                 take_read_edge(at, found, None);
             }
             if (if write { found as u32 } else { (found >> 32) as u32 }) != context
-                && let (Some(detector), Some(clocks)) = (&mut run.detector, observe::clocks())
+                && let (Some(detector), Some(clocks)) = (&mut *run.detector.borrow_mut(), &mut clocks::clocks())
             {
                 let (_, verdict) = step(detector, clocks, at, context, write, site, Covered::Move);
-                run.atomic_conflicts += u64::from(!matches!(verdict, Verdict::Clean));
+                run.atomic_conflicts
+                    .update(|old| old + u64::from(!matches!(verdict, Verdict::Clean)));
             }
         }
     }
@@ -390,13 +404,15 @@ pub fn atomic(context: u32, event: &AtomicEvent, site: u64) {
 /// The atomic operations so far that were suspicious.
 #[inline(always)]
 pub fn atomic_conflicts() -> u64 {
-    RUN.get().atomic_conflicts
+    RUN.atomic_conflicts.get()
 }
 
 /// The run ends: records the flagged granules.
 pub fn finish() {
-    let run = RUN.get();
-    let Some(detector) = &run.detector else { return };
+    let run = &*RUN;
+    let Some(detector) = &*run.detector.borrow() else {
+        return;
+    };
     let flags = detector.flags();
     crate::detect::suspicions::finish();
     let mut addresses = flags.granules();
@@ -407,8 +423,8 @@ pub fn finish() {
     }
     crate::base::report::write(&Record::Granules(record::Granules {
         addresses,
-        cut: flags.cut() + run.cut + *memo::CUT.get(),
-        outside: run.outside,
-        lock_words: observe::clocks().map(|c| c.lock_words()).unwrap_or_default(),
+        cut: flags.cut() + run.cut.get() + memo::CUT.get(),
+        outside: run.outside.get(),
+        lock_words: clocks::clocks().map(|c| c.lock_words()).unwrap_or_default(),
     }));
 }

@@ -3,9 +3,9 @@
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
 use crate::base::report;
-use crate::detect::observe;
+use crate::detect::clocks;
 use crate::memory::stacks;
-use crate::sched::token;
+use crate::thread::table;
 use deadheat_detect::{HandOffs, StatementPair};
 use deadheat_model::{SiteId, ThreadId};
 use deadheat_wire::record::{self, Record};
@@ -15,19 +15,19 @@ static LOG: Held<Option<HandOffs>> = Held::new(None);
 
 /// Switches the log on.
 pub fn start() {
-    *LOG.get() = Some(HandOffs::default());
+    *LOG.borrow_mut() = Some(HandOffs::default());
 }
 
 /// The thread may have synchronised.
 pub fn update(thread: ThreadId) {
-    if let (Some(log), Some(clocks), Some(t)) = (LOG.get(), observe::clocks(), token::thread(thread)) {
-        log.update(clocks, thread, || stacks::last_of(t, false));
+    if let (Some(log), Some(clocks), Some(t)) = (&mut *LOG.borrow_mut(), clocks::clocks(), table::thread(thread)) {
+        log.update(&clocks, thread, || stacks::last_of(t, false));
     }
 }
 
 /// Records the hand-offs of these pairs; `site` decodes the detector's numbers.
-pub fn finish<W>(pairs: &[StatementPair<W>], site: fn(u64) -> SiteId) {
-    let Some(log) = LOG.get() else { return };
+pub fn finish<W>(pairs: &[StatementPair<W>], site: impl Fn(u64) -> SiteId) {
+    let Some(log) = &mut *LOG.borrow_mut() else { return };
     let mut found = record::HandOffs::default();
     let mut numbers = HashMap::with_hasher(FixedState);
     for pair in pairs.iter().filter(|pair| !pair.precise) {

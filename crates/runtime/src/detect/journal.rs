@@ -4,7 +4,7 @@
 //! go on for some points more. Such a point needs nobody's opinion, so the running thread passes it in a few
 //! instructions and notes it here. What a point changes beyond the lock itself (the step, the clock, the trail's
 //! hash, what the policy counts, locks held, happens-before) is made up for before anyone looks: every other
-//! way into the runtime goes through [`token::me`], which settles the journal first and closes it. It is opened
+//! way into the runtime goes through [`running::me`], which settles the journal first and closes it. It is opened
 //! at the end of a lock or unlock that took the long way. Only what the program's next check compares with, the
 //! running context of phase 1, changes at once: per (lock, context) the next one is known.
 //!
@@ -15,26 +15,24 @@
 //! but the number of points decides when the policy is asked, no timer is set, no signal is pending, and no
 //! meeting, no cycle of waiting and no story is being followed; and a lock is taken this way only if it is free and of the default kind.
 
+pub mod buffer;
+pub mod replay;
+
 use crate::base::frames::Frame;
-use crate::base::held::Held;
+use crate::base::held::Shared;
+use crate::detect::journal::buffer::{CAPACITY, Checks, JOURNAL, Journal, NOBODY, signal_came};
 use crate::detect::memo::{self, Table};
-use crate::detect::{check, lock_order, observe, statements};
+use crate::detect::{check, clocks, lock_order, statements};
 use crate::direct::{event_trace, meeting, quarantine};
 use crate::os::signals;
-use crate::sched::thread::Thread;
-use crate::sched::wait::word;
-use crate::sched::{tls, token};
-use core::mem::offset_of;
-use core::sync::atomic::AtomicU64;
+use crate::sched::{running, state};
+use crate::thread::wait::word;
+use crate::thread::{Thread, table, tls};
+use core::cell::Cell;
 use core::sync::atomic::Ordering::{Relaxed, SeqCst};
 
-/// Words noted at once: two of a lock taken (its address and [`Passed::Taken`]'s place), one of a lock given back
-/// (the complement of its address).
-const CAPACITY: usize = 512;
 /// Slots of the table of known changes of context.
 const CHANGES: usize = 1024;
-/// No thread's record.
-const NOBODY: u64 = 1;
 /// Fields of a glibc mutex: owner and users at 8, kind at 16; lock and count at 0.
 pub const OWNER: u64 = 8;
 /// See [`OWNER`].
@@ -113,115 +111,54 @@ struct Change {
     epoch: u32,
 }
 
-/// What an event means to the checks of this run.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Checks {
-    /// There are none.
-    None,
-    /// Run 1: they compare with the context.
-    Context,
-    /// Run 2: repetitions are told by the moment's number.
-    Moment,
-}
-
-/// See the module.
-#[repr(C)]
-pub struct Journal {
-    /// Record of the thread that may pass points: the running one, or [`NOBODY`].
-    pub thread: u64,
-    /// Where the next word goes.
-    pub next: *mut u64,
-    /// Locks may be passed while `next` is below this; null since a signal came.
-    limit: AtomicU64,
-    /// The same where a lock needs nothing but its words.
-    plain_limit: AtomicU64,
-    /// Whether the policy counts these points (there are other threads).
-    counted: bool,
-    /// Whether the order of locks is noted.
-    pub ordered: bool,
-    checks: Checks,
-    /// Lock and count of a mutex of the default kind that the thread holds.
-    held: u64,
-    /// The owner's number, as in a mutex, with its users.
-    owner: u64,
-    epoch: u32,
-    version: u32,
-    words: [u64; CAPACITY],
-}
-
-/// Offsets for stubs and entries.
-pub const THREAD_AT: usize = offset_of!(Journal, thread);
-/// See [`THREAD_AT`].
-pub const NEXT_AT: usize = offset_of!(Journal, next);
-/// See [`THREAD_AT`].
-pub const PLAIN_LIMIT_AT: usize = offset_of!(Journal, plain_limit);
-/// See [`THREAD_AT`].
-pub const HELD_AT: usize = offset_of!(Journal, held);
-/// See [`THREAD_AT`].
-pub const OWNER_AT: usize = offset_of!(Journal, owner);
-
-/// The journal.
-pub static JOURNAL: Held<Journal> = Held::new(Journal {
-    thread: NOBODY,
-    next: core::ptr::null_mut(),
-    limit: AtomicU64::new(0),
-    plain_limit: AtomicU64::new(0),
-    counted: false,
-    ordered: false,
-    checks: Checks::None,
-    held: 0,
-    owner: 0,
-    epoch: 0,
-    version: 0,
-    words: [0; CAPACITY],
-});
-
-static KNOWN: Held<[Change; CHANGES]> = Held::new(
-    [Change {
-        address: 0,
-        contexts: [0; 2],
-        tables: [core::ptr::null(); 2],
-        epoch: 0,
+static KNOWN: Shared<[Cell<Change>; CHANGES]> = Shared(
+    [const {
+        Cell::new(Change {
+            address: 0,
+            contexts: [0; 2],
+            tables: [core::ptr::null(); 2],
+            epoch: 0,
+        })
     }; CHANGES],
 );
 
 #[inline(always)]
-fn slot(address: u64, owner: u64) -> &'static mut Change {
+fn slot(address: u64, owner: u64) -> &'static Cell<Change> {
     let mixed = address >> 3 ^ address >> 13 ^ (owner & 1) << 9;
-    &mut KNOWN.get()[mixed as usize % CHANGES]
+    &KNOWN[mixed as usize % CHANGES]
 }
 
 impl Journal {
     /// Whether a lock may be passed, all else apart.
     #[inline(always)]
     fn has_room(&self) -> bool {
-        (self.next as u64) < self.limit.load(Relaxed)
+        (self.next.get() as u64) < self.limit.load(Relaxed)
     }
 
     #[inline(always)]
-    fn note<const N: usize>(&mut self, words: [u64; N]) {
-        let next = self.next;
+    fn note<const N: usize>(&self, words: [u64; N]) {
+        let next = self.next.get();
         // SAFETY: the limits leave room for a point.
         unsafe {
             next.cast::<[u64; N]>().write(words);
-            self.next = next.add(N);
+            self.next.set(next.add(N));
         }
     }
 
     /// The checks' side of taking (`to` 1) or giving back (0) a lock; whether it is known.
     #[inline(always)]
     fn change(&self, address: u64, to: usize) -> bool {
-        match self.checks {
+        match self.checks.get() {
             Checks::None => true,
             Checks::Moment => statements::try_refresh(),
             Checks::Context => {
-                let known = slot(address, self.owner);
+                let known = slot(address, self.owner.get()).get();
                 let present = known.contexts[1 - to];
-                if known.address != address || present != check::context() || known.epoch != self.epoch {
+                if known.address != address || present != check::context() || known.epoch != self.epoch.get() {
                     return false;
                 }
                 check::set_context(known.contexts[to]);
-                memo::enter_table(known.tables[to], known.contexts[to], self.version);
+                memo::enter_table(known.tables[to], known.contexts[to], self.version.get());
                 true
             }
         }
@@ -235,11 +172,11 @@ impl Journal {
 /// A live mutex.
 #[inline(always)]
 pub unsafe fn lock(mutex: u64, frame: &Frame) -> bool {
-    let journal = JOURNAL.get();
-    if tls::thread() as u64 != journal.thread || !journal.has_room() {
+    let journal = &*JOURNAL;
+    if tls::thread() as u64 != journal.thread.get() || !journal.has_room() {
         return false;
     }
-    let place = if journal.ordered {
+    let place = if journal.ordered.get() {
         let Some(place) = lock_order::known(frame) else {
             return false;
         };
@@ -254,8 +191,8 @@ pub unsafe fn lock(mutex: u64, frame: &Frame) -> bool {
         if !free || !journal.change(mutex, 1) {
             return false;
         }
-        *state = journal.held;
-        *owner = journal.owner;
+        *state = journal.held.get();
+        *owner = journal.owner.get();
     }
     journal.note([mutex, place]);
     true
@@ -268,14 +205,14 @@ pub unsafe fn lock(mutex: u64, frame: &Frame) -> bool {
 /// A live mutex.
 #[inline(always)]
 pub unsafe fn unlock(mutex: u64) -> bool {
-    let journal = JOURNAL.get();
-    if tls::thread() as u64 != journal.thread || !journal.has_room() {
+    let journal = &*JOURNAL;
+    if tls::thread() as u64 != journal.thread.get() || !journal.has_room() {
         return false;
     }
     let (state, owner) = (mutex as *mut u64, (mutex + OWNER) as *mut u64);
     // SAFETY: as in `lock`.
     unsafe {
-        let held = *state == journal.held && !quarantine::is_near(mutex);
+        let held = *state == journal.held.get() && !quarantine::is_near(mutex);
         if !held || !journal.change(mutex, 0) {
             return false;
         }
@@ -298,24 +235,24 @@ impl Before {
     pub fn now() -> Before {
         Before {
             context: check::context(),
-            table: *memo::CURRENT.get(),
-            switched: token::scheduler().trail.switched,
+            table: memo::CURRENT.get(),
+            switched: state::scheduler().trail.switched.get(),
         }
     }
 }
 
 /// The thread took the lock at this address the long way; what it did to the context is known from now on.
 pub fn learn(t: &Thread, address: u64, before: &Before) {
-    if !knows_changes() || token::scheduler().trail.switched != before.switched {
+    if !knows_changes() || state::scheduler().trail.switched.get() != before.switched {
         return;
     }
-    let Some(clocks) = observe::clocks() else { return };
-    *slot(address, owner(t)) = Change {
+    let Some(clocks) = &mut clocks::clocks() else { return };
+    slot(address, owner(t)).set(Change {
         address,
         contexts: [before.context, check::context()],
-        tables: [before.table, *memo::CURRENT.get()],
+        tables: [before.table, memo::CURRENT.get()],
         epoch: clocks.hybrid_epoch(t.id),
-    };
+    });
 }
 
 /// The lock at this address is gone.
@@ -323,8 +260,8 @@ pub fn forget(address: u64) {
     // Only the lowest bit of the owner enters a slot's number.
     for owner in (0..2).filter(|_| knows_changes()) {
         let known = slot(address, owner);
-        if known.address == address {
-            known.address = 0;
+        if known.get().address == address {
+            known.update(|known| Change { address: 0, ..known });
         }
     }
 }
@@ -345,10 +282,11 @@ fn owner(t: &Thread) -> u64 {
 }
 
 /// Opens the journal for the running thread if its next points need no decision.
-pub fn open(t: &mut Thread) {
-    let journal = JOURNAL.get();
-    let locks = i64::from(token::scheduler().spare(t) / 2).min(CAPACITY as i64 - 1);
-    if locks == 0 {
+pub fn open(t: &Thread) {
+    let journal = &*JOURNAL;
+    let locks = i64::from(state::scheduler().spare(t) / 2).min(CAPACITY as i64 - 1);
+    // Reads-from edges need to see each lock when it is taken.
+    if locks == 0 || crate::detect::reads_from::enabled() {
         return;
     }
     let checks = match check::purpose() {
@@ -359,75 +297,63 @@ pub fn open(t: &mut Thread) {
         check::Use::Statements => Checks::Moment,
     };
     let alarm = crate::os::timers::signal_deadline().min(crate::os::timers::work_deadline());
-    let quiet = alarm == crate::sched::thread::NEVER && meeting::none();
+    let quiet = alarm == crate::thread::NEVER && meeting::none();
     let quiet = quiet && !lock_order::directed() && !event_trace::on();
     if !quiet {
         return;
     }
     crate::detect::functions::unknown();
-    journal.checks = checks;
-    journal.ordered = lock_order::notes();
-    journal.counted = token::scheduler().threads.live.len() > 1;
-    journal.next = journal.words.as_mut_ptr();
-    let limit = journal.next.wrapping_add(locks as usize) as u64;
-    let plain = checks == Checks::None && !journal.ordered && quarantine::is_empty();
+    journal.checks.set(checks);
+    journal.ordered.set(lock_order::notes());
+    journal.counted.set(table::live() > 1);
+    journal.next.set(journal.words.as_ptr().cast());
+    let limit = journal.next.get().wrapping_add(locks as usize) as u64;
+    let plain = checks == Checks::None && !journal.ordered.get() && quarantine::is_empty();
     journal.limit.store(limit, Relaxed);
     journal.plain_limit.store(if plain { limit } else { 0 }, SeqCst);
     if signals::came() {
         signal_came();
     }
-    journal.owner = owner(t);
-    journal.held = 1 | u64::from(mark(t)) << 32;
-    if let Some(clocks) = observe::clocks() {
-        journal.epoch = clocks.hybrid_epoch(t.id);
-        journal.version = clocks.version(t.id);
+    journal.owner.set(owner(t));
+    journal.held.set(1 | u64::from(mark(t)) << 32);
+    if let Some(clocks) = &mut clocks::clocks() {
+        journal.epoch.set(clocks.hybrid_epoch(t.id));
+        journal.version.set(clocks.version(t.id));
     }
-    journal.thread = &raw mut *t as u64;
-}
-
-/// A signal came: no lock is passed until it was looked at. Called by whichever thread the signal hits.
-pub fn signal_came() {
-    // SAFETY: the two limits are atomic; nothing else is touched.
-    let journal = unsafe { &*JOURNAL.as_ptr() };
-    journal.limit.store(0, Relaxed);
-    journal.plain_limit.store(0, SeqCst);
-}
-
-/// Locks are passed by the entry code no more until the journal is opened again.
-pub fn no_plain() {
-    JOURNAL.get().plain_limit.store(0, SeqCst);
+    journal.thread.set(&raw const *t as u64);
 }
 
 /// Whether the journal is open for this thread.
 #[inline(always)]
 pub fn is_open(thread: *const Thread) -> bool {
-    JOURNAL.get().thread == thread as u64
+    JOURNAL.thread.get() == thread as u64
 }
 
 /// Accounts for the points passed and closes the journal.
 #[cold]
-pub fn settle(t: &mut Thread) {
-    let journal = JOURNAL.get();
-    journal.thread = NOBODY;
+pub fn settle(t: &Thread) {
+    let journal = &*JOURNAL;
+    journal.thread.set(NOBODY);
     // The entry code of giving back does not ask whose the journal is.
     journal.plain_limit.store(0, Relaxed);
     // SAFETY: both point into the words.
-    let words = unsafe { journal.next.offset_from(journal.words.as_ptr()) } as usize;
+    let words = unsafe { journal.next.get().offset_from(journal.words.as_ptr().cast()) } as usize;
+    let entries = journal.words.borrow();
     let points = Points {
-        locks: Locks(journal.words[..words].iter()),
-        counted: journal.counted,
-        ordered: journal.ordered,
+        locks: Locks(entries[..words].iter()),
+        counted: journal.counted.get(),
+        ordered: journal.ordered.get(),
     };
-    token::scheduler().account(t, points);
+    replay::account(t, points);
 }
 
 /// Settles what a thread that is about to crash or exit has passed.
 pub fn settle_own() {
     // Repeated loads too.
-    token::me();
+    running::me();
     let thread = tls::thread();
     if is_open(thread) {
         // SAFETY: the running thread's own record.
-        settle(unsafe { &mut *thread });
+        settle(unsafe { &*thread });
     }
 }

@@ -9,14 +9,14 @@
 
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
-use crate::base::held::Held;
-use crate::base::images;
-use crate::detect::observe;
+use crate::base::held::{Held, Shared};
+use crate::base::{images, objects};
 use crate::memory::{stacks, unwind};
 use crate::sched::stuck;
-use crate::sched::thread::Thread;
-use crate::sched::wait::{Wait, word};
+use crate::thread::Thread;
+use crate::thread::wait::{Wait, word};
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::ops::Range;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_detect::{Hold, LockOrder, Resource, cycles};
@@ -30,101 +30,101 @@ const CACHE: usize = 256;
 
 struct State {
     /// Phase 1's events.
-    order: Option<LockOrder>,
+    order: Held<Option<LockOrder>>,
     /// Places by (return address, frame pointer, stack pointer): the same three are the same stack.
-    cache: [((u64, u64, u64), u32); CACHE],
+    cache: Held<[((u64, u64, u64), u32); CACHE]>,
     /// What each place's number stands for: the stack's number, and the spot.
-    places: Vec<(u32, Spot)>,
+    places: Held<Vec<(u32, Spot)>>,
     /// The numbers of places, by the number of their stack.
-    numbers: HashMap<u32, u32, FixedState>,
+    numbers: Held<HashMap<u32, u32, FixedState>>,
     /// The cycle that the run is directed at.
-    cycle: &'static [CyclePlace],
+    cycle: Cell<&'static [CyclePlace]>,
     /// Where the executable lies.
-    executable: Range<u64>,
+    executable: Held<Range<u64>>,
 }
 
-static STATE: Held<State> = Held::new(State {
-    order: None,
-    cache: [((0, 0, 0), 0); CACHE],
-    places: Vec::new(),
-    numbers: HashMap::with_hasher(FixedState),
-    cycle: &[],
-    executable: 0..0,
+static STATE: Shared<State> = Shared(State {
+    order: Held::new(None),
+    cache: Held::new([((0, 0, 0), 0); CACHE]),
+    places: Held::new(Vec::new()),
+    numbers: Held::new(HashMap::with_hasher(FixedState)),
+    cycle: Cell::new(&[]),
+    executable: Held::new(0..0),
 });
 
 /// Phase 1 begins.
 pub fn start() {
-    STATE.get().order = Some(LockOrder::new());
+    *STATE.order.borrow_mut() = Some(LockOrder::new());
     locate();
 }
 
 /// The run is directed at this cycle.
 pub fn direct(cycle: &'static [CyclePlace]) {
-    STATE.get().cycle = cycle;
+    STATE.cycle.set(cycle);
     locate();
 }
 
 fn locate() {
-    STATE.get().executable = images::extents().into_iter().next().unwrap_or(0..0);
+    *STATE.executable.borrow_mut() = images::extents().into_iter().next().unwrap_or(0..0);
 }
 
 /// The return address of the function that a thread left the program's code in.
 fn caller(t: &Thread) -> u64 {
-    unwind::up(t.frame, false, t.stack).map_or(0, |up| up.pc)
+    unwind::up(t.frame.get(), false, t.stack.get()).map_or(0, |up| up.pc)
 }
 
 /// Where a thread left the program's code.
 pub fn spot(t: &Thread) -> Spot {
-    let call = t.frame.pc;
-    let executable = &STATE.get().executable;
+    let call = t.frame.get().pc;
+    let executable = &*STATE.executable.borrow();
     // Nobody asks where neither is going on.
     let inside = executable.is_empty() || executable.contains(&call);
     let caller = if inside { 0 } else { caller(t) };
     Spot { call, caller }
 }
 
-fn place(state: &mut State, t: &Thread) -> u32 {
-    let key = (t.frame.pc, t.frame.frame, t.frame.stack);
-    let slot = &mut state.cache[((key.0 ^ key.1 >> 4) as usize) % CACHE];
-    if slot.0 != key || state.places.is_empty() {
-        let stack = stacks::number(t.frame, false, t.stack);
-        let number = state.numbers.entry(stack).or_insert_with(|| {
-            state.places.push((stack, spot(t)));
-            state.places.len() as u32 - 1
+fn place(state: &State, t: &Thread) -> u32 {
+    let key = (t.frame.get().pc, t.frame.get().frame, t.frame.get().stack);
+    let slot = &mut state.cache.borrow_mut()[((key.0 ^ key.1 >> 4) as usize) % CACHE];
+    if slot.0 != key || state.places.borrow().is_empty() {
+        let stack = stacks::number(t.frame.get(), false, t.stack.get());
+        let number = *state.numbers.borrow_mut().entry(stack).or_insert_with(|| {
+            state.places.borrow_mut().push((stack, spot(t)));
+            state.places.borrow().len() as u32 - 1
         });
-        *slot = (key, *number);
+        *slot = (key, number);
     }
     slot.1
 }
 
 /// Whether waits are noted.
 pub fn notes() -> bool {
-    STATE.get().order.is_some()
+    STATE.order.borrow().is_some()
 }
 
 /// Whether the run is directed at a cycle.
 pub fn directed() -> bool {
-    !STATE.get().cycle.is_empty()
+    !STATE.cycle.get().is_empty()
 }
 
 /// The number of the place with this frame if it was the last one of its slot.
 #[inline(always)]
 pub fn known(frame: &Frame) -> Option<u32> {
-    let state = STATE.get();
+    let state = &*STATE;
     let key = (frame.pc, frame.frame, frame.stack);
-    let slot = &state.cache[((key.0 ^ key.1 >> 4) as usize) % CACHE];
+    let slot = &state.cache.borrow()[((key.0 ^ key.1 >> 4) as usize) % CACHE];
     (slot.0 == key).then_some(slot.1)
 }
 
 /// Where that place is.
 pub fn spot_of(place: u32) -> Spot {
-    let place = STATE.get().places.get(place as usize);
+    let place = STATE.places.borrow().get(place as usize).copied();
     place.map_or(Spot { call: 0, caller: 0 }, |place| place.1)
 }
 
 /// A thread passed a free mutex's lock at this place.
 pub fn passed(thread: ThreadId, address: u64, place: u32) {
-    if let Some(order) = &mut STATE.get().order {
+    if let Some(order) = &mut *STATE.order.borrow_mut() {
         let mutex = resource(ObjectKind::Mutex, address);
         order.waits(thread, mutex, LockMode::Write, place, None);
         order.took(thread, mutex, LockMode::Write, place);
@@ -133,77 +133,77 @@ pub fn passed(thread: ThreadId, address: u64, place: u32) {
 
 /// The same, and it gives the mutex back before it waits for anything else.
 pub fn passed_through(thread: ThreadId, address: u64, place: u32) {
-    if let Some(order) = &mut STATE.get().order {
+    if let Some(order) = &mut *STATE.order.borrow_mut() {
         order.passed_through(thread, resource(ObjectKind::Mutex, address), LockMode::Write, place);
     }
 }
 
 /// A thread would wait without a time limit for an object, or just did; `but` is a mutex that it gives back for it.
 pub fn waits(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode, but: Option<u64>) {
-    let state = STATE.get();
-    if state.order.is_none() {
+    let state = &*STATE;
+    if state.order.borrow().is_none() {
         return;
     }
     let place = place(state, t);
     let but = but.map(|a| resource(ObjectKind::Mutex, a));
-    if let Some(order) = &mut state.order {
+    if let Some(order) = &mut *state.order.borrow_mut() {
         order.waits(t.id, resource(kind, address), mode, place, but);
     }
 }
 
 /// A thread waits for another one's end.
 pub fn waits_for_end(t: &Thread, child: ThreadId) {
-    let state = STATE.get();
-    if state.order.is_none() {
+    let state = &*STATE;
+    if state.order.borrow().is_none() {
         return;
     }
     let place = place(state, t);
-    if let Some(order) = &mut state.order {
+    if let Some(order) = &mut *state.order.borrow_mut() {
         order.waits(t.id, Resource::end_of(child), LockMode::Write, place, None);
     }
 }
 
 /// A thread took a lock.
 pub fn took(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode) {
-    let state = STATE.get();
-    if state.order.is_none() {
+    let state = &*STATE;
+    if state.order.borrow().is_none() {
         return;
     }
     let place = place(state, t);
-    if let Some(order) = &mut state.order {
+    if let Some(order) = &mut *state.order.borrow_mut() {
         order.took(t.id, resource(kind, address), mode, place);
     }
 }
 
 /// A thread gives a lock back.
 pub fn gave(thread: ThreadId, kind: ObjectKind, address: u64) {
-    if let Some(order) = &mut STATE.get().order {
+    if let Some(order) = &mut *STATE.order.borrow_mut() {
         order.gave(thread, resource(kind, address));
     }
 }
 
 /// A thread signals or posts.
 pub fn signals(t: &Thread, kind: ObjectKind, address: u64) {
-    let state = STATE.get();
-    if state.order.is_none() {
+    let state = &*STATE;
+    if state.order.borrow().is_none() {
         return;
     }
     let place = place(state, t);
-    if let Some(order) = &mut state.order {
+    if let Some(order) = &mut *state.order.borrow_mut() {
         order.signals(t.id, resource(kind, address), place);
     }
 }
 
 /// A thread creates another.
 pub fn created(parent: ThreadId, child: ThreadId) {
-    if let Some(order) = &mut STATE.get().order {
+    if let Some(order) = &mut *STATE.order.borrow_mut() {
         order.created(parent, child);
     }
 }
 
 /// A thread has joined another.
 pub fn joined(thread: ThreadId, child: ThreadId) {
-    if let Some(order) = &mut STATE.get().order {
+    if let Some(order) = &mut *STATE.order.borrow_mut() {
         order.joined(thread, child);
     }
 }
@@ -211,27 +211,29 @@ pub fn joined(thread: ThreadId, child: ThreadId) {
 fn resource(kind: ObjectKind, address: u64) -> Resource {
     Resource {
         kind,
-        object: observe::object(address),
+        object: objects::object(address),
     }
 }
 
 /// The run ends: records the cycles.
 pub fn finish() {
-    let state = STATE.get();
-    let Some(order) = state.order.take() else { return };
+    let state = &*STATE;
+    let Some(order) = state.order.borrow_mut().take() else {
+        return;
+    };
     let found = cycles(&order);
     for cycle in &found.cycles {
         let links = cycle.iter().map(|part| CycleLink {
             thread: part.thread,
             wants: held(&part.wants),
             stack: stack_of(state, part.wants.place),
-            at: state.places[part.wants.place as usize].1,
+            at: state.places.borrow()[part.wants.place as usize].1,
             holds: part.holds.iter().filter(|h| h.resource.is_lock()).map(held).collect(),
             wanted: part
                 .wanted
                 .map(|n| &part.holds[n])
                 .filter(|h| h.resource.is_lock())
-                .map(|h| state.places[h.place as usize].1),
+                .map(|h| state.places.borrow()[h.place as usize].1),
         });
         crate::base::report::write(&Record::Cycle(links.collect()));
     }
@@ -247,6 +249,7 @@ pub fn finish() {
 fn stack_of(state: &State, place: u32) -> record::Stack {
     state
         .places
+        .borrow()
         .get(place as usize)
         .map(|p| stacks::get(p.0))
         .unwrap_or_default()
@@ -262,14 +265,14 @@ fn held(hold: &Hold) -> record::Held {
 
 /// What a thread does that is about to wait: `usual`, or its part in the cycle that the run is directed at.
 pub fn coming(t: &Thread, wait: Wait, usual: Operation) -> Operation {
-    let cycle = STATE.get().cycle;
+    let cycle = STATE.cycle.get();
     if cycle.is_empty() {
         return usual;
     }
     let own = spot(t);
     let mut parts = 0;
     for (n, place) in cycle.iter().enumerate() {
-        let holds = || place.holds.is_empty() || t.locks.iter().any(|l| place.holds.contains(&l.3));
+        let holds = || place.holds.is_empty() || t.locks.borrow().iter().any(|l| place.holds.contains(&l.3));
         if place.wants.contains(&own) && holds() {
             parts |= 1 << n;
         }
@@ -279,7 +282,7 @@ pub fn coming(t: &Thread, wait: Wait, usual: Operation) -> Operation {
     }
     let (kind, object) = match wait {
         Wait::Join(thread) => (ObjectKind::Thread, Resource::end_of(thread).object),
-        _ => (wait.kind(), observe::object(wait.address())),
+        _ => (wait.kind(), objects::object(wait.address())),
     };
     Operation::Part(CyclePart {
         parts,

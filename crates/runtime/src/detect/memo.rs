@@ -9,9 +9,10 @@
 //! Suspicious steps depend on the statement too. Those that were refused a flag often are known in one
 //! table by statement; they are made and counted without asking the detector.
 
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_detect::Covered;
 
 /// Steps per kind; a power of two.
@@ -63,25 +64,25 @@ pub struct Table([Step; 2 * STEPS]);
 static NONE: Table = Table([NEVER; 2 * STEPS]);
 
 /// The running context's table.
-pub static CURRENT: Held<*const Table> = Held::new(&raw const NONE);
+pub static CURRENT: Shared<Cell<*const Table>> = Shared::cell(&raw const NONE);
 
 // SAFETY: see `Held`; the pointer is to a table that lives as long as the process.
 unsafe impl Sync for Table {}
 
 /// The version of the running thread's clock.
-pub static VERSION: Held<u32> = Held::new(0);
+pub static VERSION: Shared<Cell<u32>> = Shared::cell(0);
 
 /// Accesses in a row of one context that may leave a state as it is; after that the context goes into the
 /// cells, for it is one that stays long.
 const STAY: i32 = 48;
 
 /// How many of them are left, negative when none; counted by the thunks.
-pub static STAYS: Held<i32> = Held::new(STAY);
+pub static STAYS: Shared<Cell<i32>> = Shared::cell(STAY);
 
 /// What the running context asks of the detector.
 #[inline(always)]
 pub fn covered() -> Covered {
-    if *STAYS.get() < 0 { Covered::Move } else { Covered::Stay }
+    if STAYS.get() < 0 { Covered::Move } else { Covered::Stay }
 }
 
 /// Each table with the context that it belongs to.
@@ -91,7 +92,7 @@ const REUSED_TABLES: usize = 32;
 
 /// Makes this context's table the running one; its steps are good for this version of the thread's clock.
 pub fn enter(context: u32, version: u32) {
-    let tables = TABLES.get();
+    let tables = &mut *TABLES.borrow_mut();
     let slot = match crate::detect::reads_from::enabled() {
         true => context as usize % REUSED_TABLES,
         false => context as usize,
@@ -103,18 +104,18 @@ pub fn enter(context: u32, version: u32) {
     if core::mem::replace(owner, context) != context {
         table.0.iter_mut().for_each(|step| step.cell = NEVER.cell);
     }
-    *CURRENT.get() = &raw const **table;
-    *VERSION.get() = version;
-    *STAYS.get() = STAY;
-    *MOMENT.get() = u64::from(context) << 32 | u64::from(version);
+    CURRENT.set(&raw const **table);
+    VERSION.set(version);
+    STAYS.set(STAY);
+    MOMENT.set(u64::from(context) << 32 | u64::from(version));
 }
 
 /// Makes a context known to have this table the running one.
 #[inline(always)]
 pub fn enter_table(table: *const Table, context: u32, version: u32) {
-    *CURRENT.get() = table;
-    *STAYS.get() = STAY;
-    *MOMENT.get() = u64::from(context) << 32 | u64::from(version);
+    CURRENT.set(table);
+    STAYS.set(STAY);
+    MOMENT.set(u64::from(context) << 32 | u64::from(version));
 }
 
 #[inline(always)]
@@ -128,17 +129,17 @@ fn slot(cell: u64, set: u32, write: bool) -> usize {
 #[inline(always)]
 pub fn find(cell: u64, set: u32, write: bool) -> Option<&'static Step> {
     // SAFETY: `CURRENT` points to a table that lives as long as the process.
-    let step = unsafe { &(**CURRENT.get()).0[slot(cell, set, write)] };
-    (step.cell == cell && step.set == set && step.version == *VERSION.get()).then_some(step)
+    let step = unsafe { &(*CURRENT.get()).0[slot(cell, set, write)] };
+    (step.cell == cell && step.set == set && step.version == VERSION.get()).then_some(step)
 }
 
 /// Remembers a step of the running context.
 pub fn learn(write: bool, step: Step) {
-    let current = *CURRENT.get();
+    let current = CURRENT.get();
     if current != &raw const NONE {
         // SAFETY: one of our own boxes; the holder of the turn alone uses it.
         let table = unsafe { &mut *current.cast_mut() };
-        let version = *VERSION.get();
+        let version = VERSION.get();
         table.0[slot(step.cell, step.set, write)] = Step { version, ..step };
     }
 }
@@ -171,7 +172,7 @@ pub const MIX: u32 = 0x9e37_79b1;
 pub const REFUSED_SIZE_SHIFT: u8 = 6;
 
 /// The running moment, as in [`Refused`].
-pub static MOMENT: Held<u64> = Held::new(0);
+pub static MOMENT: Shared<Cell<u64>> = Shared::cell(0);
 /// The steps, by cell and statement.
 pub static KNOWN: Held<[Refused; REFUSED]> = Held::new(
     [Refused {
@@ -184,9 +185,9 @@ pub static KNOWN: Held<[Refused; REFUSED]> = Held::new(
     }; REFUSED],
 );
 /// Whether there are any. Most runs have none, and need not touch the table.
-pub static HAS_KNOWN: Held<bool> = Held::new(false);
+pub static HAS_KNOWN: Shared<Cell<bool>> = Shared::cell(false);
 /// How many were made.
-pub static CUT: Held<u64> = Held::new(0);
+pub static CUT: Shared<Cell<u64>> = Shared::cell(0);
 
 /// A statement with its kind of access; descriptors are aligned.
 #[inline(always)]
@@ -198,11 +199,11 @@ pub fn statement(site: u64, write: bool) -> u64 {
 pub fn refuse(site: u64, write: bool, step: &Step) {
     let statement = statement(site, write);
     let at = (step.cell as u32 ^ statement as u32).wrapping_mul(MIX) >> REFUSED_SHIFT;
-    *HAS_KNOWN.get() = true;
-    KNOWN.get()[at as usize] = Refused {
+    HAS_KNOWN.set(true);
+    KNOWN.borrow_mut()[at as usize] = Refused {
         cell: step.cell,
         statement,
-        moment: *MOMENT.get(),
+        moment: MOMENT.get(),
         next: step.next,
         set: step.set,
         next_set: step.next_set,

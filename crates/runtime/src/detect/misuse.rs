@@ -10,16 +10,14 @@
 //! is loaded anyway. Where all threads have to be asked (an object is destroyed, a thread ends) at most [`ASKED`] are.
 
 use crate::base::held::Held;
-use crate::base::report;
-use crate::detect::observe;
+use crate::base::{objects, report};
 use crate::direct::meeting;
-use crate::hooks::intercept::{rwlock, shared::word_of};
 use crate::memory;
 use crate::os::clock;
-use crate::sched::stuck;
-use crate::sched::thread::Thread;
-use crate::sched::token::{self, scheduler};
-use crate::sched::wait::{Wait, word};
+use crate::sched::{running, state, stuck};
+use crate::thread::lock_words::word_of;
+use crate::thread::wait::{Wait, word};
+use crate::thread::{Thread, lock_words, table};
 use alloc::vec::Vec;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{LockMode, MisuseKind, ObjectId, ObjectKind, ThreadId};
@@ -74,13 +72,13 @@ impl Other {
 /// Records what `t` does by a call from its frame, or, without a call, at its end.
 #[cold]
 pub fn tell(t: &Thread, kind: MisuseKind, objects: &[(ObjectKind, u64)], other: Option<Other>, by_call: bool) {
-    let objects: Vec<(ObjectKind, ObjectId)> = objects.iter().map(|o| (o.0, observe::object(o.1))).collect();
+    let objects: Vec<(ObjectKind, ObjectId)> = objects.iter().map(|o| (o.0, objects::object(o.1))).collect();
     record(t, kind, &objects, other, by_call);
 }
 
 fn record(t: &Thread, kind: MisuseKind, objects: &[(ObjectKind, ObjectId)], other: Option<Other>, by_call: bool) {
-    let state = STATE.get();
-    let call = if by_call { t.frame.pc } else { 0 };
+    let state = &mut *STATE.borrow_mut();
+    let call = if by_call { t.frame.get().pc } else { 0 };
     let key = (kind, call, objects.first().map_or(0, |o| o.1.address));
     if state.told.contains(&key) || crate::os::observations::has_ended() {
         return;
@@ -96,7 +94,7 @@ fn record(t: &Thread, kind: MisuseKind, objects: &[(ObjectKind, ObjectId)], othe
     report::write(&Record::Misuse(Misuse {
         number,
         kind,
-        step: token::step(),
+        step: state::step(),
         thread: t.id,
         stack: if by_call { stuck::stack(t) } else { Vec::new() },
         objects: objects.to_vec(),
@@ -108,7 +106,7 @@ fn record(t: &Thread, kind: MisuseKind, objects: &[(ObjectKind, ObjectId)], othe
 
 /// The run ends: says how many were not told.
 pub fn finish() {
-    let count = STATE.get().cut;
+    let count = STATE.borrow().cut;
     if count > 0 {
         report::write(&Record::Notice(Notice::Cut {
             what: "misuses of synchronisation".into(),
@@ -117,13 +115,13 @@ pub fn finish() {
     }
 }
 
-fn threads() -> impl Iterator<Item = &'static mut Thread> {
-    scheduler().threads.iter().take(ASKED)
+fn threads() -> impl Iterator<Item = &'static Thread> {
+    table::threads().take(ASKED)
 }
 
 /// Where a thread took the lock that it holds.
 fn spot_of(t: &Thread, kind: ObjectKind, a: u64) -> Option<Spot> {
-    t.locks.iter().rfind(|l| (l.0, l.1) == (kind, a)).map(|l| l.3)
+    t.locks.borrow().iter().rfind(|l| (l.0, l.1) == (kind, a)).map(|l| l.3)
 }
 
 /// The holder of a lock, of those threads that can give it back.
@@ -136,13 +134,13 @@ fn owner(a: u64) -> Option<Other> {
     // SAFETY: the caller's mutex.
     let owner = unsafe { word(a + OWNER) }.load(Relaxed);
     let thread = ThreadId(u32::try_from(owner).ok()?.checked_sub(1)?);
-    let t = token::thread(thread).filter(|t| !t.ended)?;
+    let t = table::thread(thread).filter(|t| !t.ended.get())?;
     Some(Other::holding(thread, spot_of(t, ObjectKind::Mutex, a)?))
 }
 
 /// Whether a thread waits there and nothing but another thread can end that.
 fn blocked(t: &Thread) -> bool {
-    !t.woken && !t.cancelled && t.deadline > clock::now()
+    !t.woken.get() && !t.cancelled.get() && t.deadline.get() > clock::now()
 }
 
 /// `t` gives a mutex back that another thread has taken, or waits for a condition variable with it (`waits`).
@@ -235,15 +233,15 @@ pub fn destroys_mutex(t: &Thread, a: u64) {
         return;
     }
     // Whoever waits for a condition variable with it will take it again, woken or not.
-    let waits = |w: &&mut Thread| match w.wait {
+    let waits = |w: &&Thread| match w.wait.get() {
         Wait::Lock(ObjectKind::Mutex, of) => of == a && blocked(w),
-        Wait::Condition(_) => w.with_mutex == a && !w.cancelled,
+        Wait::Condition(_) => w.with_mutex.get() == a && !w.cancelled.get(),
         _ => false,
     };
     destroys_awaited(t, mutex, waits);
 }
 
-fn destroys_awaited(t: &Thread, object: (ObjectKind, u64), mut waits: impl FnMut(&&mut Thread) -> bool) {
+fn destroys_awaited(t: &Thread, object: (ObjectKind, u64), mut waits: impl FnMut(&&Thread) -> bool) {
     if let Some(waiting) = threads().find(|w| w.id != t.id && waits(w)) {
         let other = Other::waiting(waiting);
         tell(t, MisuseKind::DestroyAwaited, &[object], Some(other), true);
@@ -253,14 +251,14 @@ fn destroys_awaited(t: &Thread, object: (ObjectKind, u64), mut waits: impl FnMut
 /// `t` destroys a condition variable.
 pub fn destroys_condition(t: &Thread, c: u64) {
     destroys_awaited(t, (ObjectKind::Condition, c), |w| {
-        w.wait == Wait::Condition(c) && blocked(w)
+        w.wait.get() == Wait::Condition(c) && blocked(w)
     });
 }
 
 /// `t` destroys a barrier that is in this round.
 pub fn destroys_barrier(t: &Thread, a: u64, round: i32) {
     destroys_awaited(t, (ObjectKind::Barrier, a), |w| {
-        w.wait == Wait::Barrier(a, round) && blocked(w)
+        w.wait.get() == Wait::Barrier(a, round) && blocked(w)
     });
 }
 
@@ -268,7 +266,7 @@ pub fn destroys_barrier(t: &Thread, a: u64, round: i32) {
 pub fn destroys_semaphore(t: &Thread, a: u64, value: i32) {
     if value == 0 {
         destroys_awaited(t, (ObjectKind::Semaphore, a), |w| {
-            w.wait == Wait::Semaphore(a) && blocked(w)
+            w.wait.get() == Wait::Semaphore(a) && blocked(w)
         });
     }
 }
@@ -279,7 +277,7 @@ pub fn destroys_lock(t: &Thread, kind: ObjectKind, a: u64) {
         return tell(t, MisuseKind::DestroyHeld, &[(kind, a)], Some(other), true);
     }
     destroys_awaited(t, (kind, a), |w| {
-        let waits = match w.wait {
+        let waits = match w.wait.get() {
             Wait::Lock(of, at) => (of, at) == (kind, a),
             Wait::ReadLock(at) | Wait::WriteLock(at) => kind == ObjectKind::RwLock && at == a,
             _ => false,
@@ -293,16 +291,17 @@ fn is_held(kind: ObjectKind, a: u64, by: ThreadId) -> bool {
     let at = |offset: u64| memory::peek(a + offset, 4).try_into().map_or(0, i32::from_le_bytes);
     match kind {
         ObjectKind::Mutex => at(0) != 0 && at(OWNER) == word_of(by, at(KIND) & SHARED != 0),
-        ObjectKind::RwLock => at(WRITER) == word_of(by, at(rwlock::SHARED) != 0) || at(WRITER) == 0 && at(0) > 0,
+        ObjectKind::RwLock => at(WRITER) == word_of(by, at(lock_words::SHARED_AT) != 0) || at(WRITER) == 0 && at(0) > 0,
         _ => at(0) != 0,
     }
 }
 
 /// `t` waits for a condition variable with this mutex.
 pub fn waits_with(t: &Thread, c: u64, m: u64) {
-    let other = threads().find(|w| w.id != t.id && w.wait == Wait::Condition(c) && w.with_mutex != m && blocked(w));
+    let other =
+        threads().find(|w| w.id != t.id && w.wait.get() == Wait::Condition(c) && w.with_mutex.get() != m && blocked(w));
     if let Some(other) = other {
-        let mutexes = [m, other.with_mutex].map(|m| (ObjectKind::Mutex, m));
+        let mutexes = [m, other.with_mutex.get()].map(|m| (ObjectKind::Mutex, m));
         let objects = [(ObjectKind::Condition, c), mutexes[0], mutexes[1]];
         tell(t, MisuseKind::TwoMutexes, &objects, Some(Other::waiting(other)), true);
     }
@@ -349,7 +348,7 @@ pub fn frees(objects: Vec<ObjectId>) {
 
 #[cold]
 fn freed(object: ObjectId) {
-    let Some(t) = token::me() else { return };
+    let Some(t) = running::me() else { return };
     let a = object.address;
     // SAFETY: within the block, which is freed next.
     let (first, writer, shared) = unsafe {
@@ -360,7 +359,7 @@ fn freed(object: ObjectId) {
         Some(other) => (ObjectKind::Mutex, other),
         None => {
             let writer = ThreadId((writer as u32).wrapping_sub(1));
-            let live = token::thread(writer).filter(|t| !t.ended);
+            let live = table::thread(writer).filter(|t| !t.ended.get());
             let Some(spot) = live.and_then(|t| spot_of(t, ObjectKind::RwLock, a)) else {
                 return;
             };
@@ -370,8 +369,8 @@ fn freed(object: ObjectId) {
     let thread = other.thread;
     record(t, MisuseKind::FreeHeld, &[(kind, object)], Some(other), true);
     // It holds nothing any more.
-    if let Some(holder) = token::thread(thread) {
-        holder.locks.retain(|l| (l.0, l.1) != (kind, a));
+    if let Some(holder) = table::thread(thread) {
+        holder.locks.borrow_mut().retain(|l| (l.0, l.1) != (kind, a));
     }
 }
 
@@ -382,15 +381,15 @@ pub fn thread_ends(t: &Thread) {
         let own = Other::holding(t.id, spot);
         tell(t, MisuseKind::EndHolding, &[(kind, a)], Some(own), false);
     }
-    let (low, high) = t.stack;
-    for w in threads().filter(|w| w.id != t.id && !w.ended) {
+    let (low, high) = t.stack.get();
+    for w in threads().filter(|w| w.id != t.id && !w.ended.get()) {
         // By the record alone: the frames in which these lie have returned, so their words may be others by now.
         let gone = |l: &(ObjectKind, u64, LockMode, Spot)| is_lock(l.0) && (low..high).contains(&l.1);
-        for &(kind, a, _, spot) in w.locks.iter().filter(|l| gone(l)) {
+        for &(kind, a, _, spot) in w.locks.borrow().iter().filter(|l| gone(l)) {
             let other = Other::holding(w.id, spot);
             tell(t, MisuseKind::StackOfHeld, &[(kind, a)], Some(other), false);
         }
-        w.locks.retain(|l| !gone(l));
+        w.locks.borrow_mut().retain(|l| !gone(l));
     }
 }
 
@@ -404,7 +403,7 @@ fn remaining(t: &Thread) -> Vec<(ObjectKind, u64)> {
         let robust = l.0 == ObjectKind::Mutex && mutex_kind(l.1) & ROBUST != 0;
         is_lock(l.0) && is_held(l.0, l.1, t.id) && !robust
     };
-    t.locks.iter().filter(held).map(|l| (l.0, l.1)).collect()
+    t.locks.borrow().iter().filter(held).map(|l| (l.0, l.1)).collect()
 }
 
 fn mutex_kind(a: u64) -> i32 {
@@ -419,7 +418,7 @@ pub fn process_ends() {
     });
     let shared = held.filter(|l| mutex_kind(l.1) & SHARED != 0 && memory::is_shared(l.1));
     for (thread, a) in shared.collect::<Vec<_>>() {
-        let Some(t) = token::thread(thread) else { continue };
+        let Some(t) = table::thread(thread) else { continue };
         let spot = spot_of(t, ObjectKind::Mutex, a).unwrap_or_default();
         let own = Other::holding(thread, spot);
         tell(t, MisuseKind::ExitHolding, &[(ObjectKind::Mutex, a)], Some(own), false);

@@ -11,15 +11,15 @@
 //! Invariant: a check of memory without shadow finds no difference, so no thunk sees such an address.
 //! Cost: a signal for each look at a cell, microseconds.
 
-use crate::base::held::Held;
+use crate::base::fixed_addresses;
+use crate::base::held::{Held, Shared};
 use crate::base::sys::sys;
 use crate::detect::check::{self, Use};
-use crate::detect::granules;
 use crate::detect::shadow::{self, CELLS};
-use crate::hooks::intercept::crash_handlers;
+use crate::detect::{crashes, granules};
 use crate::memory;
-use crate::os::ending;
 use core::arch::asm;
+use core::cell::Cell;
 use core::ops::Range;
 use libc::{c_int, siginfo_t, ucontext_t};
 
@@ -32,13 +32,13 @@ struct Window([u32; WINDOW]);
 
 static FILLED: Held<Window> = Held::new(Window([0; WINDOW]));
 /// A page that is written and run.
-static COPY: Held<u64> = Held::new(0);
+static COPY: Shared<Cell<u64>> = Shared::cell(0);
 /// The shadow of a range may begin this much before its first cell.
 const EDGE: u64 = 0x2000;
 /// Where that page may lie, far from the program's mappings.
 const COPY_AT: u64 = 0x1200_0000_0000;
 /// The program's own handler of memory faults.
-static HANDLER: Held<Option<libc::sigaction>> = Held::new(None);
+static HANDLER: Shared<Cell<Option<libc::sigaction>>> = Shared::cell(None);
 
 /// Whether faults are looked at first.
 pub fn active() -> bool {
@@ -81,7 +81,7 @@ pub fn let_through(context: *mut ucontext_t) -> bool {
 /// The base with which a check of this address finds the running context.
 fn unwatched(address: u64) -> u64 {
     granules::outside(1);
-    let window = FILLED.get();
+    let window = &mut *FILLED.borrow_mut();
     if window.0[0] != check::context() {
         window.0 = [check::context(); WINDOW];
     }
@@ -110,8 +110,7 @@ const ORDER: [c_int; 16] = [
 
 /// Writes the code that runs the instruction, puts the GS base back and goes on at `back`; its address.
 fn copy(instruction: &[u8], back: u64) -> Option<u64> {
-    let page = COPY.get();
-    if *page == 0 {
+    if COPY.get() == 0 {
         let (prot, flags) = (
             libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC,
             libc::MAP_PRIVATE | libc::MAP_ANONYMOUS,
@@ -121,7 +120,7 @@ fn copy(instruction: &[u8], back: u64) -> Option<u64> {
         if got < 0 && got > -4096 {
             return None;
         }
-        *page = got as u64;
+        COPY.set(got as u64);
     }
     let mut code = [0x90; 64];
     let (mut len, mut put) = (0, |bytes: &[u8], len: &mut usize| {
@@ -137,8 +136,8 @@ fn copy(instruction: &[u8], back: u64) -> Option<u64> {
     put(&[0xff, 0x25, 0, 0, 0, 0], &mut len); // jmp [rip]
     put(&back.to_le_bytes(), &mut len);
     // SAFETY: our own page, used by the one thread that runs; returning from the handler serialises.
-    unsafe { core::ptr::copy_nonoverlapping(code.as_ptr(), *page as *mut u8, len) };
-    Some(*page)
+    unsafe { core::ptr::copy_nonoverlapping(code.as_ptr(), COPY.get() as *mut u8, len) };
+    Some(COPY.get())
 }
 
 /// An instruction with an operand relative to GS.
@@ -268,19 +267,18 @@ fn of_map(map: u8, opcode: u8) -> usize {
 /// # Safety
 /// As `sigaction`.
 pub unsafe fn set_handler(new: *const libc::sigaction, old: *mut libc::sigaction) {
-    let handler = HANDLER.get();
     // SAFETY: the caller's actions; zeroed is the default action.
     unsafe {
         if !old.is_null() {
-            *old = handler.unwrap_or(core::mem::zeroed());
+            *old = HANDLER.get().unwrap_or(core::mem::zeroed());
         }
         let Some(new) = new.as_ref() else { return };
         if new.sa_sigaction == libc::SIG_DFL {
-            *handler = None;
-            ending::restore(libc::SIGSEGV);
+            HANDLER.set(None);
+            crashes::restore(libc::SIGSEGV);
             return;
         }
-        *handler = Some(*new);
+        HANDLER.set(Some(*new));
         let ours = libc::sigaction {
             sa_sigaction: faulted as *const () as usize,
             sa_flags: (new.sa_flags | libc::SA_SIGINFO) & !libc::SA_RESETHAND,
@@ -299,18 +297,17 @@ extern "C" fn faulted(signal: c_int, info: *const siginfo_t, context: *mut ucont
     if let_through(context) || unsafe { crate::sched::switching::comes_again(signal, info, context.cast()) } {
         return;
     }
-    let handler = HANDLER.get();
-    match *handler {
+    match HANDLER.get() {
         // A fault cannot be ignored.
         Some(action) if action.sa_sigaction != libc::SIG_IGN => {
             if action.sa_flags & libc::SA_RESETHAND != 0 {
-                *handler = None;
-                ending::restore(signal);
+                HANDLER.set(None);
+                crashes::restore(signal);
             }
             // SAFETY: the program's handler, the kernel's arguments.
-            unsafe { crash_handlers::run(action.sa_sigaction, signal, info, context.cast()) };
+            unsafe { crashes::run(action.sa_sigaction, signal, info, context.cast()) };
         }
-        _ => ending::crashed(signal, info, context),
+        _ => crashes::crashed(signal, info, context),
     }
 }
 
@@ -323,7 +320,7 @@ pub fn clashes(address: u64, len: u64) -> bool {
     if !active() {
         return false;
     }
-    for range in shadow::RANGES.into_iter().chain(core::iter::once(end..end)) {
+    for range in fixed_addresses::RANGES.into_iter().chain(core::iter::once(end..end)) {
         // The cells of the last bytes before a range are those of its first ones.
         let cells = shadow::cell(start) as u64..(shadow::cell(range.start.min(end)) as u64).saturating_sub(EDGE);
         let clash = |mapping: &Range<u64>| mapping.start < cells.end && cells.start < mapping.end;

@@ -6,21 +6,22 @@
 //! The walks are written once and compiled twice, for baseline x86-64 and for AVX2: ranges come by ordinary
 //! calls, where vector registers are the caller's to save.
 
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::detect::shadow::{self, BLOCK, UNIFORM, block, cell, side};
 use crate::detect::{check, granules, memo};
 use core::arch::asm;
 use core::arch::x86_64::{__cpuid, __cpuid_count};
+use core::cell::Cell;
 
 /// From this length on, one system call for the cells of a range is cheaper than their page faults.
 const POPULATED: u64 = 1 << 20;
 
 /// Whether AVX2 may be used.
-static WIDE: Held<bool> = Held::new(false);
+static WIDE: Shared<Cell<bool>> = Shared::cell(false);
 
 /// Finds out what the processor has.
 pub fn start() {
-    *WIDE.get() = avx2();
+    WIDE.set(avx2());
 }
 
 fn avx2() -> bool {
@@ -51,7 +52,7 @@ pub fn granules<const WRITE: bool>(address: u64, len: i64, site: u64) {
     }
     // SAFETY: the range has a shadow; AVX2 only where it is there.
     unsafe {
-        if *WIDE.get() {
+        if WIDE.get() {
             walk_wide::<WRITE>(covered.start, covered.end, context, site);
         } else {
             walk::<WRITE>(covered.start, covered.end, context, site);

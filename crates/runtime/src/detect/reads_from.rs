@@ -4,9 +4,11 @@
 //! first read of that value by another thread fails the inline check.
 
 use crate::base::hash::FixedState;
-use crate::base::held::Held;
-use crate::detect::observe;
+use crate::base::held::{Held, Shared};
+use crate::detect::clocks;
 use crate::site;
+use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_detect::{HappensBefore, ReadEdge};
 use deadheat_model::{SiteKind, ThreadId};
 use hashbrown::HashSet;
@@ -15,13 +17,13 @@ use hashbrown::HashSet;
 /// hand-made locks from the start and so has fewer other edges.
 const MAX_KNOWN: usize = 4096;
 
-static ENABLED: Held<bool> = Held::new(false);
+static ENABLED: Shared<Cell<bool>> = Shared::cell(false);
 static CARRIERS: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
 
 /// Switches reads-from edges on.
 pub fn start() {
-    *ENABLED.get() = true;
-    if let Some(clocks) = observe::clocks() {
+    ENABLED.set(true);
+    if let Some(clocks) = &mut clocks::clocks() {
         clocks.follow_reads();
     }
 }
@@ -29,7 +31,7 @@ pub fn start() {
 /// Whether this run takes reads-from edges.
 #[inline(always)]
 pub fn enabled() -> bool {
-    *ENABLED.get()
+    ENABLED.get()
 }
 
 /// Whether a statement of this kind uses the value that it finds.
@@ -41,7 +43,9 @@ pub fn reads(kind: SiteKind) -> bool {
 /// which may stand for a read too. Returns whether the running thread's clock has advanced.
 #[inline(always)]
 pub fn accessed(granule: u64, current: u32, writer: u32, store: Option<u64>) -> bool {
-    let Some(clocks) = observe::clocks() else { return false };
+    let Some(clocks) = &mut clocks::clocks() else {
+        return false;
+    };
     let thread = clocks.context_of(current).thread;
     clocks.may_read_from(thread, writer) && read_from(clocks, granule, thread, writer, store)
 }
@@ -50,7 +54,7 @@ fn read_from(clocks: &mut HappensBefore, granule: u64, thread: ThreadId, writer:
     if store.and_then(site::of_desc).is_some_and(|site| !reads(site.kind)) {
         return false;
     }
-    let (edge, carriers) = (clocks.read_from(thread, writer), CARRIERS.get());
+    let (edge, carriers) = (clocks.read_from(thread, writer), &mut *CARRIERS.borrow_mut());
     if edge == ReadEdge::New || edge == ReadEdge::Known && carriers.len() < MAX_KNOWN {
         carriers.insert(granule);
     }
@@ -58,6 +62,6 @@ fn read_from(clocks: &mut HappensBefore, granule: u64, thread: ThreadId, writer:
 }
 
 /// The granules that carried edges.
-pub fn carriers() -> impl Iterator<Item = u64> {
-    CARRIERS.get().iter().copied()
+pub fn carriers() -> Vec<u64> {
+    CARRIERS.borrow().iter().copied().collect()
 }

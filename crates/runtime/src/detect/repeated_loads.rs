@@ -13,15 +13,16 @@
 //! in a row that had the same location at its stack depth.
 
 use crate::base::hash::FixedState;
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
+use crate::detect::clocks;
 use crate::detect::repeated_writes::{self, Write};
-use crate::detect::{observe, weak};
-use crate::direct::{event_trace, meeting, targets};
-use crate::sched::thread::Thread;
+use crate::direct::{event_trace, meeting, thread_states};
+use crate::sched::state;
 use crate::sched::trail::Trail;
-use crate::sched::{tls, token};
 use crate::site::{Site, traps};
+use crate::thread::{Thread, tls};
 use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_model::{Operation, SiteKind};
 use deadheat_schedule::SPIN_ROUNDS;
 use deadheat_wire::object::FLAG_ASSEMBLY;
@@ -37,7 +38,7 @@ const MAX_ENTRIES: usize = 1 << 15;
 /// The first entries hold the writes of a batch, each at its position in the batch.
 const WRITES: usize = SPIN_ROUNDS as usize;
 /// No thread's record.
-const NOBODY: *mut Thread = core::ptr::dangling_mut();
+const NOBODY: *const Thread = core::ptr::dangling_mut();
 
 /// What makes two loads the same.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -108,83 +109,86 @@ pub struct Made<'a> {
 #[derive(Clone, Copy)]
 pub struct Continues(pub bool);
 
+type Locations = HashMap<(u64, u64), (Option<u64>, u32), FixedState>;
+
 struct State {
     /// The thread that may pass loads, or [`NOBODY`].
-    thread: *mut Thread,
+    thread: Cell<*const Thread>,
     /// [`WRITES`] entries, and then the loads of the period. Every index that the state holds lies in it, unless it is empty.
-    entries: Vec<Entry>,
-    index: HashMap<Key, u32, FixedState>,
+    entries: Held<Vec<Entry>>,
+    index: Held<HashMap<Key, u32, FixedState>>,
     /// The last load that has an entry.
-    last: u32,
+    last: Cell<u32>,
     /// The loads passed are the first `passed`, which is at most `limit`.
-    batch: [u32; SPIN_ROUNDS as usize],
-    passed: usize,
-    limit: usize,
-    passed_writes: u64,
-    is_on: bool,
+    batch: Held<[u32; SPIN_ROUNDS as usize]>,
+    passed: Cell<usize>,
+    limit: Cell<usize>,
+    passed_writes: Cell<u64>,
+    is_on: Cell<bool>,
     /// An operation of the period can be repeated.
-    has_known: bool,
+    has_known: Cell<bool>,
     /// Of the current period.
-    operations: u32,
-    changes: u64,
+    operations: Cell<u32>,
+    changes: Cell<u64>,
     /// By statement and stack pointer: the last location, and the operations in a row that had it.
-    locations: HashMap<(u64, u64), (Option<u64>, u32), FixedState>,
+    locations: Held<Locations>,
 }
 
-static STATE: Held<State> = Held::new(State {
-    thread: NOBODY,
-    entries: Vec::new(),
-    index: HashMap::with_hasher(FixedState),
-    last: 0,
-    batch: [0; SPIN_ROUNDS as usize],
-    passed: 0,
-    limit: 0,
-    passed_writes: 0,
-    is_on: false,
-    has_known: false,
-    operations: 0,
-    changes: 0,
-    locations: HashMap::with_hasher(FixedState),
+static STATE: Shared<State> = Shared(State {
+    thread: Cell::new(NOBODY),
+    entries: Held::new(Vec::new()),
+    index: Held::new(HashMap::with_hasher(FixedState)),
+    last: Cell::new(0),
+    batch: Held::new([0; SPIN_ROUNDS as usize]),
+    passed: Cell::new(0),
+    limit: Cell::new(0),
+    passed_writes: Cell::new(0),
+    is_on: Cell::new(false),
+    has_known: Cell::new(false),
+    operations: Cell::new(0),
+    changes: Cell::new(0),
+    locations: Held::new(HashMap::with_hasher(FixedState)),
 });
 
 /// The calling thread is about to make a load. Returns true if it is a repetition, which needs nothing else.
 #[inline(always)]
 pub fn passes(key: Key) -> bool {
-    tls::thread() == STATE.get().thread && (passes_as_expected(key) || passes_out_of_turn(key))
+    tls::thread() == STATE.thread.get() && (passes_as_expected(key) || passes_out_of_turn(key))
 }
 
 /// The same for any atomic operation, if it also follows the same load as the last time.
 #[inline(always)]
 pub fn passes_as_expected(key: Key) -> bool {
-    let state = STATE.get();
-    if tls::thread() != state.thread {
+    let state = &*STATE;
+    if tls::thread() != state.thread.get() {
         return false;
     }
     // SAFETY: a batch is open only while there are entries, and `limit` is at most its length. The program reads the
     // granule next.
     unsafe {
-        let next = state.entries.get_unchecked(state.last as usize).next;
-        let entry = state.entries.get_unchecked(next as usize);
+        let entries = state.entries.borrow();
+        let next = entries.get_unchecked(state.last.get() as usize).next;
+        let entry = entries.get_unchecked(next as usize);
         if entry.key.address != key.address || entry.key.statement != key.statement || entry.key.stack != key.stack {
             return false;
         }
-        if state.passed == state.limit || entry.granule != granule(key.address) {
+        if state.passed.get() == state.limit.get() || entry.granule != granule(key.address) {
             return false;
         }
-        *state.batch.get_unchecked_mut(state.passed) = next;
-        state.last = next;
+        *state.batch.borrow_mut().get_unchecked_mut(state.passed.get()) = next;
+        state.last.set(next);
     }
-    state.passed += 1;
+    state.passed.update(|old| old + 1);
     true
 }
 
 fn passes_out_of_turn(key: Key) -> bool {
-    let state = STATE.get();
-    let Some(found) = state.index.get(&key) else {
+    let state = &*STATE;
+    let Some(found) = state.index.borrow().get(&key).copied() else {
         return false;
     };
-    state.entries[state.last as usize].next = *found;
-    if state.passed == state.limit {
+    state.entries.borrow_mut()[state.last.get() as usize].next = found;
+    if state.passed.get() == state.limit.get() {
         next_batch();
     }
     passes_as_expected(key)
@@ -194,44 +198,45 @@ fn passes_out_of_turn(key: Key) -> bool {
 #[inline(never)]
 fn next_batch() {
     // SAFETY: the calling thread's record.
-    let t = unsafe { &mut *STATE.get().thread };
+    let t = unsafe { &*STATE.thread.get() };
     settle();
-    let limit = token::scheduler().spare_loads(t).unwrap_or(0);
-    STATE.get().open_batch(t, limit);
+    let limit = state::scheduler().spare_loads(t).unwrap_or(0);
+    STATE.open_batch(t, limit);
 }
 
 /// Whether the calling thread has a batch.
 #[inline(always)]
 pub fn is_open() -> bool {
-    tls::thread() == STATE.get().thread
+    tls::thread() == STATE.thread.get()
 }
 
 /// Whether the last period was long enough for operations to be remembered.
 #[inline(always)]
 pub fn is_long() -> bool {
-    STATE.get().operations == SHORT_PERIOD
+    STATE.operations.get() == SHORT_PERIOD
 }
 
 /// Whether no further load of the period can be remembered.
 #[inline(always)]
 pub fn is_full() -> bool {
-    STATE.get().entries.len() == MAX_ENTRIES
+    STATE.entries.borrow().len() == MAX_ENTRIES
 }
 
 /// Adds a write to the calling thread's batch, unless the scheduler must see it.
 #[inline(always)]
 pub fn pass_write(write: Passed) -> bool {
-    if STATE.get().passed == STATE.get().limit {
+    if STATE.passed.get() == STATE.limit.get() {
         next_batch();
     }
-    let state = STATE.get();
-    if state.passed == state.limit {
+    let state = &*STATE;
+    if state.passed.get() == state.limit.get() {
         return false;
     }
-    let entry = &mut state.entries[state.passed];
+    let entry = &mut state.entries.borrow_mut()[state.passed.get()];
     (entry.kind, entry.key.address, entry.value, entry.detail) = (write.kind, write.address, write.value, write.detail);
-    state.batch[state.passed % WRITES] = state.passed as u32;
-    (state.passed, state.passed_writes) = (state.passed + 1, state.passed_writes + 1);
+    state.batch.borrow_mut()[state.passed.get() % WRITES] = state.passed.get() as u32;
+    state.passed.update(|count| count + 1);
+    state.passed_writes.update(|count| count + 1);
     true
 }
 
@@ -246,12 +251,12 @@ unsafe fn granule(address: u64) -> u64 {
 /// Ends the period, unless the caller goes on to [`resume`] it. Called by the holder of the token.
 #[inline(always)]
 pub fn end() -> Continues {
-    let state = STATE.get();
-    if !state.is_on {
+    let state = &*STATE;
+    if !state.is_on.get() {
         return Continues(false);
     }
-    state.is_on = false;
-    if state.thread != NOBODY {
+    state.is_on.set(false);
+    if state.thread.get() != NOBODY {
         settle();
     }
     Continues(true)
@@ -260,36 +265,37 @@ pub fn end() -> Continues {
 /// Accounts for the batch and closes it.
 #[inline(never)]
 fn settle() {
-    let state = STATE.get();
+    let state = &*STATE;
     // SAFETY: the record of the thread that opened the batch.
-    let t = unsafe { &mut *core::mem::replace(&mut state.thread, NOBODY) };
-    let batch = &state.batch[..core::mem::take(&mut state.passed)];
-    let entries = state.entries.as_slice();
+    let t = unsafe { &*state.thread.replace(NOBODY) };
+    let batch = &state.batch.borrow()[..state.passed.take()];
+    let entries = state.entries.borrow();
     let entry = |index: &u32| &entries[*index as usize];
     let read = |index: &u32| (entry(index).kind, entry(index).key.address, entry(index).value);
-    targets::passed(t.id, batch, read);
-    let writes = core::mem::take(&mut state.passed_writes);
+    thread_states::passed(t.id, batch, read);
+    let writes = state.passed_writes.take();
     if writes > 0 {
-        targets::passed_writes(t.id, batch.iter().map(read));
+        thread_states::passed_writes(t.id, batch.iter().map(read));
         crate::sched::search::skipped(writes);
     }
-    token::scheduler().account_loads(t, batch.iter().map(|load| entry(load).detail));
+    state::scheduler().account_loads(t, batch.iter().map(|load| entry(load).detail));
 }
 
 /// `t` has made an atomic operation on the ordinary path.
 #[inline(always)]
-pub fn resume(t: &mut Thread, continues: Continues, made: Option<Made<'_>>) {
-    let state = STATE.get();
-    let changes = observe::clocks().map_or(0, |clocks| clocks.changes());
-    state.is_on = true;
-    if !continues.0 || changes != state.changes {
-        (state.changes, state.operations) = (changes, 0);
-        if state.has_known {
+pub fn resume(t: &Thread, continues: Continues, made: Option<Made<'_>>) {
+    let state = &*STATE;
+    let changes = clocks::clocks().map_or(0, |clocks| clocks.changes());
+    state.is_on.set(true);
+    if !continues.0 || changes != state.changes.get() {
+        state.changes.set(changes);
+        state.operations.set(0);
+        if state.has_known.get() {
             state.forget();
         }
-    } else if state.operations < SHORT_PERIOD {
-        state.operations += 1;
-    } else if made.is_some() || state.has_known {
+    } else if state.operations.get() < SHORT_PERIOD {
+        state.operations.update(|old| old + 1);
+    } else if made.is_some() || state.has_known.get() {
         state.open(t, made);
     }
 }
@@ -297,71 +303,82 @@ pub fn resume(t: &mut Thread, continues: Continues, made: Option<Made<'_>>) {
 /// Whether the run needs to see every load.
 fn needs_every_load() -> bool {
     let measures_functions = matches!(crate::base::settings::mode(), Some(Mode::Functions));
-    measures_functions || weak::is_planned() || event_trace::on() || traps::exist() || !meeting::none()
+    measures_functions || clocks::plans_stale_reads() || event_trace::on() || traps::exist() || !meeting::none()
 }
 
 impl State {
     #[inline(never)]
-    fn forget(&mut self) {
+    fn forget(&self) {
         // Clearing takes time for the capacity.
-        self.index.shrink_to(4 * self.index.len());
-        self.index.clear();
-        self.entries.truncate(WRITES);
-        (self.entries[0].next, self.last, self.has_known) = (0, 0, false);
+        let len = self.index.borrow().len();
+        self.index.borrow_mut().shrink_to(4 * len);
+        self.index.borrow_mut().clear();
+        self.entries.borrow_mut().truncate(WRITES);
+        self.entries.borrow_mut()[0].next = 0;
+        self.last.set(0);
+        self.has_known.set(false);
         repeated_writes::forget();
     }
 
     #[inline(never)]
-    fn open(&mut self, t: &mut Thread, made: Option<Made<'_>>) {
+    fn open(&self, t: &Thread, made: Option<Made<'_>>) {
         repeated_writes::check_states();
-        let Some(limit) = token::scheduler().spare_loads(t).filter(|_| !needs_every_load()) else {
+        let Some(limit) = state::scheduler().spare_loads(t).filter(|_| !needs_every_load()) else {
             return;
         };
         if let Some(made) = made.filter(|made| self.qualifies(made)) {
-            if self.entries.is_empty() {
-                self.entries.resize(WRITES, UNUSED);
+            if self.entries.borrow().is_empty() {
+                self.entries.borrow_mut().resize(WRITES, UNUSED);
             }
             let access = made.site.access(t.id, made.key.address, made.site.size.into());
             let detail = Trail::detail(&Operation::Atomic(access));
             match made.write {
-                Some(write) => self.has_known |= write.note(t.id, made.site, made.key, detail),
+                Some(write) => self
+                    .has_known
+                    .update(|old| old | write.note(t.id, made.site, made.key, detail)),
                 None => self.enter(&made, detail),
             }
         }
-        if self.has_known {
+        if self.has_known.get() {
             self.open_batch(t, limit);
         }
     }
 
-    fn open_batch(&mut self, t: &mut Thread, limit: u32) {
-        let limit = limit.min(targets::loads_before_spin(t.id));
-        (self.thread, self.limit) = (t, (limit as usize).min(self.batch.len()));
+    fn open_batch(&self, t: &Thread, limit: u32) {
+        let limit = limit.min(thread_states::loads_before_spin(t.id));
+        self.thread.set(t);
+        self.limit.set((limit as usize).min(self.batch.borrow().len()));
     }
 
-    fn qualifies(&mut self, made: &Made<'_>) -> bool {
+    fn qualifies(&self, made: &Made<'_>) -> bool {
         if (made.key.address & 7) + u64::from(made.site.size) > 8 || made.site.flags & FLAG_ASSEMBLY != 0 {
             return false;
         }
         made.location.is_none() || {
             let key = (made.key.statement, made.key.stack);
-            let (location, operations) = self.locations.entry(key).or_insert((made.location, 0));
+            let mut locations = self.locations.borrow_mut();
+            let (location, operations) = locations.entry(key).or_insert((made.location, 0));
             let earlier = if *location == made.location { *operations } else { 0 };
             (*location, *operations) = (made.location, earlier.saturating_add(1));
             earlier >= WARM_UP
         }
     }
 
-    fn enter(&mut self, load: &Made<'_>, detail: u64) {
-        if self.entries.len() == MAX_ENTRIES && !self.index.contains_key(&load.key) {
+    fn enter(&self, load: &Made<'_>, detail: u64) {
+        if self.entries.borrow().len() == MAX_ENTRIES && !self.index.borrow().contains_key(&load.key) {
             return;
         }
         // SAFETY: the program reads the granule next.
         let granule = unsafe { granule(load.key.address) };
-        let index = *self.index.entry(load.key).or_insert(self.entries.len() as u32);
-        if let Some(entry) = self.entries.get_mut(index as usize) {
+        let index = *self
+            .index
+            .borrow_mut()
+            .entry(load.key)
+            .or_insert(self.entries.borrow().len() as u32);
+        if let Some(entry) = self.entries.borrow_mut().get_mut(index as usize) {
             (entry.granule, entry.value) = (granule, load.value);
         } else {
-            self.entries.push(Entry {
+            self.entries.borrow_mut().push(Entry {
                 key: load.key,
                 kind: SiteKind::AtomicLoad,
                 granule,
@@ -370,7 +387,8 @@ impl State {
                 next: index,
             });
         }
-        self.entries[self.last as usize].next = index;
-        (self.last, self.has_known) = (index, true);
+        self.entries.borrow_mut()[self.last.get() as usize].next = index;
+        self.last.set(index);
+        self.has_known.set(true);
     }
 }

@@ -10,8 +10,8 @@
 use crate::base::held::Held;
 use crate::detect::check::{self, Use};
 use crate::detect::repeated_loads::{self, Key, Passed};
-use crate::detect::{granules, observe, shadow};
-use crate::direct::targets;
+use crate::detect::{clocks, granules, shadow};
+use crate::direct::thread_states;
 use crate::site::Site;
 use alloc::vec::Vec;
 use deadheat_detect::AtomicState;
@@ -32,7 +32,7 @@ impl State {
     #[inline(always)]
     fn at(address: u64) -> Option<State> {
         let (cell, set) = shadow::state(address)?;
-        let releases = observe::clocks()?.atomic_state(address);
+        let releases = clocks::clocks()?.atomic_state(address);
         Some(State { cell, set, releases })
     }
 }
@@ -90,11 +90,11 @@ impl Table {
 /// The calling thread is about to make an atomic operation. Returns true if it is a known write, which needs nothing else.
 #[inline(always)]
 pub fn passes(key: Key) -> bool {
-    let (table, address) = (TABLE.get(), key.address);
+    let (table, address) = (&mut *TABLE.borrow_mut(), key.address);
     if !repeated_loads::is_open() || table.statements & bit(key) == 0 {
         return false;
     }
-    let (Some(found), Some(clocks)) = (State::at(address), observe::clocks()) else {
+    let (Some(found), Some(clocks)) = (State::at(address), &mut clocks::clocks()) else {
         return false;
     };
     let known = &table.transitions[slot(key, found)];
@@ -105,7 +105,7 @@ pub fn passes(key: Key) -> bool {
     let passed = Passed {
         kind: known.kind,
         address,
-        value: targets::value(address, known.size.into()),
+        value: thread_states::value(address, known.size.into()),
         detail: known.detail,
     };
     if !repeated_loads::pass_write(passed) {
@@ -148,14 +148,14 @@ impl Write {
 
     /// The write is done, and the period goes on. Returns whether it is known from now on.
     pub fn note(self, thread: ThreadId, site: &Site, key: Key, detail: u64) -> bool {
-        let (Some(after), Some(clocks)) = (State::at(key.address), observe::clocks()) else {
+        let (Some(after), Some(clocks)) = (State::at(key.address), &mut clocks::clocks()) else {
             return false;
         };
         let can_repeat = clocks.can_repeat(thread, key.address, self.found.releases);
         if !can_repeat || self.conflicts != granules::atomic_conflicts() {
             return false;
         }
-        let table = TABLE.get();
+        let table = &mut *TABLE.borrow_mut();
         let transition = Transition {
             key: table.key(key),
             before: self.found,
@@ -175,15 +175,15 @@ impl Write {
 /// The period has ended.
 #[inline(always)]
 pub fn forget() {
-    let table = TABLE.get();
+    let table = &mut *TABLE.borrow_mut();
     (table.generation, table.statements) = (table.generation + 8, 0);
 }
 
 /// Forgets the transitions if an operation on the ordinary path may have given one of their states another meaning.
 #[inline]
 pub fn check_states() {
-    let reuses = observe::clocks().map_or(0, |clocks| clocks.state_reuses());
-    if core::mem::replace(&mut TABLE.get().reuses, reuses) != reuses {
+    let reuses = clocks::clocks().map_or(0, |clocks| clocks.state_reuses());
+    if core::mem::replace(&mut TABLE.borrow_mut().reuses, reuses) != reuses {
         forget();
     }
 }

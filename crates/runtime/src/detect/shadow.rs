@@ -10,6 +10,7 @@
 //! mappings with stacks. The lowest 4 GiB have theirs at another distance, and accesses elsewhere are let through (for both see
 //! [`crate::detect::outside`]). Everything is reserved without commitment and stays out of core dumps.
 
+use crate::base::fixed_addresses::RANGES;
 use crate::base::sys::sys;
 use alloc::format;
 use alloc::string::String;
@@ -39,8 +40,6 @@ const BLOCKS: u64 = 0x0e00_0000_0000;
 
 /// Addresses that have a shadow, but no room for it at the usual distance: those of `MAP_32BIT`.
 pub const LOW: Range<u64> = 0x4_0000..1 << 32;
-/// Addresses that have their cells at the usual distance.
-pub const RANGES: [Range<u64>; 2] = [0x5500_0000_0000..0x5700_0000_0000, 0x7d00_0000_0000..0x8000_0000_0000];
 
 const ALL: [Range<u64>; 3] = {
     let [heap, mappings] = RANGES;
@@ -145,7 +144,7 @@ pub fn clear_all() {
 }
 
 fn reserve(at: u64, bytes: u64) -> bool {
-    let fixed = match crate::hooks::reload::is_abandoned(at) {
+    let fixed = match crate::base::fixed_addresses::is_abandoned(at) {
         true => libc::MAP_FIXED,
         false => libc::MAP_FIXED_NOREPLACE,
     };
@@ -180,7 +179,10 @@ pub fn enter_thread() {
 /// The cells of this range, which has a shadow, are about to be read. Those of uniform blocks will not be.
 #[cold]
 pub fn populate(range: Range<u64>) {
-    let (low, high) = (cell(range.start) as u64 & !(PAGE - 1), cell(range.end - 1) as u64 & !(PAGE - 1));
+    let (low, high) = (
+        cell(range.start) as u64 & !(PAGE - 1),
+        cell(range.end - 1) as u64 & !(PAGE - 1),
+    );
     // SAFETY: shadow; the advice changes no contents, and failure does not matter.
     unsafe {
         if *side(range.start.midpoint(range.end)) & IS_UNIFORM == 0 {

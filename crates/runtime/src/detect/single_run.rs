@@ -5,21 +5,21 @@
 
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use crate::base::report;
-use crate::detect::{annotations, check, observe, statements, unseen};
-use crate::direct::targets;
+use crate::detect::{annotations, check, clocks, unseen};
 use crate::memory::{self, stack, stacks};
-use crate::sched::token;
 use crate::site::{self, Site};
+use crate::thread::table;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_detect::{AccessFlags, Lockset, RecentAccess, RecentAccesses};
 use deadheat_model::{Access, ByteRange, SiteId, SiteKind, ThreadId};
 use deadheat_wire::record::{Notice, Pair, Record, Witness};
 use hashbrown::{HashMap, HashSet};
 
-/// The most origins that are told apart by their locks. Further ones are recorded as holding none.
+/// The most origins that are distinguished by their locks. Further ones are recorded as holding none.
 const MAX_ORIGINS: usize = 1 << 22;
 
 /// Where an access is made, and under which locks.
@@ -58,22 +58,25 @@ struct Run {
 }
 
 static RUN: Held<Option<Box<Run>>> = Held::new(None);
+/// Any thread may read this.
+static IS_ON: Shared<Cell<bool>> = Shared::cell(false);
 
 /// All memory is checked from now on.
 pub fn start() {
-    *RUN.get() = Some(Box::default());
+    *RUN.borrow_mut() = Some(Box::default());
+    IS_ON.set(true);
     check::set_context(u32::MAX);
 }
 
 /// Whether this run is observed.
 #[inline(always)]
 pub fn is_on() -> bool {
-    RUN.get().is_some()
+    IS_ON.get()
 }
 
 /// The other threads are gone in the child of a fork, and its memory is its own.
 pub fn forked() {
-    if let Some(run) = RUN.get() {
+    if let Some(run) = &mut *RUN.borrow_mut() {
         // Freeing the pages would copy them.
         core::mem::forget(core::mem::take(&mut run.accesses));
     }
@@ -81,7 +84,7 @@ pub fn forked() {
 
 /// The bytes belong to another object from now on.
 pub fn forget(start: u64, len: u64) {
-    if let Some(run) = RUN.get() {
+    if let Some(run) = &mut *RUN.borrow_mut() {
         run.accesses.forget(start, len);
     }
 }
@@ -95,10 +98,10 @@ pub fn access(
     (bytes, frame): (ByteRange, Frame),
     granules: impl Iterator<Item = (u64, u8)>,
 ) {
-    let (Some(run), Some(clocks)) = (RUN.get(), observe::clocks()) else {
+    let (Some(run), Some(mut clocks)) = (&mut *RUN.borrow_mut(), clocks::clocks()) else {
         return;
     };
-    if token::scheduler().threads.count() == 1 || annotations::excuse(thread, flags.write, bytes) {
+    if table::all().count() == 1 || annotations::excuse(thread, flags.write, bytes) {
         return;
     }
     let context = clocks.context(thread, flags.atomic);
@@ -134,8 +137,9 @@ pub fn access(
             }
         };
         let witness = || *number.get_or_insert_with(&mut origin);
-        run.accesses.access(clocks, granule, new, witness, race);
+        run.accesses.access(&clocks, granule, new, witness, race);
     }
+    drop(clocks);
     for (granule, old, new) in races {
         run.report(granule, [old, new], frame);
     }
@@ -165,11 +169,11 @@ impl Run {
                     bytes,
                 },
                 stack: stacks::get(origin.stack),
-                held: statements::locks(origin.locks),
+                held: clocks::locks(origin.locks),
                 before: Vec::new(),
             }
         });
-        targets::note_frame(frame);
+        table::note_frame(frame);
         report::write(&Record::Pair(Pair {
             first,
             second,
@@ -182,7 +186,7 @@ impl Run {
 
 /// The run ends.
 pub fn finish() {
-    if let Some(count @ 1..) = RUN.get().as_ref().map(|run| run.accesses.restarts) {
+    if let Some(count @ 1..) = RUN.borrow().as_ref().map(|run| run.accesses.restarts) {
         let what = "histories of all memory dropped".into();
         report::write(&Record::Notice(Notice::Cut { what, count }));
     }

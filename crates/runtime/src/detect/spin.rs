@@ -3,9 +3,11 @@
 //! Both lose their turn. The second does not idle, since its locals change. It comes to a hang, and lets far time-outs come,
 //! by its back edges, as a loop without atomics does.
 
-use crate::base::held::Held;
+use crate::base::held::Shared;
+use core::cell::Cell;
 
 /// Where the integer locals are of the code that came to the runtime last.
+#[derive(Clone, Copy)]
 pub struct Locals {
     /// Its stack pointer, and so many bytes below that.
     stack: u64,
@@ -14,7 +16,7 @@ pub struct Locals {
     registers: u64,
 }
 
-static LOCALS: Held<Locals> = Held::new(Locals {
+static LOCALS: Shared<Cell<Locals>> = Shared::cell(Locals {
     stack: 0,
     below: 0,
     registers: 0,
@@ -27,11 +29,11 @@ impl Locals {
     /// They are here now.
     #[inline]
     pub fn note(stack: u64, below: u64, registers: u64) {
-        *LOCALS.get() = Locals {
+        LOCALS.set(Locals {
             stack,
             below,
             registers,
-        };
+        });
     }
 
     /// Their hash, if they were noted with this stack pointer.

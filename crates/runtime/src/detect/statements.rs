@@ -6,19 +6,23 @@
 //! granule are kept.
 
 use crate::base::frames::Frame;
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
+use crate::detect::clocks::locks;
 use crate::detect::shadow::{self, HAS_SETS, cell, side};
-use crate::detect::{annotations, observe, range, single_run};
-use crate::direct::{freed_accesses, targets};
+use crate::detect::{annotations, clocks, range, single_run};
+use crate::direct::freed_accesses;
 use crate::memory;
 use crate::memory::{heap, stack, stacks};
-use crate::sched::token;
+use crate::sched::running;
+use crate::site::group::mask;
 use crate::site::{self, Site};
+use crate::thread::table;
 use alloc::vec::Vec;
-use deadheat_detect::{AccessFlags, AtomicEvent, Lockset, News, Side, Statements};
+use core::cell::Cell;
+use deadheat_detect::{AccessFlags, AtomicEvent, News, Side, Statements};
 use deadheat_model::{Access, ByteRange, SiteId, SiteKind, ThreadId};
 use deadheat_wire::object::FLAG_INEXACT;
-use deadheat_wire::record::{Held as HeldLock, Memory, Notice, Pair, Record, Witness};
+use deadheat_wire::record::{Memory, Notice, Pair, Record, Witness};
 
 /// What is kept of the moment of an access.
 #[derive(Clone, Copy)]
@@ -42,7 +46,7 @@ struct Statement {
 
 /// Number of the running thread's moment; 0 but in run 2. Changes with each event that changes an epoch, a
 /// lockset or the thread.
-pub static MOMENT: Held<u32> = Held::new(0);
+pub static MOMENT: Shared<Cell<u32>> = Shared::cell(0);
 /// Checks made lately: (address, low half of the descriptor's address, moment).
 pub static SEEN: Held<[(u64, u32, u32); SLOTS]> = Held::new([(0, 0, 0); SLOTS]);
 const SLOTS: usize = 1 << 12;
@@ -72,10 +76,10 @@ static RUN: Held<Run> = Held::new(Run {
 
 /// Starts run 2 on these granules.
 pub fn start(granules: &[u64]) {
-    let run = RUN.get();
+    let run = &mut *RUN.borrow_mut();
     run.detector = Some(Statements::new(granules));
     run.cache.resize(CACHE, (0, None));
-    *MOMENT.get() = 1;
+    MOMENT.set(1);
     for &granule in granules {
         if !shadow::covered(granule, 8).is_empty() {
             // SAFETY: the granule has a shadow.
@@ -89,7 +93,7 @@ pub fn start(granules: &[u64]) {
 
 /// Only this many accesses are recorded.
 pub fn stop_after(accesses: u64) {
-    RUN.get().left = accesses;
+    RUN.borrow_mut().left = accesses;
 }
 
 /// Takes the flags off all granules, so that the rest of the run passes the inline checks.
@@ -117,10 +121,10 @@ fn decode(run: &mut Run, desc: u64) -> Option<Site> {
 
 /// A detecting body's check of bytes some of which lie in a flagged granule.
 pub fn check(address: u64, len: u64, desc: u64, frame: Frame) {
-    if token::me_with_locks().is_none() || shadow::covered(address, len).is_empty() {
+    if running::me_with_locks().is_none() || shadow::covered(address, len).is_empty() {
         return;
     }
-    let run = RUN.get();
+    let run = &mut *RUN.borrow_mut();
     let Some(whole) = decode(run, desc) else { return };
     if single_run::is_on() {
         return check_all(run, &whole, desc, ByteRange { start: address, len }, frame);
@@ -140,7 +144,7 @@ pub fn check(address: u64, len: u64, desc: u64, frame: Frame) {
             record(run, &whole, 0, granule, mask(bytes, granule), bytes, frame);
             return;
         }
-        for part in site::group(desc) {
+        for part in site::group::parts(desc) {
             let Some(site) = decode(run, part.desc) else { continue };
             let (mask, bytes) = part.touches(address, len, granule);
             if mask != 0 {
@@ -152,7 +156,7 @@ pub fn check(address: u64, len: u64, desc: u64, frame: Frame) {
 
 /// A check in an observed run, which has no flags.
 fn check_all(run: &mut Run, whole: &Site, desc: u64, checked: ByteRange, frame: Frame) {
-    let thread = token::me_unsettled().map_or(ThreadId::MAIN, |t| t.id);
+    let thread = table::me_unsettled().map_or(ThreadId::MAIN, |t| t.id);
     let flags = |site: &Site| AccessFlags {
         write: site.kind.writes(),
         atomic: false,
@@ -162,40 +166,35 @@ fn check_all(run: &mut Run, whole: &Site, desc: u64, checked: ByteRange, frame: 
     if whole.kind != SiteKind::Group {
         return single_run::access(thread, whole, flags(whole), (checked, frame), granules());
     }
-    for part in site::group(desc) {
+    for part in site::group::parts(desc) {
         let Some(site) = decode(run, part.desc) else { continue };
         let touched = granules().map(|(granule, _)| (granule, part.touches(checked.start, checked.len, granule).0));
-        single_run::access(thread, &site, flags(&site), (checked, frame), touched.filter(|(_, mask)| *mask != 0));
+        single_run::access(
+            thread,
+            &site,
+            flags(&site),
+            (checked, frame),
+            touched.filter(|(_, mask)| *mask != 0),
+        );
     }
 }
 
 /// Whether this check has not been made in this moment of the running thread; it has then.
 #[inline(always)]
 pub fn first_check(address: u64, desc: u64) -> bool {
-    let moment = *MOMENT.get();
+    let moment = MOMENT.get();
     let slot = (address as u32 ^ desc as u32).wrapping_mul(MIX) >> SLOT_SHIFT;
-    let seen = &mut SEEN.get()[slot as usize];
+    let seen = &mut SEEN.borrow_mut()[slot as usize];
     let new = *seen != (address, desc as u32, moment);
     *seen = (address, desc as u32, moment);
     new
 }
 
-/// The bytes of a granule that lie in a range.
-#[inline]
-pub fn mask(bytes: ByteRange, granule: u64) -> u8 {
-    let low = bytes.start.max(granule) - granule;
-    let high = (bytes.start + bytes.len).min(granule + 8).saturating_sub(granule);
-    if low >= high {
-        0
-    } else {
-        ((0xff_u64 << low) & (0xff_u64 >> (8 - high))) as u8
-    }
-}
-
 fn record(run: &mut Run, site: &Site, extra: u8, granule: u64, mask: u8, bytes: ByteRange, frame: Frame) {
-    let Some(clocks) = observe::clocks() else { return };
-    let thread = token::me_unsettled().map_or(ThreadId::MAIN, |t| t.id);
-    let context = clocks.context(thread, false);
+    let thread = table::me_unsettled().map_or(ThreadId::MAIN, |t| t.id);
+    let Some(context) = clocks::clocks().map(|mut clocks| clocks.context(thread, false)) else {
+        return;
+    };
     let flags = AccessFlags {
         write: site.kind.writes(),
         atomic: false,
@@ -212,7 +211,7 @@ fn record(run: &mut Run, site: &Site, extra: u8, granule: u64, mask: u8, bytes: 
 
 /// The running thread's atomic operation.
 pub fn atomic(thread: ThreadId, context: u32, site: &Site, event: &AtomicEvent) {
-    let run = RUN.get();
+    let run = &mut *RUN.borrow_mut();
     let flags = AccessFlags {
         write: event.writes(),
         atomic: true,
@@ -232,7 +231,7 @@ pub fn atomic(thread: ThreadId, context: u32, site: &Site, event: &AtomicEvent) 
         start: event.address,
         len: event.size.into(),
     };
-    let frame = token::thread(thread).map_or(Frame::default(), |t| t.frame);
+    let frame = table::thread(thread).map_or(Frame::default(), |t| t.frame.get());
     if single_run::is_on() {
         return single_run::access(thread, &Site { kind, ..*site }, flags, (bytes, frame), event.parts());
     }
@@ -260,7 +259,15 @@ fn note(
     }
     if freed_accesses::on() {
         let (site, kind) = (statement.id, statement.kind);
-        return freed_accesses::accessed(Access { thread, site, kind, bytes }, frame);
+        return freed_accesses::accessed(
+            Access {
+                thread,
+                site,
+                kind,
+                bytes,
+            },
+            frame,
+        );
     }
     match run.left {
         0 => return,
@@ -268,7 +275,7 @@ fn note(
         _ => {}
     }
     run.left -= 1;
-    let (Some(detector), Some(clocks)) = (&mut run.detector, observe::clocks()) else {
+    let (Some(detector), Some(mut clocks)) = (&mut run.detector, clocks::clocks()) else {
         return;
     };
     let number = u64::from(statement.id.module) << 32 | u64::from(statement.id.index);
@@ -290,13 +297,23 @@ fn note(
         }
     };
     if crate::detect::reads_from::reads(statement.kind) {
-        detector.read(clocks, thread, granule);
+        detector.read(&mut clocks, thread, granule);
     }
-    let news = detector.record(clocks, thread, number, granule, mask, statement.flags, context, moment);
+    let news = detector.record(
+        &mut clocks,
+        thread,
+        number,
+        granule,
+        mask,
+        statement.flags,
+        context,
+        moment,
+    );
+    drop(clocks);
     if news.is_empty() {
         return;
     }
-    targets::note_frame(frame);
+    table::note_frame(frame);
     for News { pair, .. } in Vec::from(news) {
         let low = granule + u64::from(mask.trailing_zeros());
         if run.memories.len() <= pair {
@@ -343,22 +360,20 @@ unsafe fn first_bytes(start: u64, len: u8) -> [u8; 16] {
 /// The running thread's moment changed.
 #[inline]
 pub fn refresh() {
-    let moment = MOMENT.get();
-    *moment = moment.wrapping_add(1).max(1);
-    if *moment == 1 {
+    MOMENT.update(|moment| moment.wrapping_add(1).max(1));
+    if MOMENT.get() == 1 {
         // Numbers come again.
-        *SEEN.get() = [(0, 0, 0); SLOTS];
+        *SEEN.borrow_mut() = [(0, 0, 0); SLOTS];
     }
 }
 
 /// The running thread's moment changed; false: its number must come from [`refresh`].
 #[inline(always)]
 pub fn try_refresh() -> bool {
-    let moment = MOMENT.get();
-    if *moment == u32::MAX {
+    if MOMENT.get() == u32::MAX {
         return false;
     }
-    *moment += 1;
+    MOMENT.update(|moment| moment + 1);
     true
 }
 
@@ -380,7 +395,7 @@ pub fn allocated(t: ThreadId, at: Frame, start: u64, size: u64, whole: u64) {
 /// The bytes are another object's from now on.
 pub fn forget(start: u64, len: u64) {
     single_run::forget(start, len);
-    if let Some(detector) = &mut RUN.get().detector {
+    if let Some(detector) = &mut RUN.borrow_mut().detector {
         detector.forgotten(start, len);
         refresh();
     }
@@ -389,7 +404,7 @@ pub fn forget(start: u64, len: u64) {
 /// The run ends: records the pairs.
 pub fn finish() {
     single_run::finish();
-    let run = RUN.get();
+    let run = &mut *RUN.borrow_mut();
     let Some(detector) = &run.detector else { return };
     for (n, pair) in detector.pairs().iter().enumerate() {
         crate::base::report::write(&Record::Pair(Pair {
@@ -442,19 +457,4 @@ fn witness(side: &Side<Moment>) -> Witness {
         held: locks(side.lockset),
         before: before[..known as usize].to_vec(),
     }
-}
-
-/// The locks of a lockset.
-pub fn locks(lockset: Lockset) -> Vec<HeldLock> {
-    let Some(clocks) = observe::clocks() else {
-        return Vec::new();
-    };
-    clocks
-        .locksets()
-        .locks(lockset)
-        .filter_map(|(lock, mode)| {
-            let (kind, object) = clocks.lock_object(lock)?;
-            Some(HeldLock { kind, object, mode })
-        })
-        .collect()
 }

@@ -13,10 +13,11 @@
 //! between two visits to one object.
 
 use crate::base::hash::FixedState;
-use crate::base::held::Held;
-use crate::sched::thread::Thread;
+use crate::base::held::{Held, Shared};
+use crate::thread::Thread;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_model::{ObjectKind, Operation, ThreadId};
 use deadheat_wire::record::{Busy, Notice, Record};
 use hashbrown::{HashMap, HashSet};
@@ -117,33 +118,33 @@ impl Visited {
 }
 
 struct Successions {
-    on: bool,
-    visited: Option<Visited>,
+    on: Cell<bool>,
+    visited: Held<Option<Visited>>,
     /// The last event of each object.
-    last: HashMap<u64, u64, FixedState>,
-    pairs: HashSet<u64, FixedState>,
-    sum: u64,
+    last: Held<HashMap<u64, u64, FixedState>>,
+    pairs: Held<HashSet<u64, FixedState>>,
+    sum: Cell<u64>,
 }
 
-static SUCCESSIONS: Held<Successions> = Held::new(Successions {
-    on: false,
-    visited: None,
-    last: HashMap::with_hasher(FixedState),
-    pairs: HashSet::with_hasher(FixedState),
-    sum: 0,
+static SUCCESSIONS: Shared<Successions> = Shared(Successions {
+    on: Cell::new(false),
+    visited: Held::new(None),
+    last: Held::new(HashMap::with_hasher(FixedState)),
+    pairs: Held::new(HashSet::with_hasher(FixedState)),
+    sum: Cell::new(0),
 });
 
 /// They are kept from now on; so is, if asked for, from which places objects are come to.
 pub fn start(places: bool) {
-    let all = SUCCESSIONS.get();
-    all.on = true;
-    all.visited = places.then(Visited::default);
+    let all = &*SUCCESSIONS;
+    all.on.set(true);
+    *all.visited.borrow_mut() = places.then(Visited::default);
 }
 
 /// A thread comes to an operation.
 #[inline(always)]
 pub fn comes(t: &Thread, next: &Operation) {
-    if SUCCESSIONS.get().on {
+    if SUCCESSIONS.on.get() {
         arrives(t, next);
     }
 }
@@ -166,20 +167,20 @@ fn arrives(t: &Thread, next: &Operation) {
 
 /// The OpenMP library's own locks only put its threads to sleep. What it reports to its tool counts as atomic operations.
 fn is_inside_openmp(t: &Thread, kind: ObjectKind) -> bool {
-    kind != ObjectKind::Atomic && crate::base::system_libraries::is_openmp(t.frame.pc)
+    kind != ObjectKind::Atomic && crate::base::system_libraries::is_openmp(t.frame.get().pc)
 }
 
 /// A thread took a lock.
 #[inline(always)]
 pub fn took(t: &Thread, kind: ObjectKind, address: u64) {
-    if SUCCESSIONS.get().on && !is_inside_openmp(t, kind) {
+    if SUCCESSIONS.on.get() && !is_inside_openmp(t, kind) {
         note(t, address, t.place(), 3 << 8 | kind as u64);
     }
 }
 
 /// A thread ends, or with it the process.
 pub fn ends(t: &Thread) {
-    if SUCCESSIONS.get().on {
+    if SUCCESSIONS.on.get() {
         note(t, ENDS, t.place(), 4 << 8);
     }
 }
@@ -187,14 +188,14 @@ pub fn ends(t: &Thread) {
 fn note(t: &Thread, object: u64, place: u64, what: u64) {
     let mix = |hash: u64, word: u64| (hash.rotate_left(5) ^ word).wrapping_mul(0x517c_c1b7_2722_0a95);
     let event = mix(mix(what, t.id.0.into()), t.place());
-    let all = SUCCESSIONS.get();
-    let before = all.last.insert(object, event).unwrap_or(0);
+    let all = &*SUCCESSIONS;
+    let before = all.last.borrow_mut().insert(object, event).unwrap_or(0);
     let pair = mix(mix(0, before), event);
-    if all.pairs.len() < MOST && all.pairs.insert(pair) {
-        all.sum = all.sum.wrapping_add(pair ^ pair >> 29);
+    if all.pairs.borrow().len() < MOST && all.pairs.borrow_mut().insert(pair) {
+        all.sum.set(all.sum.get().wrapping_add(pair ^ pair >> 29));
     }
     if object != ENDS
-        && let Some(visited) = &mut all.visited
+        && let Some(visited) = &mut *all.visited.borrow_mut()
     {
         let later = *visited.begun.entry(t.id.0).or_insert(object) != object;
         visited.by.entry(place).or_insert(t.id);
@@ -204,9 +205,9 @@ fn note(t: &Thread, object: u64, place: u64, what: u64) {
 
 /// The object is gone: another at its address has no past.
 pub fn forget(object: u64) {
-    let all = SUCCESSIONS.get();
-    all.last.remove(&object);
-    if let Some(visited) = &mut all.visited
+    let all = &*SUCCESSIONS;
+    all.last.borrow_mut().remove(&object);
+    if let Some(visited) = &mut *all.visited.borrow_mut()
         && let Some(visits) = visited.present.remove(&object)
     {
         visited.is_over(object, visits);
@@ -215,7 +216,7 @@ pub fn forget(object: u64) {
 
 /// The run ends: records from which places objects were come to.
 pub fn finish() {
-    let Some(mut visited) = SUCCESSIONS.get().visited.take() else {
+    let Some(mut visited) = SUCCESSIONS.visited.borrow_mut().take() else {
         return;
     };
     let mut present: Vec<(u64, Visits)> = visited.present.drain().collect();
@@ -235,5 +236,5 @@ pub fn finish() {
 
 /// The same for two runs in which the same pairs succeeded one another; 0 if none were kept.
 pub fn hash() -> u64 {
-    SUCCESSIONS.get().sum
+    SUCCESSIONS.sum.get()
 }

@@ -14,7 +14,7 @@ static SEEN: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(Fix
 /// The access of statement `site` to `granule` was suspicious.
 #[inline]
 pub fn note(granule: u64, site: u64) {
-    let seen = SEEN.get();
+    let seen = &mut *SEEN.borrow_mut();
     if seen.len() <= MAX_SUSPICIONS {
         seen.insert(granule.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ site);
     }
@@ -22,8 +22,8 @@ pub fn note(granule: u64, site: u64) {
 
 /// The run ends.
 pub fn finish() {
-    if SEEN.get().len() <= MAX_SUSPICIONS {
-        let mut all: Vec<u64> = SEEN.get().iter().copied().collect();
+    if SEEN.borrow().len() <= MAX_SUSPICIONS {
+        let mut all: Vec<u64> = SEEN.borrow().iter().copied().collect();
         all.sort_unstable();
         crate::base::report::write(&Record::Suspicions(all));
     }

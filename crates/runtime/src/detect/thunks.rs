@@ -3,9 +3,9 @@
 //! `preserve_all`: every register but `r11` is kept. A thunk first looks the granule's state up in the
 //! running context's known steps ([`memo`]), without a call; in run 2 it looks whether the same check was
 //! made in the same moment; else it saves what a call may change, the SSE registers included, and asks
-//! [`check::slow`].
+//! [`entries::slow`].
 
-use crate::detect::{check, memo, shadow, statements};
+use crate::detect::{entries, memo, shadow, statements};
 use core::arch::global_asm;
 
 /// `label`: calls `target` with `rdi` and `rsi` as they are, `r11d` and the program's frame pointer as third
@@ -82,8 +82,8 @@ macro_rules! keeping {
     };
 }
 
-keeping!("dh_check_call", check::slow);
-keeping!("dh_back_edge", check::back_edge);
+keeping!("dh_check_call", entries::slow);
+keeping!("dh_back_edge", entries::back_edge);
 
 // Run 2: a check already made in this moment of the thread adds nothing. Slot by the high bits of
 // 0x9e3779b1 (address ^ descriptor), mod 2^32.

@@ -8,16 +8,19 @@
 //! access or atomic operation, and at a switch. None of this is a scheduling point. Only runs that prove unordered races or
 //! read stale values set traps, from the first thread on. An observed run sets them until the first entry.
 
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use crate::base::images::Image;
 use crate::base::sys::sys;
 use crate::base::{report, settings};
-use crate::detect::{observe, single_run, weak};
+use crate::detect::{clocks, single_run, weak};
 use crate::direct::unordered;
-use crate::sched::{tls, token};
-use crate::site::traps::{self, Region};
-use crate::site::{self, Site};
+use crate::sched::running;
+use crate::site::Site;
+use crate::site::machine_sites::watch_machine_accesses;
+use crate::site::traps::{self, Region, TRAP_SIGNAL};
+use crate::thread::{table, tls};
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use deadheat_model::ThreadId;
 use deadheat_wire::plan::Mode;
@@ -25,25 +28,23 @@ use deadheat_wire::record::{Notice, Record, UnseenPlace};
 
 /// A thread that comes back this often in one time slice counts as inside for the rest of it, which bounds the cost of a loop.
 const ENTRIES_PER_SLICE: u32 = 16;
-/// The signal of a trap, as a bit of a mask.
-const TRAP_SIGNAL: u64 = 1 << (libc::SIGSEGV - 1);
 /// The runtime and the signal handler run code of these, so they cannot be trapped.
 const UNTRAPPABLE: [&str; 3] = ["libc.so", "ld-linux", "linux-vdso"];
 
 struct State {
     /// A second thread was created.
-    has_begun: bool,
+    has_begun: Cell<bool>,
     /// No trap is set any more.
-    has_ended: bool,
-    entries_in_slice: u32,
-    reported: Vec<UnseenPlace>,
+    has_ended: Cell<bool>,
+    entries_in_slice: Cell<u32>,
+    reported: Held<Vec<UnseenPlace>>,
 }
 
-static STATE: Held<State> = Held::new(State {
-    has_begun: false,
-    has_ended: false,
-    entries_in_slice: 0,
-    reported: Vec::new(),
+static STATE: Shared<State> = Shared(State {
+    has_begun: Cell::new(false),
+    has_ended: Cell::new(false),
+    entries_in_slice: Cell::new(0),
+    reported: Held::new(Vec::new()),
 });
 /// Some trap is lifted, so the running thread may be inside.
 static IS_INSIDE: AtomicBool = AtomicBool::new(false);
@@ -53,18 +54,18 @@ static HAS_UNCONTROLLED: AtomicBool = AtomicBool::new(false);
 /// Whether this run needs to know about unseen code.
 pub fn is_followed() -> bool {
     let proves = matches!(settings::mode(), Some(Mode::Confirm(targets)) if targets.unordered);
-    proves || weak::is_planned() || single_run::is_on()
+    proves || clocks::plans_stale_reads() || single_run::is_on()
 }
 
 /// Whether such code may have run since the second thread was created. Only an observed run knows that.
 pub fn may_have_run() -> bool {
-    STATE.get().has_ended
+    STATE.has_ended.get()
 }
 
 /// Whether this run may set traps.
 pub fn sets_traps() -> bool {
     let is_debugged = settings::plan().is_some_and(|plan| plan.extension.second.is_debugged);
-    is_followed() && !is_debugged && !STATE.get().has_ended
+    is_followed() && !is_debugged && !STATE.has_ended.get()
 }
 
 /// These uninstrumented libraries are loaded. Their constructors may have run.
@@ -81,9 +82,9 @@ pub fn add_libraries(images: &[Image], names: &[alloc::string::String]) {
 /// A loaded file has this uninstrumented code.
 pub fn add(region: Region) {
     let name = region.name.clone();
-    if sets_traps() && traps::add(region) && STATE.get().has_begun {
+    if sets_traps() && traps::add(region) && STATE.has_begun.get() {
         IS_INSIDE.store(true, Relaxed);
-        if let Some(t) = token::me() {
+        if let Some(t) = running::me() {
             enter(t.id, UnseenPlace::File(name));
         }
         end_if_observed();
@@ -92,20 +93,20 @@ pub fn add(region: Region) {
 
 /// A thread was created. The new thread knows all that unseen code did before.
 pub fn thread_created(parent: ThreadId) {
-    if !core::mem::replace(&mut STATE.get().has_begun, true) {
+    if !STATE.has_begun.replace(true) {
         set_traps(parent);
     }
 }
 
 /// The process leaves the runtime's control, or proves nothing more by the lack of an order.
 pub fn end() {
-    STATE.get().has_ended = true;
+    STATE.has_ended.set(true);
     IS_INSIDE.store(false, Relaxed);
     traps::lift();
 }
 
 fn end_if_observed() {
-    if single_run::is_on() && !STATE.get().has_ended {
+    if single_run::is_on() && !STATE.has_ended.get() {
         end();
     }
 }
@@ -117,7 +118,7 @@ pub fn hit(address: u64) -> bool {
             IS_INSIDE.store(true, Relaxed);
             HAS_UNCONTROLLED.fetch_or(tls::thread().is_null(), Relaxed);
             // At once, since an unlock may pass on what the thread acquires here.
-            if let Some(t) = token::me_unsettled() {
+            if let Some(t) = table::me_unsettled() {
                 enter(t.id, UnseenPlace::File(name.into()));
             }
         });
@@ -129,10 +130,10 @@ pub fn hit(address: u64) -> bool {
 
 /// The thread is about to execute assembly that was not decoded, or has executed it.
 pub fn at_assembly(thread: ThreadId, site: &Site) {
-    if STATE.get().has_begun && is_followed() {
+    if STATE.has_begun.get() && is_followed() {
         enter(thread, UnseenPlace::Assembly(site.id));
         end_if_observed();
-        site::watch_machine_accesses();
+        watch_machine_accesses();
     }
 }
 
@@ -141,9 +142,9 @@ pub fn at_assembly(thread: ThreadId, site: &Site) {
 pub fn before_access(thread: ThreadId) {
     if IS_INSIDE.load(Relaxed) {
         order(thread);
-        STATE.get().entries_in_slice += 1;
-        if STATE.get().entries_in_slice < ENTRIES_PER_SLICE {
-            site::watch_machine_accesses();
+        STATE.entries_in_slice.update(|old| old + 1);
+        if STATE.entries_in_slice.get() < ENTRIES_PER_SLICE {
+            watch_machine_accesses();
             set_traps(thread);
         }
     }
@@ -153,10 +154,10 @@ pub fn before_access(thread: ThreadId) {
 #[inline]
 pub fn switched(from: ThreadId, to: ThreadId) {
     if traps::exist() {
-        STATE.get().entries_in_slice = 0;
+        STATE.entries_in_slice.set(0);
         if IS_INSIDE.load(Relaxed) {
             order(from);
-            site::watch_machine_accesses();
+            watch_machine_accesses();
         }
         set_traps(to);
     }
@@ -164,7 +165,7 @@ pub fn switched(from: ThreadId, to: ThreadId) {
 
 /// Lifts the traps until the thread's next access. What follows may have a small stack or block all signals.
 pub fn suspend() {
-    if traps::exist() && sets_traps() && STATE.get().has_begun {
+    if traps::exist() && sets_traps() && STATE.has_begun.get() {
         traps::lift();
         IS_INSIDE.store(true, Relaxed);
         unblock();
@@ -175,20 +176,15 @@ pub fn suspend() {
 pub fn while_lifted(patch: impl FnOnce()) {
     traps::lift();
     patch();
-    if let Some(t) = token::me_unsettled().filter(|_| STATE.get().has_begun && !IS_INSIDE.load(Relaxed)) {
+    if let Some(t) = table::me_unsettled().filter(|_| STATE.has_begun.get() && !IS_INSIDE.load(Relaxed)) {
         set_traps(t.id);
     }
 }
 
-/// The mask that the kernel gets for a thread's mask. It would kill a thread that hits a trap and blocks the signal.
-pub fn kernel_mask(mask: u64) -> u64 {
-    if traps::exist() { mask & !TRAP_SIGNAL } else { mask }
-}
-
 fn enter(thread: ThreadId, place: UnseenPlace) {
     order(thread);
-    let reported = &mut STATE.get().reported;
-    if (observe::looks_for_unordered() || single_run::is_on()) && !reported.contains(&place) {
+    let reported = &mut *STATE.reported.borrow_mut();
+    if (clocks::looks_for_unordered() || single_run::is_on()) && !reported.contains(&place) {
         reported.push(place.clone());
         report::write(&Record::Notice(Notice::EnteredUnseen(place)));
     }
@@ -196,20 +192,20 @@ fn enter(thread: ThreadId, place: UnseenPlace) {
 
 fn order(thread: ThreadId) {
     weak::barrier();
-    if let Some(clocks) = observe::clocks().filter(|_| observe::looks_for_unordered()) {
+    if let Some(clocks) = &mut clocks::clocks().filter(|_| clocks::looks_for_unordered()) {
         clocks.ran_unseen_code(thread);
     }
 }
 
 #[cold]
 fn set_traps(running: ThreadId) {
-    if !traps::exist() || !sets_traps() || !STATE.get().has_begun {
+    if !traps::exist() || !sets_traps() || !STATE.has_begun.get() {
         return;
     }
     if HAS_UNCONTROLLED.load(Relaxed) {
         return unordered::stop("a thread that deadheat does not control");
     }
-    if token::thread(running).is_some_and(|t| t.mask & TRAP_SIGNAL != 0) {
+    if table::thread(running).is_some_and(|t| t.mask.get() & TRAP_SIGNAL != 0) {
         unblock();
     }
     IS_INSIDE.store(false, Relaxed);

@@ -4,16 +4,17 @@
 //! one is put back at the site right behind it. No other thread runs in between. The same site undoes a store that overtakes
 //! the newest one.
 
-use crate::base::held::Held;
-use crate::base::{images, report, settings};
-use crate::detect::observe;
+use crate::base::held::{Held, Shared};
+use crate::base::{images, report};
+use crate::detect::clocks;
 use crate::memory::stacks;
 use crate::os::{clock, ending};
-use crate::sched::thread::Thread;
-use crate::sched::token;
+use crate::sched::state;
 use crate::site::Site;
+use crate::thread::{Thread, table};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::ops::Range;
 use deadheat_detect::{AtomicEvent, AtomicKind, HappensBefore, Missable};
 use deadheat_model::weak::{AtomicAction, Choice, MemoryModel};
@@ -67,19 +68,17 @@ struct State {
 }
 
 static STATE: Held<Option<State>> = Held::new(None);
-
-/// Whether the plan asks for weak behaviour.
-pub fn is_planned() -> bool {
-    settings::plan().is_some_and(|plan| plan.extension.weak.is_some())
-}
+/// Any thread may read this.
+static IS_ON: Shared<Cell<bool>> = Shared::cell(false);
 
 /// The start-up is over.
 pub fn start(plan: &'static Weak) {
-    let Some(clocks) = observe::clocks().filter(|clocks| clocks.keeps_full() && !*STOPPED.get()) else {
+    let Some(clocks) = &mut clocks::clocks().filter(|clocks| clocks.keeps_full() && !STOPPED.get()) else {
         return;
     };
     clocks.keep_histories();
-    *STATE.get() = Some(State {
+    IS_ON.set(true);
+    *STATE.borrow_mut() = Some(State {
         plan,
         run: WeakRun {
             on_x86: true,
@@ -94,25 +93,18 @@ pub fn start(plan: &'static Weak) {
     });
 }
 
-static STOPPED: Held<bool> = Held::new(false);
+static STOPPED: Shared<Cell<bool>> = Shared::cell(false);
 
 /// Code may synchronise unseen from now on, so no further load is stale. Returns whether that is new.
 pub fn stop() -> bool {
-    !core::mem::replace(STOPPED.get(), true)
+    !STOPPED.replace(true)
 }
 
 /// Something acts as a barrier for all threads: the kernel told something, a signal came, memory was protected.
 #[inline]
 pub fn barrier() {
-    if let (Some(_), Some(clocks)) = (STATE.get(), observe::clocks()) {
+    if let (Some(_), Some(clocks)) = (&mut *STATE.borrow_mut(), &mut clocks::clocks()) {
         clocks.publish_all();
-    }
-}
-
-/// The thread makes a futex call, which is a full fence.
-pub fn full_fence(thread: ThreadId) {
-    if STATE.get().is_some() {
-        observe::unlisted_fence(thread, MemoryOrder::SequentiallyConsistent);
     }
 }
 
@@ -120,7 +112,9 @@ pub fn full_fence(thread: ThreadId) {
 /// full fence, as code for x86-64 intends.
 #[inline]
 pub fn fence(thread: ThreadId, order: MemoryOrder) -> MemoryOrder {
-    let Some(state) = STATE.get() else { return order };
+    let Some(state) = &mut *STATE.borrow_mut() else {
+        return order;
+    };
     match order {
         MemoryOrder::Relaxed if state.of(thread).after_locked => MemoryOrder::SequentiallyConsistent,
         MemoryOrder::Relaxed => order,
@@ -132,7 +126,7 @@ pub fn fence(thread: ThreadId, order: MemoryOrder) -> MemoryOrder {
 #[inline]
 pub fn before(clocks: &mut HappensBefore, thread: ThreadId, site: &Site, event: &mut AtomicEvent) -> bool {
     STATE
-        .get()
+        .borrow_mut()
         .as_mut()
         .is_some_and(|state| state.before(clocks, thread, site, event))
 }
@@ -140,7 +134,7 @@ pub fn before(clocks: &mut HappensBefore, thread: ThreadId, site: &Site, event: 
 /// The load or store has executed.
 #[inline]
 pub fn loaded() {
-    if let Some(state) = STATE.get()
+    if let Some(state) = &mut *STATE.borrow_mut()
         && let Some((address, size, newest)) = state.displaced.take()
     {
         if core::mem::take(&mut state.overtakes) {
@@ -152,7 +146,7 @@ pub fn loaded() {
 
 /// A weak compare-exchange follows. It fails if the byte at `flag` is set.
 pub fn weak_exchange(thread: ThreadId, flag: u64) {
-    let Some(state) = STATE.get() else { return };
+    let Some(state) = &mut *STATE.borrow_mut() else { return };
     let is_allowed = state.plan.model == MemoryModel::C11 && !state.of(thread).fails;
     let fails = state.choose(thread, is_allowed.then_some(0)).is_some();
     state.of(thread).fails = fails;
@@ -164,7 +158,7 @@ pub fn weak_exchange(thread: ThreadId, flag: u64) {
 
 /// The run ends.
 pub fn finish() {
-    if let Some(state) = STATE.get() {
+    if let Some(state) = &mut *STATE.borrow_mut() {
         report::write(&Record::Weak(core::mem::take(&mut state.run)));
     }
 }
@@ -204,7 +198,7 @@ impl State {
 
     /// Keeps an operation for the report. Returns its ordering in this run.
     fn note(&mut self, thread: ThreadId, action: AtomicAction, order: MemoryOrder, address: u64) -> MemoryOrder {
-        let Some(t) = token::thread(thread).filter(|_| self.is_listed()) else {
+        let Some(t) = table::thread(thread).filter(|_| self.is_listed()) else {
             return order;
         };
         let executed = Executed(thread, action, order, address, stacks::last_of(t, false));
@@ -225,7 +219,7 @@ impl State {
     fn choose(&mut self, thread: ThreadId, most: Option<u8>) -> Option<u8> {
         let ordinal = self.of(thread).ordinal;
         self.of(thread).ordinal += 1;
-        let most = most.filter(|_| !*STOPPED.get() && !token::scheduler().others)?;
+        let most = most.filter(|_| !STOPPED.get() && !state::scheduler().others.get())?;
         self.run.opportunities += 1;
         self.of(thread).opportunities += 1;
         let age = match &self.plan.choices {
@@ -299,10 +293,11 @@ impl State {
 
     /// Whether it is a static variable, or a local or thread-local one of this thread. A word on the heap is no dummy.
     fn is_variable(&self, thread: ThreadId, address: u64) -> bool {
-        let is_own = |t: &mut Thread| {
-            (t.stack.0..t.stack.1).contains(&address) || t.pthread.wrapping_sub(address) < THREAD_LOCALS
+        let is_own = |t: &Thread| {
+            (t.stack.get().0..t.stack.get().1).contains(&address)
+                || t.pthread.get().wrapping_sub(address) < THREAD_LOCALS
         };
-        self.images.iter().any(|image| image.contains(&address)) || token::thread(thread).is_some_and(is_own)
+        self.images.iter().any(|image| image.contains(&address)) || table::thread(thread).is_some_and(is_own)
     }
 
     fn allowed(&self, missable: Missable) -> u8 {
@@ -331,7 +326,7 @@ impl State {
         // SAFETY: the program has just stored to these bytes.
         unsafe { core::ptr::copy_nonoverlapping(address as *const u8, bytes.as_mut_ptr(), size) };
         let value = u64::from_le_bytes(bytes);
-        if let Some(clocks) = observe::clocks() {
+        if let Some(clocks) = &mut clocks::clocks() {
             clocks.overtaken_with(address, value);
         }
         if let Some(recorded) = self.run.reads.last_mut() {
@@ -363,14 +358,14 @@ impl State {
 /// A detecting body has made an atomic load or store.
 #[unsafe(no_mangle)]
 extern "C" fn dh_loaded() {
-    if STATE.get().is_some() {
+    if IS_ON.get() {
         loaded_weakly();
     }
 }
 
 #[inline(never)]
 fn loaded_weakly() {
-    if token::me_unsettled().is_some() {
+    if table::me_unsettled().is_some() {
         loaded();
     }
 }
@@ -378,7 +373,12 @@ fn loaded_weakly() {
 /// A detecting body is about to make a weak compare-exchange.
 #[unsafe(no_mangle)]
 extern "C" fn dh_weak_exchange(flag: u64) {
-    if let Some(t) = token::me_unsettled() {
+    if let Some(t) = table::me_unsettled() {
         weak_exchange(t.id, flag);
     }
+}
+
+/// Whether stale reads are chosen in this run.
+pub fn is_on() -> bool {
+    IS_ON.get()
 }

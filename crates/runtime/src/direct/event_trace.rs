@@ -1,14 +1,15 @@
 //! The events of a run in order, for the story of a finding: only in runs that the plan asks it of.
 
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use crate::base::settings;
 use crate::direct::meeting;
 use crate::memory;
 use crate::os::family;
 use crate::sched::stuck;
-use crate::sched::thread::Thread;
 use crate::site::Site;
+use crate::thread::Thread;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_model::{Operation, WaitReason};
 use deadheat_wire::plan::{Mode, StopAt};
 use deadheat_wire::record::{Memory, Notice, Record, Step, StepKind};
@@ -23,20 +24,20 @@ const CHUNK: usize = 64;
 const FRAMES: usize = 14;
 
 struct Trace {
-    on: bool,
-    steps: Vec<Step>,
-    count: u64,
+    on: Cell<bool>,
+    steps: Held<Vec<Step>>,
+    count: Cell<u64>,
 }
 
-static TRACE: Held<Trace> = Held::new(Trace {
-    on: false,
-    steps: Vec::new(),
-    count: 0,
+static TRACE: Shared<Trace> = Shared(Trace {
+    on: Cell::new(false),
+    steps: Held::new(Vec::new()),
+    count: Cell::new(0),
 });
 
 /// Events are kept from now on.
 pub fn start() {
-    TRACE.get().on = true;
+    TRACE.on.set(true);
 }
 
 /// Whether the log is for comparing two runs. A run that is forked after the start-up gets its plan only then, so the
@@ -47,13 +48,13 @@ fn is_compared() -> bool {
 
 /// Whether events are kept.
 pub fn on() -> bool {
-    TRACE.get().on
+    TRACE.on.get()
 }
 
 /// A thread comes to an operation.
 #[inline]
 pub fn comes(t: &Thread, step: u64, next: &Operation) {
-    if TRACE.get().on {
+    if TRACE.on.get() {
         note(t, step, next);
     }
 }
@@ -78,16 +79,16 @@ fn note(t: &Thread, step: u64, next: &Operation) {
 /// The running thread makes an access at a watched site, which is no scheduling point. Once the log is full, the site is
 /// switched off.
 pub fn watched_access(site: &Site, address: u64, len: u64) {
-    let Some(t) = crate::sched::token::me().filter(|_| on() && is_compared()) else {
+    let Some(t) = crate::sched::running::me().filter(|_| on() && is_compared()) else {
         return;
     };
-    if TRACE.get().count >= MOST_COMPARED {
+    if TRACE.count.get() >= MOST_COMPARED {
         return site.switch_off();
     }
     let access = site.access(t.id, address, len);
     push(
         t,
-        crate::sched::token::scheduler().step,
+        crate::sched::state::scheduler().step.get(),
         StepKind::Accesses,
         None,
         Some(access),
@@ -96,10 +97,10 @@ pub fn watched_access(site: &Site, address: u64, len: u64) {
 
 /// A thread waits.
 pub fn waits(t: &Thread, step: u64) {
-    if !TRACE.get().on {
+    if !TRACE.on.get() {
         return;
     }
-    let object = match t.wait.reason() {
+    let object = match t.wait.get().reason() {
         WaitReason::Object(kind, object) => Some((kind, object)),
         WaitReason::Join(thread) => {
             let end = deadheat_detect::Resource::end_of(thread);
@@ -114,7 +115,7 @@ pub fn waits(t: &Thread, step: u64) {
 /// A thread runs again after another one.
 #[inline]
 pub fn resumes(t: &Thread, now: u64) {
-    if TRACE.get().on {
+    if TRACE.on.get() {
         meeting::stop_if(|at| match at {
             StopAt::Resumption(process, thread, step) => (process, thread) == (family::name(), t.id) && step <= now,
             _ => false,
@@ -124,7 +125,7 @@ pub fn resumes(t: &Thread, now: u64) {
 
 /// A thread ends.
 pub fn ends(t: &Thread, step: u64) {
-    if TRACE.get().on {
+    if TRACE.on.get() {
         push(t, step, StepKind::Ends, None, None);
     }
 }
@@ -137,9 +138,9 @@ fn push(
     access: Option<deadheat_model::Access>,
 ) {
     meeting::stop_if(|at| at == StopAt::Step(family::name(), t.id, step));
-    let trace = TRACE.get();
-    trace.count += 1;
-    if trace.count > if is_compared() { MOST_COMPARED } else { MOST } {
+    let trace = &*TRACE;
+    trace.count.update(|old| old + 1);
+    if trace.count.get() > if is_compared() { MOST_COMPARED } else { MOST } {
         return;
     }
     let mut event = Step {
@@ -159,14 +160,14 @@ fn push(
             .and_then(|access| memory::allocated(access.bytes.start))
             .unwrap_or(Memory::Static);
     }
-    trace.steps.push(event);
-    if trace.steps.len() == CHUNK {
+    trace.steps.borrow_mut().push(event);
+    if trace.steps.borrow().len() == CHUNK {
         flush();
     }
 }
 
 fn flush() {
-    let steps = core::mem::take(&mut TRACE.get().steps);
+    let steps = core::mem::take(&mut *TRACE.steps.borrow_mut());
     if !steps.is_empty() {
         crate::base::report::write(&Record::Steps(steps));
     }
@@ -174,14 +175,14 @@ fn flush() {
 
 /// A child process has events of its own.
 pub fn forked() {
-    let trace = TRACE.get();
-    trace.steps.clear();
-    trace.count = 0;
+    let trace = &*TRACE;
+    trace.steps.borrow_mut().clear();
+    trace.count.set(0);
 }
 
 /// The run ends.
 pub fn finish() {
-    let count = TRACE.get().count.saturating_sub(MOST);
+    let count = TRACE.count.get().saturating_sub(MOST);
     flush();
     if count > 0 && !is_compared() {
         crate::base::report::write(&Record::Notice(Notice::Cut {

@@ -27,7 +27,7 @@ static LISTING: Held<Option<Listing>> = Held::new(None);
 
 /// Switches this on.
 pub fn start() {
-    *LISTING.get() = Some(Listing {
+    *LISTING.borrow_mut() = Some(Listing {
         flagged_bytes: 0,
         listed: HashSet::with_hasher(FixedState),
     });
@@ -36,13 +36,15 @@ pub fn start() {
 /// Whether this is such a run.
 #[inline(always)]
 pub fn on() -> bool {
-    LISTING.get().is_some()
+    LISTING.borrow().is_some()
 }
 
 /// A block enters the quarantine. Returns how many of its bytes are flagged.
 #[inline]
 pub fn flag(start: u64, len: u64) -> u32 {
-    let Some(listing) = LISTING.get() else { return 0 };
+    let Some(listing) = &mut *LISTING.borrow_mut() else {
+        return 0;
+    };
     let len = if listing.flagged_bytes < WHOLE_BLOCKS {
         len
     } else {
@@ -73,7 +75,7 @@ pub fn unflag(start: u64, flagged: u32) {
 /// The running thread is about to access a flagged granule.
 pub fn accessed(access: Access, frame: Frame) {
     // The quarantine sees a second free by itself.
-    if let Some(listing) = LISTING.get().as_mut().filter(|_| access.kind != SiteKind::Free)
+    if let Some(listing) = LISTING.borrow_mut().as_mut().filter(|_| access.kind != SiteKind::Free)
         && listing.listed.insert(access.site)
     {
         quarantine::accessed(&access, frame, stack::bounds(frame.frame));

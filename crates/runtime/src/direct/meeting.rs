@@ -5,15 +5,15 @@
 //! end of the run without. A thread has made its access when it was let go and then came to any other event.
 //! A meeting whose only write is a compare-exchange that then fails is none: it is dropped.
 
-use crate::base::held::Held;
-use crate::detect::{annotations, observe};
-use crate::direct::targets;
-use crate::direct::targets::Place;
+use crate::base::held::{Held, Shared};
+use crate::detect::{annotations, clocks};
+use crate::direct::thread_states::{self, Place};
 use crate::memory;
 use crate::memory::stack;
 use crate::os::observations;
 use alloc::collections::btree_map::{BTreeMap, Entry};
 use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_model::{Access, AccessKind, SiteKind, ThreadId};
 use deadheat_schedule::Met;
 use deadheat_wire::plan::StopAt;
@@ -38,19 +38,20 @@ struct Meetings {
     key: u32,
     /// By thread.
     parts: Vec<Part>,
-    stop_at: Option<StopAt>,
 }
 
 static MEETINGS: Held<Meetings> = Held::new(Meetings {
     open: BTreeMap::new(),
     key: 0,
     parts: Vec::new(),
-    stop_at: None,
 });
+
+/// Where a debugger is to stop.
+static STOP_AT: Shared<Cell<Option<StopAt>>> = Shared::cell(None);
 
 /// Where to stop for a debugger.
 pub fn start(stop_at: Option<StopAt>) {
-    MEETINGS.get().stop_at = stop_at;
+    STOP_AT.set(stop_at);
 }
 
 /// Two threads, both at target sites, met. Called by the scheduler before either goes on.
@@ -61,7 +62,7 @@ pub fn met(met: &Met, step: u64) {
         arriving_first,
         number,
     } = *met;
-    let (Some(a), Some(p)) = (targets::place(arriving), targets::place(postponed)) else {
+    let (Some(a), Some(p)) = (thread_states::place(arriving), thread_states::place(postponed)) else {
         return;
     };
     let excused = |a: &Access| annotations::excuse(a.thread, a.kind.writes(), a.bytes);
@@ -85,7 +86,7 @@ pub fn met(met: &Met, step: u64) {
     };
     let held = meeting.arriving.held.iter().chain(&meeting.postponed.held);
     memory::tell(held.map(|h| h.object));
-    let meetings = MEETINGS.get();
+    let meetings = &mut *MEETINGS.borrow_mut();
     meetings.key += 1;
     meetings.open.insert(meetings.key, Open { meeting, to_come: 2 });
     for thread in [arriving, postponed].map(ThreadId::index) {
@@ -93,7 +94,7 @@ pub fn met(met: &Met, step: u64) {
         meetings.parts.resize(threads, Part::default());
         meetings.parts[thread].standing.push(meetings.key);
     }
-    if matches!(meetings.stop_at, Some(StopAt::FirstRace)) || meetings.stop_at == Some(StopAt::Meeting(number)) {
+    if matches!(STOP_AT.get(), Some(StopAt::FirstRace)) || STOP_AT.get() == Some(StopAt::Meeting(number)) {
         stop();
     }
     if is_certain {
@@ -103,7 +104,7 @@ pub fn met(met: &Met, step: u64) {
 
 /// A pair that happens-before does not order: the running thread is about to make the second access.
 pub fn unordered() {
-    if MEETINGS.get().stop_at == Some(StopAt::FirstRace) {
+    if STOP_AT.get() == Some(StopAt::FirstRace) {
         stop();
     }
     observations::count();
@@ -111,7 +112,7 @@ pub fn unordered() {
 
 /// The misuse of synchronisation with this number is about to happen.
 pub fn misuse(number: u32) {
-    if MEETINGS.get().stop_at == Some(StopAt::Misuse(number)) {
+    if STOP_AT.get() == Some(StopAt::Misuse(number)) {
         stop();
     }
     observations::count();
@@ -119,16 +120,16 @@ pub fn misuse(number: u32) {
 
 /// Stops in a debugger if the plan names this place.
 pub fn stop_if(is_here: impl FnOnce(StopAt) -> bool) {
-    if let Some(at) = MEETINGS.get().stop_at.filter(|at| is_here(*at)) {
+    if let Some(at) = STOP_AT.get().filter(|at| is_here(*at)) {
         stop();
         // Only the debugger knows which use is the finding's.
-        MEETINGS.get().stop_at = Some(at).filter(|at| *at == StopAt::FreedUse);
+        STOP_AT.set(Some(at).filter(|at| *at == StopAt::FreedUse));
     }
 }
 
 /// Stops here in a debugger, once.
 fn stop() {
-    MEETINGS.get().stop_at = None;
+    STOP_AT.set(None);
     // SAFETY: signals this thread.
     unsafe {
         crate::base::sys::sys!(
@@ -142,7 +143,7 @@ fn stop() {
 
 /// Whether no meeting is being recorded.
 pub fn none() -> bool {
-    MEETINGS.get().open.is_empty()
+    MEETINGS.borrow().open.is_empty()
 }
 
 /// What is known of a thread's access where it stands.
@@ -151,14 +152,14 @@ pub fn witness(place: &Place) -> Witness {
     Witness {
         access: place.access,
         stack: stack::walk(place.frame, true, place.bounds),
-        held: observe::held(place.access.thread),
+        held: clocks::held(place.access.thread),
         before: memory::peek(bytes.start, bytes.len),
     }
 }
 
 /// The statement of the thread that was let go comes apart: it works on the value from before the meeting.
 pub fn torn(thread: ThreadId) {
-    for Open { meeting, .. } in MEETINGS.get().open.values_mut() {
+    for Open { meeting, .. } in MEETINGS.borrow_mut().open.values_mut() {
         meeting.torn |= [&meeting.arriving, &meeting.postponed]
             .iter()
             .any(|w| w.access.thread == thread);
@@ -167,7 +168,7 @@ pub fn torn(thread: ThreadId) {
 
 /// The thread may make its access.
 pub fn left(thread: ThreadId) {
-    if let Some(part) = MEETINGS.get().parts.get_mut(thread.index()) {
+    if let Some(part) = MEETINGS.borrow_mut().parts.get_mut(thread.index()) {
         part.let_go.append(&mut part.standing);
     }
 }
@@ -175,15 +176,21 @@ pub fn left(thread: ThreadId) {
 /// The thread came to another event, so its last access is made.
 #[inline]
 pub fn event(thread: ThreadId) {
-    let part = MEETINGS.get().parts.get_mut(thread.index());
-    if let Some(part) = part.filter(|part| !part.let_go.is_empty()) {
-        core::mem::take(&mut part.let_go).into_iter().for_each(made);
+    let mut meetings = MEETINGS.borrow_mut();
+    if let Some(part) = meetings
+        .parts
+        .get_mut(thread.index())
+        .filter(|part| !part.let_go.is_empty())
+    {
+        core::mem::take(&mut part.let_go)
+            .into_iter()
+            .for_each(|key| made(&mut meetings, key));
     }
 }
 
 /// One access of this meeting is made.
-fn made(key: u32) {
-    let Entry::Occupied(mut open) = MEETINGS.get().open.entry(key) else {
+fn made(meetings: &mut Meetings, key: u32) {
+    let Entry::Occupied(mut open) = meetings.open.entry(key) else {
         return;
     };
     open.get_mut().to_come -= 1;
@@ -202,7 +209,7 @@ pub fn exchanged(thread: ThreadId, success: bool) {
     if success {
         return;
     }
-    MEETINGS.get().open.retain(|_, open| {
+    MEETINGS.borrow_mut().open.retain(|_, open| {
         let m = &open.meeting;
         let (mine, other) = match thread {
             t if m.arriving.access.thread == t => (&m.arriving.access, &m.postponed.access),
@@ -215,7 +222,7 @@ pub fn exchanged(thread: ThreadId, success: bool) {
 
 /// The run ends: writes what is open.
 pub fn finish() {
-    for open in core::mem::take(&mut MEETINGS.get().open).into_values() {
+    for open in core::mem::take(&mut MEETINGS.borrow_mut().open).into_values() {
         crate::base::report::write(&Record::Meeting(open.meeting));
     }
 }

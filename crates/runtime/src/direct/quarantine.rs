@@ -19,17 +19,18 @@ mod queues;
 
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
-use crate::base::held::Held;
-use crate::base::sys::sys;
+use crate::base::held::{Held, Shared};
 use crate::direct::freed_accesses;
 use crate::memory;
-use crate::memory::{heap, stack, stacks};
-use crate::sched::thread::Thread;
-use crate::sched::token;
+use crate::memory::{heap, stack, stacks, starts};
+use crate::sched::state;
+use crate::thread::Thread;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::ops::Range;
-use core::sync::atomic::{AtomicBool, AtomicPtr, AtomicU8, Ordering::*};
+use core::sync::atomic::AtomicBool;
+use core::sync::atomic::Ordering::*;
 use deadheat_model::{Access, ByteRange, ObjectKind, SiteId, ThreadId};
 use deadheat_wire::plan::{Plan, StopAt};
 use deadheat_wire::record::{FreedUse, FreedUseKind, Record};
@@ -85,23 +86,23 @@ pub fn on() -> bool {
 /// Whether a kept block may be at this address or near it.
 #[inline(always)]
 pub fn is_near(address: u64) -> bool {
-    on() && QUARANTINE.get().lines[Quarantine::counter(address / LINE)] != 0
+    on() && QUARANTINE.borrow().lines[Quarantine::counter(address / LINE)] != 0
 }
 
 /// Whether no block is kept.
 pub fn is_empty() -> bool {
-    QUARANTINE.get().by_start.is_empty()
+    QUARANTINE.borrow().by_start.is_empty()
 }
 
 /// Whether the run looks for uses of freed blocks: it keeps them by size, and no target access to one passes unseen.
 #[inline(always)]
 pub fn is_thorough() -> bool {
-    QUARANTINE.get().queues.by_size
+    QUARANTINE.borrow().queues.by_size
 }
 
 /// Switches it on. Called once, single-threaded.
 pub fn start(plan: &Plan) {
-    let quarantine = QUARANTINE.get();
+    let quarantine = &mut *QUARANTINE.borrow_mut();
     quarantine.poison = plan.poison;
     quarantine.queues.by_size = plan.extension.second.keeps_freed_blocks;
     quarantine.lines = alloc::vec![0; COUNTERS];
@@ -110,96 +111,7 @@ pub fn start(plan: &Plan) {
 
 /// Uses of freed blocks that were not recorded.
 pub fn cut() -> u64 {
-    QUARANTINE.get().cut
-}
-
-/// The starts of free blocks: a bit for each 16 bytes, in leaves of 64 MiB of addresses.
-mod starts {
-    use super::*;
-    use crate::detect::shadow::RANGES;
-
-    const LEAF: u64 = 64 << 20;
-    const LEAVES: usize = ((RANGES[0].end - RANGES[0].start + RANGES[1].end - RANGES[1].start) / LEAF) as usize;
-    const LEAF_BYTES: usize = (LEAF / 16 / 8) as usize;
-
-    /// The leaves' table, mapped with the first free.
-    static TABLE: AtomicPtr<AtomicPtr<AtomicU8>> = AtomicPtr::new(core::ptr::null_mut());
-
-    fn map(bytes: usize) -> *mut u8 {
-        let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
-        // Near the runtime's other memory, far from the program's.
-        let hint = 0x1280_0000_0000usize;
-        // SAFETY: a new mapping that replaces nothing.
-        let at = unsafe { sys!(libc::SYS_mmap, hint, bytes, 3i32, flags, -1i32, 0usize) };
-        if at < 0 && at > -4096 {
-            core::ptr::null_mut()
-        } else {
-            at as *mut u8
-        }
-    }
-
-    fn place(start: u64) -> Option<(usize, usize, u8)> {
-        let [low, high] = &RANGES;
-        let at = if high.contains(&start) {
-            start - high.start + (low.end - low.start)
-        } else if low.contains(&start) {
-            start - low.start
-        } else {
-            return None;
-        };
-        let (leaf, within) = ((at / LEAF) as usize, at % LEAF / 16);
-        Some((leaf, (within / 8) as usize, 1 << (within % 8)))
-    }
-
-    /// The byte with a start's bit, if there ever was a free block near it.
-    fn byte(start: u64) -> Option<(&'static AtomicU8, u8)> {
-        let table = TABLE.load(Acquire);
-        if table.is_null() {
-            return None;
-        }
-        let (leaf, byte, bit) = place(start)?;
-        // SAFETY: the table has `LEAVES` entries, a leaf `LEAF_BYTES`; neither is ever unmapped.
-        unsafe {
-            let leaf = (*table.add(leaf)).load(Acquire);
-            (!leaf.is_null()).then(|| (&*leaf.add(byte), bit))
-        }
-    }
-
-    pub fn is_free(start: u64) -> bool {
-        byte(start).is_some_and(|(byte, bit)| byte.load(Relaxed) & bit != 0)
-    }
-
-    /// The address is another block's.
-    pub fn clear(start: u64) {
-        if let Some((byte, bit)) = byte(start)
-            && byte.load(Relaxed) & bit != 0
-        {
-            byte.fetch_and(!bit, Relaxed);
-        }
-    }
-
-    /// Only the holder of the turn frees here.
-    pub fn set(start: u64) {
-        let Some((leaf, at, bit)) = place(start) else { return };
-        if TABLE.load(Relaxed).is_null() {
-            TABLE.store(map(LEAVES * size_of::<AtomicPtr<AtomicU8>>()).cast(), Release);
-        }
-        let table = TABLE.load(Relaxed);
-        if table.is_null() {
-            return;
-        }
-        // SAFETY: as in `byte`; fresh mappings are zero, which is null or clear.
-        unsafe {
-            let slot = &*table.add(leaf);
-            if slot.load(Relaxed).is_null() {
-                slot.store(map(LEAF_BYTES).cast(), Release);
-            }
-            let leaf = slot.load(Relaxed);
-            if !leaf.is_null() {
-                (*leaf.add(at)).fetch_or(bit, Relaxed);
-            }
-        }
-    }
+    QUARANTINE.borrow().cut
 }
 
 /// Whether a block that was freed started here, and none was allocated here since.
@@ -210,23 +122,23 @@ pub fn is_free(start: u64) -> bool {
 
 /// Whether a kept block starts here.
 pub fn is_kept(start: u64) -> bool {
-    is_free(start) && QUARANTINE.get().by_start.contains_key(&start)
+    is_free(start) && QUARANTINE.borrow().by_start.contains_key(&start)
 }
 
 /// The call of the C library that is being made with a block that may be free.
-static DOUBTED: Held<Option<(FreedUseKind, ThreadId, Frame, u64)>> = Held::new(None);
+static DOUBTED: Shared<Cell<Option<(FreedUseKind, ThreadId, Frame, u64)>>> = Shared::cell(None);
 
 /// Has the C library free or resize a block that was given back, and not seen to be allocated since.
 pub fn doubting<T>(kind: FreedUseKind, t: &Thread, start: u64, call: impl FnOnce() -> T) -> T {
-    *DOUBTED.get() = Some((kind, t.id, t.frame, start));
+    DOUBTED.set(Some((kind, t.id, t.frame.get(), start)));
     let result = call();
-    *DOUBTED.get() = None;
+    DOUBTED.set(None);
     result
 }
 
 /// The process dies of a signal; whether in such a call, which is told.
 pub fn dies() -> bool {
-    let doubted = DOUBTED.get().take();
+    let doubted = DOUBTED.take();
     doubted
         .map(|(kind, thread, at, start)| freed_again(kind, thread, at, start))
         .is_some()
@@ -254,13 +166,13 @@ pub fn keep(start: u64, len: u64, mut give_back: impl FnMut(u64)) -> bool {
         return false;
     }
     starts::set(start);
-    let quarantine = QUARANTINE.get();
+    let mut quarantine = QUARANTINE.borrow_mut();
     if !quarantine.queues.takes(len) {
         return false;
     }
-    if is_empty() {
+    if quarantine.by_start.is_empty() {
         // Locks in freed blocks are to be seen from now on.
-        crate::detect::journal::no_plain();
+        crate::detect::journal::buffer::no_plain();
     }
     let block = Kept {
         start,
@@ -277,10 +189,12 @@ pub fn keep(start: u64, len: u64, mut give_back: impl FnMut(u64)) -> bool {
     let word = POISON + u64::from(block.number) * SPAN + MIDDLE;
     // SAFETY: within the block, which is the program's no more and not yet the C library's; blocks are aligned to 16.
     unsafe { core::slice::from_raw_parts_mut(start as *mut u64, over as usize / 8) }.fill(word);
+    drop(quarantine);
     if is_thorough() {
         crate::site::hot::open_gates();
     } else {
-        while let Some(oldest) = quarantine.release(len) {
+        let release = || QUARANTINE.borrow_mut().release(len);
+        while let Some(oldest) = release() {
             give_back(oldest);
         }
     }
@@ -290,23 +204,28 @@ pub fn keep(start: u64, len: u64, mut give_back: impl FnMut(u64)) -> bool {
 /// The running thread has allocated this block. Returns a kept one of its size that now goes back to the allocator.
 #[inline(always)]
 pub fn exchange(allocated: u64) -> Option<u64> {
-    is_thorough().then(|| QUARANTINE.get().release(heap::usable(allocated)))?
+    let len = is_thorough().then(|| heap::usable(allocated))?;
+    QUARANTINE.borrow_mut().release(len)
 }
 
 /// Whether a `realloc` from `old` to `new` bytes moves the block, so that the old one can be kept. Large blocks move only
 /// if they grow by an eighth, since a program may extend one in thousands of small steps.
 pub fn moves(old: u64, new: u64) -> bool {
     let is_large = old > queues::LARGEST && new > queues::LARGEST;
-    !(1..=old).contains(&new) && (!is_large || QUARANTINE.get().queues.takes(old) && new >= old + old / 8)
+    !(1..=old).contains(&new) && (!is_large || QUARANTINE.borrow_mut().queues.takes(old) && new >= old + old / 8)
 }
 
 /// The addresses around that of an access at which one of its length touches no kept block. Only its own if it does.
 pub fn gap_around(bytes: ByteRange) -> Range<u64> {
-    let (by_start, address) = (&QUARANTINE.get().by_start, bytes.start);
+    let (by_start, address) = (&QUARANTINE.borrow().by_start, bytes.start);
     let low = by_start.range(..=address).next_back().map_or(0, |(_, end)| *end);
     let next = by_start.range(address..).next();
     let gap = low..next.map_or(u64::MAX, |(start, _)| start.saturating_sub(bytes.len - 1));
-    if gap.contains(&address) { gap } else { address..address + 1 }
+    if gap.contains(&address) {
+        gap
+    } else {
+        address..address + 1
+    }
 }
 
 impl Quarantine {
@@ -323,7 +242,7 @@ impl Quarantine {
         Some(oldest.start)
     }
 
-    fn count(&mut self, block: Kept, change: fn(u32, u32) -> u32) {
+    fn count(&mut self, block: Kept, change: impl Fn(u32, u32) -> u32) {
         for line in block.start / LINE..=(block.end - 1) / LINE {
             let counter = &mut self.lines[Self::counter(line)];
             *counter = change(*counter, 1);
@@ -390,7 +309,7 @@ fn freed_use(kind: FreedUseKind, thread: ThreadId, stack: Vec<u64>, start: u64, 
         len: known.as_ref().map_or(len, |known| known.len),
         freed: known.as_ref().and_then(|known| known.freed.clone()),
         allocated: known.map(|known| known.allocated),
-        step: token::step(),
+        step: state::step(),
     }
 }
 
@@ -398,7 +317,7 @@ fn freed_use(kind: FreedUseKind, thread: ThreadId, stack: Vec<u64>, start: u64, 
 #[inline(always)]
 pub fn accessed(access: &Access, at: Frame, bounds: (u64, u64)) {
     if on()
-        && let Some(block) = QUARANTINE.get().touched(access.bytes.start, access.bytes.len)
+        && let Some(block) = touched(access.bytes.start, access.bytes.len)
     {
         used(access, block, at, bounds);
     }
@@ -414,7 +333,7 @@ fn used(access: &Access, block: Range<u64>, at: Frame, bounds: (u64, u64)) {
         block.start,
         block.end - block.start,
     );
-    QUARANTINE.get().tell(FreedUse {
+    QUARANTINE.borrow_mut().tell(FreedUse {
         access: Some(*access),
         ..found
     });
@@ -427,9 +346,9 @@ pub fn synchronised(t: &Thread, kind: ObjectKind, address: u64) {
     use ObjectKind::{Barrier, Condition, Mutex, RwLock, Semaphore, SpinLock};
     if on()
         && matches!(kind, Mutex | RwLock | SpinLock | Condition | Semaphore | Barrier)
-        && let Some(block) = QUARANTINE.get().touched(address, 1)
+        && let Some(block) = touched(address, 1)
     {
-        let stack = stack::walk(t.frame, false, t.stack);
+        let stack = stack::walk(t.frame.get(), false, t.stack.get());
         let found = freed_use(
             FreedUseKind::Synchronisation,
             t.id,
@@ -437,7 +356,7 @@ pub fn synchronised(t: &Thread, kind: ObjectKind, address: u64) {
             block.start,
             block.end - block.start,
         );
-        QUARANTINE.get().tell(found);
+        QUARANTINE.borrow_mut().tell(found);
     }
 }
 
@@ -446,7 +365,7 @@ pub fn synchronised(t: &Thread, kind: ObjectKind, address: u64) {
 pub fn freed_again(kind: FreedUseKind, thread: ThreadId, at: Frame, start: u64) {
     let stack = stack::walk(at, false, stack::bounds(at.stack));
     let found = freed_use(kind, thread, stack, start, 0);
-    QUARANTINE.get().tell(found);
+    QUARANTINE.borrow_mut().tell(found);
 }
 
 /// The process dies of a fault at this address: tells if it was read from a kept block, or lies in a free one.
@@ -454,7 +373,7 @@ pub fn faulted(address: u64, thread: ThreadId, stack: &[u64]) {
     if !on() {
         return;
     }
-    let quarantine = QUARANTINE.get();
+    let quarantine = &mut *QUARANTINE.borrow_mut();
     let named = quarantine
         .named_by(address)
         .map(|block| (block.start, block.end - block.start));
@@ -480,4 +399,9 @@ pub fn stack_of(at: Frame) -> u32 {
     } else {
         heap::NO_STACK
     }
+}
+
+#[inline]
+fn touched(start: u64, len: u64) -> Option<Range<u64>> {
+    QUARANTINE.borrow().touched(start, len)
 }

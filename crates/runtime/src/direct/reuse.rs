@@ -18,13 +18,13 @@ static FREED: Held<Option<Vec<(u64, u64)>>> = Held::new(None);
 
 /// Switches reuse on.
 pub fn start() {
-    *FREED.get() = Some(Vec::new());
+    *FREED.borrow_mut() = Some(Vec::new());
 }
 
 /// Keeps a freed block. Returns the block that must go back to the allocator instead, if there is one.
 #[inline]
 pub fn keep(block: u64, usable: u64) -> Option<u64> {
-    let Some(freed) = FREED.get().as_mut().filter(|_| usable <= LARGEST) else {
+    let Some(mut freed) = FREED.some_mut().filter(|_| usable <= LARGEST) else {
         return Some(block);
     };
     freed.push((block, usable));
@@ -34,10 +34,9 @@ pub fn keep(block: u64, usable: u64) -> Option<u64> {
 /// A kept block for a request of this size.
 #[inline]
 pub fn take(size: u64) -> Option<u64> {
-    let freed = FREED
-        .get()
-        .as_mut()
-        .filter(|_| crate::sched::token::me_unsettled().is_some())?;
+    crate::thread::table::me_unsettled()?;
+    let mut freed = FREED.some_mut()?;
     let fits = |&(_, usable): &(u64, u64)| usable.checked_sub(size).is_some_and(|spare| spare < ROUNDING);
-    Some(freed.remove(freed.iter().rposition(fits)?).0)
+    let at = freed.iter().rposition(fits)?;
+    Some(freed.remove(at).0)
 }

@@ -9,102 +9,34 @@
 //! [`meeting`]: crate::direct::meeting
 
 use crate::base::frames::Frame;
-use crate::base::held::Held;
-use crate::detect::{machine_access, observe, unseen, weak};
+use crate::base::held::{Held, Shared};
 use crate::detect::repeated_loads::{self, Continues, Key, Made};
 use crate::detect::repeated_writes::{self, Write};
 use crate::detect::spin::{self, Locals};
-use crate::direct::{meeting, quarantine, unordered};
-use crate::sched::thread::Thread;
-use crate::sched::{search, tls, token};
+use crate::detect::{atomics, clocks, machine_access, unseen, weak};
+use crate::direct::thread_states::{Place, place, state, updates, value};
+use crate::direct::{meeting, quarantine, thread_states, unordered};
+use crate::sched::{running, search, state, token};
 use crate::site::{self, Site};
-use alloc::vec::Vec;
+use crate::thread::Thread;
+use crate::thread::table::{self, note_frame};
+use core::cell::Cell;
 use core::mem::MaybeUninit;
-use deadheat_model::{Access, Operation, SiteKind, ThreadId};
-use deadheat_schedule::{Spin, SpinDetector};
+use deadheat_model::{Operation, SiteKind, ThreadId};
+use deadheat_schedule::Spin;
 use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC, FLAG_INEXACT, FLAG_SENT, SITE_SIZE};
 use deadheat_wire::plan::{Mode, Stop};
-
-/// Where a thread is, or was last, at a site.
-#[derive(Clone, Copy, Debug)]
-pub struct Place {
-    /// What it does there.
-    pub access: Access,
-    /// The site's frame; its code address is the site's own.
-    pub frame: Frame,
-    /// What may be read of its stack.
-    pub bounds: (u64, u64),
-}
-
-#[derive(Clone, Copy, Default)]
-struct State {
-    place: Option<Place>,
-    spin: SpinDetector,
-    /// A hash of its locals when it last spun.
-    locals: Option<u64>,
-    /// A compare-exchange whose result is not known, and the value before it.
-    exchange: Option<(Site, u64, u64)>,
-    /// The address of its last atomic operation.
-    last: u64,
-    /// The addresses of its last read-modify-writes, the newest first.
-    recent: [u64; RECENT],
-}
-
-const RECENT: usize = 8;
-
-impl State {
-    #[inline(always)]
-    fn updated(&mut self, address: u64) {
-        let mut moved = address;
-        for recent in &mut self.recent {
-            moved = core::mem::replace(recent, moved);
-            if moved == address {
-                break;
-            }
-        }
-    }
-}
-
-struct Targets {
-    threads: Vec<State>,
-    hits: u64,
-    stop: Option<Stop>,
-    stopped: bool,
-    spent: bool,
-}
-
-static TARGETS: Held<Targets> = Held::new(Targets {
-    threads: Vec::new(),
-    hits: 0,
-    stop: None,
-    stopped: false,
-    spent: false,
-});
 
 /// Slots of the cache of descriptors.
 const DECODED_SLOTS: usize = 256;
 /// The sites of the detecting bodies' atomic operations, by descriptor; a slot is valid if that is not 0.
-static DECODED: Held<[(u64, MaybeUninit<Site>); DECODED_SLOTS]> = Held::new([(0, MaybeUninit::uninit()); DECODED_SLOTS]);
-
-#[inline(always)]
-fn state(thread: ThreadId) -> &'static mut State {
-    match TARGETS.get().threads.get_mut(thread.index()) {
-        Some(state) => state,
-        None => new_state(thread),
-    }
-}
-
-#[cold]
-fn new_state(thread: ThreadId) -> &'static mut State {
-    let threads = &mut TARGETS.get().threads;
-    threads.resize(thread.index() + 1, State::default());
-    &mut threads[thread.index()]
-}
+static DECODED: Held<[(u64, MaybeUninit<Site>); DECODED_SLOTS]> =
+    Held::new([(0, MaybeUninit::uninit()); DECODED_SLOTS]);
 
 /// The running thread, and whether its period of repeated loads may go on.
 #[inline(always)]
-fn enter() -> Option<(&'static mut Thread, Continues)> {
-    Some((token::me_with_locks()?, repeated_loads::end()))
+fn enter() -> Option<(&'static Thread, Continues)> {
+    Some((running::me_with_locks()?, repeated_loads::end()))
 }
 
 /// The number by which repeated loads know a site of a plain body. A call may be given another order each time.
@@ -115,101 +47,47 @@ fn statement_of(site: &Site) -> u64 {
 
 #[inline(always)]
 fn is_repeated_load(site: &Site, statement: u64, address: u64, stack: u64) -> bool {
-    site.kind == SiteKind::AtomicLoad && repeated_loads::passes(Key { address, statement, stack })
-}
-
-/// How many further loads of the thread cannot be a spin.
-#[inline]
-pub fn loads_before_spin(thread: ThreadId) -> u32 {
-    state(thread).spin.spare()
-}
-
-/// The thread has passed these repeated operations; `read` gives the kind and address of each, and the value that it found.
-#[inline]
-pub fn passed<T>(thread: ThreadId, operations: &[T], read: impl Fn(&T) -> (SiteKind, u64, u64)) {
-    if let Some(last) = operations.last() {
-        let state = state(thread);
-        state.last = read(last).1;
-        state.spin.passed(operations, read);
-    }
-}
-
-/// What remains to be done if some of them wrote.
-#[inline]
-pub fn passed_writes(thread: ThreadId, operations: impl DoubleEndedIterator<Item = (SiteKind, u64, u64)> + Clone) {
-    if operations.clone().any(|(kind, ..)| kind == SiteKind::AtomicStore) {
-        token::progress();
-    }
-    let (mut newest, mut count) = ([0; RECENT], 0);
-    for (_, address, _) in operations.rev().filter(|(kind, ..)| updates(*kind)) {
-        if !newest[..count].contains(&address) {
-            newest[count] = address;
-            count += 1;
-        }
-        if count == RECENT {
-            break;
-        }
-    }
-    newest[..count].iter().rev().for_each(|address| state(thread).updated(*address));
-}
-
-#[inline(always)]
-fn updates(kind: SiteKind) -> bool {
-    !matches!(kind, SiteKind::AtomicLoad | SiteKind::AtomicStore)
+    site.kind == SiteKind::AtomicLoad
+        && repeated_loads::passes(Key {
+            address,
+            statement,
+            stack,
+        })
 }
 
 /// At the start of a run that is directed.
-pub fn start(stop: &Option<Stop>) {
-    TARGETS.get().stop.clone_from(stop);
+pub fn start(stop: &'static Option<Stop>) {
+    TARGETS.stop.set(stop.as_ref());
 }
 
 /// Whether a thread stopped beside the targets.
 pub fn has_stopped() -> bool {
-    TARGETS.get().stopped
+    TARGETS.stopped.get()
 }
 
 /// Whether the one meeting that the plan asks for has taken place. Plain targets count for nothing from then on, under every
 /// policy alike, and each is switched off when it is come to.
 #[inline]
 pub fn are_spent() -> bool {
-    TARGETS.get().spent
-}
-
-/// Whether the thread's last atomic operation read what it had waited for.
-pub fn waited(thread: ThreadId) -> bool {
-    state(thread).spin.waited
-}
-
-/// The addresses of the thread's last atomic operation and of its last read-modify-writes, the newest first; 0 where there
-/// was none.
-pub fn recent_atomics(thread: ThreadId) -> (u64, [u64; 8]) {
-    (state(thread).last, state(thread).recent)
+    TARGETS.spent.get()
 }
 
 /// Accesses at target sites so far.
 pub fn hits() -> u64 {
-    TARGETS.get().hits
-}
-
-/// Where the thread is at a site.
-pub fn place(thread: ThreadId) -> Option<Place> {
-    state(thread).place
-}
-
-/// The innermost frame that is known of a thread's code.
-pub fn frame_of(thread: ThreadId) -> Frame {
-    token::thread(thread).map_or(Frame::default(), |t| t.frame)
+    TARGETS.hits.get()
 }
 
 /// Two threads at target sites met: called by the scheduler before either goes on.
 pub fn met(met: &deadheat_schedule::Met, step: u64) {
     meeting::met(met, step);
-    TARGETS.get().spent = matches!(crate::base::settings::mode(), Some(Mode::Confirm(targets)) if targets.once);
+    TARGETS
+        .spent
+        .set(matches!(crate::base::settings::mode(), Some(Mode::Confirm(targets)) if targets.once));
 }
 
 /// Target accesses so far do not count.
 pub fn forget_hits() {
-    TARGETS.get().hits = 0;
+    TARGETS.hits.set(0);
 }
 
 /// The running thread comes to a site that is switched on.
@@ -236,7 +114,7 @@ fn visit(site: &Site, address: u64, len: u64, frame: Frame) {
         SiteKind::CompareExchangeResult => exchanged(t, continues, address & 1 != 0),
         SiteKind::Fence => {
             note_frame(frame);
-            observe::fence(thread, site.order);
+            atomics::fence(thread, site.order);
         }
         SiteKind::UnseenCode => unseen::at_assembly(thread, site),
         SiteKind::MachineAccess => machine_access::made(thread, site, address),
@@ -256,7 +134,7 @@ fn visit(site: &Site, address: u64, len: u64, frame: Frame) {
                 return site.switch_off();
             }
             let is_target = site.target && sure > 0;
-            TARGETS.get().hits += u64::from(is_target);
+            TARGETS.hits.update(|old| old + u64::from(is_target));
             if is_target && site::hot::skips(site, site.access(thread, address, len), frame) {
                 return;
             }
@@ -281,12 +159,12 @@ fn visit(site: &Site, address: u64, len: u64, frame: Frame) {
 
 /// A statement beside the targets: the thread that is to stop there has a scheduling point, if it is its turn.
 fn stop() {
-    let (Some(stop), Some(t)) = (&TARGETS.get().stop, token::me()) else {
+    let (Some(stop), Some(t)) = (TARGETS.stop.get(), running::me()) else {
         return;
     };
-    let here = t.points + token::scheduler().step.saturating_sub(t.since) + 1;
+    let here = t.points.get() + state::scheduler().step.get().saturating_sub(t.since.get()) + 1;
     if (t.id, here) == (stop.thread, stop.point) && crate::os::family::name() == stop.process {
-        TARGETS.get().stopped = true;
+        TARGETS.stopped.set(true);
         token::point(Operation::Continue);
     }
 }
@@ -315,15 +193,6 @@ pub fn string_len(address: u64) -> u64 {
     unsafe { core::ffi::CStr::from_ptr(address as *const _).to_bytes_with_nul().len() as u64 }
 }
 
-/// Notes where the thread leaves the program's code.
-pub fn note_frame(frame: Frame) {
-    let thread = tls::thread();
-    if !thread.is_null() {
-        // SAFETY: the running thread's own record.
-        unsafe { (&mut *thread).frame = frame };
-    }
-}
-
 fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
     // Written field by field into its place: a copy would wait for the stores that it reads.
     state(thread).place = Some(Place {
@@ -332,7 +201,7 @@ fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
         bounds: crate::memory::stack::bounds(frame.stack),
     });
     if site.kind.is_atomic()
-        && let Some(spin) = state(thread).spin.operation(site.kind, address, value(address, len))
+        && let Some(spin) = thread_states::operation(thread, site.kind, address, value(address, len))
     {
         spins(thread, spin, frame);
     }
@@ -345,11 +214,11 @@ fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
     }
     if site.kind.is_atomic() {
         take_effect(thread, site, address, len);
-    } else if let Some(place) = &state(thread).place {
+    } else if let Some(place) = &place(thread) {
         unordered::executed(place, site.kind);
     }
     if site.kind != SiteKind::Free
-        && let Some(place) = &state(thread).place
+        && let Some(place) = &place(thread)
     {
         quarantine::accessed(&place.access, place.frame, place.bounds);
     }
@@ -357,32 +226,40 @@ fn target(thread: ThreadId, site: &Site, address: u64, len: u64, frame: Frame) {
 
 /// The thread's atomic operations see nothing new: it loses its turn.
 fn spins(thread: ThreadId, spin: Spin, frame: Frame) {
-    let Some(t) = token::me() else { return };
-    t.computes = spin::computes(&mut state(thread).locals, frame.stack);
+    let Some(t) = running::me() else { return };
+    t.computes.set(spin::computes(&mut state(thread).locals, frame.stack));
     token::yield_spin(spin.address);
-    t.computes = false;
+    t.computes.set(false);
 }
 
 /// An atomic operation that is no target. The thread's frame is that of the site; `statement` is as for repeated loads.
-fn atomic(t: &mut Thread, continues: Continues, site: &Site, statement: u64, address: u64, len: u64) {
-    let (thread, stack) = (t.id, t.frame.stack);
+fn atomic(t: &Thread, continues: Continues, site: &Site, statement: u64, address: u64, len: u64) {
+    let (thread, stack) = (t.id, t.frame.get().stack);
     let (found, is_load) = (value(address, len), site.kind == SiteKind::AtomicLoad);
     search::take_last_location();
-    let is_undisturbed = match state(thread).spin.operation(site.kind, address, found) {
+    let is_undisturbed = match thread_states::operation(thread, site.kind, address, found) {
         Some(spin) => {
-            spins(thread, spin, t.frame);
+            spins(thread, spin, t.frame.get());
             // What it waited for has come while others ran.
             state(thread).spin.waited = is_load && value(address, len) != found;
             false
         }
         None => token::offer(t, Operation::Atomic(site.access(thread, address, len))),
     };
-    let write = if continues.0 { Write::before(site, address) } else { None };
+    let write = if continues.0 {
+        Write::before(site, address)
+    } else {
+        None
+    };
     let value = take_effect(thread, site, address, len);
     let made = (is_load || write.is_some()).then(|| Made {
         write,
         site,
-        key: Key { address, statement, stack },
+        key: Key {
+            address,
+            statement,
+            stack,
+        },
         value,
         location: search::take_last_location(),
     });
@@ -392,7 +269,7 @@ fn atomic(t: &mut Thread, continues: Continues, site: &Site, statement: u64, add
 /// The atomic operation is made now. Returns the value that it finds.
 #[inline(always)]
 fn take_effect(thread: ThreadId, site: &Site, address: u64, len: u64) -> u64 {
-    let (before, state) = (value(address, len), state(thread));
+    let (before, mut state) = (value(address, len), state(thread));
     state.last = address;
     if updates(site.kind) {
         state.updated(address);
@@ -400,18 +277,19 @@ fn take_effect(thread: ThreadId, site: &Site, address: u64, len: u64) -> u64 {
     if site.kind == SiteKind::AtomicCompareExchange {
         state.exchange = Some((*site, address, before));
     } else {
-        observe::atomic(thread, site, address, len, before, false);
+        drop(state);
+        atomics::atomic(thread, site, address, len, before, false);
     }
     before
 }
 
 /// The result of the thread's last compare-exchange.
-fn exchanged(t: &mut Thread, continues: Continues, success: bool) {
+fn exchanged(t: &Thread, continues: Continues, success: bool) {
     let thread = t.id;
     let Some((site, address, before)) = state(thread).exchange.take() else {
         return;
     };
-    observe::atomic(thread, &site, address, u64::from(site.size), before, success);
+    atomics::atomic(thread, &site, address, u64::from(site.size), before, success);
     if success {
         state(thread).spin.progress();
     }
@@ -419,17 +297,6 @@ fn exchanged(t: &mut Thread, continues: Continues, success: bool) {
         meeting::exchanged(thread, success);
     } else {
         repeated_loads::resume(t, continues, None);
-    }
-}
-
-/// The thread makes its atomic target access.
-pub fn made(thread: ThreadId, site: &Site, success: bool) {
-    let kind = match site.kind {
-        SiteKind::AtomicCompareExchange if !success => SiteKind::AtomicLoad,
-        kind => kind,
-    };
-    if let Some(place) = &state(thread).place {
-        unordered::executed(place, kind);
     }
 }
 
@@ -450,28 +317,9 @@ fn put_back(address: u64, len: u64, found: u64) {
 
 /// A loop went round often without a scheduling point.
 pub fn back_edge() {
-    crate::os::clock::iterations(observe::turn().unsigned_abs());
+    crate::os::clock::iterations(crate::sched::state::scheduler().back_edges.get().unsigned_abs());
     token::yield_spin(None);
-    observe::refill();
-}
-
-/// The value at an address that the program is about to access atomically (a mix of it if it is large).
-#[inline(always)]
-pub fn value(address: u64, len: u64) -> u64 {
-    // SAFETY: the program's own instruction reads or writes these bytes next.
-    unsafe {
-        match len {
-            1 => (address as *const u8).read_volatile().into(),
-            2 => (address as *const u16).read_unaligned().into(),
-            4 => (address as *const u32).read_unaligned().into(),
-            8 => (address as *const u64).read_unaligned(),
-            16 => {
-                let [low, high] = (address as *const [u64; 2]).read_unaligned();
-                low ^ high.rotate_left(32)
-            }
-            _ => 0,
-        }
-    }
+    clocks::refill();
 }
 
 /// A detecting body is about to make an atomic operation.
@@ -494,7 +342,11 @@ unsafe extern "C" fn dh_atomic(address: u64, desc: u64) {
 
 /// The same, with a sum of the registers that calls keep, and the body's stack and frame pointers.
 unsafe extern "C" fn detecting_atomic(address: u64, desc: u64, registers: u64, stack: u64, frame: u64) {
-    let key = Key { address, statement: desc, stack };
+    let key = Key {
+        address,
+        statement: desc,
+        stack,
+    };
     if !repeated_loads::passes_as_expected(key) {
         // SAFETY: as our caller.
         unsafe { write_or_other(address, desc, registers, stack, frame) }
@@ -504,7 +356,11 @@ unsafe extern "C" fn detecting_atomic(address: u64, desc: u64, registers: u64, s
 /// The rest of it is in functions of their own, so that a repeated operation saves few registers.
 #[inline(never)]
 unsafe extern "C" fn write_or_other(address: u64, desc: u64, registers: u64, stack: u64, frame: u64) {
-    if !repeated_writes::passes(Key { address, statement: desc, stack }) {
+    if !repeated_writes::passes(Key {
+        address,
+        statement: desc,
+        stack,
+    }) {
         // SAFETY: as our caller.
         unsafe { other_atomic(address, desc, registers, stack, frame) }
     }
@@ -512,16 +368,18 @@ unsafe extern "C" fn write_or_other(address: u64, desc: u64, registers: u64, sta
 
 #[inline(never)]
 unsafe extern "C" fn other_atomic(address: u64, desc: u64, registers: u64, stack: u64, frame: u64) {
-    if token::me_unsettled().is_none() {
+    if table::me_unsettled().is_none() {
         return;
     }
-    let slot = &mut DECODED.get()[desc as usize / SITE_SIZE % DECODED_SLOTS];
+    let mut decoded = DECODED.borrow_mut();
+    let slot = &mut decoded[desc as usize / SITE_SIZE % DECODED_SLOTS];
     if slot.0 != desc {
         let Some(site) = site::of_desc(desc) else { return };
         *slot = (desc, MaybeUninit::new(site));
     }
     // SAFETY: the slot has a descriptor. The site is copied, since other threads may use the slot meanwhile.
     let site = unsafe { slot.1.assume_init() };
+    drop(decoded);
     if is_repeated_load(&site, desc, address, stack) {
         return;
     }
@@ -532,18 +390,22 @@ unsafe extern "C" fn other_atomic(address: u64, desc: u64, registers: u64, stack
     Locals::note(stack, 0, registers);
     // SAFETY: the return address of the body's call.
     let pc = unsafe { *((stack - 8) as *const u64) };
-    t.frame = Frame { pc, frame, stack };
+    t.frame.set(Frame { pc, frame, stack });
     atomic(t, continues, &site, desc, address, u64::from(site.size));
 }
 
 /// A call in the place of an atomic operation is about to make it, in a run that detects.
 pub fn before_atomic(site: &Site, address: u64, frame: Frame) {
-    let key = Key { address, statement: statement_of(site), stack: frame.stack };
+    let key = Key {
+        address,
+        statement: statement_of(site),
+        stack: frame.stack,
+    };
     if !is_repeated_load(site, key.statement, address, frame.stack)
         && !repeated_writes::passes(key)
         && let Some((t, continues)) = enter()
     {
-        t.frame = frame;
+        t.frame.set(frame);
         atomic(t, continues, site, statement_of(site), address, u64::from(site.size));
     }
 }
@@ -558,13 +420,13 @@ pub fn after_exchange(success: bool) {
 /// A detecting body is about to make a fence.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_fence(desc: u64) {
-    if token::running()
+    if running::running()
         && let Some(site) = site::of_desc(desc)
     {
         note_frame(crate::base::frames::frame!());
         match site.kind {
-            SiteKind::UnseenCode => unseen::at_assembly(token::current(), &site),
-            _ => observe::fence(token::current(), site.order),
+            SiteKind::UnseenCode => unseen::at_assembly(running::current(), &site),
+            _ => atomics::fence(running::current(), site.order),
         }
     }
 }
@@ -574,3 +436,17 @@ unsafe extern "C" fn dh_fence(desc: u64) {
 unsafe extern "C" fn dh_exchanged(success: i32) {
     after_exchange(success & 1 != 0);
 }
+
+struct Targets {
+    hits: Cell<u64>,
+    stop: Cell<Option<&'static Stop>>,
+    stopped: Cell<bool>,
+    spent: Cell<bool>,
+}
+
+static TARGETS: Shared<Targets> = Shared(Targets {
+    hits: Cell::new(0),
+    stop: Cell::new(None),
+    stopped: Cell::new(false),
+    spent: Cell::new(false),
+});

@@ -5,12 +5,14 @@
 
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
-use crate::detect::{observe, shadow, statements};
+use crate::detect::{clocks, shadow};
 use crate::direct::meeting::{self, witness};
-use crate::direct::targets::Place;
+use crate::direct::thread_states::{Place, place};
 use crate::memory;
 use crate::memory::stacks;
-use crate::sched::token;
+use crate::sched::state;
+use crate::site::Site;
+use crate::thread::table;
 use deadheat_detect::{AccessFlags, Exact, Lockset, TargetAccess};
 use deadheat_model::{Access, SiteId, SiteKind, ThreadId};
 use deadheat_wire::record::{Notice, Record, Unordered, Witness};
@@ -44,12 +46,12 @@ static HISTORY: Held<History> = Held::new(History {
 
 /// Switches this on.
 pub fn start() {
-    HISTORY.get().detector = Some(Exact::new());
+    HISTORY.borrow_mut().detector = Some(Exact::new());
 }
 
 /// Switches it off, because of a file or call that may synchronise at times that the runtime cannot know.
 pub fn stop(place: &str) {
-    HISTORY.get().detector = None;
+    HISTORY.borrow_mut().detector = None;
     if crate::detect::weak::stop() {
         crate::base::report::write(&Record::Notice(Notice::OrderUnknown { place: place.into() }));
     }
@@ -59,30 +61,30 @@ pub fn stop(place: &str) {
 /// A thread gives libc or libstdc++ a function that any other may be made to run, and nobody sees when: it comes after
 /// what was done before, unless that is so anyway since nobody else is there yet.
 pub fn publishes_handler(call: &str) {
-    if token::scheduler().threads.live.len() > 1 {
+    if table::live() > 1 {
         stop(call);
     }
 }
 
 /// In the child of a fork by this thread.
 pub fn forked(thread: ThreadId) {
-    HISTORY.get().forked = (thread, token::scheduler().threads.count());
+    HISTORY.borrow_mut().forked = (thread, table::all().count());
 }
 
 /// Accesses not kept for want of room.
 pub fn dropped() -> u64 {
-    HISTORY.get().detector.as_ref().map_or(0, |d| d.cut) + crate::site::hot::not_recorded()
+    HISTORY.borrow().detector.as_ref().map_or(0, |d| d.cut)
 }
 
 /// Whether pairs are looked for and none with this site was reported yet.
 pub fn wants(site: SiteId) -> bool {
-    let history = HISTORY.get();
+    let history = &mut *HISTORY.borrow_mut();
     history.detector.is_some() && !history.sites.contains(&site)
 }
 
 /// The bytes belong to another object from now on.
 pub fn forget(start: u64, len: u64) {
-    if let Some(detector) = &mut HISTORY.get().detector {
+    if let Some(detector) = &mut HISTORY.borrow_mut().detector {
         detector.forgotten(start, len);
     }
 }
@@ -97,8 +99,8 @@ pub fn executed(place: &Place, kind: SiteKind) {
         reported,
         sites,
         forked,
-    } = HISTORY.get();
-    let (Some(detector), Some(clocks)) = (detector, observe::clocks()) else {
+    } = &mut *HISTORY.borrow_mut();
+    let (Some(detector), Some(mut clocks)) = (detector, clocks::clocks()) else {
         return;
     };
     let access = Access { kind, ..place.access };
@@ -119,7 +121,9 @@ pub fn executed(place: &Place, kind: SiteKind) {
         flags,
     };
     let lockset = clocks.lockset(access.thread);
-    for (_, past) in detector.access(clocks, target, || moment(place, access, lockset)) {
+    let races = detector.access(&mut clocks, target, || moment(place, access, lockset));
+    drop(clocks);
+    for (_, past) in races {
         // What a child overwrites is its own copy: threads that the fork left behind never see it.
         let behind = past.access.thread != forked.0 && past.access.thread.0 < forked.1;
         let apart = behind && (!past.access.kind.writes() || matches!(kind, SiteKind::Write | SiteKind::Free));
@@ -130,7 +134,7 @@ pub fn executed(place: &Place, kind: SiteKind) {
                 first: Witness {
                     access: past.access,
                     stack: stacks::get(past.stack),
-                    held: statements::locks(past.lockset),
+                    held: clocks::locks(past.lockset),
                     before: past.before[..past.known as usize].to_vec(),
                 },
                 second: Witness {
@@ -138,7 +142,7 @@ pub fn executed(place: &Place, kind: SiteKind) {
                     ..witness(place)
                 },
                 memory: memory::of(low),
-                step: token::step(),
+                step: state::step(),
             }));
             meeting::unordered();
         }
@@ -159,5 +163,16 @@ fn moment(place: &Place, access: Access, lockset: Lockset) -> Moment {
         lockset,
         before,
         known,
+    }
+}
+
+/// The thread makes its atomic target access.
+pub fn made(thread: ThreadId, site: &Site, success: bool) {
+    let kind = match site.kind {
+        SiteKind::AtomicCompareExchange if !success => SiteKind::AtomicLoad,
+        kind => kind,
+    };
+    if let Some(place) = &place(thread) {
+        executed(place, kind);
     }
 }

@@ -6,10 +6,12 @@
 //! looked at between `pre` and `post`, as in ThreadSanitizer. `Annotate…` calls that only tools of the past used do nothing.
 
 use crate::base::frames::frame;
+use crate::base::{not_modelled, objects};
 use crate::detect::annotated_locks::{self as locks, Actor};
 use crate::detect::{annotations, observe};
-use crate::sched::thread::Thread;
-use crate::sched::token::{self, point};
+use crate::sched::running;
+use crate::sched::token::point;
+use crate::thread::Thread;
 use core::ffi::{c_char, c_int, c_void};
 use deadheat_model::{LockMode, ObjectKind, Operation};
 
@@ -27,8 +29,8 @@ macro_rules! annotate {
         #[unsafe(no_mangle)]
         #[allow(non_snake_case, unused_variables)]
         pub unsafe extern "C" fn $name($($p: $ty),*) $(-> $r)? {
-            let Some($t) = token::me() else { return Default::default() };
-            $t.frame = frame!();
+            let Some($t) = running::me() else { return Default::default() };
+            $t.frame.set(frame!());
             $body
         }
     )* };
@@ -48,12 +50,12 @@ fn edge(a: *const c_void) -> u64 {
 }
 
 fn release(t: &Thread, a: u64) {
-    point(Operation::Release(EDGE, observe::object(a)));
+    point(Operation::Release(EDGE, objects::object(a)));
     observe::release_edge(t.id, EDGE, a);
 }
 
 fn acquire(t: &Thread, a: u64) {
-    point(Operation::Acquire(EDGE, observe::object(a)));
+    point(Operation::Acquire(EDGE, objects::object(a)));
     observe::acquire_edge(t.id, EDGE, a);
 }
 
@@ -100,7 +102,7 @@ annotate! {
         locks::destroys(t, a as u64, flags);
     }
     fn __tsan_mutex_pre_lock(t; a: *const c_void, flags: u32) {
-        point(Operation::Acquire(locks::KIND, observe::object(a as u64)));
+        point(Operation::Acquire(locks::KIND, objects::object(a as u64)));
         annotations::ignore(1, 1);
     }
     fn __tsan_mutex_post_lock(t; a: *const c_void, flags: u32, recursion: c_int) {
@@ -162,7 +164,7 @@ annotate! {
         annotations::ignore(0, -1);
     }
     fn AnnotateIgnoreSyncBegin(t; file: *const c_char, line: c_int) {
-        super::not_modelled("AnnotateIgnoreSyncBegin");
+        not_modelled::not_modelled("AnnotateIgnoreSyncBegin");
     }
 }
 

@@ -5,8 +5,8 @@ use crate::base::bytes::c_string;
 use crate::base::frames::frame;
 use crate::base::real::real;
 use crate::os::ending;
-use crate::sched::thread::Thread;
-use crate::sched::token;
+use crate::sched::running;
+use crate::thread::Thread;
 use alloc::format;
 use alloc::string::String;
 use libc::{c_char, c_int, c_uint};
@@ -24,8 +24,8 @@ pub unsafe extern "C" fn __assert_fail(
     line: c_uint,
     function: *const c_char,
 ) {
-    if let Some(t) = token::me() {
-        t.frame = frame!();
+    if let Some(t) = running::me() {
+        t.frame.set(frame!());
         // SAFETY: the C strings that the macro passes.
         unsafe { failed(t, expression, file, line, function) };
     }
@@ -41,8 +41,8 @@ pub unsafe extern "C" fn deadheat_assert_failed(
     line: c_uint,
     function: *const c_char,
 ) {
-    let Some(t) = token::me() else { return };
-    t.frame = frame!();
+    let Some(t) = running::me() else { return };
+    t.frame.set(frame!());
     // SAFETY: the C strings that the macro passes; does not return.
     unsafe {
         failed(t, expression, file, line, function);
@@ -51,13 +51,7 @@ pub unsafe extern "C" fn deadheat_assert_failed(
 }
 
 /// Keeps the message, and what comes before an abort.
-unsafe fn failed(
-    t: &mut Thread,
-    expression: *const c_char,
-    file: *const c_char,
-    line: c_uint,
-    function: *const c_char,
-) {
+unsafe fn failed(t: &Thread, expression: *const c_char, file: *const c_char, line: c_uint, function: *const c_char) {
     // SAFETY: the caller's C strings.
     let message = unsafe {
         format!(
@@ -88,8 +82,8 @@ pub unsafe extern "C" fn __assert_perror_fail(
     line: c_uint,
     function: *const c_char,
 ) {
-    if let Some(t) = token::me() {
-        t.frame = frame!();
+    if let Some(t) = running::me() {
+        t.frame.set(frame!());
         // SAFETY: the C strings that the macro passes.
         let message = unsafe { format!("{}:{line}: {}: Unexpected error {error}.", text(file), text(function)) };
         ending::failed_assertion(message);

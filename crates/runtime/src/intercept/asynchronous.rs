@@ -2,14 +2,16 @@
 //! nothing is called unordered after one. Who waits for an operation gives the turn up and looks again, since it may be another
 //! thread of the program that lets it complete. On x86-64 the names that end in 64 take the same.
 
-use super::{cancel, interpose, not_modelled, notification, unmodelled};
+use crate::base::not_modelled::not_modelled;
 use crate::base::real::real;
 use crate::base::sys::fail;
 use crate::direct::unordered;
-use crate::os::clock;
-use crate::sched::thread::{NEVER, Thread};
+use crate::intercept::{interpose, notification};
+use crate::os::{clock, unmodelled};
+use crate::sched::cancel;
 use crate::sched::token::{give_way, wait};
-use crate::sched::wait::{Outcome, Wait};
+use crate::thread::wait::{Outcome, Wait};
+use crate::thread::{NEVER, Thread};
 use core::iter::once;
 use deadheat_model::Operation;
 use libc::{aiocb, c_int, sigevent, timespec};
@@ -52,7 +54,7 @@ fn is_done(control: *const aiocb) -> bool {
     error(control) != libc::EINPROGRESS
 }
 
-fn wait_until(t: &mut Thread, deadline: u64, done: impl Fn() -> bool) -> c_int {
+fn wait_until(t: &Thread, deadline: u64, done: impl Fn() -> bool) -> c_int {
     while !done() {
         let outcome = wait(t, Wait::Retry, Operation::External, deadline);
         cancel::test(t);

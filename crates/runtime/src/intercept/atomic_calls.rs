@@ -5,9 +5,10 @@
 //! that are not sequentially consistent, which would cost a plain run most.
 
 use crate::base::frames::frame;
-use crate::detect::weak;
-use crate::sched::token;
+use crate::detect::{clocks, weak};
+use crate::sched::running;
 use crate::site::call_sites::{self, Atomic, Code};
+use crate::thread::table;
 use core::arch::asm;
 use core::sync::atomic::Ordering::{AcqRel, Acquire, Release, SeqCst};
 use core::sync::atomic::{AtomicU8, AtomicU16, AtomicU32, AtomicU64, compiler_fence};
@@ -63,7 +64,7 @@ macro_rules! width {
             before!(address, AtomicLoad, $type, order, order);
             // SAFETY: the program's own object.
             let value = unsafe { &*address.cast::<$atomic>() }.load(SeqCst);
-            if token::me_unsettled().is_some() {
+            if table::me_unsettled().is_some() {
                 weak::loaded();
             }
             value
@@ -79,7 +80,7 @@ macro_rules! width {
             } else {
                 object.store(value, Release);
             }
-            if token::me_unsettled().is_some() {
+            if table::me_unsettled().is_some() {
                 weak::loaded();
             }
         }
@@ -104,7 +105,7 @@ macro_rules! exchanges {
         #[unsafe(no_mangle)]
         unsafe extern "C" fn $name(address: *mut $type, expected: *mut $type, value: $type, order: i32, failure: i32) -> i32 {
             let mut fails = 0u8;
-            if let Some(t) = token::me_unsettled().filter(|_| $is_weak) {
+            if let Some(t) = table::me_unsettled().filter(|_| $is_weak) {
                 weak::weak_exchange(t.id, (&raw mut fails).expose_provenance() as u64);
             }
             before!(address, AtomicCompareExchange, $type, order, failure);
@@ -284,7 +285,7 @@ unsafe extern "C" fn __tsan_atomic_thread_fence(order: i32) {
 #[unsafe(no_mangle)]
 extern "C" fn __tsan_atomic_signal_fence(_order: i32) {
     compiler_fence(SeqCst);
-    if let Some(t) = token::me().filter(|_| weak::is_planned()) {
-        crate::detect::observe::fence(t.id, deadheat_model::MemoryOrder::Relaxed);
+    if let Some(t) = running::me().filter(|_| clocks::plans_stale_reads()) {
+        crate::detect::atomics::fence(t.id, deadheat_model::MemoryOrder::Relaxed);
     }
 }

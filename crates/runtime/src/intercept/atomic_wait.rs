@@ -3,8 +3,8 @@
 
 use super::interpose;
 use crate::base::real::real;
-use crate::detect::{observe, weak};
-use crate::sched::thread::Thread;
+use crate::detect::{atomics, weak};
+use crate::thread::Thread;
 use core::ffi::c_void;
 
 /// `__ATOMIC_RELAXED`.
@@ -29,7 +29,7 @@ pub struct Waited([u64; 2]);
 fn loaded(t: &Thread, arguments: &Arguments) {
     weak::barrier();
     if arguments.size > 0 && arguments.order != RELAXED {
-        observe::library_load(t.id, arguments.object, arguments.size.into());
+        atomics::library_load(t.id, arguments.object, arguments.size.into());
     }
 }
 

@@ -4,10 +4,12 @@
 //! nothing to those that still leave the last one.
 
 use super::{interpose, shared};
+use crate::base::objects;
 use crate::detect::{misuse, observe};
-use crate::sched::thread::NEVER;
-use crate::sched::token::{point, progress, wait};
-use crate::sched::wait::{Wait, word};
+use crate::sched::state::progress;
+use crate::sched::token::{point, wait};
+use crate::thread::NEVER;
+use crate::thread::wait::{Wait, word};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::{Relaxed, Release};
 use deadheat_model::{ObjectKind, Operation};
@@ -28,7 +30,7 @@ fn edge(a: u64, round: i32) -> u64 {
 interpose! {
     fn pthread_barrier_wait(t; barrier: *mut c_void) -> c_int {
         let a = barrier as u64;
-        let arrive = Operation::Acquire(ObjectKind::Barrier, observe::object(a));
+        let arrive = Operation::Acquire(ObjectKind::Barrier, objects::object(a));
         point(arrive);
         let round = word(a + ROUND).load(Relaxed);
         observe::release_edge(t.id, ObjectKind::Barrier, edge(a, round));
@@ -47,7 +49,7 @@ interpose! {
             return SERIAL_THREAD;
         }
         while word(a + ROUND).load(Relaxed) == round {
-            t.shared = is_shared;
+            t.shared.set(is_shared);
             wait(t, Wait::Barrier(a, round), Operation::Continue, NEVER);
         }
         word(a + LEAVING).fetch_sub(1, Release);

@@ -3,8 +3,8 @@
 use super::{condition, interpose, mutex, threads};
 use crate::base::real::real;
 use crate::os::clock;
-use crate::sched::thread::{NEVER, StartRoutine};
-use crate::sched::token;
+use crate::sched::{running, token};
+use crate::thread::{NEVER, StartRoutine};
 use core::ffi::c_void;
 use libc::{c_int, pthread_t, timespec};
 
@@ -69,7 +69,7 @@ interpose! {
 /// Ends the calling thread.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn thrd_exit(result: c_int) {
-    if token::running() {
+    if running::running() {
         // SAFETY: does not return.
         unsafe { libc::pthread_exit(result as usize as *mut c_void) }
     }
@@ -80,9 +80,9 @@ pub unsafe extern "C" fn thrd_exit(result: c_int) {
 /// Gives the processor up.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn thrd_yield() {
-    match token::me() {
+    match running::me() {
         Some(t) => {
-            t.frame = crate::base::frames::frame!();
+            t.frame.set(crate::base::frames::frame!());
             token::give_way(t);
         }
         // SAFETY: the real function.
@@ -107,9 +107,9 @@ pub unsafe extern "C" fn cnd_destroy(cond: *mut c_void) {
 /// Does it once.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn call_once(control: *mut c_void, routine: extern "C" fn()) {
-    match token::me() {
+    match running::me() {
         Some(t) => {
-            t.frame = crate::base::frames::frame!();
+            t.frame.set(crate::base::frames::frame!());
             // SAFETY: the caller's control.
             unsafe { super::once::once(t, control as u64, routine) };
         }

@@ -3,44 +3,22 @@
 use super::interpose;
 use crate::base::real::real;
 use crate::detect::observe;
-use crate::sched::thread::Thread;
-use crate::sched::token::{point, scheduler};
+use crate::sched::token::point;
+use crate::thread::table;
 use deadheat_model::Operation;
 use libc::{c_int, pthread_t};
 
 const DISABLED: c_int = 1;
 const ASYNCHRONOUS: c_int = 1;
 
-unsafe extern "C" {
-    fn pthread_testcancel();
-}
-
-/// A cancellation point: does not return if the thread is to go.
-pub fn test(t: &mut Thread) {
-    if t.cancelled && !t.uncancellable {
-        t.cancelled = false;
-        // SAFETY: unwinds through frames that hold nothing, or returns.
-        unsafe { pthread_testcancel() }
-    }
-}
-
-/// The thread, which may be cancelled anywhere and was, has its turn: does not return unless it has disabled that.
-#[cold]
-pub fn arrives(t: &mut Thread) {
-    t.cancel_due = false;
-    t.cancelled = t.uncancellable;
-    // SAFETY: the calling thread; unwinds as a cancellation point does.
-    unsafe { real!(pthread_cancel: fn(pthread_t) -> c_int)(t.pthread) };
-}
-
 interpose! {
     fn pthread_cancel(t; pthread: pthread_t) -> c_int {
-        let Some(target) = scheduler().threads.find(pthread) else { return libc::ESRCH };
-        target.cancelled = !target.ended;
+        let Some(target) = table::all().find(pthread) else { return libc::ESRCH };
+        target.cancelled.set(!target.ended.get());
         observe::cancelled(t.id, target.id);
-        let result = if target.asynchronous && target.cancelled && target.id != t.id {
+        let result = if target.asynchronous.get() && target.cancelled.get() && target.id != t.id {
             // The library would send it a signal, and its cleanup handlers would run out of turn.
-            target.cancel_due = true;
+            target.cancel_due.set(true);
             0
         } else {
             real!(pthread_cancel: fn(pthread_t) -> c_int)(pthread)
@@ -51,14 +29,14 @@ interpose! {
     fn pthread_setcancelstate(t; state: c_int, old: *mut c_int) -> c_int {
         let result = real!(pthread_setcancelstate: fn(c_int, *mut c_int) -> c_int)(state, old);
         if result == 0 {
-            t.uncancellable = state == DISABLED;
+            t.uncancellable.set(state == DISABLED);
         }
         result
     }
     fn pthread_setcanceltype(t; kind: c_int, old: *mut c_int) -> c_int {
         let result = real!(pthread_setcanceltype: fn(c_int, *mut c_int) -> c_int)(kind, old);
         if result == 0 {
-            t.asynchronous = kind == ASYNCHRONOUS;
+            t.asynchronous.set(kind == ASYNCHRONOUS);
         }
         result
     }

@@ -5,16 +5,18 @@ use crate::base::sys::{c_result, fail, getpid, sys};
 use crate::detect::observe;
 use crate::os::inside::{self, Kind};
 use crate::os::{clock, family, rest};
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token::{self, point, progress};
-use crate::sched::wait::{Outcome, Wait};
+use crate::sched::cancel;
+use crate::sched::state::{self, progress};
+use crate::sched::token::{self, point};
+use crate::thread::wait::{Outcome, Wait};
+use crate::thread::{NEVER, Thread, table};
 use alloc::vec::Vec;
 use core::ffi::c_void;
 use deadheat_model::{ObjectKind, Operation};
 use libc::{c_int, pid_t, siginfo_t};
 
 /// Waits for children, see [`waits`]. What a child did may come from what any thread did before.
-fn until(t: &mut Thread, pid: pid_t, returns: bool, attempt: impl Fn(c_int) -> Option<isize>) -> c_int {
+fn until(t: &Thread, pid: pid_t, returns: bool, attempt: impl Fn(c_int) -> Option<isize>) -> c_int {
     let result = waits(t, pid, returns, attempt);
     if result >= 0 {
         observe::told(t.id, ObjectKind::Descriptor, None);
@@ -30,9 +32,9 @@ const ANY: pid_t = -1;
 /// caller does not want to wait.
 ///
 /// A wait is one scheduling point whether the child has ended already or not: how fast it is must not show.
-fn waits(t: &mut Thread, pid: pid_t, returns: bool, attempt: impl Fn(c_int) -> Option<isize>) -> c_int {
+fn waits(t: &Thread, pid: pid_t, returns: bool, attempt: impl Fn(c_int) -> Option<isize>) -> c_int {
     point(Operation::External);
-    super::cancel::test(t);
+    cancel::test(t);
     if returns {
         family::settle();
         let result = c_result(attempt(libc::WNOHANG).unwrap_or(0)) as c_int;
@@ -41,7 +43,7 @@ fn waits(t: &mut Thread, pid: pid_t, returns: bool, attempt: impl Fn(c_int) -> O
         }
         return result;
     }
-    let alone = token::scheduler().threads.live.len() == 1;
+    let alone = table::live() == 1;
     if pid > 0 && alone && !crate::os::signals::may_come() && crate::os::timers::signal_deadline() == NEVER {
         family::settle();
         let foreign = family::has_foreign();
@@ -51,16 +53,16 @@ fn waits(t: &mut Thread, pid: pid_t, returns: bool, attempt: impl Fn(c_int) -> O
         family::runs();
         if foreign {
             clock::advance_to(clock::now() + (clock::real_time() - begun));
-            token::scheduler().depends_on_time();
+            state::scheduler().depends_on_time();
         }
         return result;
     }
     loop {
         let children = open(pid);
-        t.descriptors.clear();
+        t.descriptors.borrow_mut().clear();
         for &fd in &children {
             let events = libc::POLLIN;
-            t.descriptors.push(libc::pollfd { fd, events, revents: 0 });
+            t.descriptors.borrow_mut().push(libc::pollfd { fd, events, revents: 0 });
             // Others of the run, which [`family`] looks after.
             inside::made(fd, Kind::Own);
         }
@@ -84,7 +86,7 @@ fn waits(t: &mut Thread, pid: pid_t, returns: bool, attempt: impl Fn(c_int) -> O
             unsafe { sys!(libc::SYS_close, fd) };
             inside::closed(fd);
         }
-        super::cancel::test(t);
+        cancel::test(t);
         if let Some(result) = attempt(libc::WNOHANG) {
             progress();
             return c_result(result) as c_int;
@@ -140,7 +142,7 @@ pub fn pidfd_open(pid: pid_t, flags: u32) -> c_int {
     fd
 }
 
-unsafe fn wait_for(t: &mut Thread, pid: pid_t, status: *mut c_int, options: c_int, usage: *mut c_void) -> pid_t {
+unsafe fn wait_for(t: &Thread, pid: pid_t, status: *mut c_int, options: c_int, usage: *mut c_void) -> pid_t {
     let attempt = |more: c_int| {
         // SAFETY: the caller's buffers.
         let result = unsafe { sys!(libc::SYS_wait4, pid, status, options | more, usage) };

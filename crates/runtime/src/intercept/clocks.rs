@@ -4,8 +4,8 @@ use super::interpose;
 use crate::base::sys::{c_result, sys};
 use crate::concolic::sources;
 use crate::os::clock;
-use crate::sched::thread::Thread;
 use crate::sched::token;
+use crate::thread::Thread;
 use core::ffi::c_void;
 use libc::{c_int, c_long, time_t, timespec, timeval};
 
@@ -16,12 +16,12 @@ const READS: u32 = 200;
 const TICK_OF_TIMES: u64 = 10_000_000;
 
 /// The clock's value; one read costs time.
-fn read(t: &mut Thread, id: c_int) -> u64 {
+fn read(t: &Thread, id: c_int) -> u64 {
     clock::tick();
     clock::catch_up();
-    t.idle_calls += 1;
-    if t.idle_calls > READS {
-        t.idle_calls = 0;
+    t.idle_calls.update(|old| old + 1);
+    if t.idle_calls.get() > READS {
+        t.idle_calls.set(0);
         token::give_way(t);
     }
     token::clock_read(t);

@@ -2,7 +2,7 @@
 
 use super::interpose;
 use crate::base::real::real;
-use crate::os::descriptors::closed;
+use crate::detect::kernel_edges::closed;
 use crate::os::inside;
 use core::ffi::c_void;
 use deadheat_wire::object::DESCRIPTORS;

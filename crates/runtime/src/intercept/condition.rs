@@ -3,12 +3,17 @@
 //! and waiters ([`shared`]).
 
 use super::{interpose, mutex, shared};
-use crate::base::held::Held;
+use crate::base::held::Shared;
+use crate::base::objects;
 use crate::detect::{lock_order, misuse, observe};
 use crate::os::clock;
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token::{point, scheduler, wait, waiting, wake};
-use crate::sched::wait::{Outcome, Wait, word};
+use crate::sched::cancel;
+use crate::sched::state::{scheduler, wake};
+use crate::sched::token::{point, wait};
+use crate::thread::table::waiting;
+use crate::thread::wait::{Outcome, Wait, word};
+use crate::thread::{NEVER, Thread, lock_words};
+use core::cell::Cell;
 use core::ffi::c_void;
 use core::sync::atomic::AtomicI32;
 use core::sync::atomic::Ordering::Relaxed;
@@ -25,7 +30,7 @@ const MOST_THREADS: u32 = 1 << 22;
 
 /// The flag word of a condition variable.
 unsafe fn flags(c: u64) -> &'static AtomicI32 {
-    static OFFSET: Held<Option<u64>> = Held::new(None);
+    static OFFSET: Shared<Cell<Option<u64>>> = Shared::cell(None);
     // SAFETY: within the caller's condition variable.
     unsafe { word(c + *OFFSET.get().get_or_insert_with(flags_offset)) }
 }
@@ -80,7 +85,7 @@ unsafe fn must_be_live(t: &Thread, c: u64) {
 }
 
 /// Waits on `c` with `m` given back meanwhile.
-pub unsafe fn wait_on(t: &mut Thread, c: u64, m: u64, deadline: Option<u64>) -> c_int {
+pub unsafe fn wait_on(t: &Thread, c: u64, m: u64, deadline: Option<u64>) -> c_int {
     let Some(deadline) = deadline else { return libc::EINVAL };
     // SAFETY: the caller's condition variable and mutex.
     unsafe {
@@ -88,19 +93,19 @@ pub unsafe fn wait_on(t: &mut Thread, c: u64, m: u64, deadline: Option<u64>) -> 
             return libc::EPERM;
         }
         must_be_live(t, c);
-        let usual = Operation::Acquire(ObjectKind::Condition, observe::object(c));
+        let usual = Operation::Acquire(ObjectKind::Condition, objects::object(c));
         if deadline == NEVER {
             lock_order::waits(t, ObjectKind::Condition, c, LockMode::Write, Some(m));
             point(lock_order::coming(t, Wait::Condition(c), usual));
         } else {
             point(usual);
         }
-        super::cancel::test(t);
+        cancel::test(t);
         misuse::waits_with(t, c, m);
-        t.with_mutex = m;
+        t.with_mutex.set(m);
         let is_shared = is_shared(c);
         // Before the mutex is given back, or a signal could come between.
-        t.signals_seen = if is_shared { shared::signals(c) } else { 0 };
+        t.signals_seen.set(if is_shared { lock_words::signals(c) } else { 0 });
         let count_waiter = |by| is_shared.then(|| word(c + WAITERS).fetch_add(by, Relaxed));
         count_waiter(1);
         let count = match mutex::unlock(t, m, Some(c)) {
@@ -110,7 +115,7 @@ pub unsafe fn wait_on(t: &mut Thread, c: u64, m: u64, deadline: Option<u64>) -> 
                 return error;
             }
         };
-        t.shared = is_shared;
+        t.shared.set(is_shared);
         let next = mutex::coming(t, m);
         let outcome = wait(t, Wait::Condition(c), next, deadline);
         count_waiter(-1);
@@ -121,7 +126,7 @@ pub unsafe fn wait_on(t: &mut Thread, c: u64, m: u64, deadline: Option<u64>) -> 
             }
         }
         let relocked = mutex::lock(t, m, NEVER, count.max(1));
-        super::cancel::test(t);
+        cancel::test(t);
         match (relocked, outcome) {
             (0, Outcome::TimedOut) => libc::ETIMEDOUT,
             (error, _) => error,
@@ -130,9 +135,9 @@ pub unsafe fn wait_on(t: &mut Thread, c: u64, m: u64, deadline: Option<u64>) -> 
 }
 
 /// Wakes one waiter or all.
-pub fn signal(t: &mut Thread, c: u64, all: bool) {
-    point(Operation::Release(ObjectKind::Condition, observe::object(c)));
-    scheduler().wakes += 1;
+pub fn signal(t: &Thread, c: u64, all: bool) {
+    point(Operation::Release(ObjectKind::Condition, objects::object(c)));
+    scheduler().wakes.update(|old| old + 1);
     lock_order::signals(t, ObjectKind::Condition, c);
     let mut edge = false;
     // SAFETY: the caller's condition variable.
@@ -140,7 +145,7 @@ pub fn signal(t: &mut Thread, c: u64, all: bool) {
         must_be_live(t, c);
         is_shared(c)
     };
-    for waiter in waiting(if all { usize::MAX } else { 1 }, |w| w.wait == Wait::Condition(c)) {
+    for waiter in waiting(if all { usize::MAX } else { 1 }, |w| w.wait.get() == Wait::Condition(c)) {
         if !edge {
             observe::release_edge(t.id, ObjectKind::Condition, c);
             edge = true;

@@ -1,17 +1,17 @@
 //! The program's handlers of crashes, which the kernel calls: ours stands before them, since such a handler has to
 //! return in the kernel thread where it began (see `switching/faults.rs`).
 
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::base::real::real;
-use crate::detect::{observe, unseen};
-use crate::os::ending;
-use crate::sched::{switching, token};
+use crate::detect::crashes::{self, run};
+use crate::detect::unseen;
+use crate::sched::switching;
+use core::cell::Cell;
 use core::ffi::c_void;
-use deadheat_model::ObjectKind;
 use libc::{c_int, siginfo_t};
 
 /// The program's actions.
-static ACTIONS: Held<[Option<libc::sigaction>; 65]> = Held::new([None; 65]);
+static ACTIONS: Shared<[Cell<Option<libc::sigaction>>; 65]> = Shared([const { Cell::new(None) }; 65]);
 
 /// Sets and tells the kernel's action for a signal.
 ///
@@ -21,11 +21,11 @@ pub unsafe fn set(signal: c_int, new: *const libc::sigaction, old: *mut libc::si
     let set = real!(sigaction: fn(c_int, *const libc::sigaction, *mut libc::sigaction) -> c_int);
     // SAFETY: the caller's actions.
     unsafe {
-        let known = ACTIONS.get().get_mut(signal as usize);
+        let known = ACTIONS.get(signal as usize);
         let Some(known) = known.filter(|_| switching::exchanges() || unseen::is_followed()) else {
             return set(signal, new, old);
         };
-        let before = *known;
+        let before = known.get();
         let result = match new.as_ref() {
             Some(action) if action.sa_sigaction > libc::SIG_IGN => {
                 let ours = libc::sigaction {
@@ -33,10 +33,10 @@ pub unsafe fn set(signal: c_int, new: *const libc::sigaction, old: *mut libc::si
                     sa_flags: (action.sa_flags | libc::SA_SIGINFO) & !libc::SA_RESETHAND,
                     ..*action
                 };
-                *known = Some(*action);
+                known.set(Some(*action));
                 let result = set(signal, &raw const ours, old);
                 if result != 0 {
-                    *known = before;
+                    known.set(before);
                 }
                 result
             }
@@ -55,34 +55,13 @@ pub unsafe fn set(signal: c_int, new: *const libc::sigaction, old: *mut libc::si
 extern "C" fn handle(signal: c_int, info: *const siginfo_t, context: *mut c_void) {
     // SAFETY: the kernel's arguments.
     unsafe {
-        if let Some(Some(action)) = ACTIONS.get().get(signal as usize).copied()
+        if let Some(Some(action)) = ACTIONS.get(signal as usize).map(Cell::get)
             && !switching::comes_again(signal, info, context)
         {
             if action.sa_flags & libc::SA_RESETHAND != 0 {
-                ending::restore(signal);
+                crashes::restore(signal);
             }
             run(action.sa_sigaction, signal, info, context);
-        }
-    }
-}
-
-/// Runs a handler of the program's, which need not return.
-///
-/// # Safety
-/// The handler's address, and the kernel's arguments.
-pub unsafe fn run(handler: usize, signal: c_int, info: *const siginfo_t, context: *mut c_void) {
-    // SAFETY: as demanded; a handler that takes only the signal does not look at the rest.
-    unsafe {
-        let bound = switching::begins(context);
-        // The kernel orders a handler after its installation, which any thread may have made.
-        if let Some(t) = token::me_unsettled() {
-            observe::told(t.id, ObjectKind::Descriptor, None);
-        }
-        unseen::suspend();
-        let run: extern "C" fn(c_int, *const siginfo_t, *mut c_void) = core::mem::transmute(handler);
-        run(signal, info, context);
-        if bound {
-            switching::ends();
         }
     }
 }

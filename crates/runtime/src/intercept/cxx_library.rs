@@ -7,9 +7,9 @@
 
 use super::interpose;
 use crate::base::real::real;
-use crate::detect::observe;
+use crate::detect::{atomics, observe};
 use crate::direct::unordered;
-use crate::sched::thread::Thread;
+use crate::thread::Thread;
 use core::ffi::c_void;
 use core::sync::atomic::AtomicU32;
 use deadheat_model::{LockMode, ObjectKind};
@@ -55,7 +55,7 @@ interpose! {
     fn _ZNSt13__future_base13_State_baseV211_Make_ready6_M_setEv(t; record: *mut u64) -> () {
         // SAFETY: the library's record; its layout is part of the binary interface.
         let state = unsafe { *record.add(2) };
-        observe::library_store(t.id, state + 16, STATUS_SIZE);
+        atomics::library_store(t.id, state + 16, STATUS_SIZE);
         // The library gives its share of the state up then, too, and destroys it if it is the last: unseen.
         unordered::stop("a promise that is set at thread exit");
         real!(_ZNSt13__future_base13_State_baseV211_Make_ready6_M_setEv: fn(*mut u64) -> ())(record)

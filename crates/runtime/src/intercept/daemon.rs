@@ -1,17 +1,16 @@
 //! `daemon`: libc's own forks and ends the parent without passing through anything that stands in front of it, so that
 //! the parent's end would not be seen. This one does the same by our own calls.
 
-use super::exits;
 use super::fork::fork;
 use crate::base::real::real;
 use crate::base::sys::sys;
-use crate::sched::token;
+use crate::thread::table;
 use libc::c_int;
 
 /// Makes the process a daemon: it goes on in a child, in a session of its own.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn daemon(stay: c_int, keep: c_int) -> c_int {
-    if !token::active() {
+    if !table::active() {
         // SAFETY: the caller's arguments.
         return unsafe { real!(daemon: fn(c_int, c_int) -> c_int)(stay, keep) };
     }
@@ -20,7 +19,7 @@ pub unsafe extern "C" fn daemon(stay: c_int, keep: c_int) -> c_int {
         match fork() {
             -1 => return -1,
             0 => {}
-            _ => exits::leave(0),
+            _ => crate::os::ending::exit_now(0),
         }
         if libc::setsid() < 0 {
             return -1;

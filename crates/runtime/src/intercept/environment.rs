@@ -4,7 +4,7 @@
 
 use crate::base::bytes::c_string;
 use crate::os::usage;
-use crate::sched::token;
+use crate::thread::table;
 use core::ptr::null_mut;
 use libc::c_char;
 
@@ -18,7 +18,7 @@ pub unsafe extern "C" fn getenv(name: *const c_char) -> *mut c_char {
     // SAFETY: the caller's string, and a list of C strings that is null or ends in a null pointer.
     unsafe {
         let name = c_string(name);
-        if token::me_unsettled().is_some() {
+        if table::me_unsettled().is_some() {
             usage::variable(name);
         }
         let mut entry = environ;

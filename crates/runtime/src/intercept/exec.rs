@@ -6,7 +6,7 @@ use crate::base::held::Held;
 use crate::base::real::real;
 use crate::base::{report, settings};
 use crate::os::launches::describe;
-use crate::sched::thread::Thread;
+use crate::thread::Thread;
 use alloc::vec::Vec;
 use core::arch::global_asm;
 use deadheat_wire::plan::{PLAN_VARIABLE, RECORD_VARIABLE};
@@ -21,12 +21,12 @@ unsafe extern "C" {
 
 /// Makes the call, with an environment by which the new program is followed or is not, between leaving and, if it comes
 /// back, staying.
-unsafe fn replace(t: &mut Thread, launch: Launch, environment: Strings, call: impl FnOnce(Strings) -> c_int) -> c_int {
+unsafe fn replace(t: &Thread, launch: Launch, environment: Strings, call: impl FnOnce(Strings) -> c_int) -> c_int {
     // SAFETY: the caller's environment.
     let own = unsafe { followed(environment) };
     let environment = own.as_ref().map_or(environment, |list| list.as_ptr());
     crate::sched::switching::go_home(t);
-    crate::sched::token::scheduler().others = true;
+    crate::sched::state::scheduler().others.set(true);
     leaves();
     report::write(&Record::Launch(launch));
     let result = crate::base::processor::lent(|| call(environment));
@@ -49,7 +49,7 @@ pub unsafe fn start(mut environment: Strings) {
             if names_plan(*environment).is_some() {
                 let mut text = crate::base::bytes::c_string(*environment).to_vec();
                 text.push(0);
-                OWN.get().push(text);
+                OWN.borrow_mut().push(text);
             }
             environment = environment.add(1);
         }
@@ -85,7 +85,7 @@ pub unsafe fn followed(environment: Strings) -> Option<Vec<*const c_char>> {
     }
     let mut list: Vec<_> = strings(environment).filter(|string| of(*string).is_none()).collect();
     if follows {
-        list.extend(OWN.get().iter().map(|string| string.as_ptr().cast::<c_char>()));
+        list.extend(OWN.borrow().iter().map(|string| string.as_ptr().cast::<c_char>()));
     }
     list.push(core::ptr::null());
     Some(list)

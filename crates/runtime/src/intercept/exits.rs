@@ -9,9 +9,11 @@
 use super::interpose;
 use crate::base::frames::frame;
 use crate::base::real::real;
-use crate::detect::observe;
-use crate::os::ending::{self, Place};
-use crate::sched::{stuck, token};
+use crate::detect::{crashes, observe};
+use crate::events::Place;
+use crate::os::ending;
+use crate::sched::{running, stuck, token};
+use crate::thread::table;
 use core::ffi::{c_char, c_void};
 use core::sync::atomic::{AtomicU32, AtomicUsize, Ordering::Relaxed};
 use deadheat_model::ObjectKind;
@@ -25,13 +27,13 @@ type Destructor = extern "C" fn(*mut c_void);
 
 /// Runs before a function of the program's does.
 extern "C" fn before(_: *mut c_void) {
-    if let Some(t) = token::me() {
+    if let Some(t) = running::me() {
         observe::acquire_edge(t.id, ObjectKind::Once, &raw const REGISTERED as u64);
     }
 }
 
 /// The running thread registered a function for the end of this module.
-fn registered(t: &crate::sched::thread::Thread, module: *mut c_void) {
+fn registered(t: &crate::thread::Thread, module: *mut c_void) {
     observe::release_edge(t.id, ObjectKind::Once, &raw const REGISTERED as u64);
     // SAFETY: a function that lives as long as the process.
     unsafe {
@@ -80,7 +82,7 @@ pub unsafe extern "C" fn __libc_start_main(
 ) -> c_int {
     MAIN.store(main as usize, Relaxed);
     // SAFETY: the loader's: behind the arguments and a null pointer lies the environment.
-    let controlled = unsafe { crate::hooks::start::is_controlled(arguments.add(count as usize + 1).cast()) };
+    let controlled = unsafe { crate::base::settings::is_controlled(arguments.add(count as usize + 1).cast()) };
     let start =
         real!(__libc_start_main: fn(Main, c_int, *mut *mut c_char, Function, Function, Function, *mut c_void) -> c_int);
     let main = if controlled { main_of_run } else { main };
@@ -100,20 +102,10 @@ pub unsafe extern "C" fn exit(status: c_int) -> ! {
     }
 }
 
-/// Ends the process at once, on our own account.
-pub unsafe fn leave(status: c_int) -> ! {
-    // SAFETY: the same function.
-    unsafe { _exit(status) }
-}
-
 /// Ends the process at once.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn _exit(status: c_int) -> ! {
-    crate::os::invocation::note_exit(status);
-    if token::active() {
-        ending::finish(EndKind::Exit(status & 255), None);
-    }
-    crate::base::sys::exit_group(status)
+    ending::exit_now(status)
 }
 
 /// Ends the process at once.
@@ -126,7 +118,7 @@ pub unsafe extern "C" fn _Exit(status: c_int) -> ! {
 /// Runs the `at_quick_exit` handlers and ends the process.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn quick_exit(status: c_int) {
-    if token::active() {
+    if table::active() {
         // The handlers run after the last record.
         crate::os::usage::lose_marks(|_| true);
         ending::finish(EndKind::Exit(status & 255), None);
@@ -138,8 +130,8 @@ pub unsafe extern "C" fn quick_exit(status: c_int) {
 /// Ends the process by SIGABRT.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn abort() {
-    if let Some(t) = token::me() {
-        t.frame = frame!();
+    if let Some(t) = running::me() {
+        t.frame.set(frame!());
         aborts(t);
     }
     // SAFETY: does not return.
@@ -147,8 +139,8 @@ pub unsafe extern "C" fn abort() {
 }
 
 /// Records that the thread aborts here, unless the program handles SIGABRT by itself.
-pub fn aborts(t: &mut crate::sched::thread::Thread) {
-    if crate::intercept::signal_calls::kernel_handler(libc::SIGABRT).is_none_or(ending::is_ours) {
+pub fn aborts(t: &crate::thread::Thread) {
+    if crate::intercept::signal_calls::kernel_handler(libc::SIGABRT).is_none_or(crashes::is_ours) {
         let mut stack = stuck::stack(t);
         // A place in the call: what follows one that does not return may be another function.
         if let Some(first) = stack.first_mut() {

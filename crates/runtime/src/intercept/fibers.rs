@@ -8,7 +8,7 @@ use crate::base::hash::FixedState;
 use crate::base::held::Held;
 use crate::detect::observe;
 use crate::memory::stack::thread_pointer;
-use crate::sched::token;
+use crate::sched::running;
 use core::ffi::c_char;
 use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use deadheat_model::{ObjectKind, ThreadId};
@@ -26,7 +26,7 @@ static CURRENT: Held<HashMap<ThreadId, u64, FixedState>> = Held::new(HashMap::wi
 
 /// The fiber that a thread is in, unless it is on its own stack.
 pub fn entered(thread: ThreadId) -> Option<u64> {
-    CURRENT.get().get(&thread).copied()
+    CURRENT.borrow().get(&thread).copied()
 }
 
 fn current(thread: ThreadId) -> u64 {
@@ -35,7 +35,7 @@ fn current(thread: ThreadId) -> u64 {
 
 #[unsafe(no_mangle)]
 extern "C" fn __tsan_get_current_fiber() -> u64 {
-    match token::me() {
+    match running::me() {
         Some(t) => current(t.id),
         None => thread_pointer(),
     }
@@ -44,7 +44,7 @@ extern "C" fn __tsan_get_current_fiber() -> u64 {
 #[unsafe(no_mangle)]
 extern "C" fn __tsan_create_fiber(_flags: u32) -> u64 {
     let fiber = NEXT.fetch_add(STEP, Relaxed);
-    if let Some(t) = token::me() {
+    if let Some(t) = running::me() {
         observe::release_edge(t.id, ObjectKind::Atomic, fiber);
     }
     fiber
@@ -52,14 +52,14 @@ extern "C" fn __tsan_create_fiber(_flags: u32) -> u64 {
 
 #[unsafe(no_mangle)]
 extern "C" fn __tsan_destroy_fiber(fiber: u64) {
-    if token::running() {
+    if running::running() {
         observe::destroyed(fiber, 1);
     }
 }
 
 #[unsafe(no_mangle)]
 extern "C" fn __tsan_switch_to_fiber(fiber: u64, flags: u32) {
-    let Some(t) = token::me() else { return };
+    let Some(t) = running::me() else { return };
     let before = current(t.id);
     observe::release_edge(t.id, ObjectKind::Atomic, before);
     if flags & NO_ORDER == 0 {
@@ -67,9 +67,9 @@ extern "C" fn __tsan_switch_to_fiber(fiber: u64, flags: u32) {
     }
     observe::acquire_edge(t.id, ObjectKind::Atomic, fiber);
     if fiber == thread_pointer() {
-        CURRENT.get().remove(&t.id);
+        CURRENT.borrow_mut().remove(&t.id);
     } else {
-        CURRENT.get().insert(t.id, fiber);
+        CURRENT.borrow_mut().insert(t.id, fiber);
     }
 }
 

@@ -5,17 +5,18 @@
 
 use super::interpose;
 use crate::base::sys::{c_result, fail, sys};
+use crate::detect::kernel_edges::{OTHERS, file, tells_by, told_by};
 use crate::detect::observe;
-use crate::os::descriptors::{OTHERS, file, tells_by, told_by};
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token::{point, progress, wait};
-use crate::sched::wait::{Outcome, Wait};
+use crate::sched::state::progress;
+use crate::sched::token::{point, wait};
+use crate::thread::wait::{Outcome, Wait};
+use crate::thread::{NEVER, Thread};
 use core::ffi::c_void;
 use deadheat_model::{ObjectKind, Operation};
 use libc::{c_int, c_long};
 
 /// Tries until the result is none of the errors that mean "would block".
-fn until(t: &mut Thread, busy: &[c_int], deadline: u64, attempt: impl Fn() -> isize) -> isize {
+fn until(t: &Thread, busy: &[c_int], deadline: u64, attempt: impl Fn() -> isize) -> isize {
     point(Operation::External);
     loop {
         let result = attempt();
@@ -32,7 +33,7 @@ fn until(t: &mut Thread, busy: &[c_int], deadline: u64, attempt: impl Fn() -> is
 }
 
 /// System V semaphore operations; those that must not wait are left as they are.
-unsafe fn semaphores(t: &mut Thread, set: c_int, operations: *mut libc::sembuf, count: usize, deadline: u64) -> c_int {
+unsafe fn semaphores(t: &Thread, set: c_int, operations: *mut libc::sembuf, count: usize, deadline: u64) -> c_int {
     let flag = libc::IPC_NOWAIT as i16;
     tells_by(t, system_v(set));
     // SAFETY: the caller's array, put back as it was.
@@ -60,14 +61,14 @@ fn system_v(id: c_int) -> u64 {
 }
 
 /// Takes, shares or gives back a file's lock by `call`.
-fn locks(t: &mut Thread, fd: c_int, call: impl FnOnce(&mut Thread) -> c_int) -> c_int {
+fn locks(t: &Thread, fd: c_int, call: impl FnOnce(&Thread) -> c_int) -> c_int {
     tells_by(t, file(fd));
     let result = call(t);
     told_by(t, file(fd));
     result
 }
 
-unsafe fn lock_rest(t: &mut Thread, fd: c_int, command: c_int, len: i64) -> c_int {
+unsafe fn lock_rest(t: &Thread, fd: c_int, command: c_int, len: i64) -> c_int {
     if command != libc::F_LOCK {
         // SAFETY: the real function.
         return unsafe { crate::base::real::real!(lockf: fn(c_int, c_int, i64) -> c_int)(fd, command, len) };
@@ -82,7 +83,7 @@ unsafe fn lock_rest(t: &mut Thread, fd: c_int, command: c_int, len: i64) -> c_in
     }
 }
 
-unsafe fn control(t: &mut Thread, fd: c_int, command: c_int, argument: usize) -> c_int {
+unsafe fn control(t: &Thread, fd: c_int, command: c_int, argument: usize) -> c_int {
     // SAFETY: the caller's argument for this command.
     let call = |command: c_int| unsafe { sys!(libc::SYS_fcntl, fd, command, argument) };
     let try_form = match command {

@@ -5,13 +5,14 @@ use super::interpose;
 use crate::base::bytes::c_string;
 use crate::base::held::Held;
 use crate::base::sys::{c_result, fail, sys};
+use crate::detect::kernel_edges::{self, tells};
 use crate::detect::observe;
+use crate::os::descriptors;
 use crate::os::file_changes::{self, Change};
-use crate::os::descriptors::{self, tells};
 use crate::os::usage;
-use crate::sched::thread::{NEVER, Thread};
 use crate::sched::token::{point, wait};
-use crate::sched::wait::{Outcome, Wait};
+use crate::thread::wait::{Outcome, Wait};
+use crate::thread::{NEVER, Thread};
 use deadheat_model::{ObjectKind, Operation};
 use libc::{c_char, c_int, c_uint};
 
@@ -23,13 +24,13 @@ static RANDOM: Held<[u64; WORDS]> = Held::new([0; WORDS]);
 /// Whether a descriptor is a random device's.
 pub fn is_random(fd: c_int) -> bool {
     RANDOM
-        .get()
+        .borrow()
         .get(fd as usize / 64)
         .is_some_and(|w| w >> (fd % 64) & 1 != 0)
 }
 
 fn note(fd: c_int, random: bool) {
-    if let Some(word) = RANDOM.get().get_mut(fd as usize / 64) {
+    if let Some(word) = RANDOM.borrow_mut().get_mut(fd as usize / 64) {
         let bit = 1 << (fd % 64);
         *word = if random { *word | bit } else { *word & !bit };
     }
@@ -65,7 +66,7 @@ fn has_writer(fd: c_int) -> bool {
     }
 }
 
-unsafe fn open_at(t: &mut Thread, directory: c_int, path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
+unsafe fn open_at(t: &Thread, directory: c_int, path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
     super::thread_state::looks_at(t, path);
     let writes = flags & (libc::O_ACCMODE | libc::O_CREAT | libc::O_TRUNC) != libc::O_RDONLY;
     // SAFETY: the caller's path.
@@ -122,7 +123,8 @@ unsafe fn open_at(t: &mut Thread, directory: c_int, path: *const c_char, flags: 
             if fd != -(libc::ENXIO as isize) {
                 return c_result(fd) as c_int;
             }
-            if wait(t, Wait::Retry, Operation::External, NEVER) == Outcome::Interrupted && !crate::os::signals::restarts(t)
+            if wait(t, Wait::Retry, Operation::External, NEVER) == Outcome::Interrupted
+                && !crate::os::signals::restarts(t)
             {
                 return fail(libc::EINTR);
             }
@@ -165,7 +167,7 @@ interpose! {
         tells(t, fd);
         crate::os::peer::stirred();
         let result = c_result(sys!(libc::SYS_close, fd)) as c_int;
-        descriptors::closed(fd);
+        kernel_edges::closed(fd);
         result
     }
 }

@@ -3,12 +3,13 @@
 use super::interpose;
 use crate::base::frames::frame;
 use crate::base::real::real;
-use crate::base::{report, settings};
+use crate::base::{not_modelled, report, settings};
 use crate::detect::observe;
-use crate::hooks::start::started;
 use crate::os::{ending, signals};
-use crate::sched::switching;
-use crate::sched::token::{self, me, point};
+use crate::sched::running::me;
+use crate::sched::token::{self, point};
+use crate::sched::{state, switching};
+use crate::thread::table;
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use deadheat_model::{ObjectKind, Operation};
@@ -73,13 +74,13 @@ fn made(child: pid_t) {
 
 extern "C" fn in_child() {
     let Some(t) = me() else { return };
-    t.kernel_id = crate::base::sys::gettid();
+    t.kernel_id.set(crate::base::sys::gettid());
     switching::forked(t);
     crate::base::processor::forked();
     OURS.store(false, Relaxed);
     if !settings::plan().is_some_and(|p| p.follow) {
         crate::detect::unseen::end();
-        token::stop();
+        table::stop();
         return;
     }
     // The parent may have ended already.
@@ -92,7 +93,7 @@ extern "C" fn in_child() {
     report::forked();
     crate::os::peer::forked(parent);
     crate::os::family::start();
-    started(Some(parent), alloc::vec::Vec::new());
+    crate::os::family::announce(Some(parent), alloc::vec::Vec::new());
     observe::forked(t.id);
     crate::direct::event_trace::forked();
     crate::concolic::forked();
@@ -103,10 +104,10 @@ extern "C" fn in_child() {
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn fork() -> pid_t {
     if let Some(t) = me() {
-        t.frame = frame!();
+        t.frame.set(frame!());
         point(Operation::External);
-        token::scheduler().others = true;
-        token::scheduler().trail.flush();
+        state::scheduler().others.set(true);
+        state::scheduler().trail.flush();
         switching::go_home(t);
         // Handlers run now that others registered.
         observe::acquire_edge(t.id, ObjectKind::Once, &raw const REGISTERED as u64);
@@ -133,7 +134,7 @@ pub unsafe extern "C" fn vfork() -> pid_t {
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn _Fork() -> pid_t {
     if let Some(t) = me() {
-        t.frame = frame!();
+        t.frame.set(frame!());
     }
     // SAFETY: the real function.
     without_handlers(|| unsafe { real!(_Fork: fn() -> pid_t)() })
@@ -144,8 +145,8 @@ pub fn without_handlers(call: impl FnOnce() -> pid_t) -> pid_t {
     if let Some(t) = me() {
         point(Operation::External);
         switching::go_home(t);
-        token::scheduler().others = true;
-        token::scheduler().trail.flush();
+        state::scheduler().others.set(true);
+        state::scheduler().trail.flush();
         crate::os::family::forks();
     }
     let child = call();
@@ -191,16 +192,16 @@ pub unsafe extern "C" fn clone(
     let mut own = First { function, argument };
     let (mut begins, mut with) = (function, argument);
     if let Some(t) = me() {
-        t.frame = frame!();
+        t.frame.set(frame!());
         point(Operation::External);
         switching::go_home(t);
-        token::scheduler().others = true;
-        token::scheduler().trail.flush();
+        state::scheduler().others.set(true);
+        state::scheduler().trail.flush();
         if flags & libc::CLONE_VM == 0 {
             crate::os::family::forks();
             (begins, with) = (first, (&raw mut own).cast());
         } else {
-            super::not_modelled("clone");
+            not_modelled::not_modelled("clone");
         }
     }
     // SAFETY: the real function; the child that gets `own` has a copy of this frame.

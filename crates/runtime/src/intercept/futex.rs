@@ -3,11 +3,15 @@
 
 use crate::base::frames::frame;
 use crate::base::sys::{c_result, fail, syscall6};
-use crate::detect::observe;
+use crate::base::{not_modelled, objects};
+use crate::detect::{atomics, observe};
 use crate::os::clock;
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token::{first_waiting, me, point, progress, wait, wake};
-use crate::sched::wait::{Outcome, Wait, word};
+use crate::sched::running::me;
+use crate::sched::state::{progress, wake};
+use crate::sched::token::{point, wait};
+use crate::thread::table::first_waiting;
+use crate::thread::wait::{Outcome, Wait, word};
+use crate::thread::{NEVER, Thread};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{ObjectKind, Operation};
@@ -38,8 +42,8 @@ fn bits(call: &Call) -> u32 {
     }
 }
 
-unsafe fn futex_wait(t: &mut Thread, call: &Call) -> c_int {
-    let acquire = Operation::Acquire(ObjectKind::Futex, observe::object(call.address));
+unsafe fn futex_wait(t: &Thread, call: &Call) -> c_int {
+    let acquire = Operation::Acquire(ObjectKind::Futex, objects::object(call.address));
     point(acquire);
     let time = call.fourth as *const timespec;
     let realtime = call.operation & libc::FUTEX_CLOCK_REALTIME != 0;
@@ -84,19 +88,19 @@ fn refuse(t: &Thread, address: u64) -> c_int {
 
 fn acquire(t: &Thread, address: u64) {
     // SAFETY: the caller's word, which the call has just read.
-    observe::futex_load(t.id, address, unsafe { word(address) }.load(Relaxed) as u32);
+    atomics::futex_load(t.id, address, unsafe { word(address) }.load(Relaxed) as u32);
 }
 
 /// Wakes up to `count` waiters of an address whose bits meet `mask`.
 fn futex_wake(address: u64, count: u32, mask: u32) -> c_int {
     let mut woken = 0;
-    let meets = |t: &Thread| match t.wait {
-        Wait::Futex(0, _) => t.futexes.contains(&address),
+    let meets = |t: &Thread| match t.wait.get() {
+        Wait::Futex(0, _) => t.futexes.borrow().contains(&address),
         Wait::Futex(a, bits) => a == address && bits & mask != 0,
         _ => false,
     };
-    for waiter in crate::sched::token::waiting(count as usize, meets) {
-        waiter.woken_by = Some(address);
+    for waiter in crate::thread::table::waiting(count as usize, meets) {
+        waiter.woken_by.set(Some(address));
         wake(waiter);
         woken += 1;
     }
@@ -108,7 +112,7 @@ fn futex_wake(address: u64, count: u32, mask: u32) -> c_int {
 
 /// Wakes all who wait for any word, as the kernel may at any time.
 pub fn wake_all() {
-    while let Some(waiter) = first_waiting(|t| matches!(t.wait, Wait::Futex(..))) {
+    while let Some(waiter) = first_waiting(|t| matches!(t.wait.get(), Wait::Futex(..))) {
         wake(waiter);
     }
 }
@@ -117,11 +121,11 @@ pub fn wake_all() {
 fn requeue(from: u64, to: u64, count: u32) -> c_int {
     let mut moved = 0;
     while moved < count {
-        let Some(waiter) = first_waiting(|t| matches!(t.wait, Wait::Futex(a, _) if a == from)) else {
+        let Some(waiter) = first_waiting(|t| matches!(t.wait.get(), Wait::Futex(a, _) if a == from)) else {
             break;
         };
-        if let Wait::Futex(_, bits) = waiter.wait {
-            waiter.wait = Wait::Futex(to, bits);
+        if let Wait::Futex(_, bits) = waiter.wait.get() {
+            waiter.wait.set(Wait::Futex(to, bits));
         }
         moved += 1;
     }
@@ -158,15 +162,15 @@ unsafe fn wake_operation(address: u64, encoded: u32) -> bool {
     }
 }
 
-unsafe fn futex(t: &mut Thread, call: &Call) -> Option<c_int> {
-    let release = Operation::Release(ObjectKind::Futex, observe::object(call.address));
+unsafe fn futex(t: &Thread, call: &Call) -> Option<c_int> {
+    let release = Operation::Release(ObjectKind::Futex, objects::object(call.address));
     let command = call.operation & libc::FUTEX_CMD_MASK;
-    crate::detect::weak::full_fence(t.id);
+    crate::detect::atomics::full_fence(t.id);
     let result = match command {
         libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => {
             // SAFETY: the caller's word and time-out.
             let result = unsafe { futex_wait(t, call) };
-            crate::detect::weak::full_fence(t.id);
+            crate::detect::atomics::full_fence(t.id);
             return Some(result);
         }
         libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => {
@@ -185,7 +189,7 @@ unsafe fn futex(t: &mut Thread, call: &Call) -> Option<c_int> {
             point(release);
             // The kernel changes the second word: an update that takes and gives.
             observe::told(t.id, ObjectKind::Descriptor, None);
-            observe::library_store(t.id, call.second, 4);
+            atomics::library_store(t.id, call.second, 4);
             // SAFETY: the caller's word.
             let also = unsafe { wake_operation(call.second, call.third) };
             let first = futex_wake(call.address, call.value, ALL);
@@ -224,7 +228,7 @@ unsafe fn futex(t: &mut Thread, call: &Call) -> Option<c_int> {
             return Some(unsafe { owned(t, call) });
         }
         _ => {
-            super::not_modelled("futex operation");
+            not_modelled::not_modelled("futex operation");
             return None;
         }
     };
@@ -234,19 +238,19 @@ unsafe fn futex(t: &mut Thread, call: &Call) -> Option<c_int> {
 
 /// The operations on a word that holds its owner's kernel id (priority inheritance: priorities themselves have no
 /// part in a schedule).
-unsafe fn owned(t: &mut Thread, call: &Call) -> c_int {
+unsafe fn owned(t: &Thread, call: &Call) -> c_int {
     let command = call.operation & libc::FUTEX_CMD_MASK;
     // SAFETY: the caller's word.
     let word = unsafe { word(call.address) };
     let kind = ObjectKind::LockWord;
-    let id = observe::object(call.address);
+    let id = objects::object(call.address);
     let owner = |value: i32| value & FUTEX_TID_MASK;
     if command == libc::FUTEX_UNLOCK_PI {
         point(Operation::Release(kind, id));
-        if owner(word.load(Relaxed)) != t.kernel_id {
+        if owner(word.load(Relaxed)) != t.kernel_id.get() {
             return fail(libc::EPERM);
         }
-        observe::library_store(t.id, call.address, 4);
+        atomics::library_store(t.id, call.address, 4);
         word.store(0, Relaxed);
         progress();
         point(Operation::Continue);
@@ -272,12 +276,12 @@ unsafe fn owned(t: &mut Thread, call: &Call) -> c_int {
     loop {
         let value = word.load(Relaxed);
         if owner(value) == 0 {
-            word.store(t.kernel_id, Relaxed);
-            observe::library_load(t.id, call.address, 4);
+            word.store(t.kernel_id.get(), Relaxed);
+            atomics::library_load(t.id, call.address, 4);
             progress();
             return 0;
         }
-        if owner(value) == t.kernel_id {
+        if owner(value) == t.kernel_id.get() {
             return fail(libc::EDEADLK);
         }
         if command == libc::FUTEX_TRYLOCK_PI {
@@ -303,7 +307,7 @@ struct Waiter {
 }
 
 /// Waits on several words: tries again whenever something may have changed one of them.
-unsafe fn wait_for_one(t: &mut Thread, list: *const Waiter, count: usize, time: *const timespec, id: i32) -> c_int {
+unsafe fn wait_for_one(t: &Thread, list: *const Waiter, count: usize, time: *const timespec, id: i32) -> c_int {
     if list.is_null() || !(1..=128).contains(&count) {
         return fail(libc::EINVAL);
     }
@@ -330,11 +334,11 @@ unsafe fn wait_for_one(t: &mut Thread, list: *const Waiter, count: usize, time: 
         list.iter().for_each(|w| acquire(t, w.address));
         return fail(libc::EAGAIN);
     }
-    t.futexes.clear();
-    t.futexes.extend(list.iter().map(|w| w.address));
+    t.futexes.borrow_mut().clear();
+    t.futexes.borrow_mut().extend(list.iter().map(|w| w.address));
     let outcome = wait(t, Wait::Futex(0, ALL), Operation::Continue, deadline);
     let by = t.woken_by.take();
-    t.futexes.clear();
+    t.futexes.borrow_mut().clear();
     match outcome {
         Outcome::Ready => {
             let at = list.iter().position(|w| Some(w.address) == by).unwrap_or(0);
@@ -343,7 +347,9 @@ unsafe fn wait_for_one(t: &mut Thread, list: *const Waiter, count: usize, time: 
         }
         Outcome::TimedOut => fail(libc::ETIMEDOUT),
         // SAFETY: the same arguments; the timeout is absolute.
-        Outcome::Interrupted if crate::os::signals::restarts(t) => unsafe { wait_for_one(t, list.as_ptr(), count, time, id) },
+        Outcome::Interrupted if crate::os::signals::restarts(t) => unsafe {
+            wait_for_one(t, list.as_ptr(), count, time, id)
+        },
         Outcome::Interrupted => fail(libc::EINTR),
     }
 }
@@ -352,7 +358,7 @@ unsafe fn wait_for_one(t: &mut Thread, list: *const Waiter, count: usize, time: 
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn syscall(number: usize, a: usize, b: usize, c: usize, d: usize, e: usize, f: usize) -> isize {
     if let Some(t) = me() {
-        t.frame = frame!();
+        t.frame.set(frame!());
         match number as i64 {
             libc::SYS_futex => {
                 let call = Call {

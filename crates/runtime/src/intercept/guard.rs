@@ -1,11 +1,14 @@
 //! `__cxa_guard_*`: initialisation of function-local statics in C++. First byte: done; second: in progress.
 
 use crate::base::frames::frame;
+use crate::base::objects;
 use crate::base::real::find as find_real;
-use crate::detect::observe;
-use crate::sched::thread::NEVER;
-use crate::sched::token::{me, point, progress, wait};
-use crate::sched::wait::Wait;
+use crate::detect::{atomics, observe};
+use crate::sched::running::me;
+use crate::sched::state::progress;
+use crate::sched::token::{point, wait};
+use crate::thread::NEVER;
+use crate::thread::wait::Wait;
 use core::sync::atomic::{AtomicU8, AtomicUsize, Ordering::*};
 use deadheat_model::{ObjectKind, Operation};
 use libc::c_int;
@@ -49,9 +52,9 @@ pub unsafe extern "C" fn __cxa_guard_acquire(guard: Guard) -> c_int {
             unsafe { crate::base::sys::sys!(libc::SYS_sched_yield) };
         }
     };
-    t.frame = frame!();
+    t.frame.set(frame!());
     let a = guard as u64;
-    let acquire = Operation::Acquire(ObjectKind::Once, observe::object(a));
+    let acquire = Operation::Acquire(ObjectKind::Once, objects::object(a));
     point(acquire);
     loop {
         if bytes[0].load(Relaxed) != 0 {
@@ -85,7 +88,7 @@ pub unsafe extern "C" fn __cxa_guard_release(guard: Guard) {
         progress();
         observe::release_edge(t.id, ObjectKind::Once, guard as u64);
         // Compiled code loads the first byte inline and calls nobody when it is set.
-        observe::library_store(t.id, guard as u64, 1);
+        atomics::library_store(t.id, guard as u64, 1);
     }
     // SAFETY: the compiler's guard variable.
     let bytes = unsafe { &*guard };

@@ -9,8 +9,8 @@ use crate::base::frames::frame;
 use crate::base::real::{find, real, resolving};
 use crate::detect::{hazards, observe};
 use crate::direct::quarantine;
-use crate::sched::thread::Thread;
-use crate::sched::token;
+use crate::sched::{running, state, token};
+use crate::thread::{Thread, table};
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use deadheat_wire::record::FreedUseKind;
@@ -46,19 +46,6 @@ fn is_early(block: *mut c_void) -> bool {
 
 static KNOWN: AtomicBool = AtomicBool::new(false);
 
-/// The program defines `malloc` itself.
-static OWN: AtomicBool = AtomicBool::new(false);
-
-/// The program defines `malloc` itself, so that its blocks do not come through here.
-pub fn brings_its_own() {
-    OWN.store(true, Relaxed);
-}
-
-/// Whether the program's allocations do not come through here.
-pub fn is_passed_by() -> bool {
-    OWN.load(Relaxed)
-}
-
 /// Whether a call must be served from the static buffer: `dlsym` is at work and `malloc` not yet found.
 #[inline(always)]
 fn too_early() -> bool {
@@ -88,13 +75,13 @@ macro_rules! told {
         let block = $block;
         quarantine::allocated(block as u64);
         // A fresh block is no lock's yet, so the journal may stay open.
-        if let Some(t) = token::me_unsettled()
+        if let Some(t) = table::me_unsettled()
             && !block.is_null()
         {
             hazards::allocates(t, frame!());
             observe::allocated(t.id, frame!(), block as u64, $size as u64);
             make_room(block);
-            token::progress();
+            state::progress();
         }
         block
     }};
@@ -132,14 +119,14 @@ pub unsafe extern "C" fn free(block: *mut c_void) {
     if block.is_null() || is_early(block) || resolving() {
         return;
     }
-    let Some(t) = token::me() else {
+    let Some(t) = running::me() else {
         // SAFETY: the caller's block.
         return unsafe { give_back(block as u64) };
     };
     hazards::allocates(t, frame!());
-    let outer = core::mem::replace(&mut t.frame, frame!());
+    let outer = t.frame.replace(frame!());
     if quarantine::is_kept(block as u64) {
-        quarantine::freed_again(FreedUseKind::Free, t.id, t.frame, block as u64);
+        quarantine::freed_again(FreedUseKind::Free, t.id, t.frame.get(), block as u64);
     } else if quarantine::is_free(block as u64) {
         // SAFETY: as the program would by itself.
         quarantine::doubting(FreedUseKind::Free, t, block as u64, || unsafe {
@@ -147,9 +134,9 @@ pub unsafe extern "C" fn free(block: *mut c_void) {
         });
     } else {
         // SAFETY: the caller's block, which is not free.
-        unsafe { release(observe::before_free(t.id, t.frame, block as u64), block) };
+        unsafe { release(observe::before_free(t.id, t.frame.get(), block as u64), block) };
     }
-    t.frame = outer;
+    t.frame.set(outer);
 }
 
 /// Hands a block to the C library.
@@ -196,43 +183,43 @@ pub unsafe extern "C" fn realloc(block: *mut c_void, size: usize) -> *mut c_void
             }
             return fresh;
         }
-        let Some(t) = token::me() else {
+        let Some(t) = running::me() else {
             let moved = allocator!(realloc: fn(*mut c_void, usize) -> *mut c_void; block, size);
             quarantine::allocated(moved as u64);
             return moved;
         };
-        let outer = core::mem::replace(&mut t.frame, frame!());
+        let outer = t.frame.replace(frame!());
         let moved = if quarantine::on() {
             resized(t, block, size)
         } else {
             resized_by_library(t, block, size)
         };
-        t.frame = outer;
+        t.frame.set(outer);
         moved
     }
 }
 
 /// The C library changes a block's size.
-unsafe fn resized_by_library(t: &mut Thread, block: *mut c_void, size: usize) -> *mut c_void {
+unsafe fn resized_by_library(t: &Thread, block: *mut c_void, size: usize) -> *mut c_void {
     // SAFETY: the caller's block.
     unsafe {
-        observe::before_move(t.id, t.frame, block as u64);
+        observe::before_move(t.id, t.frame.get(), block as u64);
         quarantine::gone(block as u64);
         let moved = allocator!(realloc: fn(*mut c_void, usize) -> *mut c_void; block, size);
         if !moved.is_null() {
             quarantine::allocated(moved as u64);
-            observe::allocated(t.id, t.frame, moved as u64, size as u64);
+            observe::allocated(t.id, t.frame.get(), moved as u64, size as u64);
         } else if size != 0 {
             quarantine::allocated(block as u64);
             let kept = libc::malloc_usable_size(block) as u64;
-            observe::allocated(t.id, t.frame, block as u64, kept);
+            observe::allocated(t.id, t.frame.get(), block as u64, kept);
         }
         moved
     }
 }
 
 /// A block's size is changed while freed blocks are kept.
-unsafe fn resized(t: &mut Thread, block: *mut c_void, size: usize) -> *mut c_void {
+unsafe fn resized(t: &Thread, block: *mut c_void, size: usize) -> *mut c_void {
     let free = quarantine::is_kept(block as u64);
     if !free && quarantine::is_free(block as u64) {
         // SAFETY: as the program would by itself.
@@ -242,7 +229,7 @@ unsafe fn resized(t: &mut Thread, block: *mut c_void, size: usize) -> *mut c_voi
         return moved;
     }
     if free {
-        quarantine::freed_again(FreedUseKind::Resize, t.id, t.frame, block as u64);
+        quarantine::freed_again(FreedUseKind::Resize, t.id, t.frame.get(), block as u64);
     }
     let old = if free {
         0
@@ -256,7 +243,7 @@ unsafe fn resized(t: &mut Thread, block: *mut c_void, size: usize) -> *mut c_voi
         }
         if size == 0 {
             if !free {
-                release(observe::before_free(t.id, t.frame, block as u64), block);
+                release(observe::before_free(t.id, t.frame.get(), block as u64), block);
             }
             return core::ptr::null_mut();
         }
@@ -266,10 +253,10 @@ unsafe fn resized(t: &mut Thread, block: *mut c_void, size: usize) -> *mut c_voi
         }
         core::ptr::copy_nonoverlapping(block.cast::<u8>(), fresh.cast::<u8>(), old);
         if !free {
-            release(observe::before_move(t.id, t.frame, block as u64), block);
+            release(observe::before_move(t.id, t.frame.get(), block as u64), block);
         }
         quarantine::allocated(fresh as u64);
-        observe::allocated(t.id, t.frame, fresh as u64, size as u64);
+        observe::allocated(t.id, t.frame.get(), fresh as u64, size as u64);
         make_room(fresh);
         fresh
     }

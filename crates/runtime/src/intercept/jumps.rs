@@ -3,8 +3,8 @@
 
 use super::interpose;
 use crate::base::real::real;
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::wait::Wait;
+use crate::thread::wait::Wait;
+use crate::thread::{NEVER, Thread};
 use core::ffi::c_void;
 use libc::c_int;
 
@@ -13,16 +13,17 @@ const MASK_SAVED_AT: usize = 64;
 const MASK_AT: usize = 72;
 
 /// What changes for the thread by a jump.
-unsafe fn jumps(t: &mut Thread, buffer: *const c_void) {
+unsafe fn jumps(t: &Thread, buffer: *const c_void) {
     // SAFETY: the caller's buffer, filled by `setjmp` or `sigsetjmp`.
     unsafe {
         if *buffer.byte_add(MASK_SAVED_AT).cast::<c_int>() != 0 {
             crate::sched::switching::go_home(t);
-            t.mask = *buffer.byte_add(MASK_AT).cast::<u64>();
+            t.mask.set(*buffer.byte_add(MASK_AT).cast::<u64>());
         }
     }
-    t.interrupted = false;
-    (t.wait, t.deadline) = (Wait::None, NEVER);
+    t.interrupted.set(false);
+    t.wait.set(Wait::None);
+    t.deadline.set(NEVER);
 }
 
 macro_rules! jump {

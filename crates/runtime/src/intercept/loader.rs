@@ -3,22 +3,22 @@
 //! for it in the model.
 
 use super::interpose;
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::base::images::Visitor;
 use crate::base::real::real;
 use crate::base::sys::sys;
 use crate::base::{images, report};
 use crate::detect::{observe, unseen};
-use crate::hooks::start;
 use crate::memory::unwind;
 use crate::os::usage;
-use crate::sched::switching;
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token::{self, point, wait};
-use crate::sched::wait::Wait;
-use crate::site;
+use crate::sched::token::{point, wait};
+use crate::sched::{state, switching};
+use crate::site::registration;
+use crate::thread::wait::Wait;
+use crate::thread::{NEVER, Thread};
 use alloc::format;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::ffi::c_void;
 use core::ops::Range;
 use core::sync::atomic::{AtomicI32, AtomicU32, Ordering::Relaxed};
@@ -30,12 +30,12 @@ use libc::{c_char, c_int};
 const MOST_KEPT_FREE: u32 = 1024;
 
 /// Unloaded libraries so far.
-static KEPT_FREE: Held<u32> = Held::new(0);
+static KEPT_FREE: Shared<Cell<u32>> = Shared::cell(0);
 static BUSY: AtomicI32 = AtomicI32::new(0);
 static OWNER: AtomicU32 = AtomicU32::new(u32::MAX);
 
 /// Runs `call` inside the loader.
-fn inside<R>(t: &mut Thread, call: impl FnOnce() -> R) -> R {
+fn inside<R>(t: &Thread, call: impl FnOnce() -> R) -> R {
     point(Operation::External);
     let nested = OWNER.load(Relaxed) == t.id.0;
     while !nested && BUSY.load(Relaxed) != 0 {
@@ -52,9 +52,9 @@ fn inside<R>(t: &mut Thread, call: impl FnOnce() -> R) -> R {
     if !nested {
         observe::acquired(t.id, ObjectKind::SpinLock, lock, LockMode::Write);
     }
-    t.keep += 1;
+    t.keep.update(|old| old + 1);
     let result = call();
-    t.keep -= 1;
+    t.keep.update(|old| old - 1);
     if !nested {
         observe::released(t.id, ObjectKind::SpinLock, lock, LockMode::Write);
     }
@@ -67,11 +67,10 @@ fn inside<R>(t: &mut Thread, call: impl FnOnce() -> R) -> R {
 /// Looks at what was loaded.
 fn rescan() {
     let images = images::loaded();
-    start::self_check(&images);
+    crate::events::libraries_loaded(&images);
     super::new_delete::rebind();
-    start::libraries(&images);
     usage::relative_libraries();
-    site::attach_all();
+    registration::attach_all();
     unwind::modules_changed();
     let opaque = crate::base::system_libraries::opaque(&images);
     unseen::add_libraries(&images, &opaque);
@@ -80,7 +79,7 @@ fn rescan() {
         report::write(&Record::Notice(Notice::Unwatched { library, why }));
         crate::os::inside::unseen_code();
     }
-    token::progress();
+    state::progress();
 }
 
 /// The running thread creates a thread. If a library's constructor does so, that library is not known yet.
@@ -96,7 +95,7 @@ pub fn creates_thread(t: &Thread) {
 fn unloaded(before: Vec<Range<u64>>) {
     let now = images::extents();
     let gone: Vec<Range<u64>> = before.into_iter().filter(|range| !now.contains(range)).collect();
-    site::detach(&gone);
+    registration::detach(&gone);
     usage::lose_marks(|module| gone.iter().any(|range| range.contains(&module)));
     unwind::modules_changed();
     for range in gone {
@@ -109,10 +108,10 @@ fn unloaded(before: Vec<Range<u64>>) {
 /// of it has the right name. It costs address space, of which there is enough, and a mapping each.
 fn keep_free(range: Range<u64>) {
     const PAGE: u64 = 4096;
-    let kept = KEPT_FREE.get();
-    *kept += 1;
-    if *kept > MOST_KEPT_FREE {
-        if *kept == MOST_KEPT_FREE + 1 {
+    let kept = KEPT_FREE.get() + 1;
+    KEPT_FREE.set(kept);
+    if kept > MOST_KEPT_FREE {
+        if kept == MOST_KEPT_FREE + 1 {
             let text = format!(
                 "more than {MOST_KEPT_FREE} libraries were unloaded: where others are loaded in their place, names may be those of the former"
             );
@@ -135,7 +134,7 @@ interpose! {
             switching::go_home(t);
             usage::library(file);
         }
-        let caller = t.frame.pc;
+        let caller = t.frame.get().pc;
         // SAFETY: the caller's arguments.
         let handle = inside(t, || unsafe { super::library_search::open_for(caller, file, flags) });
         if !handle.is_null() && !file.is_null() {

@@ -4,9 +4,8 @@
 //! the question and jumps on. A synchronising function that is not ours orders threads unseen.
 
 use crate::base::bytes::c_string;
-use crate::base::{real, settings};
+use crate::base::{exported, real, settings};
 use crate::direct::unordered;
-use crate::hooks::start;
 use core::arch::global_asm;
 use core::ffi::{CStr, c_char, c_void};
 
@@ -44,7 +43,7 @@ unsafe extern "C" fn asked(handle: *mut c_void, name: *const c_char) -> usize {
             let ours = real::look_up(libc::RTLD_DEFAULT, name);
             handle == libc::RTLD_NEXT || ours != 0 && real::look_up(handle, name) != ours
         };
-        if core::str::from_utf8(text).is_ok_and(start::synchronises) && passes_us() {
+        if core::str::from_utf8(text).is_ok_and(exported::synchronises) && passes_us() {
             unordered::stop(&alloc::format!("dlsym of {}", name.to_string_lossy()));
         }
     }

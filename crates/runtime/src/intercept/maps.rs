@@ -4,12 +4,13 @@
 //! the kernel, it gets another; if it insists, the run is refused.
 
 use super::interpose;
+use crate::base::fixed_addresses;
 use crate::base::held::Held;
 use crate::base::sys::{c_result, sys};
 use crate::concolic::files;
-use crate::detect::{observe, outside, shadow};
+use crate::detect::{clocks, kernel_edges, observe, outside, shadow};
 use crate::direct::unordered;
-use crate::os::{descriptors, ending};
+use crate::os::ending;
 use alloc::vec::Vec;
 use core::ffi::c_void;
 use libc::c_int;
@@ -24,7 +25,7 @@ static SHARED: Held<Vec<u64>> = Held::new(Vec::new());
 /// A file or segment is mapped: if it was before, its memory has two addresses now. Locks and atomics are known by their
 /// addresses, so what is ordered by way of the other one is not seen.
 fn shares(what: u64) {
-    let shared = SHARED.get();
+    let shared = &mut *SHARED.borrow_mut();
     if shared.contains(&what) {
         unordered::stop("a second shared mapping of the same memory");
     } else {
@@ -40,7 +41,7 @@ fn mapped(address: *mut c_void, len: usize) {
 
 /// Another place for a mapping that has taken all the remaining addresses with a shadow, which later stacks need.
 fn place_below_shadowed(address: *mut c_void, len: usize) -> Option<*mut c_void> {
-    let (start, lowest) = (address as u64, shadow::RANGES[1].start);
+    let (start, lowest) = (address as u64, fixed_addresses::RANGES[1].start);
     let takes_all = address != libc::MAP_FAILED && start < lowest && start + len as u64 > lowest;
     let lower = lowest.checked_sub((len as u64).next_multiple_of(SMALLEST_ARENA as u64))?;
     takes_all.then_some(lower as *mut c_void)
@@ -76,8 +77,8 @@ unsafe fn map(hint: *mut c_void, len: usize, prot: c_int, flags: c_int, fd: c_in
             ending::refuse("the program maps memory where detection needs the addresses for itself");
         }
     }
-    if address != libc::MAP_FAILED && flags & libc::MAP_SHARED != 0 && fd >= 0 && observe::looks_for_unordered() {
-        shares(descriptors::file(fd));
+    if address != libc::MAP_FAILED && flags & libc::MAP_SHARED != 0 && fd >= 0 && clocks::looks_for_unordered() {
+        shares(kernel_edges::file(fd));
     }
     mapped(address, len);
     if address != libc::MAP_FAILED && flags & libc::MAP_ANONYMOUS == 0 {

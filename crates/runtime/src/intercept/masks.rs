@@ -3,11 +3,11 @@
 use super::interpose;
 use crate::base::sys::fail;
 use crate::os::signals;
-use crate::sched::thread::Thread;
+use crate::thread::Thread;
 use libc::c_int;
 
-unsafe fn change(t: &mut Thread, how: c_int, new: *const u64, old: *mut u64) -> c_int {
-    let before = t.mask;
+unsafe fn change(t: &Thread, how: c_int, new: *const u64, old: *mut u64) -> c_int {
+    let before = t.mask.get();
     // SAFETY: the caller's sets; the kernel's set is the first word of libc's.
     unsafe {
         if !new.is_null() {
@@ -38,7 +38,7 @@ interpose! {
         crate::sched::switching::go_home(t);
         let status = crate::base::real::real!(sigpending: fn(*mut u64) -> c_int)(set);
         if status == 0 {
-            *set |= signals::pending(t) & t.mask;
+            *set |= signals::pending(t) & t.mask.get();
         }
         status
     }

@@ -2,25 +2,28 @@
 
 use super::interpose;
 use crate::base::sys::{c_result, fail, sys};
+use crate::detect::kernel_edges::{QUEUES, tells_by, told_by};
 use crate::os::clock;
-use crate::os::descriptors::{QUEUES, ready, tells_by, told_by};
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token::{point, progress, wait};
-use crate::sched::wait::{Outcome, Wait};
+use crate::os::descriptors::ready;
+use crate::sched::cancel;
+use crate::sched::state::progress;
+use crate::sched::token::{point, wait};
+use crate::thread::wait::{Outcome, Wait};
+use crate::thread::{NEVER, Thread};
 use core::ffi::c_void;
 use deadheat_model::Operation;
 use libc::{c_int, c_uint, timespec};
 
 /// Waits for the queue, then makes the call, which has no time to wait itself.
 fn until(
-    t: &mut Thread,
+    t: &Thread,
     queue: c_int,
     events: i16,
     time: *const timespec,
     call: impl Fn(*const timespec) -> isize,
 ) -> isize {
     point(Operation::External);
-    super::cancel::test(t);
+    cancel::test(t);
     let past = clock::timespec(0);
     let deadline = if time.is_null() {
         Some(NEVER)
@@ -35,8 +38,8 @@ fn until(
         if crate::os::descriptors::nonblocking(queue) {
             break;
         }
-        t.descriptors.clear();
-        t.descriptors.push(libc::pollfd {
+        t.descriptors.borrow_mut().clear();
+        t.descriptors.borrow_mut().push(libc::pollfd {
             fd: queue,
             events,
             revents: 0,
@@ -46,7 +49,7 @@ fn until(
             Outcome::Interrupted if !crate::os::signals::restarts(t) => return fail(libc::EINTR) as isize,
             _ => {}
         }
-        super::cancel::test(t);
+        cancel::test(t);
     }
     progress();
     if events == libc::POLLOUT {

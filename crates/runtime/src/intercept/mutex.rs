@@ -7,12 +7,15 @@ pub use super::mutex_entry::{pthread_mutex_lock, pthread_mutex_unlock};
 use super::{interpose, shared};
 use crate::base::frames::Frame;
 use crate::base::frames::frame;
+use crate::base::objects;
 use crate::base::real::real;
 use crate::detect::{journal, lock_order, misuse, observe};
 use crate::os::clock;
-use crate::sched::thread::{NEVER, Thread};
+use crate::sched::running;
 use crate::sched::token::{self, point, released, wait};
-use crate::sched::wait::{Outcome, Wait, word};
+use crate::thread::lock_words::{KIND, OWNER, ROBUST, SHARED, owner_died};
+use crate::thread::wait::{Outcome, Wait, word};
+use crate::thread::{NEVER, Thread, lock_words, table};
 use core::ffi::c_void;
 use core::sync::atomic::AtomicI32;
 use core::sync::atomic::Ordering::{Relaxed, Release};
@@ -20,16 +23,12 @@ use deadheat_model::{LockMode, ObjectKind, Operation, ThreadId};
 use libc::{c_int, timespec};
 
 const COUNT: u64 = 4;
-const OWNER: u64 = 8;
 const USERS: u64 = 12;
-const KIND: u64 = 16;
 const CEILING: u64 = 20;
 const SIZE: u64 = 40;
 const RECURSIVE: i32 = 1;
 const ERRORCHECK: i32 = 2;
-const ROBUST: i32 = 16;
 const PROTECTS: i32 = 64;
-const SHARED: i32 = 128;
 /// All bits that a kind may have.
 const KINDS: i32 = 0x3f3;
 /// Where the lock word of a mutex that was just initialised has its priority ceiling.
@@ -43,7 +42,7 @@ const TRIES: u32 = 16;
 
 /// The operation of taking the mutex at `a`.
 pub fn acquire(a: u64) -> Operation {
-    Operation::Acquire(ObjectKind::Mutex, observe::object(a))
+    Operation::Acquire(ObjectKind::Mutex, objects::object(a))
 }
 
 /// The word by which `t` owns a mutex of this kind.
@@ -70,20 +69,10 @@ unsafe fn ceiling(a: u64) -> Option<&'static AtomicI32> {
     }
 }
 
-/// Whether the robust mutex at `a`, which processes share, is held by a process that has ended. Asks the kernel.
-///
-/// # Safety
-/// A live mutex.
-pub unsafe fn owner_died(a: u64) -> bool {
-    const BOTH: i32 = ROBUST | SHARED;
-    // SAFETY: fields of a live mutex.
-    unsafe { word(a + KIND).load(Relaxed) & BOTH == BOTH && shared::owner_is_gone(word(a + OWNER).load(Relaxed)) }
-}
-
 /// The process ends: shared robust mutexes that its threads hold pass on with the mark.
 pub fn process_ends() {
-    for t in token::scheduler().threads.iter() {
-        for (a, _) in &t.robust {
+    for t in table::threads() {
+        for (a, _) in &*t.robust.borrow() {
             // SAFETY: a robust mutex outlives its owner.
             unsafe {
                 // A child has its parent's record, and not its locks.
@@ -100,7 +89,7 @@ pub fn process_ends() {
 ///
 /// # Safety
 /// A live mutex.
-pub unsafe fn lock(t: &mut Thread, a: u64, deadline: u64, count: i32) -> c_int {
+pub unsafe fn lock(t: &Thread, a: u64, deadline: u64, count: i32) -> c_int {
     // SAFETY: fields of a live mutex.
     unsafe {
         let kind = word(a + KIND).load(Relaxed);
@@ -126,13 +115,15 @@ pub unsafe fn lock(t: &mut Thread, a: u64, deadline: u64, count: i32) -> c_int {
             return libc::ENOTRECOVERABLE;
         }
         while word(a).compare_exchange(0, 1, Relaxed, Relaxed).is_err() {
-            t.shared = kind & SHARED != 0;
+            t.shared.set(kind & SHARED != 0);
             let next = if deadline == NEVER { coming(t, a) } else { acquire(a) };
             let outcome = wait(t, Wait::Lock(ObjectKind::Mutex, a), next, deadline);
             if kind & SHARED != 0 && owner_died(a) {
                 // Of those who see it one gets the lock, as it is, with the mark.
                 let dead = owner.load(Relaxed);
-                if shared::owner_is_gone(dead) && owner.compare_exchange(dead, INCONSISTENT, Relaxed, Relaxed).is_ok() {
+                if lock_words::owner_is_gone(dead)
+                    && owner.compare_exchange(dead, INCONSISTENT, Relaxed, Relaxed).is_ok()
+                {
                     break;
                 }
             }
@@ -153,7 +144,7 @@ pub fn coming(t: &Thread, a: u64) -> Operation {
 }
 
 /// The lock word is ours: the rest of the fields.
-unsafe fn take(t: &mut Thread, a: u64, kind: i32, count: i32) -> c_int {
+unsafe fn take(t: &Thread, a: u64, kind: i32, count: i32) -> c_int {
     // The count of the default kind is free for us.
     let count = if kind == 0 { journal::mark(t) as i32 } else { count };
     // SAFETY: fields of a live mutex.
@@ -165,7 +156,7 @@ unsafe fn take(t: &mut Thread, a: u64, kind: i32, count: i32) -> c_int {
         died
     };
     if kind & ROBUST != 0 {
-        t.robust.push((a, !died));
+        t.robust.borrow_mut().push((a, !died));
     }
     if kind & SHARED != 0 {
         shared::taken(t);
@@ -178,7 +169,7 @@ unsafe fn take(t: &mut Thread, a: u64, kind: i32, count: i32) -> c_int {
 ///
 /// # Safety
 /// A live mutex.
-pub unsafe fn unlock(t: &mut Thread, a: u64, waits: Option<u64>) -> Result<i32, c_int> {
+pub unsafe fn unlock(t: &Thread, a: u64, waits: Option<u64>) -> Result<i32, c_int> {
     // SAFETY: fields of a live mutex.
     unsafe {
         let kind = word(a + KIND).load(Relaxed);
@@ -200,16 +191,17 @@ pub unsafe fn unlock(t: &mut Thread, a: u64, waits: Option<u64>) -> Result<i32, 
             // Given back by a thread that did not take it: a misuse that glibc lets pass.
             misuse::mutex_of_another(t, a, kind, waits);
             crate::sched::stuck::given_back_by_another();
-            if let Some(taker) = token::thread(ThreadId(owner as u32 - 1)) {
-                taker.locks.retain(|l| l.1 != a);
+            if let Some(taker) = table::thread(ThreadId(owner as u32 - 1)) {
+                taker.locks.borrow_mut().retain(|l| l.1 != a);
             }
         } else if word(a).load(Relaxed) == 0 {
             misuse::free_mutex(t, a, kind, waits);
         }
         released(t, ObjectKind::Mutex, a);
         let mut next = 0;
-        if let Some(at) = t.robust.iter().position(|r| r.0 == a)
-            && !t.robust.swap_remove(at).1
+        let robust = t.robust.borrow().iter().position(|r| r.0 == a);
+        if let Some(at) = robust
+            && !t.robust.borrow_mut().swap_remove(at).1
         {
             next = NOT_RECOVERABLE;
         }
@@ -234,8 +226,8 @@ pub unsafe fn may_wait_with(t: &Thread, a: u64) -> bool {
 }
 
 /// A thread ends: robust mutexes that it holds pass on with the mark.
-pub fn abandon(t: &mut Thread) {
-    for (a, _) in core::mem::take(&mut t.robust) {
+pub fn abandon(t: &Thread) {
+    for (a, _) in core::mem::take(&mut *t.robust.borrow_mut()) {
         released(t, ObjectKind::Mutex, a);
         // SAFETY: a robust mutex outlives its owner.
         unsafe {
@@ -245,7 +237,7 @@ pub fn abandon(t: &mut Thread) {
     }
 }
 
-unsafe fn timed(t: &mut Thread, a: u64, deadline: Option<u64>) -> c_int {
+unsafe fn timed(t: &Thread, a: u64, deadline: Option<u64>) -> c_int {
     point(acquire(a));
     match deadline {
         // SAFETY: the caller's mutex.
@@ -274,10 +266,10 @@ pub unsafe extern "C" fn locks(mutex: *mut c_void) -> c_int {
 unsafe fn takes(mutex: *mut c_void, pc: u64, frame: u64, stack: u64) -> c_int {
     // SAFETY: the caller's mutex.
     unsafe {
-        let Some(t) = token::me() else {
+        let Some(t) = running::me() else {
             return real!(pthread_mutex_lock: fn(*mut c_void) -> c_int)(mutex);
         };
-        t.frame = Frame { pc, frame, stack };
+        t.frame.set(Frame { pc, frame, stack });
         point(coming(t, mutex as u64));
         let before = journal::Before::now();
         let status = lock(t, mutex as u64, NEVER, 1);
@@ -307,11 +299,11 @@ pub unsafe extern "C" fn unlocks(mutex: *mut c_void) -> c_int {
 unsafe fn gives(mutex: *mut c_void, frame: Frame) -> c_int {
     // SAFETY: the caller's mutex.
     unsafe {
-        let Some(t) = token::me() else {
+        let Some(t) = running::me() else {
             return real!(pthread_mutex_unlock: fn(*mut c_void) -> c_int)(mutex);
         };
-        t.frame = frame;
-        point(Operation::Release(ObjectKind::Mutex, observe::object(mutex as u64)));
+        t.frame.set(frame);
+        point(Operation::Release(ObjectKind::Mutex, objects::object(mutex as u64)));
         let result = unlock(t, mutex as u64, None);
         point(Operation::Continue);
         journal::open(t);
@@ -349,7 +341,7 @@ interpose! {
         0
     }
     fn pthread_mutex_consistent(t; mutex: *mut c_void) -> c_int {
-        match t.robust.iter_mut().find(|r| r.0 == mutex as u64) {
+        match t.robust.borrow_mut().iter_mut().find(|r| r.0 == mutex as u64) {
             Some(held) if !held.1 => held.1 = true,
             _ => return libc::EINVAL,
         }
@@ -378,10 +370,10 @@ interpose! {
 }
 
 /// After many failed tries in a row the thread yields.
-pub fn failed_try(t: &mut Thread) {
-    t.idle_calls += 1;
-    if t.idle_calls >= TRIES {
-        t.idle_calls = 0;
+pub fn failed_try(t: &Thread) {
+    t.idle_calls.update(|old| old + 1);
+    if t.idle_calls.get() >= TRIES {
+        t.idle_calls.set(0);
         token::give_way(t);
     }
 }

@@ -10,6 +10,7 @@
 use super::mutex::{locks, unlocks};
 use crate::base::real::resolve;
 use crate::detect::journal;
+use crate::detect::journal::buffer;
 use core::arch::global_asm;
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -55,10 +56,10 @@ macro_rules! entry {
             ".cfi_endproc",
             concat!(".size ", $name, ", . - ", $name),
             ".popsection",
-            journal = sym journal::JOURNAL,
-            next = const journal::NEXT_AT,
-            limit = const journal::PLAIN_LIMIT_AT,
-            held = const journal::HELD_AT,
+            journal = sym buffer::JOURNAL,
+            next = const buffer::NEXT_AT,
+            limit = const buffer::PLAIN_LIMIT_AT,
+            held = const buffer::HELD_AT,
             owned = const journal::OWNER,
             $($operand)*
             long = sym $long,
@@ -90,8 +91,8 @@ entry!(
     "mov [rcx + 8], rax",
     "add rcx, 16",
     "xor eax, eax"],
-    thread = const journal::THREAD_AT,
-    owner = const journal::OWNER_AT,
+    thread = const buffer::THREAD_AT,
+    owner = const buffer::OWNER_AT,
     kind = const journal::KIND,
 );
 

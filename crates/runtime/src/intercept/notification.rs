@@ -1,11 +1,13 @@
 //! `SIGEV_THREAD` of asynchronous I/O, `mq_notify` and `getaddrinfo_a`. The C library would call the program's function in a
 //! thread that nobody controls; here a thread of the model waits from the request on, and calls it when that is complete.
 
-use super::{asynchronous, threads, unmodelled};
 use crate::base::held::Held;
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token::{me, wait};
-use crate::sched::wait::Wait;
+use crate::intercept::{asynchronous, threads};
+use crate::os::unmodelled;
+use crate::sched::running::me;
+use crate::sched::token::wait;
+use crate::thread::wait::Wait;
+use crate::thread::{NEVER, Thread};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ffi::c_void;
@@ -29,7 +31,7 @@ struct Notification {
 static SILENCED: Held<Vec<(*mut aiocb, Arc<Notification>)>> = Held::new(Vec::new());
 
 /// Makes a request whose event the C library copies: its thread is given a function that only says "complete".
-pub unsafe fn by_event(t: &mut Thread, event: *const sigevent, request: impl FnOnce(*const sigevent) -> i32) -> i32 {
+pub unsafe fn by_event(t: &Thread, event: *const sigevent, request: impl FnOnce(*const sigevent) -> i32) -> i32 {
     extern "C" fn completes(notification: *mut c_void) {
         // SAFETY: a reference that is never given up, since this thread may not use the runtime's heap.
         unsafe { &*notification.cast::<Notification>() }
@@ -54,9 +56,9 @@ pub unsafe fn by_event(t: &mut Thread, event: *const sigevent, request: impl FnO
 
 /// Makes a request for the operations of these control blocks.
 pub unsafe fn by_blocks(
-    t: &mut Thread,
+    t: &Thread,
     blocks: impl Iterator<Item = *mut aiocb>,
-    request: impl FnOnce(&mut Thread) -> i32,
+    request: impl FnOnce(&Thread) -> i32,
 ) -> i32 {
     // SAFETY: the caller's control blocks, which it leaves alone until they are complete.
     let silence = |block: *mut aiocb| unsafe {
@@ -66,10 +68,10 @@ pub unsafe fn by_blocks(
     };
     let silenced: Vec<_> = blocks.filter_map(silence).collect();
     // Nobody learns of a completion before its block is known here.
-    t.keep += 1;
+    t.keep.update(|old| old + 1);
     let status = request(t);
-    t.keep -= 1;
-    SILENCED.get().extend(silenced.iter().cloned());
+    t.keep.update(|old| old - 1);
+    SILENCED.borrow_mut().extend(silenced.iter().cloned());
     if status == 0 {
         silenced.into_iter().for_each(|(_, notification)| notification.begin(t));
     } else {
@@ -80,14 +82,13 @@ pub unsafe fn by_blocks(
 
 /// Gives the control blocks that are complete back as they were; to be called before the program learns of one.
 pub fn collect() {
-    for (block, notification) in SILENCED
-        .get()
-        .extract_if(.., |(block, _)| !asynchronous::is_in_progress(*block))
-    {
+    let mut silenced = core::mem::take(&mut *SILENCED.borrow_mut());
+    for (block, notification) in silenced.extract_if(.., |(block, _)| !asynchronous::is_in_progress(*block)) {
         // SAFETY: the program still takes it to be in use.
         unsafe { (*block).aio_sigevent.sigev_notify = SIGEV_THREAD };
         notification.complete.store(true, SeqCst);
     }
+    *SILENCED.borrow_mut() = silenced;
 }
 
 impl Notification {
@@ -109,10 +110,10 @@ impl Notification {
     }
 
     /// Starts the thread, which takes no signals.
-    fn begin(self: Arc<Self>, t: &mut Thread) {
+    fn begin(self: Arc<Self>, t: &Thread) {
         crate::direct::unordered::stop("a SIGEV_THREAD notification");
         unmodelled::takes_real_time();
-        let mask = core::mem::replace(&mut t.mask, u64::MAX);
+        let mask = t.mask.replace(u64::MAX);
         let mut thread = 0;
         // SAFETY: the reference goes to the thread.
         unsafe {
@@ -120,7 +121,7 @@ impl Notification {
                 threads::pthread_detach(thread);
             }
         }
-        t.mask = mask;
+        t.mask.set(mask);
     }
 }
 

@@ -3,41 +3,40 @@
 
 use super::interpose;
 use crate::base::held::Held;
+use crate::base::objects;
 use crate::base::real::real;
 use crate::detect::observe;
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token::{me, point, progress, wait};
-use crate::sched::wait::{Wait, word};
+use crate::sched::running::me;
+use crate::sched::state::progress;
+use crate::sched::token::{point, wait};
+use crate::thread::lock_words::RUNNING;
+use crate::thread::wait::{Wait, word};
+use crate::thread::{NEVER, Thread};
 use alloc::vec::Vec;
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{ObjectKind, Operation};
 use libc::c_int;
 
-const RUNNING: i32 = 1;
 const DONE: i32 = 2;
 
 /// Controls whose initialiser was begun.
 static BEGUN: Held<Vec<u64>> = Held::new(Vec::new());
 
-/// Whether no initialiser runs.
-pub unsafe fn settled(a: u64) -> bool {
-    // SAFETY: a live once control.
-    unsafe { word(a) }.load(Relaxed) & 3 != RUNNING
-}
-
 /// Runs the initialiser that the thread noted last.
 extern "C" fn initialise() {
     let Some(t) = me() else { return };
-    let Some((control, routine)) = t.once.pop() else { return };
+    let Some((control, routine)) = t.once.borrow_mut().pop() else {
+        return;
+    };
     routine();
     progress();
     observe::release_edge(t.id, ObjectKind::Once, control);
 }
 
 /// Does it once.
-pub unsafe fn once(t: &mut Thread, a: u64, routine: extern "C" fn()) -> c_int {
-    let acquire = Operation::Acquire(ObjectKind::Once, observe::object(a));
+pub unsafe fn once(t: &Thread, a: u64, routine: extern "C" fn()) -> c_int {
+    let acquire = Operation::Acquire(ObjectKind::Once, objects::object(a));
     // SAFETY: the caller's control.
     unsafe {
         if word(a).load(Relaxed) != DONE {
@@ -54,12 +53,12 @@ pub unsafe fn once(t: &mut Thread, a: u64, routine: extern "C" fn()) -> c_int {
                 }
                 _ => {
                     // An initialiser that an exception or a cancellation left before tells nobody when.
-                    if BEGUN.get().contains(&a) {
+                    if BEGUN.borrow().contains(&a) {
                         observe::told(t.id, ObjectKind::Once, Some(a));
                     } else {
-                        BEGUN.get().push(a);
+                        BEGUN.borrow_mut().push(a);
                     }
-                    t.once.push((a, routine));
+                    t.once.borrow_mut().push((a, routine));
                     return real!(pthread_once: fn(*mut c_void, extern "C" fn()) -> c_int)(
                         a as *mut c_void,
                         initialise,

@@ -6,10 +6,12 @@
 mod regions;
 mod work_sharing;
 
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::base::real::real;
 use crate::direct::unordered;
-use crate::sched::token;
+use crate::sched::{running, token};
+use crate::thread::table;
+use core::cell::Cell;
 use core::ffi::{CStr, c_char, c_int, c_uint, c_void};
 
 /// Defaults of controlled runs, each with the variables that must be unset. Idle threads sleep instead of spinning, and
@@ -17,17 +19,20 @@ use core::ffi::{CStr, c_char, c_int, c_uint, c_void};
 const DEFAULTS: [(&[&CStr], &CStr); 3] = [
     (&[c"KMP_BLOCKTIME"], c"0"),
     (&[c"OMP_NUM_THREADS"], c"3"),
-    (&[c"KMP_AFFINITY", c"OMP_PROC_BIND", c"OMP_PLACES", c"GOMP_CPU_AFFINITY"], c"disabled"),
+    (
+        &[c"KMP_AFFINITY", c"OMP_PROC_BIND", c"OMP_PLACES", c"GOMP_CPU_AFFINITY"],
+        c"disabled",
+    ),
 ];
 /// `ompt_set_sometimes`. Lower answers mean that a callback is never made.
 const SOMETIMES: c_int = 3;
 
 /// Whether the library reports to us.
-static ATTACHED: Held<bool> = Held::new(false);
+static ATTACHED: Shared<Cell<bool>> = Shared::cell(false);
 
 /// The code at this address creates a thread. If that is a library which does not report to us, its order is unknown.
 pub fn creates_thread(caller: u64) {
-    if !*ATTACHED.get() && crate::base::system_libraries::is_openmp(caller) {
+    if !ATTACHED.get() && crate::base::system_libraries::is_openmp(caller) {
         unordered::stop("libomp without its tool interface");
     }
 }
@@ -35,9 +40,11 @@ pub fn creates_thread(caller: u64) {
 /// The process is about to exit. The library's destructor spins without a yield until its workers are idle, so they run first.
 pub fn before_exit() {
     const MOST_YIELDS: u32 = 200;
-    let Some(t) = token::me().filter(|_| *ATTACHED.get()) else { return };
+    let Some(t) = running::me().filter(|_| ATTACHED.get()) else {
+        return;
+    };
     for _ in 0..MOST_YIELDS {
-        if !token::threads().any(|other| other.id != t.id && other.enabled(crate::os::clock::now())) {
+        if !table::threads().any(|other| other.id != t.id && other.enabled(crate::os::clock::now())) {
             break;
         }
         token::give_way(t);
@@ -58,9 +65,12 @@ extern "C" fn attach(look_up: *const c_void, _: c_int, _: *mut c_void) -> c_int 
         let look_up = core::mem::transmute::<*const c_void, LookUp>(look_up);
         let set = core::mem::transmute::<*const c_void, Option<SetCallback>>(look_up(c"ompt_set_callback".as_ptr()));
         let memory = look_up(c"ompt_get_task_memory".as_ptr());
-        if let (Some(set), Some(memory)) = (set, core::mem::transmute::<*const c_void, Option<regions::TaskMemory>>(memory)) {
+        if let (Some(set), Some(memory)) = (
+            set,
+            core::mem::transmute::<*const c_void, Option<regions::TaskMemory>>(memory),
+        ) {
             let mut callbacks = regions::callbacks(memory).into_iter();
-            *ATTACHED.get() = callbacks.all(|(event, callback)| set(event, callback) >= SOMETIMES);
+            ATTACHED.set(callbacks.all(|(event, callback)| set(event, callback) >= SOMETIMES));
             for (event, callback) in work_sharing::callbacks() {
                 set(event, callback);
             }
@@ -106,7 +116,7 @@ type Start = unsafe extern "C" fn(c_uint, *const c_char) -> *const Tool;
 /// Asked by an OpenMP library at its start.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ompt_start_tool(version: c_uint, library: *const c_char) -> *const Tool {
-    if token::active() {
+    if table::active() {
         set_defaults();
     }
     // SAFETY: the next function of this name, which has this type; the caller's arguments.
@@ -122,5 +132,5 @@ pub unsafe extern "C" fn ompt_start_tool(version: c_uint, library: *const c_char
             return core::ptr::null();
         }
     }
-    if token::active() { &LISTENS } else { &DECLINES }
+    if table::active() { &LISTENS } else { &DECLINES }
 }

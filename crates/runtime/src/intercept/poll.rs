@@ -3,11 +3,14 @@
 
 use super::interpose;
 use crate::base::sys::{c_result, fail, sys};
+use crate::detect::kernel_edges::told;
 use crate::os::clock;
-use crate::os::descriptors::{settle, told};
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token::{point, progress, wait};
-use crate::sched::wait::{Outcome, Wait};
+use crate::os::descriptors::settle;
+use crate::sched::cancel;
+use crate::sched::state::progress;
+use crate::sched::token::{point, wait};
+use crate::thread::wait::{Outcome, Wait};
+use crate::thread::{NEVER, Thread};
 use alloc::vec::Vec;
 use deadheat_model::Operation;
 use libc::{c_int, epoll_event, pollfd, timespec, timeval};
@@ -25,9 +28,9 @@ fn milliseconds(timeout: c_int) -> u64 {
 
 /// Tries; while nothing is ready, waits for the descriptors that `fill` lists. Whoever finds one ready knows that
 /// somebody wrote, closed or connected.
-fn until(t: &mut Thread, deadline: u64, mut attempt: impl FnMut() -> isize, fill: impl Fn(&mut Vec<pollfd>)) -> c_int {
+fn until(t: &Thread, deadline: u64, mut attempt: impl FnMut() -> isize, fill: impl Fn(&mut Vec<pollfd>)) -> c_int {
     point(Operation::External);
-    super::cancel::test(t);
+    cancel::test(t);
     loop {
         settle();
         let result = attempt();
@@ -35,7 +38,7 @@ fn until(t: &mut Thread, deadline: u64, mut attempt: impl FnMut() -> isize, fill
             if result > 0 {
                 crate::os::peer::busy();
                 progress();
-                t.idle_calls = 0;
+                t.idle_calls.set(0);
                 all_told(t, &fill);
             }
             return c_result(result) as c_int;
@@ -44,16 +47,16 @@ fn until(t: &mut Thread, deadline: u64, mut attempt: impl FnMut() -> isize, fill
             super::mutex::failed_try(t);
             return 0;
         }
-        t.descriptors.clear();
-        fill(&mut t.descriptors);
+        t.descriptors.borrow_mut().clear();
+        fill(&mut *t.descriptors.borrow_mut());
         // Without descriptors it is a sleep.
-        let for_what = if t.descriptors.is_empty() && deadline != NEVER {
+        let for_what = if t.descriptors.borrow().is_empty() && deadline != NEVER {
             Wait::Sleep
         } else {
             Wait::Descriptors
         };
         let outcome = wait(t, for_what, Operation::External, deadline);
-        super::cancel::test(t);
+        cancel::test(t);
         match outcome {
             Outcome::Interrupted => return fail(libc::EINTR),
             Outcome::TimedOut => {
@@ -70,16 +73,16 @@ fn until(t: &mut Thread, deadline: u64, mut attempt: impl FnMut() -> isize, fill
 }
 
 /// Learns what these descriptors tell.
-fn all_told(t: &mut Thread, fill: &impl Fn(&mut Vec<pollfd>)) {
-    t.descriptors.clear();
-    fill(&mut t.descriptors);
-    for at in 0..t.descriptors.len() {
-        told(t, t.descriptors[at].fd);
+fn all_told(t: &Thread, fill: &impl Fn(&mut Vec<pollfd>)) {
+    t.descriptors.borrow_mut().clear();
+    fill(&mut *t.descriptors.borrow_mut());
+    for at in 0..t.descriptors.borrow().len() {
+        told(t, t.descriptors.borrow()[at].fd);
     }
 }
 
 /// Runs `call` under another signal mask, if one is given.
-unsafe fn masked(t: &mut Thread, mask: *const u64, call: impl FnOnce(&mut Thread) -> c_int) -> c_int {
+unsafe fn masked(t: &Thread, mask: *const u64, call: impl FnOnce(&Thread) -> c_int) -> c_int {
     if mask.is_null() {
         return call(t);
     }
@@ -92,7 +95,7 @@ unsafe fn masked(t: &mut Thread, mask: *const u64, call: impl FnOnce(&mut Thread
     result
 }
 
-unsafe fn poll_until(t: &mut Thread, entries: *mut pollfd, count: u64, deadline: u64) -> c_int {
+unsafe fn poll_until(t: &Thread, entries: *mut pollfd, count: u64, deadline: u64) -> c_int {
     // SAFETY: the caller's array.
     let fill = |list: &mut Vec<pollfd>| unsafe {
         list.extend_from_slice(core::slice::from_raw_parts(
@@ -121,7 +124,7 @@ unsafe fn copy_set(set: *const u64, count: c_int) -> [u64; SET_WORDS] {
     copy
 }
 
-unsafe fn select_until(t: &mut Thread, count: c_int, sets: [*mut u64; 3], deadline: u64) -> c_int {
+unsafe fn select_until(t: &Thread, count: c_int, sets: [*mut u64; 3], deadline: u64) -> c_int {
     let wanted = sets.map(|s| {
         // SAFETY: the caller's sets.
         unsafe { copy_set(s, count) }
@@ -152,7 +155,7 @@ unsafe fn select_until(t: &mut Thread, count: c_int, sets: [*mut u64; 3], deadli
     until(t, deadline, attempt, fill)
 }
 
-unsafe fn epoll_until(t: &mut Thread, epoll: c_int, events: *mut epoll_event, room: c_int, deadline: u64) -> c_int {
+unsafe fn epoll_until(t: &Thread, epoll: c_int, events: *mut epoll_event, room: c_int, deadline: u64) -> c_int {
     // SAFETY: the caller's array.
     let attempt = || unsafe {
         let got = sys!(libc::SYS_epoll_wait, epoll, events, room, 0i32);

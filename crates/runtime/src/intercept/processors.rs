@@ -5,7 +5,7 @@ use crate::base::processor::{self, Mask};
 use crate::base::real::real;
 use crate::base::sys::sys;
 use crate::sched::switching;
-use crate::sched::thread::Thread;
+use crate::thread::Thread;
 use core::ffi::{c_char, c_void};
 use libc::{c_int, c_uint, pid_t, pthread_t, size_t};
 
@@ -29,7 +29,12 @@ fn own(t: &Thread) -> c_uint {
     let mut mask = [0u8; size_of::<Mask>()];
     // SAFETY: a mask of ours.
     unsafe {
-        sys!(libc::SYS_sched_getaffinity, t.kernel_id, mask.len(), mask.as_mut_ptr());
+        sys!(
+            libc::SYS_sched_getaffinity,
+            t.kernel_id.get(),
+            mask.len(),
+            mask.as_mut_ptr()
+        );
         tell(0, mask.as_mut_ptr(), mask.len());
     }
     let count: u32 = mask.iter().map(|byte| byte.count_ones()).sum();

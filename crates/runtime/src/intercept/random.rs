@@ -1,22 +1,22 @@
 //! Randomness that the program asks the system for: from the plan's seed.
 
 use super::interpose;
-use crate::base::held::Held;
+use crate::base::held::Shared;
+use core::cell::Cell;
 use core::ffi::c_void;
 use libc::{c_int, c_uint};
 
-static STATE: Held<u64> = Held::new(1);
+static STATE: Shared<Cell<u64>> = Shared::cell(1);
 
 /// Seeds the run.
 pub fn start(seed: u64) {
-    *STATE.get() = seed;
+    STATE.set(seed);
 }
 
 /// SplitMix64.
 fn next() -> u64 {
-    let state = STATE.get();
-    *state = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
-    let mut z = *state;
+    STATE.update(|state| state.wrapping_add(0x9E37_79B9_7F4A_7C15));
+    let mut z = STATE.get();
     z = (z ^ z >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     z = (z ^ z >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
     z ^ z >> 31
@@ -61,7 +61,7 @@ interpose! {
 /// Fills a buffer with random bytes.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn arc4random_buf(buffer: *mut c_void, len: usize) {
-    if crate::sched::token::running() {
+    if crate::sched::running::running() {
         // SAFETY: the caller's buffer.
         unsafe { fill(buffer, len) }
     } else {

@@ -8,10 +8,13 @@ use super::interpose;
 use crate::base::sys::{c_result, fail, sys};
 use crate::concolic::connections::{received, received_at};
 use crate::concolic::files as input;
+use crate::detect::kernel_edges::{contents, tells, told};
 use crate::detect::observe;
-use crate::os::descriptors::{Gate, contents, file_type, nonblocking, tells, told, until_ready};
-use crate::sched::thread::Thread;
-use crate::sched::token::{point, progress};
+use crate::os::descriptors::{file_type, nonblocking};
+use crate::sched::readiness::{Gate, until_ready};
+use crate::sched::state::progress;
+use crate::sched::token::point;
+use crate::thread::Thread;
 use core::ffi::c_void;
 use deadheat_model::{ObjectKind, Operation};
 use libc::{c_int, c_uint, iovec};
@@ -26,7 +29,7 @@ fn may_block(fd: c_int) -> bool {
 }
 
 /// Makes a call that reads, when it would not block.
-pub fn reads(t: &mut Thread, fd: c_int, call: impl FnOnce() -> isize) -> isize {
+pub fn reads(t: &Thread, fd: c_int, call: impl FnOnce() -> isize) -> isize {
     let call = || {
         let result = call();
         crate::base::work::transfer(result);
@@ -52,7 +55,7 @@ pub fn reads(t: &mut Thread, fd: c_int, call: impl FnOnce() -> isize) -> isize {
 }
 
 /// Makes a call that writes `len` bytes, piece by piece if it may block; `call` gets offset and length.
-pub fn writes(t: &mut Thread, fd: c_int, len: usize, pieces: bool, call: impl Fn(usize, usize) -> isize) -> isize {
+pub fn writes(t: &Thread, fd: c_int, len: usize, pieces: bool, call: impl Fn(usize, usize) -> isize) -> isize {
     progress();
     crate::base::work::transfer(0);
     if fd <= LAST_STANDARD {
@@ -93,7 +96,7 @@ pub fn writes(t: &mut Thread, fd: c_int, len: usize, pieces: bool, call: impl Fn
 }
 
 /// Makes a call that moves data from one descriptor to another, when there are some; it waits for room in the kernel.
-fn moves(t: &mut Thread, from: c_int, to: c_int, call: impl FnOnce() -> isize) -> isize {
+fn moves(t: &Thread, from: c_int, to: c_int, call: impl FnOnce() -> isize) -> isize {
     tells(t, to);
     if may_block(to) {
         point(Operation::External);

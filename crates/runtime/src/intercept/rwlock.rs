@@ -2,44 +2,25 @@
 //! destroyed and not initialised since has a mark at 16, where glibc has nothing.
 
 use super::{interpose, shared};
+use crate::base::objects;
 use crate::detect::{lock_order, misuse, observe};
 use crate::os::clock;
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token::{self, point, released, scheduler, wait};
-use crate::sched::wait::{Outcome, Wait, word};
+use crate::sched::token::{self, point, released, wait};
+use crate::thread::lock_words::{SHARED_AT, WRITER, readable, writable};
+use crate::thread::wait::{Outcome, Wait, word};
+use crate::thread::{NEVER, Thread};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{LockMode, ObjectKind, Operation};
 use libc::{c_int, timespec};
 
-const WRITER: u64 = 4;
-/// Whether processes share it.
-pub const SHARED: u64 = 28;
-const KIND: u64 = 48;
 const STATE: u64 = 16;
 const DESTROYED: i32 = 0x6465_6164;
-const PREFERS_WRITERS: i32 = 2;
 const SIZE: u64 = 56;
-
-/// Whether a reader may enter.
-pub unsafe fn readable(a: u64) -> bool {
-    // SAFETY: a live lock.
-    unsafe {
-        let prefers_writers = word(a + KIND).load(Relaxed) & 0xff == PREFERS_WRITERS;
-        word(a + WRITER).load(Relaxed) == 0
-            && !(prefers_writers && scheduler().threads.iter().any(|t| t.wait == Wait::WriteLock(a)))
-    }
-}
-
-/// Whether a writer may enter.
-pub unsafe fn writable(a: u64) -> bool {
-    // SAFETY: a live lock.
-    unsafe { word(a).load(Relaxed) == 0 && word(a + WRITER).load(Relaxed) == 0 }
-}
 
 unsafe fn is_shared(a: u64) -> bool {
     // SAFETY: a live lock.
-    unsafe { word(a + SHARED).load(Relaxed) != 0 }
+    unsafe { word(a + SHARED_AT).load(Relaxed) != 0 }
 }
 
 /// The word of `t` as a writer.
@@ -65,10 +46,10 @@ unsafe fn must_be_live(t: &Thread, a: u64) {
 }
 
 fn acquire(a: u64) -> Operation {
-    Operation::Acquire(ObjectKind::RwLock, observe::object(a))
+    Operation::Acquire(ObjectKind::RwLock, objects::object(a))
 }
 
-unsafe fn read_lock(t: &mut Thread, a: u64, deadline: Option<u64>) -> c_int {
+unsafe fn read_lock(t: &Thread, a: u64, deadline: Option<u64>) -> c_int {
     let Some(deadline) = deadline else { return libc::EINVAL };
     let next = |t: &Thread| {
         if deadline == NEVER {
@@ -85,7 +66,7 @@ unsafe fn read_lock(t: &mut Thread, a: u64, deadline: Option<u64>) -> c_int {
             return libc::EDEADLK;
         }
         while !(readable(a) && shared::enter_as_reader(a)) {
-            t.shared = word(a + SHARED).load(Relaxed) != 0;
+            t.shared.set(word(a + SHARED_AT).load(Relaxed) != 0);
             if wait(t, Wait::ReadLock(a), next(t), deadline) == Outcome::TimedOut && !readable(a) {
                 return libc::ETIMEDOUT;
             }
@@ -99,7 +80,7 @@ unsafe fn read_lock(t: &mut Thread, a: u64, deadline: Option<u64>) -> c_int {
     0
 }
 
-unsafe fn write_lock(t: &mut Thread, a: u64, deadline: Option<u64>) -> c_int {
+unsafe fn write_lock(t: &Thread, a: u64, deadline: Option<u64>) -> c_int {
     let Some(deadline) = deadline else { return libc::EINVAL };
     let next = |t: &Thread| {
         if deadline == NEVER {
@@ -116,7 +97,7 @@ unsafe fn write_lock(t: &mut Thread, a: u64, deadline: Option<u64>) -> c_int {
             return libc::EDEADLK;
         }
         while !shared::enter_as_writer(a, own(t, a)) {
-            t.shared = word(a + SHARED).load(Relaxed) != 0;
+            t.shared.set(word(a + SHARED_AT).load(Relaxed) != 0);
             if wait(t, Wait::WriteLock(a), next(t), deadline) == Outcome::TimedOut && !writable(a) {
                 return libc::ETIMEDOUT;
             }
@@ -171,9 +152,9 @@ interpose! {
     }
     fn pthread_rwlock_unlock(t; lock: *mut c_void) -> c_int {
         let a = lock as u64;
-        point(Operation::Release(ObjectKind::RwLock, observe::object(a)));
+        point(Operation::Release(ObjectKind::RwLock, objects::object(a)));
         must_be_live(t, a);
-        if word(a + SHARED).load(Relaxed) == 0 {
+        if word(a + SHARED_AT).load(Relaxed) == 0 {
             let (readers, writer) = (word(a).load(Relaxed), word(a + WRITER).load(Relaxed));
             misuse::gives_lock(t, ObjectKind::RwLock, a, readers, writer);
         }
@@ -188,7 +169,7 @@ interpose! {
     }
     fn pthread_rwlock_destroy(t; lock: *mut c_void) -> c_int {
         must_be_live(t, lock as u64);
-        if word(lock as u64 + SHARED).load(Relaxed) == 0 {
+        if word(lock as u64 + SHARED_AT).load(Relaxed) == 0 {
             misuse::destroys_lock(t, ObjectKind::RwLock, lock as u64);
             word(lock as u64 + STATE).store(DESTROYED, Relaxed);
         }

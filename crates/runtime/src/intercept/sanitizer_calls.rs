@@ -7,7 +7,7 @@
 use crate::base::frames::frame;
 use crate::base::frames::frame_at;
 use crate::detect::annotations;
-use crate::sched::token;
+use crate::sched::running;
 use crate::site::call_sites::{self, Code, PURPOSE, accessed};
 use core::arch::global_asm;
 use core::ffi::{c_char, c_int, c_void};
@@ -257,14 +257,14 @@ extern "C" fn __tsan_external_assign_tag(_address: *mut c_void, _tag: *mut c_voi
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn __tsan_ignore_thread_begin() {
-    if token::running() {
+    if running::running() {
         annotations::ignore(1, 1);
     }
 }
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn __tsan_ignore_thread_end() {
-    if token::running() {
+    if running::running() {
         annotations::ignore(-1, -1);
     }
 }

@@ -3,14 +3,14 @@
 use super::interpose;
 use crate::base::real::real;
 use crate::sched::switching;
-use crate::sched::thread::Thread;
+use crate::thread::Thread;
 use libc::c_int;
 
 /// `arch_prctl`'s code for setting GS (`asm/prctl.h`).
 const ARCH_SET_GS: c_int = 0x1001;
 
 /// A thread is about to make the call, by which also FS is set, and the use of more registers asked for.
-pub fn comes(t: &mut Thread, code: c_int) {
+pub fn comes(t: &Thread, code: c_int) {
     refuse_gs(code);
     switching::stop();
     switching::bind(t);
@@ -32,7 +32,7 @@ fn refuse(by: &str) -> ! {
 /// Instrumented code is about to set GS by an instruction.
 #[unsafe(no_mangle)]
 extern "C" fn dh_sets_gs() {
-    if crate::sched::token::active() {
+    if crate::thread::table::active() {
         refuse("wrgsbase");
     }
 }

@@ -1,12 +1,15 @@
 //! `sem_*`: the value in the low word, as glibc has it, so that `sem_init` and `sem_open` are its own.
 
 use super::interpose;
+use crate::base::objects;
 use crate::base::sys::fail;
 use crate::detect::{lock_order, observe};
 use crate::os::clock;
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token::{point, progress, wait};
-use crate::sched::wait::{Outcome, Wait, word};
+use crate::sched::cancel;
+use crate::sched::state::progress;
+use crate::sched::token::{point, wait};
+use crate::thread::wait::{Outcome, Wait, word};
+use crate::thread::{NEVER, Thread};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{LockMode, ObjectKind, Operation};
@@ -17,7 +20,7 @@ const SHARED: u64 = 8;
 const SIZE: u64 = 32;
 
 fn acquire(a: u64) -> Operation {
-    Operation::Acquire(ObjectKind::Semaphore, observe::object(a))
+    Operation::Acquire(ObjectKind::Semaphore, objects::object(a))
 }
 
 /// Tells of the use of a semaphore whose mark is neither of glibc's two.
@@ -29,14 +32,14 @@ unsafe fn must_be_initialised(t: &Thread, a: u64) {
 }
 
 /// Takes one if there is one.
-unsafe fn take(t: &mut Thread, a: u64) -> bool {
+unsafe fn take(t: &Thread, a: u64) -> bool {
     // SAFETY: a live semaphore; another process may share it, hence the atomic update.
     let taken = unsafe { word(a) }
         .fetch_update(Relaxed, Relaxed, |v| (v > 0).then(|| v - 1))
         .is_ok();
     if taken {
         progress();
-        t.idle_calls = 0;
+        t.idle_calls.set(0);
         observe::acquire_edge(t.id, ObjectKind::Semaphore, a);
         // SAFETY: as above.
         if unsafe { word(a + SHARED) }.load(Relaxed) != 0 {
@@ -46,7 +49,7 @@ unsafe fn take(t: &mut Thread, a: u64) -> bool {
     taken
 }
 
-unsafe fn wait_for(t: &mut Thread, a: u64, deadline: Option<u64>) -> c_int {
+unsafe fn wait_for(t: &Thread, a: u64, deadline: Option<u64>) -> c_int {
     let Some(deadline) = deadline else {
         return fail(libc::EINVAL);
     };
@@ -58,19 +61,19 @@ unsafe fn wait_for(t: &mut Thread, a: u64, deadline: Option<u64>) -> c_int {
         }
     };
     point(next(t));
-    super::cancel::test(t);
+    cancel::test(t);
     // SAFETY: the caller's semaphore.
     unsafe { must_be_initialised(t, a) };
     // SAFETY: as above.
     while !unsafe { take(t, a) } {
         // SAFETY: as above.
-        t.shared = unsafe { word(a + SHARED) }.load(Relaxed) != 0;
+        t.shared.set(unsafe { word(a + SHARED) }.load(Relaxed) != 0);
         let next = next(t);
         match wait(t, Wait::Semaphore(a), next, deadline) {
             Outcome::Ready => {}
             Outcome::TimedOut => return fail(libc::ETIMEDOUT),
             Outcome::Interrupted => {
-                super::cancel::test(t);
+                cancel::test(t);
                 if !crate::os::signals::restarts(t) {
                     return fail(libc::EINTR);
                 }
@@ -102,7 +105,7 @@ interpose! {
     }
     fn sem_post(t; sem: *mut c_void) -> c_int {
         let a = sem as u64;
-        point(Operation::Release(ObjectKind::Semaphore, observe::object(a)));
+        point(Operation::Release(ObjectKind::Semaphore, objects::object(a)));
         must_be_initialised(t, a);
         if word(a).load(Relaxed) == i32::MAX {
             return fail(libc::EOVERFLOW);

@@ -3,12 +3,13 @@
 use super::{crash_handlers, interpose};
 use crate::base::real::real;
 use crate::base::sys::{c_result, fail, getpid, sys};
-use crate::detect::{observe, outside};
+use crate::detect::{crashes, kernel_edges, observe, outside};
 use crate::os::signals::{self, Handler, bit};
 use crate::os::{clock, ending, timers};
 use crate::sched::switching;
-use crate::sched::thread::Thread;
-use crate::sched::token::{self, point, scheduler};
+use crate::sched::token::point;
+use crate::thread::{Thread, table};
+use alloc::rc::Rc;
 use core::ffi::c_void;
 use deadheat_model::{ObjectKind, Operation, ThreadId};
 use libc::{c_int, c_uint, itimerval, pthread_t, timeval};
@@ -38,11 +39,11 @@ unsafe fn set_crash(signal: c_int, new: *const libc::sigaction, old: *mut libc::
     // SAFETY: the caller's actions.
     unsafe {
         let result = crash_handlers::set(signal, new, old);
-        if result == 0 && !old.is_null() && ending::is_ours((*old).sa_sigaction) {
+        if result == 0 && !old.is_null() && crashes::is_ours((*old).sa_sigaction) {
             *old = core::mem::zeroed();
         }
         if result == 0 && !new.is_null() && (*new).sa_sigaction == libc::SIG_DFL && ending::is_crash(signal) {
-            ending::restore(signal);
+            crashes::restore(signal);
         }
         result
     }
@@ -82,11 +83,11 @@ unsafe fn simple(signal: c_int, address: usize, flags: c_int) -> usize {
 }
 
 /// Sends a signal to a thread of this process.
-fn to_thread(t: &mut Thread, pthread: pthread_t, signal: c_int, code: c_int, value: u64) -> c_int {
-    let Some(target) = scheduler().threads.find(pthread) else {
+fn to_thread(t: &Thread, pthread: pthread_t, signal: c_int, code: c_int, value: u64) -> c_int {
+    let Some(target) = table::all().find(pthread) else {
         return libc::ESRCH;
     };
-    if target.ended || signal == 0 {
+    if target.ended.get() || signal == 0 {
         return 0;
     }
     if !(0..=64).contains(&signal) {
@@ -95,9 +96,9 @@ fn to_thread(t: &mut Thread, pthread: pthread_t, signal: c_int, code: c_int, val
     if signals::synchronous(signal) {
         comes_itself(t, target);
         // SAFETY: a signal to a thread of ours.
-        return unsafe { -(sys!(libc::SYS_tgkill, getpid(), target.kernel_id, signal) as c_int) };
+        return unsafe { -(sys!(libc::SYS_tgkill, getpid(), target.kernel_id.get(), signal) as c_int) };
     }
-    signals::tells(t, signal);
+    kernel_edges::sends_signal(t, signal);
     signals::send(target, signal, code, value);
     point(Operation::Continue);
     signals::deliver(t);
@@ -105,7 +106,7 @@ fn to_thread(t: &mut Thread, pthread: pthread_t, signal: c_int, code: c_int, val
 }
 
 /// The kernel is about to call a handler in a thread.
-fn comes_itself(t: &mut Thread, target: &mut Thread) {
+fn comes_itself(t: &Thread, target: &Thread) {
     if t.id == target.id {
         switching::go_home(t);
     } else {
@@ -146,9 +147,9 @@ interpose! {
     fn raise(t; signal: c_int) -> c_int {
         if signals::synchronous(signal) {
             switching::go_home(t);
-            return c_result(sys!(libc::SYS_tgkill, getpid(), t.kernel_id, signal)) as c_int;
+            return c_result(sys!(libc::SYS_tgkill, getpid(), t.kernel_id.get(), signal)) as c_int;
         }
-        signals::tells(t, signal);
+        kernel_edges::sends_signal(t, signal);
         signals::send(t, signal, libc::SI_TKILL, 0);
         signals::deliver(t);
         point(Operation::Continue);
@@ -161,12 +162,12 @@ interpose! {
     fn kill(t; pid: libc::pid_t, signal: c_int) -> c_int {
         let inside = pid == getpid() && signal > 0 && !signals::synchronous(signal);
         let unhandled = signals::handler(signal).address == libc::SIG_DFL
-            && scheduler().threads.iter().any(|o| o.mask & bit(signal) == 0);
+            && table::threads().any(|o| o.mask.get() & bit(signal) == 0);
         if !inside || unhandled {
             if signals::synchronous(signal) {
                 // The kernel takes the process's first thread, if that does not block it.
                 switching::go_home(t);
-                if let Some(main) = token::thread(ThreadId::MAIN) {
+                if let Some(main) = table::thread(ThreadId::MAIN) {
                     switching::recall(main);
                 }
             }
@@ -176,7 +177,7 @@ interpose! {
             observe::told(t.id, ObjectKind::Descriptor, None);
             return result;
         }
-        signals::tells(t, signal);
+        kernel_edges::sends_signal(t, signal);
         signals::post_from_within(signal, libc::SI_USER, 0);
         point(Operation::Continue);
         signals::deliver(t);
@@ -184,7 +185,7 @@ interpose! {
     }
     fn sigqueue(t; pid: libc::pid_t, signal: c_int, value: *mut c_void) -> c_int {
         if pid == getpid() && signals::handled(signal) {
-            signals::tells(t, signal);
+            kernel_edges::sends_signal(t, signal);
             signals::post_from_within(signal, libc::SI_QUEUE, value as u64);
             point(Operation::Continue);
             signals::deliver(t);
@@ -193,10 +194,10 @@ interpose! {
         real!(sigqueue: fn(libc::pid_t, c_int, *mut c_void) -> c_int)(pid, signal, value)
     }
     fn tgkill(t; pid: libc::pid_t, thread: libc::pid_t, signal: c_int) -> c_int {
-        let target = scheduler().threads.iter().find(|o| o.kernel_id == thread);
+        let target = table::threads().find(|o| o.kernel_id.get() == thread);
         match target {
             Some(target) if pid == getpid() && signal > 0 && !signals::synchronous(signal) => {
-                signals::tells(t, signal);
+                kernel_edges::sends_signal(t, signal);
                 signals::send(target, signal, libc::SI_TKILL, 0);
                 point(Operation::Continue);
                 signals::deliver(t);
@@ -256,7 +257,7 @@ interpose! {
 const JIFFY: u64 = 4_000_000;
 
 /// An interval timer that goes by work; none if there is no such.
-fn of_work(which: c_int) -> Option<&'static mut timers::Timer> {
+fn of_work(which: c_int) -> Option<Rc<timers::Timer>> {
     let signal = match which {
         libc::ITIMER_VIRTUAL => libc::SIGVTALRM,
         libc::ITIMER_PROF => libc::SIGPROF,

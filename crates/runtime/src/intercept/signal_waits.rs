@@ -4,19 +4,20 @@ use super::interpose;
 use crate::base::sys::{fail, sys};
 use crate::os::inside::{self, Kind};
 use crate::os::{clock, signals};
-use crate::sched::thread::{NEVER, Thread};
+use crate::sched::cancel;
 use crate::sched::token::{point, wait};
-use crate::sched::wait::{Outcome, Wait};
+use crate::thread::wait::{Outcome, Wait};
+use crate::thread::{NEVER, Thread};
 use deadheat_model::{ObjectKind, Operation};
 use libc::{c_int, siginfo_t, timespec};
 
 /// Waits for one of the signals in the set; the signal or an error.
-unsafe fn wait_in(t: &mut Thread, set: u64, info: *mut siginfo_t, deadline: Option<u64>) -> Result<c_int, c_int> {
+unsafe fn wait_in(t: &Thread, set: u64, info: *mut siginfo_t, deadline: Option<u64>) -> Result<c_int, c_int> {
     let Some(deadline) = deadline else {
         return Err(libc::EINVAL);
     };
     point(Operation::External);
-    super::cancel::test(t);
+    cancel::test(t);
     let zero = clock::timespec(0);
     loop {
         if let Some((signal, with)) = signals::take(t, set) {
@@ -39,8 +40,8 @@ unsafe fn wait_in(t: &mut Thread, set: u64, info: *mut siginfo_t, deadline: Opti
         // SAFETY: plain descriptor calls.
         let fd = unsafe { sys!(libc::SYS_signalfd4, -1i32, &raw const set, 8usize, libc::SFD_CLOEXEC) as c_int };
         inside::made(fd, Kind::Own);
-        t.descriptors.clear();
-        t.descriptors.push(libc::pollfd {
+        t.descriptors.borrow_mut().clear();
+        t.descriptors.borrow_mut().push(libc::pollfd {
             fd,
             events: libc::POLLIN,
             revents: 0,
@@ -49,16 +50,16 @@ unsafe fn wait_in(t: &mut Thread, set: u64, info: *mut siginfo_t, deadline: Opti
         // SAFETY: our own descriptor.
         unsafe { sys!(libc::SYS_close, fd) };
         inside::closed(fd);
-        super::cancel::test(t);
+        cancel::test(t);
         if outcome == Outcome::Interrupted {
             return Err(libc::EINTR);
         }
     }
 }
 
-fn pauses(t: &mut Thread) -> c_int {
+fn pauses(t: &Thread) -> c_int {
     wait(t, Wait::Signal, Operation::External, NEVER);
-    super::cancel::test(t);
+    cancel::test(t);
     fail(libc::EINTR)
 }
 
@@ -101,15 +102,15 @@ interpose! {
     fn sigsuspend(t; mask: *const u64) -> c_int {
         point(Operation::External);
         crate::sched::switching::go_home(t);
-        let old = t.mask;
-        t.mask = *mask;
+        let old = t.mask.get();
+        t.mask.set(*mask);
         signals::collect();
         let mut held = 0u64;
         sys!(libc::SYS_rt_sigpending, &raw mut held, 8usize);
-        let mask = crate::detect::unseen::kernel_mask(*mask);
+        let mask = crate::os::signals::kernel_mask(*mask);
         sys!(libc::SYS_rt_sigprocmask, libc::SIG_SETMASK, &raw const mask, 0usize, 8usize);
         // Those whose handlers are the kernel's to call have been handled by now.
-        let result = if (t.pending | held) & !t.mask != 0 { fail(libc::EINTR) } else { pauses(t) };
+        let result = if (t.pending.get() | held) & !t.mask.get() != 0 { fail(libc::EINTR) } else { pauses(t) };
         signals::deliver(t);
         signals::set_mask(t, old);
         crate::base::sys::set_errno(libc::EINTR);

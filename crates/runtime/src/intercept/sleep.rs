@@ -3,9 +3,10 @@
 use super::interpose;
 use crate::base::sys::{fail, set_errno};
 use crate::os::clock;
-use crate::sched::thread::Thread;
+use crate::sched::cancel;
 use crate::sched::token::{self, wait};
-use crate::sched::wait::{Outcome, Wait};
+use crate::thread::Thread;
+use crate::thread::wait::{Outcome, Wait};
 use deadheat_model::Operation;
 use libc::{c_int, c_uint, timespec};
 
@@ -15,24 +16,32 @@ const TIMER_SLACK: u64 = 50_000;
 const EXACT_SLEEPS: u32 = 256;
 
 /// The deadline of a sleep of this length.
-fn deadline_after(t: &mut Thread, nanoseconds: u64) -> u64 {
-    t.short_sleeps = if nanoseconds < TIMER_SLACK { t.short_sleeps.saturating_add(1) } else { 0 };
-    clock::after(if t.short_sleeps > EXACT_SLEEPS { TIMER_SLACK } else { nanoseconds })
+fn deadline_after(t: &Thread, nanoseconds: u64) -> u64 {
+    t.short_sleeps.set(if nanoseconds < TIMER_SLACK {
+        t.short_sleeps.get().saturating_add(1)
+    } else {
+        0
+    });
+    clock::after(if t.short_sleeps.get() > EXACT_SLEEPS {
+        TIMER_SLACK
+    } else {
+        nanoseconds
+    })
 }
 
 /// Sleeps until a moment; nanoseconds left if interrupted.
-fn until(t: &mut Thread, deadline: u64) -> Option<u64> {
-    super::cancel::test(t);
+fn until(t: &Thread, deadline: u64) -> Option<u64> {
+    cancel::test(t);
     let outcome = wait(t, Wait::Sleep, Operation::Yield, deadline);
     if outcome != Outcome::Interrupted {
         return None;
     }
-    super::cancel::test(t);
+    cancel::test(t);
     Some(deadline.saturating_sub(clock::now()))
 }
 
 /// `nanosleep` with the error as result.
-pub unsafe fn relative(t: &mut Thread, time: *const timespec, left: *mut timespec) -> c_int {
+pub unsafe fn relative(t: &Thread, time: *const timespec, left: *mut timespec) -> c_int {
     // SAFETY: the caller's time.
     let Some(length) = (unsafe { clock::nanoseconds(time) }) else {
         return libc::EINVAL;

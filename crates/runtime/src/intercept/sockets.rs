@@ -4,18 +4,20 @@ use super::interpose;
 use super::read_write::{reads, stream, writes};
 use crate::base::sys::{c_result, fail, sys};
 use crate::concolic::connections::{self, accepted, received, received_at};
+use crate::detect::kernel_edges::{tells, told};
 use crate::detect::observe;
-use crate::os::descriptors::{Gate, nonblocking, tells, told, until_ready};
+use crate::os::descriptors::nonblocking;
 use crate::os::inside;
-use crate::sched::thread::{NEVER, Thread};
+use crate::sched::readiness::{Gate, until_ready};
 use crate::sched::token::{point, wait};
-use crate::sched::wait::Wait;
+use crate::thread::wait::Wait;
+use crate::thread::{NEVER, Thread};
 use core::ffi::c_void;
 use deadheat_model::{ObjectKind, Operation};
 use libc::c_int;
 
 /// Calls that never block go straight to the kernel.
-fn receive(t: &mut Thread, fd: c_int, flags: c_int, call: impl FnOnce() -> isize) -> isize {
+fn receive(t: &Thread, fd: c_int, flags: c_int, call: impl FnOnce() -> isize) -> isize {
     connections::used(fd, flags);
     if flags & libc::MSG_DONTWAIT != 0 {
         point(Operation::External);
@@ -29,7 +31,7 @@ fn receive(t: &mut Thread, fd: c_int, flags: c_int, call: impl FnOnce() -> isize
 }
 
 /// Receives until the buffer is full, as `MSG_WAITALL` asks.
-unsafe fn receive_all(t: &mut Thread, fd: c_int, buffer: *mut c_void, len: usize, flags: c_int) -> isize {
+unsafe fn receive_all(t: &Thread, fd: c_int, buffer: *mut c_void, len: usize, flags: c_int) -> isize {
     connections::used(fd, flags);
     let mut done = 0;
     while done < len {
@@ -56,7 +58,7 @@ unsafe fn receive_all(t: &mut Thread, fd: c_int, buffer: *mut c_void, len: usize
 }
 
 unsafe fn send_to(
-    t: &mut Thread,
+    t: &Thread,
     fd: c_int,
     data: *const c_void,
     len: usize,
@@ -79,7 +81,7 @@ unsafe fn send_to(
 }
 
 /// Connects without blocking, then waits for the answer.
-unsafe fn connect_to(t: &mut Thread, fd: c_int, address: *const c_void, len: u32) -> c_int {
+unsafe fn connect_to(t: &Thread, fd: c_int, address: *const c_void, len: u32) -> c_int {
     connections::connects();
     point(Operation::External);
     // Not yet connected, so its edge is the one that `accept` on a listening socket takes.

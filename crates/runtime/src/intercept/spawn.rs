@@ -7,7 +7,8 @@ use super::{children, interpose, masks};
 use crate::base::real::real;
 use crate::base::report;
 use crate::os::launches::describe;
-use crate::sched::token::{point, scheduler};
+use crate::sched::state::scheduler;
+use crate::sched::token::point;
 use core::ffi::c_void;
 use deadheat_model::Operation;
 use deadheat_wire::record::{Launch, Record};
@@ -20,7 +21,7 @@ macro_rules! spawn {
         fn $name(t; pid: *mut pid_t, file: *const c_char, actions: *const c_void, attributes: *const c_void, arguments: Strings, environment: Strings) -> c_int {
             point(Operation::External);
             crate::sched::switching::go_home(t);
-            scheduler().others = true;
+            scheduler().others.set(true);
             scheduler().trail.flush();
             let own = followed(environment);
             let environment = own.as_ref().map_or(environment, |list| list.as_ptr());
@@ -56,7 +57,7 @@ interpose! {
     fn popen(t; command: *const c_char, mode: *const c_char) -> *mut c_void {
         point(Operation::External);
         crate::sched::switching::go_home(t);
-        scheduler().others = true;
+        scheduler().others.set(true);
         scheduler().trail.flush();
         let call = real!(popen: fn(*const c_char, *const c_char) -> *mut c_void);
         let arguments = [c"sh".as_ptr(), c"-c".as_ptr(), command, core::ptr::null()];

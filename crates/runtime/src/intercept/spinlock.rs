@@ -1,17 +1,18 @@
 //! `pthread_spin_*`: one word, 0 when free.
 
 use super::interpose;
+use crate::base::objects;
 use crate::detect::{lock_order, misuse, observe};
-use crate::sched::thread::NEVER;
 use crate::sched::token::{self, point, released, wait};
-use crate::sched::wait::{Wait, word};
+use crate::thread::NEVER;
+use crate::thread::wait::{Wait, word};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::{LockMode, ObjectKind, Operation};
 use libc::c_int;
 
 fn acquire(a: u64) -> Operation {
-    Operation::Acquire(ObjectKind::SpinLock, observe::object(a))
+    Operation::Acquire(ObjectKind::SpinLock, objects::object(a))
 }
 
 interpose! {
@@ -43,7 +44,7 @@ interpose! {
     }
     fn pthread_spin_unlock(t; lock: *mut c_void) -> c_int {
         let a = lock as u64;
-        point(Operation::Release(ObjectKind::SpinLock, observe::object(a)));
+        point(Operation::Release(ObjectKind::SpinLock, objects::object(a)));
         misuse::gives_lock(t, ObjectKind::SpinLock, a, word(a).load(Relaxed), 0);
         released(t, ObjectKind::SpinLock, a);
         word(a).store(0, Relaxed);

@@ -7,7 +7,7 @@ use crate::base::real::real;
 use crate::base::sys::{c_result, sys};
 use crate::detect::observe;
 use crate::os::usage;
-use crate::sched::token;
+use crate::sched::running;
 use core::ffi::c_void;
 use deadheat_model::ObjectKind;
 use deadheat_wire::usage::FileUse;
@@ -29,7 +29,7 @@ macro_rules! system_calls {
         /// As the C library's function of this name.
         #[unsafe(no_mangle)]
         pub unsafe extern "C" fn $name($($p: $ty),*) -> c_int {
-            if let Some(t) = token::me() {
+            if let Some(t) = running::me() {
                 observe::told(t.id, ObjectKind::Descriptor, None);
                 $(usage::file(FileUse::Status, $at, $path);)?
             } else if crate::os::invocation::is_recorded() {

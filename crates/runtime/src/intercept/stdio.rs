@@ -8,13 +8,18 @@ use crate::base::frames::frame;
 use crate::base::frames::frame_at;
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
+use crate::detect::kernel_edges::told;
 use crate::detect::observe;
-use crate::os::descriptors::{file_type, told, until_ready};
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token::{self, me, point, wait};
-use crate::sched::wait::Wait;
+use crate::os::descriptors::file_type;
+use crate::sched::readiness::until_ready;
+use crate::sched::running::me;
+use crate::sched::state;
+use crate::sched::token::{point, wait};
+use crate::thread::wait::Wait;
+use crate::thread::{NEVER, Thread};
 use alloc::boxed::Box;
 use core::arch::global_asm;
+use core::cell::Cell;
 use core::ffi::{CStr, c_void};
 use core::sync::atomic::{AtomicBool, AtomicI32, AtomicUsize, Ordering::Relaxed};
 use deadheat_model::{LockMode, ObjectKind, Operation};
@@ -30,33 +35,33 @@ const DESCRIPTOR: usize = 112;
 /// A file's lock in the model: a word that is zero when free, as waiting needs it, owner and count.
 struct FileLock {
     word: AtomicI32,
-    owner: u32,
-    count: u32,
+    owner: Cell<u32>,
+    count: Cell<u32>,
 }
 
-static LOCKS: Held<HashMap<u64, Box<FileLock>, FixedState>> = Held::new(HashMap::with_hasher(FixedState));
+static LOCKS: Held<HashMap<u64, &'static FileLock, FixedState>> = Held::new(HashMap::with_hasher(FixedState));
 
 /// Whether there are any.
 static ANY_LOCK: AtomicBool = AtomicBool::new(false);
 
-fn lock_of(file: File) -> &'static mut FileLock {
+fn lock_of(file: File) -> &'static FileLock {
     ANY_LOCK.store(true, Relaxed);
     let fresh = || {
-        Box::new(FileLock {
+        &*Box::leak(Box::new(FileLock {
             word: AtomicI32::new(0),
-            owner: 0,
-            count: 0,
-        })
+            owner: Cell::new(0),
+            count: Cell::new(0),
+        }))
     };
-    LOCKS.get().entry(file as u64).or_insert_with(fresh)
+    LOCKS.borrow_mut().entry(file as u64).or_insert_with(fresh)
 }
 
-fn take(t: &Thread, lock: &mut FileLock) -> bool {
+fn take(t: &Thread, lock: &FileLock) -> bool {
     let free = lock.word.load(Relaxed) == 0;
-    if free || lock.owner == t.id.0 {
+    if free || lock.owner.get() == t.id.0 {
         lock.word.store(1, Relaxed);
-        lock.owner = t.id.0;
-        lock.count = if free { 1 } else { lock.count + 1 };
+        lock.owner.set(t.id.0);
+        lock.count.set(if free { 1 } else { lock.count.get() + 1 });
         return true;
     }
     false
@@ -69,12 +74,12 @@ pub unsafe extern "C" fn flockfile(file: File) {
         // SAFETY: the real function.
         return unsafe { crate::base::real::real!(flockfile: fn(File) -> ())(file) };
     };
-    t.frame = frame!();
+    t.frame.set(frame!());
     point(Operation::Continue);
     lock(t, file);
 }
 
-fn lock(t: &mut Thread, file: File) {
+fn lock(t: &Thread, file: File) {
     let lock = lock_of(file);
     while !take(t, lock) {
         wait(
@@ -84,10 +89,10 @@ fn lock(t: &mut Thread, file: File) {
             NEVER,
         );
     }
-    if lock.count == 1 {
+    if lock.count.get() == 1 {
         observe::acquired(t.id, ObjectKind::Stream, file as u64, LockMode::Write);
     }
-    token::progress();
+    state::progress();
 }
 
 /// Gives a file back.
@@ -97,16 +102,16 @@ pub unsafe extern "C" fn funlockfile(file: File) {
         // SAFETY: the real function.
         return unsafe { crate::base::real::real!(funlockfile: fn(File) -> ())(file) };
     };
-    t.frame = frame!();
+    t.frame.set(frame!());
     unlock(t, file);
     point(Operation::Continue);
 }
 
 fn unlock(t: &Thread, file: File) {
     let lock = lock_of(file);
-    if lock.owner == t.id.0 && lock.count > 0 {
-        lock.count -= 1;
-        if lock.count == 0 {
+    if lock.owner.get() == t.id.0 && lock.count.get() > 0 {
+        lock.count.update(|count| count - 1);
+        if lock.count.get() == 0 {
             observe::released(t.id, ObjectKind::Stream, file as u64, LockMode::Write);
             lock.word.store(0, Relaxed);
         }
@@ -114,15 +119,15 @@ fn unlock(t: &Thread, file: File) {
 }
 
 /// A call locks the file and gives it back, with no scheduling point between.
-fn pass_lock(t: &mut Thread, file: File) {
-    if LOCKS.get().contains_key(&(file as u64)) {
+fn pass_lock(t: &Thread, file: File) {
+    if LOCKS.borrow().contains_key(&(file as u64)) {
         lock(t, file);
         unlock(t, file);
     }
 }
 
 /// Waits until reading from the file will not block at once.
-unsafe fn before_read(t: &mut Thread, file: File) {
+unsafe fn before_read(t: &Thread, file: File) {
     // SAFETY: glibc's FILE.
     let (next, end, fd) = unsafe {
         let at = |offset: usize| *file.byte_add(offset).cast::<usize>();
@@ -202,7 +207,7 @@ interpose! {
         if !take(t, lock) {
             return libc::EBUSY;
         }
-        if lock.count == 1 {
+        if lock.count.get() == 1 {
             observe::acquired(t.id, ObjectKind::Stream, file as u64, LockMode::Write);
         }
         0
@@ -213,7 +218,7 @@ interpose! {
 /// A null file is the standard one.
 unsafe extern "C" fn before_call(file: File, reads: bool, name: *const c_char, real: &AtomicUsize, base: u64) {
     if let Some(t) = me().filter(|_| reads || ANY_LOCK.load(Relaxed)) {
-        t.frame = frame_at(base);
+        t.frame.set(frame_at(base));
         // SAFETY: the caller's file, or a standard one.
         unsafe {
             let standard = if reads { stdin } else { stdout };

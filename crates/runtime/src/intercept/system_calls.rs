@@ -5,8 +5,8 @@ use super::{
     children, clocks, closing, exec, exits, file_locks, files, fork, kernel_state, made, masks, poll, read_write,
     signal_calls, signal_waits, sleep, sockets, timers,
 };
-use crate::base::processor;
 use crate::base::sys::sys;
+use crate::base::{not_modelled, processor};
 use core::ffi::c_void;
 use libc::{c_char, c_int, c_long};
 
@@ -102,11 +102,11 @@ pub unsafe fn modelled(number: c_long, arguments: [usize; 6]) -> Option<isize> {
                 // What completes there is read from memory that the kernel shares.
                 crate::direct::unordered::stop("io_uring_setup");
                 crate::os::inside::unseen_code();
-                super::not_modelled("io_uring_setup");
+                not_modelled::not_modelled("io_uring_setup");
                 return None;
             }
             libc::SYS_arch_prctl => {
-                if let Some(t) = crate::sched::token::me() {
+                if let Some(t) = crate::sched::running::me() {
                     super::segments::comes(t, fd);
                 }
                 return None;
@@ -147,10 +147,18 @@ unsafe fn processors(number: c_long, thread: c_int, size: usize, mask: usize) ->
 
 /// A `syscall` instruction of inline assembly, which the pass has replaced. It returns an error as the kernel does.
 #[unsafe(no_mangle)]
-unsafe extern "C" fn dh_system_call(number: usize, a: usize, b: usize, c: usize, d: usize, e: usize, f: usize) -> isize {
+unsafe extern "C" fn dh_system_call(
+    number: usize,
+    a: usize,
+    b: usize,
+    c: usize,
+    d: usize,
+    e: usize,
+    f: usize,
+) -> isize {
     // SAFETY: the calling thread's own `errno`, and the program's system call.
     unsafe {
-        if !crate::sched::token::running() && !crate::os::invocation::is_recorded() {
+        if !crate::sched::running::running() && !crate::os::invocation::is_recorded() {
             return crate::base::sys::syscall6(number, a, b, c, d, e, f);
         }
         let errno = libc::__errno_location();

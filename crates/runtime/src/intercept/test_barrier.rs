@@ -5,7 +5,7 @@
 //! those that came, divided by the number that meet, has grown.
 
 use crate::base::sys::sys;
-use crate::sched::token;
+use crate::sched::{running, state, token};
 use core::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 const BITS: u32 = 10;
@@ -28,10 +28,10 @@ unsafe extern "C" fn __tsan_testonly_barrier_wait(barrier: *mut u32) {
     let mine = round(word.fetch_add(ONE, Relaxed));
     let mut seen = word.load(Relaxed);
     let last = round(seen) != mine;
-    if token::running() {
+    if running::running() {
         // The last to come lets the others go on, too: they have waited longer.
         if last {
-            token::progress();
+            state::progress();
             return token::yield_spin(None);
         }
         while round(word.load(Relaxed)) == mine {

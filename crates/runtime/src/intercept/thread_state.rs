@@ -6,8 +6,7 @@ use crate::base::real::real;
 use crate::base::report;
 use crate::memory;
 use crate::sched::switching::{bind, exchanges, go_home, stop};
-use crate::sched::thread::Thread;
-use crate::sched::token::scheduler;
+use crate::thread::{Thread, table};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ffi::c_void;
@@ -58,18 +57,18 @@ at_home! { bind:
 
 interpose! {
     fn getpid(_t;) -> pid_t {
-        crate::hooks::serve::checkpoint::system_call(libc::SYS_getpid);
+        crate::os::own_ids::system_call(libc::SYS_getpid);
         real!(getpid: fn() -> pid_t)()
     }
     fn gettid(t;) -> pid_t {
         go_home(t);
-        crate::hooks::serve::checkpoint::system_call(libc::SYS_gettid);
+        crate::os::own_ids::system_call(libc::SYS_gettid);
         real!(gettid: fn() -> pid_t)()
     }
     fn unshare(t; flags: c_int) -> c_int {
         bind(t);
         if flags & libc::CLONE_FILES != 0 {
-            crate::os::descriptors::unshared();
+            crate::detect::kernel_edges::unshared();
         }
         real!(unshare: fn(c_int) -> c_int)(flags)
     }
@@ -84,7 +83,7 @@ interpose! {
     fn pthread_setname_np(t; thread: pthread_t, name: *const c_char) -> c_int {
         go_home(t);
         let result = real!(pthread_setname_np: fn(pthread_t, *const c_char) -> c_int)(thread, name);
-        let named = if thread == libc::pthread_self() { Some(t.id) } else { scheduler().threads.find(thread).map(|t| t.id) };
+        let named = if thread == libc::pthread_self() { Some(t.id) } else { table::all().find(thread).map(|t| t.id) };
         if let Some(named) = named.filter(|_| result == 0) {
             record_name(named, name);
         }
@@ -138,7 +137,7 @@ pub fn makes_code(protection: c_int) {
 }
 
 /// A thread is about to make a system call that has no model.
-pub fn comes(t: &mut Thread, number: c_long, first: c_int) {
+pub fn comes(t: &Thread, number: c_long, first: c_int) {
     let names = matches!(first, libc::PR_SET_NAME | libc::PR_GET_NAME);
     let own = match number {
         libc::SYS_prctl => !names,
@@ -183,11 +182,11 @@ pub fn comes(t: &mut Thread, number: c_long, first: c_int) {
     } else {
         go_home(t)
     }
-    crate::hooks::serve::checkpoint::system_call(number);
+    crate::os::own_ids::system_call(number);
 }
 
 /// A thread is about to open a file: the kernel has some that tell of who opens them.
-pub fn looks_at(t: &mut Thread, path: *const c_char) {
+pub fn looks_at(t: &Thread, path: *const c_char) {
     const BEGIN: &[u8; 16] = b"/proc/thread-sel";
     if exchanges() && memory::peek(path as u64, 16) == BEGIN {
         go_home(t);

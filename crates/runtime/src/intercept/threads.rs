@@ -6,17 +6,18 @@
 
 use super::{interpose, mutex};
 use crate::base::hash::FixedState;
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use crate::base::real::real;
 use crate::base::report;
 use crate::base::sys::{gettid, sys};
 use crate::detect::{journal, lock_order, misuse, observe};
 use crate::os::clock;
-use crate::sched::thread::{NEVER, StartRoutine, Thread};
-use crate::sched::token::{self, point, scheduler, wait};
-use crate::sched::wait::{Outcome, Wait};
-use crate::sched::{stuck, switching, tls};
+use crate::sched::token::{self, point, wait};
+use crate::sched::{cancel, state, stuck, switching};
+use crate::thread::wait::{Outcome, Wait};
+use crate::thread::{NEVER, StartRoutine, Thread, table, tls};
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::ffi::c_void;
 use core::sync::atomic::AtomicU32;
 use deadheat_model::{MisuseKind, Operation, ThreadId};
@@ -31,7 +32,7 @@ const KEYS: libc::pthread_key_t = 1024;
 /// Stack size when neither attributes nor limits tell.
 const USUAL_STACK: u64 = 8 << 20;
 
-static KEY: Held<libc::pthread_key_t> = Held::new(0);
+static KEY: Shared<Cell<libc::pthread_key_t>> = Shared::cell(0);
 /// Detached threads that have ended and are to be joined for real.
 static ENDED: Held<Vec<pthread_t>> = Held::new(Vec::new());
 
@@ -45,24 +46,24 @@ unsafe extern "C" {
 }
 
 /// Makes the first thread's record complete, once.
-pub fn adopt_main(main: &mut Thread) {
+pub fn adopt_main(main: &Thread) {
     // SAFETY: harmless calls of libc that are not interposed; the mask is eight bytes.
     unsafe {
         libc::pthread_key_create(KEY.as_ptr(), Some(last_destructor));
         // It usually ends by `exit`, but may leave or be cancelled like any other.
-        libc::pthread_setspecific(*KEY.get(), (&raw mut *main).cast());
+        libc::pthread_setspecific(KEY.get(), (&raw const *main).cast());
         sys!(
             libc::SYS_rt_sigprocmask,
             libc::SIG_BLOCK,
             0usize,
-            &raw mut main.mask,
+            main.mask.as_ptr(),
             8usize
         );
-        scheduler().threads.name(main, libc::pthread_self());
+        table::all().name(main, libc::pthread_self());
         let top = (__libc_stack_end as u64 | 0xfff) + 1;
-        main.stack = (top.saturating_sub(stack_limit()), top + (1 << 16));
+        main.stack.set((top.saturating_sub(stack_limit()), top + (1 << 16)));
     }
-    main.alternate = crate::os::ending::new_stack();
+    main.alternate.set(crate::os::ending::new_stack());
     adopt(main);
 }
 
@@ -77,44 +78,44 @@ fn stack_limit() -> u64 {
 }
 
 /// What only the thread itself can tell of itself.
-fn adopt(t: &mut Thread) {
+fn adopt(t: &Thread) {
     const PR_GET_TID_ADDRESS: i32 = 40;
-    t.kernel_id = gettid();
+    t.kernel_id.set(gettid());
     let mut word: *const AtomicU32 = core::ptr::null();
     // SAFETY: the kernel writes a pointer, or refuses.
     if unsafe { sys!(libc::SYS_prctl, PR_GET_TID_ADDRESS, &raw mut word) } == 0 {
-        t.gone_word = word;
+        t.gone_word.set(word);
     }
-    crate::os::ending::alternate_stack(t, t.alternate);
+    crate::os::ending::alternate_stack(t, t.alternate.get());
     switching::adopt(t);
 }
 
 extern "C" fn begin(record: *mut c_void) -> *mut c_void {
     // SAFETY: the record that `create` made for this thread.
-    let t = unsafe { &mut *(record as *mut Thread) };
+    let t = unsafe { &*(record as *const Thread) };
     tls::set_thread(t);
     adopt(t);
     token::begin(t);
     // SAFETY: our key.
-    unsafe { libc::pthread_setspecific(*KEY.get(), record) };
-    match t.start {
+    unsafe { libc::pthread_setspecific(KEY.get(), record) };
+    match t.start.get() {
         // No tail call: `replay --gdb` knows the end of a thread's function by this frame.
-        Some(start) => core::hint::black_box(start(t.argument)),
+        Some(start) => core::hint::black_box(start(t.argument.get())),
         None => core::ptr::null_mut(),
     }
 }
 
 extern "C" fn last_destructor(record: *mut c_void) {
-    if !token::active() {
+    if !table::active() {
         return;
     }
     journal::settle_own();
     // SAFETY: the value that the thread set: its record.
-    let t = unsafe { &mut *(record as *mut Thread) };
-    t.rounds += 1;
-    if t.rounds < ROUNDS {
+    let t = unsafe { &*(record as *const Thread) };
+    t.rounds.update(|old| old + 1);
+    if t.rounds.get() < ROUNDS {
         // SAFETY: our key.
-        unsafe { libc::pthread_setspecific(*KEY.get(), record) };
+        unsafe { libc::pthread_setspecific(KEY.get(), record) };
         return;
     }
     if comes_again_behind_others(t) {
@@ -123,8 +124,8 @@ extern "C" fn last_destructor(record: *mut c_void) {
     misuse::thread_ends(t);
     mutex::abandon(t);
     crate::os::ending::give_back_stack(t);
-    if t.detached {
-        ENDED.get().push(t.pthread);
+    if t.detached.get() {
+        ENDED.borrow_mut().push(t.pthread.get());
         forget(t);
     }
     token::end(t);
@@ -132,31 +133,31 @@ extern "C" fn last_destructor(record: *mut c_void) {
 
 /// In the last round, destructors of higher keys are yet to be called. If any has a value, a key above them all is made
 /// for this round, whose destructor is ours again.
-fn comes_again_behind_others(t: &mut Thread) -> bool {
+fn comes_again_behind_others(t: &Thread) -> bool {
     // SAFETY: any number below the limit may be asked for; the keys that are deleted are ours.
     unsafe {
         let own = t.last_key.take().inspect(|key| _ = libc::pthread_key_delete(*key));
-        let mut higher = own.unwrap_or(*KEY.get()) + 1..KEYS;
+        let mut higher = own.unwrap_or(KEY.get()) + 1..KEYS;
         let Some(highest) = higher.rfind(|key| !libc::pthread_getspecific(*key).is_null()) else {
             return false;
         };
         let (mut key, mut lower) = (0, Vec::new());
-        while t.last_key.is_none() && libc::pthread_key_create(&mut key, Some(last_destructor)) == 0 {
+        while t.last_key.get().is_none() && libc::pthread_key_create(&mut key, Some(last_destructor)) == 0 {
             if key > highest {
-                t.last_key = Some(key);
-                libc::pthread_setspecific(key, (&raw mut *t).cast());
+                t.last_key.set(Some(key));
+                libc::pthread_setspecific(key, (&raw const *t).cast());
             } else {
                 lower.push(key);
             }
         }
         lower.into_iter().for_each(|key| _ = libc::pthread_key_delete(key));
     }
-    t.last_key.is_some()
+    t.last_key.get().is_some()
 }
 
 /// The running thread is about to end by the system call itself.
-pub fn exits_by_itself(t: &mut Thread, status: c_int) -> ! {
-    if scheduler().threads.live.len() == 1 {
+pub fn exits_by_itself(t: &Thread, status: c_int) -> ! {
+    if table::live() == 1 {
         crate::os::ending::finish(EndKind::Exit(status & 255), None);
     } else {
         vanished(t);
@@ -168,16 +169,16 @@ pub fn exits_by_itself(t: &mut Thread, status: c_int) -> ! {
 }
 
 /// A thread ends, or has ended, without the C library's knowledge. Its stack may be gone, and its descriptor with it.
-pub fn vanished(t: &mut Thread) {
+pub fn vanished(t: &Thread) {
     if journal::is_open(t) {
         journal::settle(t);
     }
-    t.gone_word = core::ptr::null();
+    t.gone_word.set(core::ptr::null());
     // The kernel clears a word and wakes who waits there; the thread may have named one of its own.
     super::futex::wake_all();
     crate::direct::unordered::stop("a thread that exits by a raw system call");
     mutex::abandon(t);
-    if t.detached {
+    if t.detached.get() {
         forget(t);
     }
     token::end(t);
@@ -185,7 +186,8 @@ pub fn vanished(t: &mut Thread) {
 
 /// Gives back what detached threads left.
 fn reap() {
-    for pthread in core::mem::take(ENDED.get()) {
+    let ended = core::mem::take(&mut *ENDED.borrow_mut());
+    for pthread in ended {
         let join = real!(pthread_join: fn(pthread_t, *mut *mut c_void) -> c_int);
         // SAFETY: a joinable thread that has ended and that only we know.
         unsafe { join(pthread, core::ptr::null_mut()) };
@@ -194,44 +196,45 @@ fn reap() {
 
 /// Creates a thread that waits for its first turn.
 pub unsafe fn create(
-    t: &mut Thread,
+    t: &Thread,
     pthread: *mut pthread_t,
     attributes: *mut pthread_attr_t,
     start: StartRoutine,
     argument: *mut c_void,
 ) -> c_int {
-    crate::hooks::start_up::before_thread(t);
+    crate::events::before_thread(t);
     crate::concolic::sharing::thread_starts();
     point(Operation::Create);
     switching::go_home(t);
     crate::detect::functions::creates();
     reap();
-    let stamp = token::next_stamp();
+    let stamp = state::next_stamp();
     let stack = stuck::stack(t);
     // SAFETY: the new record; the caller's attributes and result; nobody else runs.
     unsafe {
-        let child = &mut *scheduler().threads.add(stamp);
-        child.start = Some(start);
-        child.argument = argument;
-        child.mask = t.mask;
-        child.alternate = crate::os::ending::new_stack();
+        let child = table::all().add(stamp);
+        child.start.set(Some(start));
+        child.argument.set(argument);
+        child.mask.set(t.mask.get());
+        child.alternate.set(crate::os::ending::new_stack());
         switching::make_room(child);
         let mut size = stack_limit() as usize;
         if !attributes.is_null() {
             let mut state = 0;
             pthread_attr_getdetachstate(attributes, &mut state);
-            child.detached = state == libc::PTHREAD_CREATE_DETACHED;
+            child.detached.set(state == libc::PTHREAD_CREATE_DETACHED);
             libc::pthread_attr_getstacksize(attributes, &mut size);
-            if child.detached {
+            if child.detached.get() {
                 libc::pthread_attr_setdetachstate(attributes, libc::PTHREAD_CREATE_JOINABLE);
             }
         }
         let create = real!(pthread_create: fn(*mut pthread_t, *mut pthread_attr_t, StartRoutine, *mut c_void) -> c_int);
         // It calls `calloc`, which may be the program's and synchronise. The child cannot be scheduled before it exists.
-        child.wait = Wait::Sleep;
-        let result = token::without_preemption(|| create(pthread, attributes, begin, (&raw mut *child).cast()));
-        child.wait = Wait::None;
-        if child.detached {
+        child.wait.set(Wait::Sleep);
+        let result =
+            token::without_preemption(|| create(pthread, attributes, begin, (&raw const *child).cast_mut().cast()));
+        child.wait.set(Wait::None);
+        if child.detached.get() {
             libc::pthread_attr_setdetachstate(attributes, libc::PTHREAD_CREATE_DETACHED);
         }
         if result == libc::EAGAIN && room_for(size) {
@@ -243,14 +246,14 @@ pub unsafe fn create(
         if result != 0 {
             crate::os::ending::give_back_stack(child);
             switching::give_room_back(child);
-            scheduler().threads.remove_last();
+            table::all().remove_last();
             return result;
         }
-        scheduler().threads.name(child, *pthread);
-        GONE.get().remove(&*pthread);
+        table::all().name(child, *pthread);
+        GONE.borrow_mut().remove(&*pthread);
         // The thread's descriptor lies at the top of its stack.
-        child.stack = ((*pthread).saturating_sub(size as u64), *pthread);
-        super::openmp::creates_thread(t.frame.pc);
+        child.stack.set(((*pthread).saturating_sub(size as u64), *pthread));
+        super::openmp::creates_thread(t.frame.get().pc);
         super::loader::creates_thread(t);
         observe::thread_created(t.id, child.id);
         lock_order::created(t.id, child.id);
@@ -261,14 +264,14 @@ pub unsafe fn create(
             start: start as usize as u64,
         }));
     }
-    token::progress();
+    state::progress();
     point(Operation::Continue);
     0
 }
 
 /// Joins a thread.
-pub unsafe fn join(t: &mut Thread, pthread: pthread_t, result: *mut *mut c_void, deadline: u64) -> c_int {
-    let Some(child) = scheduler().threads.find(pthread) else {
+pub unsafe fn join(t: &Thread, pthread: pthread_t, result: *mut *mut c_void, deadline: u64) -> c_int {
+    let Some(child) = table::all().find(pthread) else {
         joins_gone(t, pthread);
         return libc::ESRCH;
     };
@@ -285,14 +288,14 @@ pub unsafe fn join(t: &mut Thread, pthread: pthread_t, result: *mut *mut c_void,
     } else {
         point(usual);
     }
-    super::cancel::test(t);
-    while !child.ended {
-        child.joining = true;
+    cancel::test(t);
+    while !child.ended.get() {
+        child.joining.set(true);
         let outcome = wait(t, Wait::Join(child.id), usual, deadline);
-        child.joining = false;
+        child.joining.set(false);
         match outcome {
-            Outcome::TimedOut if !child.ended => return libc::ETIMEDOUT,
-            Outcome::Interrupted => super::cancel::test(t),
+            Outcome::TimedOut if !child.ended.get() => return libc::ETIMEDOUT,
+            Outcome::Interrupted => cancel::test(t),
             _ => {}
         }
     }
@@ -301,14 +304,14 @@ pub unsafe fn join(t: &mut Thread, pthread: pthread_t, result: *mut *mut c_void,
 }
 
 /// A thread's handle is no more.
-fn forget(t: &mut Thread) {
-    GONE.get().insert(t.pthread, (t.id, t.detached));
-    scheduler().threads.forget(t);
+fn forget(t: &Thread) {
+    GONE.borrow_mut().insert(t.pthread.get(), (t.id, t.detached.get()));
+    table::all().forget(t);
 }
 
 /// Notes that a thread is joined whose handle is no more, if it was one.
 fn joins_gone(t: &Thread, pthread: pthread_t) {
-    match GONE.get().get(&pthread) {
+    match GONE.borrow().get(&pthread) {
         Some((thread, true)) => misuse::of_thread(t, MisuseKind::JoinDetached, *thread),
         Some((thread, false)) => misuse::of_thread(t, MisuseKind::JoinJoined, *thread),
         None => {}
@@ -317,18 +320,18 @@ fn joins_gone(t: &Thread, pthread: pthread_t) {
 
 /// Whether a thread cannot be joined, which is noted.
 fn refuses_join(t: &Thread, child: &Thread) -> bool {
-    if child.detached {
+    if child.detached.get() {
         misuse::of_thread(t, MisuseKind::JoinDetached, child.id);
-    } else if child.joining {
+    } else if child.joining.get() {
         misuse::of_thread(t, MisuseKind::JoinJoining, child.id);
     }
-    child.detached || child.joining
+    child.detached.get() || child.joining.get()
 }
 
-unsafe fn finish_join(t: &mut Thread, child: &mut Thread, result: *mut *mut c_void) -> c_int {
+unsafe fn finish_join(t: &Thread, child: &Thread, result: *mut *mut c_void) -> c_int {
     observe::thread_joined(t.id, child.id);
     lock_order::joined(t.id, child.id);
-    let pthread = child.pthread;
+    let pthread = child.pthread.get();
     forget(child);
     // SAFETY: the caller's thread and result.
     unsafe { real!(pthread_join: fn(pthread_t, *mut *mut c_void) -> c_int)(pthread, result) }
@@ -368,7 +371,7 @@ interpose! {
         }
     }
     fn pthread_tryjoin_np(t; pthread: pthread_t, result: *mut *mut c_void) -> c_int {
-        let Some(child) = scheduler().threads.find(pthread) else {
+        let Some(child) = table::all().find(pthread) else {
             joins_gone(t, pthread);
             return libc::ESRCH;
         };
@@ -376,27 +379,27 @@ interpose! {
             return libc::EINVAL;
         }
         point(Operation::Join(child.id));
-        if !child.ended {
+        if !child.ended.get() {
             mutex::failed_try(t);
             return libc::EBUSY;
         }
         finish_join(t, child, result)
     }
     fn pthread_detach(t; pthread: pthread_t) -> c_int {
-        let Some(child) = scheduler().threads.find(pthread) else {
-            if let Some((thread, detached)) = GONE.get().get(&pthread) {
+        let Some(child) = table::all().find(pthread) else {
+            if let Some((thread, detached)) = GONE.borrow().get(&pthread) {
                 let kind = if *detached { MisuseKind::DetachDetached } else { MisuseKind::DetachJoined };
                 misuse::of_thread(t, kind, *thread);
             }
             return libc::ESRCH;
         };
-        if child.detached {
+        if child.detached.get() {
             misuse::of_thread(t, MisuseKind::DetachDetached, child.id);
             return libc::EINVAL;
         }
-        child.detached = true;
-        if child.ended {
-            ENDED.get().push(pthread);
+        child.detached.set(true);
+        if child.ended.get() {
+            ENDED.borrow_mut().push(pthread);
             forget(child);
         }
         0

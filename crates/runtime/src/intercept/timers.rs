@@ -7,9 +7,11 @@ use crate::base::sys::{c_result, fail, sys};
 use crate::detect::observe;
 use crate::os::clock;
 use crate::os::timers::{self, Tells, Timer};
-use crate::sched::thread::{NEVER, StartRoutine, Thread};
-use crate::sched::token::{me, point, scheduler, wait};
-use crate::sched::wait::{Wait, word};
+use crate::sched::running::me;
+use crate::sched::state::scheduler;
+use crate::sched::token::{point, wait};
+use crate::thread::wait::{Wait, word};
+use crate::thread::{NEVER, StartRoutine, Thread, table};
 use alloc::boxed::Box;
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicI32, Ordering::Relaxed};
@@ -20,7 +22,7 @@ use libc::{c_int, itimerspec, pthread_attr_t, pthread_t, sigevent};
 const ABSOLUTE: c_int = 1;
 
 /// Winds a timer up and shows what was before; an error if a time is none.
-unsafe fn set(timer: &mut Timer, flags: c_int, new: *const itimerspec, old: *mut itimerspec) -> Result<(), c_int> {
+unsafe fn set(timer: &Timer, flags: c_int, new: *const itimerspec, old: *mut itimerspec) -> Result<(), c_int> {
     // SAFETY: the caller's times.
     unsafe {
         if new.is_null() {
@@ -66,10 +68,7 @@ unsafe fn tells(event: *const sigevent, timer: usize) -> Option<Tells> {
     let (to, signal) = match how {
         libc::SIGEV_NONE => (None, 0),
         libc::SIGEV_SIGNAL => (None, signal),
-        libc::SIGEV_THREAD_ID => (
-            Some(scheduler().threads.iter().find(|t| t.kernel_id == thread)?.id),
-            signal,
-        ),
+        libc::SIGEV_THREAD_ID => (Some(table::threads().find(|t| t.kernel_id.get() == thread)?.id), signal),
         _ => return None,
     };
     let known = signal == 0 || !crate::os::signals::synchronous(signal);
@@ -170,12 +169,12 @@ interpose! {
         let Some(timer) = timers::of_descriptor(fd) else {
             return c_result(sys!(libc::SYS_timerfd_settime, fd, flags, new, old)) as c_int;
         };
-        if let Err(error) = set(timer, flags, new, old) {
+        if let Err(error) = set(&timer, flags, new, old) {
             return fail(error);
         }
         let none: itimerspec = core::mem::zeroed();
         sys!(libc::SYS_timerfd_settime, fd, 0i32, &raw const none, 0usize);
-        scheduler().told = true;
+        scheduler().told.set(true);
         0
     }
     fn timerfd_gettime(t; fd: c_int, value: *mut itimerspec) -> c_int {
@@ -184,7 +183,7 @@ interpose! {
         let Some(timer) = timers::of_descriptor(fd) else {
             return c_result(sys!(libc::SYS_timerfd_gettime, fd, value)) as c_int;
         };
-        show(timer, value);
+        show(&timer, value);
         0
     }
     fn timer_create(_t; id: c_int, event: *mut sigevent, timer: *mut usize) -> c_int {
@@ -229,19 +228,19 @@ interpose! {
         if let Tells::Thread { count, .. } = own.tells {
             observe::release_edge(t.id, ObjectKind::Futex, count);
         }
-        set(own, flags, new, old).map_or_else(fail, |()| 0)
+        set(&own, flags, new, old).map_or_else(fail, |()| 0)
     }
     fn timer_gettime(t; timer: usize, value: *mut itimerspec) -> c_int {
         learns(t);
         let Some(own) = timers::numbered(timer) else {
             return real!(timer_gettime: fn(usize, *mut itimerspec) -> c_int)(timer, value);
         };
-        show(own, value);
+        show(&own, value);
         0
     }
     fn timer_getoverrun(_t; timer: usize) -> c_int {
         match timers::numbered(timer) {
-            Some(own) => own.count.min(c_int::MAX as u64) as c_int,
+            Some(own) => own.count.get().min(c_int::MAX as u64) as c_int,
             None => real!(timer_getoverrun: fn(usize) -> c_int)(timer),
         }
     }

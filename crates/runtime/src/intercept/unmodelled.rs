@@ -4,31 +4,12 @@
 //! of a kernel's timer (`SIGEV_THREAD`) it is one of the C library's own, which nobody sees: from the first such call
 //! on, threads that all wait may be woken from outside.
 
-use super::{interpose, not_modelled, notification};
+use crate::base::not_modelled::not_modelled;
 use crate::base::real::real;
+use crate::intercept::{interpose, notification};
+use crate::os::unmodelled::{self, takes_real_time};
 use core::ffi::c_void;
-use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use libc::{SIGEV_THREAD, c_int, sigevent};
-
-static MAY_WAKE: AtomicBool = AtomicBool::new(false);
-
-/// A timer of the kernel's was made, or an asynchronous operation begun.
-static TIMED: AtomicBool = AtomicBool::new(false);
-
-/// Whether real time may bring what somebody polls for.
-pub fn may_run_out() -> bool {
-    TIMED.load(Relaxed) || may_wake()
-}
-
-/// Whether a thread that nobody sees may wake those that wait.
-pub fn may_wake() -> bool {
-    MAY_WAKE.load(Relaxed)
-}
-
-/// Something was begun that real time brings to its end.
-pub fn takes_real_time() {
-    TIMED.store(true, Relaxed);
-}
 
 /// A timer of the kernel's is made that tells so.
 ///
@@ -39,7 +20,7 @@ pub unsafe fn timer(event: *const sigevent) {
     takes_real_time();
     // SAFETY: as our caller promises.
     if unsafe { event.as_ref() }.is_some_and(|event| event.sigev_notify == SIGEV_THREAD) {
-        MAY_WAKE.store(true, Relaxed);
+        unmodelled::wakes();
         crate::direct::unordered::stop("timer_create with SIGEV_THREAD");
     }
 }

@@ -16,6 +16,8 @@ use crate::memory::{stack, stacks};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::ops::Range;
+use core::sync::atomic::AtomicBool;
+use core::sync::atomic::Ordering::Relaxed;
 use deadheat_model::ThreadId;
 use deadheat_wire::record::{Memory, Stack};
 use hashbrown::HashMap;
@@ -158,7 +160,7 @@ pub fn allocated(thread: ThreadId, at: Frame, start: u64, size: u64) {
         stack: stacks::number(at, false, stack::bounds(at.stack)),
         freed: None,
     };
-    let heap = HEAP.get();
+    let heap = &mut *HEAP.borrow_mut();
     match Entry::of(start, &block) {
         Some(entry) => heap.note(entry),
         None => {
@@ -239,7 +241,7 @@ impl Heap {
 
 /// The block is given back by this thread, where the stack with this number stands ([`NO_STACK`]: unknown).
 pub fn freed(thread: ThreadId, stack: u32, start: u64) {
-    let heap = HEAP.get();
+    let heap = &mut *HEAP.borrow_mut();
     if !heap.is_settled()
         && let Some(entry) = Entry::packed(start, thread, stack, Entry::FREED)
     {
@@ -262,7 +264,7 @@ pub struct Known {
 
 /// The block that starts at an address.
 pub fn starting(start: u64) -> Option<Known> {
-    let heap = HEAP.get();
+    let heap = &mut *HEAP.borrow_mut();
     heap.settle();
     heap.blocks.get(&start).map(|block| Known {
         len: block.size,
@@ -273,7 +275,7 @@ pub fn starting(start: u64) -> Option<Known> {
 
 /// The block around an address.
 pub fn containing(address: u64) -> Option<Memory> {
-    let heap = HEAP.get();
+    let heap = &mut *HEAP.borrow_mut();
     heap.settle();
     if !heap.extent.contains(&address) {
         return None;
@@ -299,7 +301,7 @@ pub fn containing(address: u64) -> Option<Memory> {
 
 /// Blocks that were not kept for want of room.
 pub fn dropped() -> u64 {
-    let heap = HEAP.get();
+    let heap = &mut *HEAP.borrow_mut();
     if heap.blocks.len() + heap.logged > MOST {
         heap.settle();
     }
@@ -310,10 +312,23 @@ pub fn dropped() -> u64 {
 pub fn usable(start: u64) -> u64 {
     if start == 0 {
         0
-    } else if crate::hooks::quarantine::is_free(start) {
+    } else if crate::memory::starts::is_free(start) {
         1
     } else {
         // SAFETY: the program is about to free this block, so it is one.
         unsafe { libc::malloc_usable_size(start as *mut _) as u64 }
     }
+}
+
+/// The program defines `malloc` itself.
+static OWN: AtomicBool = AtomicBool::new(false);
+
+/// The program defines `malloc` itself, so that its blocks do not come through here.
+pub fn brings_its_own() {
+    OWN.store(true, Relaxed);
+}
+
+/// Whether the program's allocations do not come through here.
+pub fn is_passed_by() -> bool {
+    OWN.load(Relaxed)
 }

@@ -6,10 +6,11 @@
 //! [`unwind`]: crate::memory::unwind
 
 use crate::base::frames::{Frame, frame_pointer};
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::memory::unwind;
 use alloc::vec::Vec;
 use core::arch::asm;
+use core::cell::Cell;
 use deadheat_wire::record::Stack;
 
 /// Most frames of a stack.
@@ -18,11 +19,11 @@ pub const DEPTH: usize = 64;
 const LARGEST: u64 = 1 << 36;
 
 /// One past the highest address of the main thread's stack.
-static MAIN_END: Held<u64> = Held::new(0);
+static MAIN_END: Shared<Cell<u64>> = Shared::cell(0);
 
 /// Notes where the main thread's stack ends; called on it.
 pub fn start() {
-    *MAIN_END.get() = crate::memory::mapping(frame_pointer()).end;
+    MAIN_END.set(crate::memory::mapping(frame_pointer()).end);
 }
 
 /// The code addresses of a stack: `at` first, whose code address is exact if it is no return address. Never
@@ -61,14 +62,14 @@ pub fn frames_by(
 /// What may be read of the calling thread's stack from this address up.
 pub fn bounds(from: u64) -> (u64, u64) {
     let pointer = thread_pointer();
-    let main = *MAIN_END.get();
+    let main = MAIN_END.get();
     // glibc puts a thread's control block at the top of its stack; the main thread's lies elsewhere.
     if from < pointer && pointer - from < LARGEST && !(from < main && main < pointer) {
         (from, pointer)
     } else if from < main && main - from < LARGEST {
         (from, main)
     } else {
-        let (low, high) = crate::hooks::token::me_unsettled().map_or((0, 0), |t| t.alternate_stack);
+        let (low, high) = crate::thread::table::me_unsettled().map_or((0, 0), |t| t.alternate_stack.get());
         if (low..high).contains(&from) {
             (from, high)
         } else {

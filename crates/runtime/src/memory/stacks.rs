@@ -3,7 +3,7 @@
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
-use crate::hooks::thread::Thread;
+use crate::thread::Thread;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use deadheat_wire::record::Stack;
@@ -52,7 +52,7 @@ static STACKS: Held<Stacks> = Held::new(Stacks {
 
 /// How stacks are followed changed.
 pub fn rules_changed() {
-    STACKS.get().walks.clear();
+    STACKS.borrow_mut().walks.clear();
 }
 
 /// The number of the stack from a frame on; see [`crate::memory::stack::walk`].
@@ -62,10 +62,9 @@ pub fn number(at: Frame, exact: bool, bounds: (u64, u64)) -> u32 {
 
 #[inline(always)]
 fn number_of_depth(at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> u32 {
-    let stacks = STACKS.get();
     let mixed = (at.pc ^ at.frame.rotate_left(23) ^ at.stack ^ depth as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let slot = (mixed >> (64 - WALKS.ilog2())) as usize;
-    if let Some(Some(walk)) = stacks.walks.get(slot)
+    if let Some(Some(walk)) = STACKS.borrow().walks.get(slot)
         && walk.depth == depth
         && walk.holds(at, exact, bounds)
     {
@@ -76,7 +75,7 @@ fn number_of_depth(at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> 
 
 #[inline(never)]
 fn walk_anew(slot: usize, at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> u32 {
-    let stacks = STACKS.get();
+    let stacks = &mut *STACKS.borrow_mut();
     stacks.walks.resize_with(WALKS, || None);
     let mut walk = stacks.walks[slot].take().unwrap_or_default();
     let mut frames = ([0; DEPTH], 0);
@@ -108,11 +107,11 @@ pub fn last_of(t: &Thread, exact: bool) -> u32 {
 /// The same for only the innermost `depth` frames of that stack.
 pub fn innermost_of(t: &Thread, exact: bool, depth: usize) -> u32 {
     // A thread that has not called the runtime yet has no frame.
-    let bounds = match t.frame.stack {
+    let bounds = match t.frame.get().stack {
         0 => (0, 0),
         pointer => crate::memory::stack::bounds(pointer),
     };
-    number_of_depth(t.frame, exact, bounds, depth.min(DEPTH))
+    number_of_depth(t.frame.get(), exact, bounds, depth.min(DEPTH))
 }
 
 impl Stacks {
@@ -129,5 +128,5 @@ impl Stacks {
 
 /// The stack with this number.
 pub fn get(number: u32) -> Stack {
-    STACKS.get().list.get(number as usize).cloned().unwrap_or_default()
+    STACKS.borrow().list.get(number as usize).cloned().unwrap_or_default()
 }

@@ -96,7 +96,7 @@ static UNWINDER: Held<Unwinder> = Held::new(Unwinder {
 
 /// What was loaded changed: everything is looked up anew.
 pub fn modules_changed() {
-    let unwinder = UNWINDER.get();
+    let unwinder = &mut *UNWINDER.borrow_mut();
     unwinder.modules.clear();
     unwinder.rules.clear();
     unwinder.long_functions.clear();
@@ -115,7 +115,7 @@ pub fn up(at: Frame, exact: bool, bounds: (u64, u64)) -> Option<Frame> {
 #[inline]
 pub fn up_by(at: Frame, exact: bool, (low, high): (u64, u64), mut read: impl FnMut(u64, u64)) -> Option<Frame> {
     let code = at.pc.wrapping_sub(u64::from(!exact));
-    match UNWINDER.get().rule(code) {
+    match UNWINDER.borrow_mut().rule(code) {
         Rule::Outermost => None,
         Rule::Known {
             by_frame,
@@ -244,7 +244,7 @@ impl Unwinder {
 
 /// Where the function begins that holds a code address.
 pub fn function_of(code: u64) -> Option<u64> {
-    let unwinder = UNWINDER.get();
+    let unwinder = &mut *UNWINDER.borrow_mut();
     let module = unwinder.module(code)?;
     Some(entry(&unwinder.modules[module], code)?.0.initial_address())
 }

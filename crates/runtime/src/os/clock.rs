@@ -4,9 +4,10 @@
 //! clock read, and jumps to the next deadline when every thread waits for time. In an observed run it follows the
 //! machine's clock instead.
 
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::base::sys::sys;
-use crate::sched::thread::NEVER;
+use crate::thread::NEVER;
+use core::cell::Cell;
 use libc::timespec;
 
 /// What an operation or a clock read costs.
@@ -17,56 +18,57 @@ const FAST_TICK: u64 = 1;
 const UPTIME: u64 = 86_400_000_000_000;
 
 struct Clock {
-    now: u64,
+    now: Cell<u64>,
     /// Of that, what passed without anybody running.
-    slept: u64,
+    slept: Cell<u64>,
     /// Operations that are still to take a [`FAST_TICK`].
-    fast: u64,
+    fast: Cell<u64>,
     /// The machine's clock at the start, if this one follows it; else 0.
-    origin: u64,
-    epoch: u64,
-    timer: u64,
-    interval: u64,
+    origin: Cell<u64>,
+    epoch: Cell<u64>,
+    timer: Cell<u64>,
+    interval: Cell<u64>,
 }
 
-static CLOCK: Held<Clock> = Held::new(Clock {
-    now: 0,
-    slept: 0,
-    fast: 0,
-    origin: 0,
-    epoch: 0,
-    timer: NEVER,
-    interval: 0,
+static CLOCK: Shared<Clock> = Shared(Clock {
+    now: Cell::new(0),
+    slept: Cell::new(0),
+    fast: Cell::new(0),
+    origin: Cell::new(0),
+    epoch: Cell::new(0),
+    timer: Cell::new(NEVER),
+    interval: Cell::new(0),
 });
 
 /// Sets the real-time clock at start.
 pub fn start(epoch: u64) {
-    CLOCK.get().epoch = epoch;
+    CLOCK.epoch.set(epoch);
 }
 
 /// The clock follows the machine's from now on.
 pub fn follow_real_time() {
-    let clock = CLOCK.get();
-    (clock.epoch, clock.origin) = (super::observations::time_of_day(libc::CLOCK_REALTIME), real_time());
+    let clock = &*CLOCK;
+    clock.epoch.set(time_of_day(libc::CLOCK_REALTIME));
+    clock.origin.set(real_time());
 }
 
 /// Whether it does.
 #[inline(always)]
 pub fn is_real() -> bool {
-    CLOCK.get().origin != 0
+    CLOCK.origin.get() != 0
 }
 
 /// Reads the machine's clock, if this one follows it.
 #[inline]
 pub fn catch_up() {
     if is_real() {
-        CLOCK.get().now = real_time() - CLOCK.get().origin;
+        CLOCK.now.set(real_time() - CLOCK.origin.get());
     }
 }
 
 /// Time passed.
 pub fn now() -> u64 {
-    CLOCK.get().now
+    CLOCK.now.get()
 }
 
 /// One operation's worth of time passes.
@@ -77,13 +79,13 @@ pub fn tick() {
 /// As [`tick`], so often.
 #[inline]
 pub fn ticks(count: u64) {
-    let clock = CLOCK.get();
+    let clock = &*CLOCK;
     if is_real() {
         return;
     }
-    let fast = count.min(clock.fast);
-    clock.fast -= fast;
-    clock.now += fast * FAST_TICK + (count - fast) * TICK;
+    let fast = count.min(clock.fast.get());
+    clock.fast.update(|old| old - fast);
+    clock.now.update(|old| old + (fast * FAST_TICK + (count - fast) * TICK));
 }
 
 /// A thread has made `count` loop iterations without a scheduling point. Each takes a nanosecond.
@@ -95,31 +97,31 @@ pub fn iterations(count: u64) {
 
 /// The next `count` operations take almost no time, as on a very fast machine.
 pub fn speed_up(count: u64) {
-    CLOCK.get().fast = count;
+    CLOCK.fast.set(count);
 }
 
 /// Whether operations take almost no time.
 pub fn is_fast() -> bool {
-    CLOCK.get().fast > 0
+    CLOCK.fast.get() > 0
 }
 
 /// Time passes until at least this moment.
 pub fn advance_to(moment: u64) {
-    let clock = CLOCK.get();
-    clock.slept += moment.saturating_sub(clock.now);
-    clock.now = clock.now.max(moment);
+    let clock = &*CLOCK;
+    clock.slept.update(|old| old + moment.saturating_sub(clock.now.get()));
+    clock.now.set(clock.now.get().max(moment));
 }
 
 /// Somebody works until at least this moment.
 pub fn work_to(moment: u64) {
-    let clock = CLOCK.get();
-    clock.now = clock.now.max(moment);
+    let clock = &*CLOCK;
+    clock.now.set(clock.now.get().max(moment));
 }
 
 /// Time for which somebody ran.
 pub fn worked() -> u64 {
-    let clock = CLOCK.get();
-    clock.now - clock.slept
+    let clock = &*CLOCK;
+    clock.now.get() - clock.slept.get()
 }
 
 /// The machine's uptime.
@@ -129,10 +131,10 @@ pub fn uptime() -> u64 {
 
 /// Time passes until this moment before its turn, which brings no end of the interval timer nearer that is farther away.
 pub fn hurry(moment: u64, far: u64) {
-    let clock = CLOCK.get();
-    let passes = moment.saturating_sub(clock.now);
-    if clock.timer != NEVER && clock.timer > clock.now.saturating_add(far) {
-        clock.timer = clock.timer.saturating_add(passes).min(NEVER - 1);
+    let clock = &*CLOCK;
+    let passes = moment.saturating_sub(clock.now.get());
+    if clock.timer.get() != NEVER && clock.timer.get() > clock.now.get().saturating_add(far) {
+        clock.timer.set(clock.timer.get().saturating_add(passes).min(NEVER - 1));
     }
     advance_to(moment);
 }
@@ -140,7 +142,7 @@ pub fn hurry(moment: u64, far: u64) {
 /// Value at start of a clock, `None` if the runtime leaves that clock alone.
 pub fn base(id: i32) -> Option<u64> {
     match id {
-        libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI => Some(CLOCK.get().epoch),
+        libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI => Some(CLOCK.epoch.get()),
         libc::CLOCK_MONOTONIC | libc::CLOCK_MONOTONIC_RAW | libc::CLOCK_MONOTONIC_COARSE | libc::CLOCK_BOOTTIME => {
             Some(UPTIME)
         }
@@ -202,25 +204,25 @@ pub fn timespec(nanoseconds: u64) -> timespec {
 /// Sets the interval timer of real time; returns what was left and the interval before.
 pub fn set_timer(first: u64, interval: u64) -> (u64, u64) {
     let old = timer();
-    let clock = CLOCK.get();
-    clock.timer = if first == 0 {
+    let clock = &*CLOCK;
+    clock.timer.set(if first == 0 {
         NEVER
     } else {
-        clock.now.saturating_add(first)
-    };
-    clock.interval = interval;
+        clock.now.get().saturating_add(first)
+    });
+    clock.interval.set(interval);
     old
 }
 
 /// What is left on the interval timer, and its interval.
 pub fn timer() -> (u64, u64) {
-    let clock = CLOCK.get();
-    let left = if clock.timer == NEVER {
+    let clock = &*CLOCK;
+    let left = if clock.timer.get() == NEVER {
         0
     } else {
-        clock.timer.saturating_sub(clock.now).max(1_000)
+        clock.timer.get().saturating_sub(clock.now.get()).max(1_000)
     };
-    (left, clock.interval)
+    (left, clock.interval.get())
 }
 
 /// The process becomes another program, which keeps the interval timer: the kernel has it meanwhile.
@@ -267,20 +269,20 @@ fn kernel_timer(new: [u64; 2], old: Option<&mut [u64; 2]>) {
 
 /// When the interval timer goes off.
 pub fn timer_deadline() -> u64 {
-    CLOCK.get().timer
+    CLOCK.timer.get()
 }
 
 /// Whether the interval timer went off; winds it up again.
 pub fn timer_fired() -> bool {
-    let clock = CLOCK.get();
-    if clock.timer > clock.now {
+    let clock = &*CLOCK;
+    if clock.timer.get() > clock.now.get() {
         return false;
     }
-    clock.timer = if clock.interval == 0 {
+    clock.timer.set(if clock.interval.get() == 0 {
         NEVER
     } else {
-        clock.now.saturating_add(clock.interval)
-    };
+        clock.now.get().saturating_add(clock.interval.get())
+    });
     true
 }
 
@@ -289,5 +291,13 @@ pub fn real_time() -> u64 {
     let mut time = timespec(0);
     // SAFETY: the kernel fills the buffer.
     unsafe { crate::base::sys::sys!(libc::SYS_clock_gettime, libc::CLOCK_MONOTONIC, &raw mut time) };
+    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
+}
+
+/// Nanoseconds since the epoch on one of the machine's own clocks.
+pub fn time_of_day(clock: libc::clockid_t) -> u64 {
+    let mut time = timespec(0);
+    // SAFETY: the kernel fills the buffer.
+    unsafe { sys!(libc::SYS_clock_gettime, clock, &raw mut time) };
     time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }

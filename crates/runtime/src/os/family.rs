@@ -29,18 +29,20 @@ mod looking;
 
 pub use entries::{born, ended, forked, made, name, started};
 
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::base::report;
 use crate::base::sys::getpid;
 use crate::base::sys::sys;
 use crate::os::rest::{self, Rest};
 use crate::os::{clock, descriptors};
-use crate::sched::thread::NEVER;
-use crate::sched::token::scheduler;
+use crate::sched::state::scheduler;
+use crate::thread::NEVER;
+use alloc::string::String;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::sync::atomic::Ordering::*;
 use deadheat_wire::channel::{ADOPTED_AT, PARENT_AT, PROCESSES_AT, TIME_AT};
-use deadheat_wire::record::{Notice, Record};
+use deadheat_wire::record::{Notice, Record, Started};
 use entries::{FOREIGN, IDLE, LOOKS_AROUND, OUTSIDE, RUNS, SETTLES, entry_of, others, process, unborn};
 use looking::look;
 
@@ -66,46 +68,46 @@ const MOST_SETTLING: u32 = 32;
 /// A wait for others to come to rest.
 struct Waiting {
     /// Number of our entry, if there was one left.
-    own: Option<usize>,
+    own: Cell<Option<usize>>,
     /// What we say there.
-    said: u32,
+    said: Cell<u32>,
     /// The deadline that it is about.
-    deadline: u64,
+    deadline: Cell<u64>,
     /// The machine's clock, this process's and the common time when it began, and how long it is to be.
-    begun: u64,
-    own_time: u64,
-    common: u64,
-    span: u64,
-    looks: u32,
+    begun: Cell<u64>,
+    own_time: Cell<u64>,
+    common: Cell<u64>,
+    span: Cell<u64>,
+    looks: Cell<u32>,
     /// What is left of [`EXTRA`].
-    extra: u64,
-    impatient: bool,
+    extra: Cell<u64>,
+    impatient: Cell<bool>,
     /// Others may do something since this process looked last.
-    stirred: bool,
+    stirred: Cell<bool>,
     /// There were none, and this process has made none since.
-    nobody: bool,
-    look_patience: u64,
+    nobody: Cell<bool>,
+    look_patience: Cell<u64>,
 }
 
-static WAITING: Held<Waiting> = Held::new(Waiting {
-    own: None,
-    said: RUNS,
-    deadline: NEVER,
-    begun: 0,
-    own_time: 0,
-    common: 0,
-    span: 0,
-    looks: 0,
-    extra: EXTRA,
-    impatient: false,
-    stirred: false,
-    nobody: false,
-    look_patience: LOOK_PATIENCE,
+static WAITING: Shared<Waiting> = Shared(Waiting {
+    own: Cell::new(None),
+    said: Cell::new(RUNS),
+    deadline: Cell::new(NEVER),
+    begun: Cell::new(0),
+    own_time: Cell::new(0),
+    common: Cell::new(0),
+    span: Cell::new(0),
+    looks: Cell::new(0),
+    extra: Cell::new(EXTRA),
+    impatient: Cell::new(false),
+    stirred: Cell::new(false),
+    nobody: Cell::new(false),
+    look_patience: Cell::new(LOOK_PATIENCE),
 });
 
 /// This process ends, or becomes another program: leaves its clock.
 pub fn leaves() {
-    if let Some(entry) = WAITING.get().own.and_then(process) {
+    if let Some(entry) = WAITING.own.get().and_then(process) {
         entry.clock.store(clock::now(), Release);
     }
 }
@@ -126,22 +128,25 @@ pub fn start() {
         let own_parent = unsafe { sys!(libc::SYS_getppid) } as u32;
         let _ = parent.compare_exchange(0, own_parent, Relaxed, Relaxed);
     }
-    let waiting = WAITING.get();
-    waiting.own = entry_of(getpid() as u32);
-    if let Some(entry) = waiting.own.and_then(process) {
+    let waiting = &*WAITING;
+    waiting.own.set(entry_of(getpid() as u32));
+    if let Some(entry) = waiting.own.get().and_then(process) {
         entry.does.store(RUNS, Release);
         entry.name.store(name().next_program().0, Release);
     }
-    (waiting.said, waiting.deadline, waiting.extra) = (RUNS, NEVER, EXTRA);
-    (waiting.stirred, waiting.nobody) = (true, false);
+    waiting.said.set(RUNS);
+    waiting.deadline.set(NEVER);
+    waiting.extra.set(EXTRA);
+    waiting.stirred.set(true);
+    waiting.nobody.set(false);
     if others().any(|(_, id, _)| !rest::is_gone(id)) {
-        scheduler().others = true;
+        scheduler().others.set(true);
     }
 }
 
 /// This process goes on in the place of its parent, a server of runs.
 pub fn replaces(server: u32) {
-    if let Some(entry) = WAITING.get().own.and_then(process) {
+    if let Some(entry) = WAITING.own.get().and_then(process) {
         entry.id.store(getpid() as u32, Release);
     }
     if let Some(parent) = report::header(PARENT_AT) {
@@ -151,10 +156,11 @@ pub fn replaces(server: u32) {
 
 /// A process is about to be made: it works, although nobody finds it if its parent ends at once.
 pub fn forks() {
-    crate::hooks::start_up::end();
+    crate::events::before_process();
     crate::os::launches::mark();
-    let waiting = WAITING.get();
-    (waiting.stirred, waiting.nobody) = (true, false);
+    let waiting = &*WAITING;
+    waiting.stirred.set(true);
+    waiting.nobody.set(false);
     entries::makes();
 }
 
@@ -187,81 +193,88 @@ fn common_time() -> u64 {
 
 /// Says what this process does from now on.
 fn say(does: u32, deadline: u64) {
-    let waiting = WAITING.get();
-    if waiting.said == does && (does == RUNS || waiting.deadline == deadline) {
+    let waiting = &*WAITING;
+    if waiting.said.get() == does && (does == RUNS || waiting.deadline.get() == deadline) {
         return;
     }
     let common = common_time();
-    if waiting.said != RUNS {
-        let passed = common.saturating_sub(waiting.common);
-        clock::advance_to(waiting.own_time.saturating_add(passed));
+    if waiting.said.get() != RUNS {
+        let passed = common.saturating_sub(waiting.common.get());
+        clock::advance_to(waiting.own_time.get().saturating_add(passed));
     }
-    (waiting.said, waiting.deadline) = (does, deadline);
-    (waiting.begun, waiting.own_time, waiting.common) = (clock::real_time(), clock::now(), common);
-    waiting.looks = 0;
-    waiting.span = deadline.saturating_sub(clock::now());
-    let Some(entry) = waiting.own.and_then(process) else {
+    waiting.said.set(does);
+    waiting.deadline.set(deadline);
+    waiting.begun.set(clock::real_time());
+    waiting.own_time.set(clock::now());
+    waiting.common.set(common);
+    waiting.looks.set(0);
+    waiting.span.set(deadline.saturating_sub(clock::now()));
+    let Some(entry) = waiting.own.get().and_then(process) else {
         return;
     };
-    entry.until.store(common.saturating_add(waiting.span), Release);
+    entry.until.store(common.saturating_add(waiting.span.get()), Release);
     entry.does.store(does, Release);
 }
 
 /// Somebody can run.
 pub fn runs() {
-    if WAITING.get().said != RUNS {
+    if WAITING.said.get() != RUNS {
         say(RUNS, NEVER);
     }
 }
 
 /// Nobody can run but by what comes from outside, for which the process waits in real time.
 pub fn waits_outside(deadline: u64) {
-    if scheduler().others {
+    if scheduler().others.get() {
         say(OUTSIDE, deadline);
     }
 }
 
 /// The real time of a wait for the outside is over; whether others have kept its time from running out since.
 pub fn is_overdue(deadline: u64) -> bool {
-    let waiting = WAITING.get();
-    let same = waiting.said == OUTSIDE && waiting.deadline == deadline;
-    same && deadline != NEVER && clock::real_time() - waiting.begun >= waiting.span
+    let waiting = &*WAITING;
+    let same = waiting.said.get() == OUTSIDE && waiting.deadline.get() == deadline;
+    same && deadline != NEVER && clock::real_time() - waiting.begun.get() >= waiting.span.get()
 }
 
 /// This process did something by which others may come to run.
 pub fn stirred() {
-    WAITING.get().stirred = true;
+    WAITING.stirred.set(true);
 }
 
 /// Before a look at what others may have done: waits until they rest, unless nothing has come to run since the last time.
 pub fn settle() {
-    let waiting = WAITING.get();
-    if waiting.stirred && !waiting.nobody && waiting.said == RUNS && scheduler().others {
+    let waiting = &*WAITING;
+    if waiting.stirred.get() && !waiting.nobody.get() && waiting.said.get() == RUNS && scheduler().others.get() {
         come_to_rest();
     }
 }
 
 /// Waits until others rest, so that all that they did can be seen.
 pub fn come_to_rest() {
-    if !scheduler().others || clock::is_real() {
+    if !scheduler().others.get() || clock::is_real() {
         return;
     }
-    let waiting = WAITING.get();
+    let waiting = &*WAITING;
     if are_many() {
-        waiting.stirred = false;
+        waiting.stirred.set(false);
         note_impatience(waiting);
         return;
     }
     say(SETTLES, NEVER);
     loop {
-        waiting.nobody = !unborn() && !is_there();
-        if waiting.nobody || !unborn() && look(waiting) != Rest::Runs {
-            waiting.stirred = false;
-            waiting.look_patience = (waiting.look_patience * 2).min(LOOK_PATIENCE);
+        waiting.nobody.set(!unborn() && !is_there());
+        if waiting.nobody.get() || !unborn() && look(waiting) != Rest::Runs {
+            waiting.stirred.set(false);
+            waiting
+                .look_patience
+                .set((waiting.look_patience.get() * 2).min(LOOK_PATIENCE));
             break;
         }
-        if clock::real_time() - waiting.begun >= waiting.look_patience {
-            waiting.look_patience = (waiting.look_patience / 2).max(LEAST_LOOK_PATIENCE);
+        if clock::real_time() - waiting.begun.get() >= waiting.look_patience.get() {
+            waiting
+                .look_patience
+                .set((waiting.look_patience.get() / 2).max(LEAST_LOOK_PATIENCE));
             note_impatience(waiting);
             break;
         }
@@ -301,7 +314,7 @@ pub fn has_foreign() -> bool {
 /// Whether time may go to this moment, at which somebody's wait is let run out who, as others, could also go on by what
 /// comes: all others rest, or were waited for long enough. If not, a little real time has passed.
 pub fn lets_hurry(deadline: u64) -> bool {
-    if !scheduler().others || deadline <= clock::now() {
+    if !scheduler().others.get() || deadline <= clock::now() {
         return true;
     }
     say(IDLE, deadline);
@@ -310,7 +323,7 @@ pub fn lets_hurry(deadline: u64) -> bool {
 
 /// The same where nobody can run: nothing must have come either. If not, something may have come.
 pub fn lets_pass(deadline: u64) -> bool {
-    if !scheduler().others || deadline <= clock::now() {
+    if !scheduler().others.get() || deadline <= clock::now() {
         return true;
     }
     say(IDLE, deadline);
@@ -323,12 +336,12 @@ pub fn lets_time_out() -> bool {
 }
 
 fn passes(unless_something_came: bool) -> bool {
-    let waiting = WAITING.get();
-    if waiting.said == RUNS {
+    let waiting = &*WAITING;
+    if waiting.said.get() == RUNS {
         return true;
     }
-    let passed = clock::real_time() - waiting.begun;
-    let longest = waiting.span.saturating_mul(PATIENCE).max(LEAST_PATIENCE);
+    let passed = clock::real_time() - waiting.begun.get();
+    let longest = waiting.span.get().saturating_mul(PATIENCE).max(LEAST_PATIENCE);
     let rest = if unborn() {
         Rest::Runs
     } else if is_there() {
@@ -338,8 +351,8 @@ fn passes(unless_something_came: bool) -> bool {
     };
     let ready = match rest {
         Rest::Waits => true,
-        Rest::Sleeps => passed >= waiting.span,
-        Rest::Runs => passed >= longest.min(waiting.span.saturating_add(waiting.extra)),
+        Rest::Sleeps => passed >= waiting.span.get(),
+        Rest::Runs => passed >= longest.min(waiting.span.get().saturating_add(waiting.extra.get())),
     };
     if !ready {
         nap(waiting, true);
@@ -350,35 +363,53 @@ fn passes(unless_something_came: bool) -> bool {
         return false;
     }
     if rest == Rest::Runs {
-        waiting.extra = waiting.extra.saturating_sub(passed.saturating_sub(waiting.span));
+        waiting.extra.set(
+            waiting
+                .extra
+                .get()
+                .saturating_sub(passed.saturating_sub(waiting.span.get())),
+        );
         note_impatience(waiting);
     }
-    if let (Some(entry), Some(time)) = (waiting.own.and_then(process), report::header_time(TIME_AT)) {
+    if let (Some(entry), Some(time)) = (waiting.own.get().and_then(process), report::header_time(TIME_AT)) {
         time.fetch_max(entry.until.load(Acquire), AcqRel);
     }
     true
 }
 
-fn note_impatience(waiting: &mut Waiting) {
-    if !core::mem::replace(&mut waiting.impatient, true) {
+fn note_impatience(waiting: &Waiting) {
+    if !waiting.impatient.replace(true) {
         let reason = "another process of the program did not become idle, so deadheat stopped waiting for it".into();
         report::write(&Record::Notice(Notice::NotReplayable { reason }));
     }
 }
 
 /// A little real time passes, no more than until something comes that somebody waits for, if that `wakes`.
-fn nap(waiting: &mut Waiting, wakes: bool) {
-    waiting.looks += 1;
-    if waiting.looks <= QUICK_LOOKS {
+fn nap(waiting: &Waiting, wakes: bool) {
+    waiting.looks.update(|old| old + 1);
+    if waiting.looks.get() <= QUICK_LOOKS {
         // SAFETY: no arguments.
         unsafe { sys!(libc::SYS_sched_yield) };
         return;
     }
-    let time = (NAP * u64::from(waiting.looks - QUICK_LOOKS)).min(LONGEST_NAP);
+    let time = (NAP * u64::from(waiting.looks.get() - QUICK_LOOKS)).min(LONGEST_NAP);
     if !wakes || descriptors::poll(time) {
         // What came is not looked at yet.
         let time = clock::timespec(time);
         // SAFETY: our own time.
         unsafe { sys!(libc::SYS_nanosleep, &raw const time, 0usize) };
     }
+}
+
+/// The first record of a process.
+pub fn announce(parent: Option<u32>, opaque_libraries: Vec<String>) {
+    report::write(&Record::Started(Started {
+        version: deadheat_wire::VERSION,
+        pid: crate::base::sys::getpid() as u32,
+        parent,
+        name: name(),
+        program: crate::memory::executable(),
+        fixed_addresses: crate::base::fixed_addresses::has_fixed_addresses(),
+        opaque_libraries,
+    }));
 }

@@ -37,19 +37,19 @@ static CHANGES: Held<Changes> = Held::new(Changes {
 /// `plan` is the path of the run's plan.
 pub fn start(plan: &[u8]) {
     let shared = report::header(SHARED_FILES_AT).map_or(0, |word| word.load(Relaxed));
-    let changes = CHANGES.get();
+    let changes = &mut *CHANGES.borrow_mut();
     changes.scratch = (shared != 0).then(|| split(split(plan).0).0.to_vec());
     changes.has_overlays = shared == SHARES_ALL_BUT_OVERLAYS;
 }
 
 /// Whether an attempt to change a file ends this process.
 pub fn set_checkpoint(is_checkpoint: bool) {
-    CHANGES.get().is_checkpoint = is_checkpoint;
+    CHANGES.borrow_mut().is_checkpoint = is_checkpoint;
 }
 
 /// Call this before the change: a start-up that is given up must leave nothing behind.
 pub fn attempt() {
-    if CHANGES.get().is_checkpoint {
+    if CHANGES.borrow().is_checkpoint {
         exit_group(settings::REFUSED);
     }
 }
@@ -68,7 +68,7 @@ pub enum Change {
 /// # Safety
 /// `path` is null or a C string.
 pub unsafe fn changed(change: Change, directory: c_int, path: *const c_char) {
-    let changes = CHANGES.get();
+    let changes = &mut *CHANGES.borrow_mut();
     let Some(scratch) = changes.scratch.as_deref().filter(|_| !path.is_null()) else {
         return;
     };
@@ -90,15 +90,21 @@ pub unsafe fn changed(change: Change, directory: c_int, path: *const c_char) {
         Some(path) if change == Change::Temporary && changes.temporary.len() < MAX_TEMPORARY => {
             changes.temporary.push(path)
         }
-        Some(path) => shared(String::from_utf8_lossy(&path).into()),
+        Some(path) => changes.note_shared(String::from_utf8_lossy(&path).into()),
         None => {}
     }
 }
 
 /// The program uses something of this name that outlives its run.
 pub fn shared(name: String) {
-    if CHANGES.get().scratch.take().is_some() {
-        report::write(&Record::SharedFile(name));
+    CHANGES.borrow_mut().note_shared(name);
+}
+
+impl Changes {
+    fn note_shared(&mut self, name: String) {
+        if self.scratch.take().is_some() {
+            report::write(&Record::SharedFile(name));
+        }
     }
 }
 

@@ -14,6 +14,7 @@ pub use start::{attach_observed, begin, fall_back, has_started};
 use crate::base::held::Held;
 use crate::base::real::real;
 use crate::base::sys::{getpid, sys};
+use crate::os::clock;
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use deadheat_wire::invocation::{hash, marker};
@@ -57,11 +58,11 @@ fn attach(command: Name, own: Name) {
     extern "C" fn exits(status: c_int, _: *mut c_void) {
         note_exit(status);
     }
-    *INVOCATION.get() = Invocation {
+    *INVOCATION.borrow_mut() = Invocation {
         command,
         own,
         process: getpid(),
-        started: super::observations::time_of_day(libc::CLOCK_REALTIME),
+        started: clock::time_of_day(libc::CLOCK_REALTIME),
     };
     IS_RECORDED.store(true, Relaxed);
     // SAFETY: a handler that needs no argument.

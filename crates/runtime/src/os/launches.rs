@@ -7,7 +7,7 @@
 use crate::base::bytes::c_string;
 use crate::base::sys::{getpid, sys};
 use crate::base::{report, settings};
-use crate::os::observations::time_of_day;
+use crate::os::clock::time_of_day;
 use alloc::string::String;
 use alloc::vec::Vec;
 use deadheat_wire::plan::RECORD_VARIABLE;

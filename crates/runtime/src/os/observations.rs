@@ -4,9 +4,9 @@
 //! repeats such a run with that count as its bound. The repetition then has an end and a schedule hash, also if the
 //! program never reaches another scheduling point.
 
-use crate::base::sys::sys;
 use crate::base::{report, settings};
-use crate::os::{clock, ending};
+use crate::os::clock::time_of_day;
+use crate::os::ending;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use deadheat_wire::channel::{LAST_NEWS_AT, OBSERVATIONS_AT};
 
@@ -36,12 +36,4 @@ pub fn note_time() {
     if let Some(time) = report::header_time(LAST_NEWS_AT) {
         time.store(time_of_day(libc::CLOCK_REALTIME), Relaxed);
     }
-}
-
-/// Nanoseconds since the epoch on one of the machine's own clocks.
-pub fn time_of_day(clock: libc::clockid_t) -> u64 {
-    let mut time = clock::timespec(0);
-    // SAFETY: the kernel fills the buffer.
-    unsafe { sys!(libc::SYS_clock_gettime, clock, &raw mut time) };
-    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }

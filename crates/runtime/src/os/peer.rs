@@ -17,7 +17,7 @@ use crate::base::sys::{getpid, sys};
 use crate::os::clock::timespec;
 use crate::os::rest::{self, Rest};
 use crate::os::signals;
-use crate::sched::token::scheduler;
+use crate::thread::table;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::*};
 use deadheat_wire::channel::{ANSWERED_AT, ASKED_AT, NO_PEER, PEER_AT, PEER_AWAITED, PEER_ENDED};
@@ -126,7 +126,8 @@ fn come_to_rest() -> Rest {
                 PATIENT_FOR.store((patience / 2).max(LEAST_PATIENCE), Relaxed);
                 if !IMPATIENT.swap(true, Relaxed) {
                     let reason =
-                        "the client did not become idle (it computes or polls), so deadheat stopped waiting for it".into();
+                        "the client did not become idle (it computes or polls), so deadheat stopped waiting for it"
+                            .into();
                     report::write(&Record::Notice(Notice::NotReplayable { reason }));
                 }
                 return Rest::Runs;
@@ -202,7 +203,7 @@ fn stop() {
         return;
     }
     let bit = signals::bit(libc::SIGTERM);
-    let heard = scheduler().threads.iter().any(|t| t.mask & bit == 0);
+    let heard = table::threads().any(|t| t.mask.get() & bit == 0);
     if heard {
         signals::post(libc::SIGTERM);
     } else {

@@ -5,17 +5,18 @@
 //! not block it. Signals that a thread sends to itself or to its process never reach the kernel.
 
 use crate::base::frames::Frame;
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use crate::base::real::real;
 use crate::base::sys::{errno, getpid, set_errno, sys};
-use crate::os::descriptors::{OTHERS, tells_by, told_by};
+use crate::events;
 use crate::os::ending;
+use crate::sched::state::scheduler;
 use crate::sched::switching;
-use crate::sched::thread::Thread;
-use crate::sched::token::scheduler;
 use crate::sched::trail::Event;
-use crate::sched::wait::Wait;
+use crate::thread::wait::Wait;
+use crate::thread::{Thread, table};
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering::*};
 use deadheat_model::ThreadId;
@@ -52,25 +53,25 @@ struct Sent {
 const FIRST_QUEUED: i32 = 34;
 
 struct Signals {
-    handlers: [Handler; 65],
+    handlers: [Cell<Handler>; 65],
     /// What came with the last of each that the kernel delivered.
-    infos: [Info; 65],
+    infos: [Cell<Info>; 65],
     /// Those that are pending, in order.
-    sent: Vec<Sent>,
+    sent: Held<Vec<Sent>>,
     /// Pending for the process: every thread blocks them.
-    process: u64,
+    process: Cell<u64>,
     /// Read from descriptors.
-    watched: u64,
-    installed: bool,
+    watched: Cell<u64>,
+    installed: Cell<bool>,
 }
 
-static SIGNALS: Held<Signals> = Held::new(Signals {
-    handlers: [DEFAULT; 65],
-    infos: [[0; 16]; 65],
-    sent: Vec::new(),
-    process: 0,
-    watched: 0,
-    installed: false,
+static SIGNALS: Shared<Signals> = Shared(Signals {
+    handlers: [const { Cell::new(DEFAULT) }; 65],
+    infos: [const { Cell::new([0; 16]) }; 65],
+    sent: Held::new(Vec::new()),
+    process: Cell::new(0),
+    watched: Cell::new(0),
+    installed: Cell::new(false),
 });
 /// Came from the kernel, not yet looked at.
 static ARRIVED: AtomicU64 = AtomicU64::new(0);
@@ -124,10 +125,10 @@ pub fn clear_event() {
 extern "C" fn recorder(signal: i32, info: *const c_void, _: *const c_void) {
     if !info.is_null() {
         // SAFETY: a siginfo has 128 bytes; the slot is written by one signal at a time.
-        unsafe { SIGNALS.get().infos[signal as usize] = *(info as *const Info) };
+        unsafe { SIGNALS.infos[signal as usize].set(*(info as *const Info)) };
     }
     ARRIVED.fetch_or(bit(signal), AcqRel);
-    crate::hooks::journal::signal_came();
+    events::signal_arrived();
     let one = 1u64;
     // SAFETY: eight bytes.
     unsafe { sys!(libc::SYS_write, event_descriptor(), &raw const one, 8usize) };
@@ -148,7 +149,7 @@ pub fn came() -> bool {
 
 /// Whether a handler is installed that the outside may set off.
 pub fn may_come() -> bool {
-    SIGNALS.get().installed
+    SIGNALS.installed.get()
 }
 
 /// Directs what came to threads.
@@ -158,8 +159,8 @@ pub fn collect() {
         came |= bit(libc::SIGALRM);
     }
     crate::os::timers::send_signals();
-    let signals = SIGNALS.get();
-    came |= core::mem::take(&mut signals.process);
+    let signals = &*SIGNALS;
+    came |= signals.process.take();
     while came != 0 {
         let signal = came.trailing_zeros() as i32 + 1;
         came &= came - 1;
@@ -168,53 +169,46 @@ pub fn collect() {
 }
 
 /// Who takes a signal that is for the process.
-fn taker(signal: i32) -> Option<&'static mut Thread> {
+fn taker(signal: i32) -> Option<&'static Thread> {
     let bit = bit(signal);
-    let waits = |t: &Thread| matches!(t.wait, Wait::SignalSet(set) if set & bit != 0);
-    let mut threads = scheduler().threads.iter();
-    threads.find(|t| t.mask & bit == 0 || waits(t))
+    let waits = |t: &Thread| matches!(t.wait.get(), Wait::SignalSet(set) if set & bit != 0);
+    let mut threads = table::threads();
+    threads.find(|t| t.mask.get() & bit == 0 || waits(t))
 }
 
 /// A signal is pending for the process.
 pub fn post(signal: i32) {
     match taker(signal) {
-        Some(t) => t.pending |= bit(signal),
+        Some(t) => t.pending.update(|old| old | bit(signal)),
         None if watched(signal) => {
-            let signals = SIGNALS.get();
+            let signals = &*SIGNALS;
             let mine = |s: &Sent| s.signal == signal && s.to.is_none();
-            let info = signals
-                .sent
-                .iter()
-                .position(mine)
-                .map(|at| signals.sent.remove(at).info);
-            to_kernel(None, signal, info.unwrap_or(signals.infos[signal as usize]));
+            let mut sent = signals.sent.borrow_mut();
+            let info = sent.iter().position(mine).map(|at| sent.remove(at).info);
+            to_kernel(None, signal, info.unwrap_or(signals.infos[signal as usize].get()));
         }
-        None => SIGNALS.get().process |= bit(signal),
+        None => SIGNALS.process.update(|old| old | bit(signal)),
     }
 }
 
 /// The signal of a timer of the processor's time comes to a thread that uses that: by turns to the running one and to those
 /// that spin.
 pub fn post_to_working(signal: i32) {
-    static POSTED: Held<usize> = Held::new(0);
-    let running = crate::sched::token::me_unsettled().map(|t| t.id);
-    let works = |t: &Thread| matches!(t.wait, Wait::Spin(..)) || t.wait == Wait::None && Some(t.id) == running;
-    let takers = || {
-        scheduler()
-            .threads
-            .iter()
-            .filter(|t| works(t) && t.mask & bit(signal) == 0)
-    };
-    *POSTED.get() += 1;
-    match takers().nth(*POSTED.get() % takers().count().max(1)) {
-        Some(t) => t.pending |= bit(signal),
+    static POSTED: Shared<Cell<usize>> = Shared::cell(0);
+    let running = crate::thread::table::me_unsettled().map(|t| t.id);
+    let works =
+        |t: &Thread| matches!(t.wait.get(), Wait::Spin(..)) || t.wait.get() == Wait::None && Some(t.id) == running;
+    let takers = || table::threads().filter(|t| works(t) && t.mask.get() & bit(signal) == 0);
+    POSTED.update(|old| old + 1);
+    match takers().nth(POSTED.get() % takers().count().max(1)) {
+        Some(t) => t.pending.update(|old| old | bit(signal)),
         None => post(signal),
     }
 }
 
 /// Whether the program reads this signal from a descriptor.
-fn watched(signal: i32) -> bool {
-    SIGNALS.get().watched & bit(signal) != 0
+pub fn watched(signal: i32) -> bool {
+    SIGNALS.watched.get() & bit(signal) != 0
 }
 
 /// The program reads these signals from a descriptor: those that are pending, or come while they are blocked, are the
@@ -222,22 +216,22 @@ fn watched(signal: i32) -> bool {
 pub fn watch(set: u64) {
     // Who reads is shown what is pending for its kernel thread.
     switching::stop();
-    let signals = SIGNALS.get();
-    signals.watched |= set;
-    let mut moved = core::mem::take(&mut signals.process);
+    let signals = &*SIGNALS;
+    signals.watched.update(|old| old | set);
+    let mut moved = signals.process.take();
     while moved != 0 {
         let signal = moved.trailing_zeros() as i32 + 1;
         moved &= moved - 1;
         post(signal);
     }
-    for t in scheduler().threads.iter() {
-        let mut moved = t.pending & t.mask & set;
-        t.pending &= !moved;
+    for t in table::threads() {
+        let mut moved = t.pending.get() & t.mask.get() & set;
+        t.pending.update(|old| old & !moved);
         while moved != 0 {
             let signal = moved.trailing_zeros() as i32 + 1;
             moved &= moved - 1;
             let info = accompanying(t, signal);
-            to_kernel(Some(t.kernel_id), signal, info);
+            to_kernel(Some(t.kernel_id.get()), signal, info);
         }
     }
 }
@@ -269,76 +263,63 @@ fn sent(to: Option<ThreadId>, signal: i32, code: i32, value: u64) -> Sent {
 
 /// Sends a signal to the process, from within.
 pub fn post_from_within(signal: i32, code: i32, value: u64) {
-    let signals = SIGNALS.get();
-    let pending = signals.process | taker(signal).map_or(0, |t| t.pending);
+    let signals = &*SIGNALS;
+    let pending = signals.process.get() | taker(signal).map_or(0, |t| t.pending.get());
     if signal >= FIRST_QUEUED || pending & bit(signal) == 0 {
-        signals.sent.push(sent(None, signal, code, value));
+        signals.sent.borrow_mut().push(sent(None, signal, code, value));
     }
     post(signal);
 }
 
 /// Sends a signal to a thread, from within.
-pub fn send(t: &mut Thread, signal: i32, code: i32, value: u64) {
-    if code != libc::SI_TIMER && t.id == crate::sched::token::current() {
-        t.raised = bit(signal);
+pub fn send(t: &Thread, signal: i32, code: i32, value: u64) {
+    if code != libc::SI_TIMER && t.id == crate::sched::running::current() {
+        t.raised.set(bit(signal));
     }
-    let awaited = matches!(t.wait, Wait::SignalSet(set) if set & bit(signal) != 0);
-    if watched(signal) && t.mask & bit(signal) != 0 && !awaited {
-        return to_kernel(Some(t.kernel_id), signal, sent(None, signal, code, value).info);
+    let awaited = matches!(t.wait.get(), Wait::SignalSet(set) if set & bit(signal) != 0);
+    if watched(signal) && t.mask.get() & bit(signal) != 0 && !awaited {
+        return to_kernel(Some(t.kernel_id.get()), signal, sent(None, signal, code, value).info);
     }
-    if signal >= FIRST_QUEUED || t.pending & bit(signal) == 0 {
-        SIGNALS.get().sent.push(sent(Some(t.id), signal, code, value));
+    if signal >= FIRST_QUEUED || t.pending.get() & bit(signal) == 0 {
+        SIGNALS.sent.borrow_mut().push(sent(Some(t.id), signal, code, value));
     }
-    t.pending |= bit(signal);
+    t.pending.update(|old| old | bit(signal));
 }
 
 /// What comes with a signal that is no longer pending for the thread; it is again if it was sent more often.
-fn accompanying(t: &mut Thread, signal: i32) -> Info {
-    let Signals { sent, infos, .. } = SIGNALS.get();
+fn accompanying(t: &Thread, signal: i32) -> Info {
+    let (mut sent, infos) = (SIGNALS.sent.borrow_mut(), &SIGNALS.infos);
     let mine = |s: &Sent| s.signal == signal && s.to.is_none_or(|to| to == t.id);
     let mut info = match sent.iter().position(mine) {
         Some(at) => sent.remove(at).info,
-        None => infos[signal as usize],
+        None => infos[signal as usize].get(),
     };
     if sent.iter().any(mine) {
-        t.pending |= bit(signal);
+        t.pending.update(|old| old | bit(signal));
     }
     info[0] = signal as u64 & 0xffff_ffff | info[0] & !0xffff_ffff;
     info
 }
 
 /// A signal of this set that is pending for the thread or the process, and what comes with it; it no longer is.
-pub fn take(t: &mut Thread, set: u64) -> Option<(i32, Info)> {
+pub fn take(t: &Thread, set: u64) -> Option<(i32, Info)> {
     collect();
-    let signals = SIGNALS.get();
-    let pending = (t.pending | signals.process) & set;
+    let signals = &*SIGNALS;
+    let pending = (t.pending.get() | signals.process.get()) & set;
     if pending == 0 {
         return None;
     }
     let lowest = pending & pending.wrapping_neg();
-    t.pending &= !lowest;
-    signals.process &= !lowest;
+    t.pending.update(|old| old & !lowest);
+    signals.process.update(|old| old & !lowest);
     let signal = lowest.trailing_zeros() as i32 + 1;
-    told_by(t, edge(signal));
+    events::signal_taken(t, signal);
     Some((signal, accompanying(t, signal)))
-}
-
-/// Key of the edges from those who send a signal to those who handle it or waited for it.
-fn edge(signal: i32) -> u64 {
-    OTHERS | 1 << 58 | signal as u64
-}
-
-/// `t` is about to send a signal to this process.
-pub fn tells(t: &Thread, signal: i32) {
-    tells_by(t, edge(signal));
-    if watched(signal) {
-        tells_by(t, OTHERS);
-    }
 }
 
 /// Signals pending for the thread or the process.
 pub fn pending(t: &Thread) -> u64 {
-    t.pending | SIGNALS.get().process
+    t.pending.get() | SIGNALS.process.get()
 }
 
 /// Whether a signal's action is left to the kernel: crashes, and what cannot be caught.
@@ -348,7 +329,7 @@ pub fn synchronous(signal: i32) -> bool {
 
 /// The program's handler for a signal.
 pub fn handler(signal: i32) -> Handler {
-    SIGNALS.get().handlers.get(signal as usize).copied().unwrap_or(DEFAULT)
+    SIGNALS.handlers.get(signal as usize).map_or(DEFAULT, Cell::get)
 }
 
 /// Whether a signal's default action ends the process.
@@ -398,22 +379,24 @@ pub fn install(signal: i32, new: Handler) -> i32 {
         set(signal, &action, core::ptr::null_mut())
     };
     if result == 0 {
-        let signals = SIGNALS.get();
-        signals.handlers[signal as usize] = new;
-        signals.installed |= caught && signal != libc::SIGPIPE && signal != libc::SIGCHLD;
+        let signals = &*SIGNALS;
+        signals.handlers[signal as usize].set(new);
+        signals
+            .installed
+            .update(|old| old | (caught && signal != libc::SIGPIPE && signal != libc::SIGCHLD));
     }
     result
 }
 
 /// Changes the mask of a thread in the model and in the kernel; then delivers what may come now.
-pub fn set_mask(t: &mut Thread, mask: u64) -> u64 {
-    let old = t.mask;
+pub fn set_mask(t: &Thread, mask: u64) -> u64 {
+    let old = t.mask.get();
     let mask = mask & !(bit(libc::SIGKILL) | bit(libc::SIGSTOP));
     if mask != old {
         switching::go_home(t);
     }
-    t.mask = mask;
-    let mask = crate::hooks::unseen::kernel_mask(mask);
+    t.mask.set(mask);
+    let mask = kernel_mask(mask);
     // SAFETY: eight bytes of mask.
     unsafe {
         sys!(
@@ -430,21 +413,21 @@ pub fn set_mask(t: &mut Thread, mask: u64) -> u64 {
 }
 
 /// Runs the handlers of the signals that the thread has pending and does not block.
-pub fn deliver(t: &mut Thread) {
-    if t.cancel_due && t.keep == 0 {
-        crate::hooks::intercept::cancel::arrives(t);
+pub fn deliver(t: &Thread) {
+    if t.cancel_due.get() && t.keep.get() == 0 {
+        crate::sched::cancel::arrives(t);
     }
     if arrived() {
         collect();
     }
-    while t.pending & !t.mask != 0 && t.keep == 0 {
-        let signal = (t.pending & !t.mask).trailing_zeros() as i32 + 1;
-        t.pending &= !bit(signal);
+    while t.pending.get() & !t.mask.get() != 0 && t.keep.get() == 0 {
+        let signal = (t.pending.get() & !t.mask.get()).trailing_zeros() as i32 + 1;
+        t.pending.update(|old| old & !bit(signal));
         run(t, signal);
     }
 }
 
-fn run(t: &mut Thread, signal: i32) {
+fn run(t: &Thread, signal: i32) {
     let handler = handler(signal);
     let mut info = accompanying(t, signal);
     if handler.address == libc::SIG_IGN {
@@ -457,41 +440,41 @@ fn run(t: &mut Thread, signal: i32) {
         }
         switching::go_home(t);
         // SAFETY: lets the kernel act: stop, or nothing.
-        unsafe { sys!(libc::SYS_tgkill, getpid(), t.kernel_id, signal) };
+        unsafe { sys!(libc::SYS_tgkill, getpid(), t.kernel_id.get(), signal) };
         return;
     }
     scheduler().trail.mix(t.id, Event::Signal, signal as u64);
-    told_by(t, edge(signal));
-    crate::sched::token::progress();
+    events::signal_taken(t, signal);
+    crate::sched::state::progress();
     if handler.flags & libc::SA_RESETHAND != 0 {
         install(signal, DEFAULT);
     }
-    t.handler_flags = handler.flags;
+    t.handler_flags.set(handler.flags);
     let own = if handler.flags & libc::SA_NODEFER == 0 {
         bit(signal)
     } else {
         0
     };
-    let (mask, wait, deadline, frame): (u64, Wait, u64, Frame) = (t.mask, t.wait, t.deadline, t.frame);
-    let (outcome, next, error) = (t.outcome, t.next, errno());
-    t.mask |= handler.mask | own;
-    t.wait = Wait::None;
-    t.deadline = crate::sched::thread::NEVER;
-    t.handlers += 1;
-    crate::hooks::weak::barrier();
-    let any_time = core::mem::take(&mut t.raised) != bit(signal);
-    let interrupted = core::mem::replace(&mut t.interrupted, any_time);
+    let (mask, wait, deadline, frame): (u64, Wait, u64, Frame) =
+        (t.mask.get(), t.wait.get(), t.deadline.get(), t.frame.get());
+    let (outcome, next, error) = (t.outcome.get(), t.next.get(), errno());
+    t.mask.update(|old| old | (handler.mask | own));
+    t.wait.set(Wait::None);
+    t.deadline.set(crate::thread::NEVER);
+    t.handlers.update(|old| old + 1);
+    let any_time = t.raised.take() != bit(signal);
+    let interrupted = t.interrupted.replace(any_time);
     let mut context = [0u64; 128];
     // SAFETY: the program's handler, called as the kernel would; it may never return (siglongjmp).
     let function: Function = unsafe { core::mem::transmute(handler.address) };
     let (info, context): (*mut c_void, *mut c_void) = (info.as_mut_ptr().cast(), context.as_mut_ptr().cast());
     let alternate = alternate_stack(t, handler.flags);
-    let before = t.alternate_stack;
+    let before = t.alternate_stack.get();
     match alternate {
         Some(stack) => {
             let low = stack.ss_sp as u64;
             let high = (low + stack.ss_size as u64) & !15;
-            t.alternate_stack = (low, high);
+            t.alternate_stack.set((low, high));
             let disarms = stack.ss_flags & AUTODISARM != 0;
             if disarms {
                 set_alternate_stack(&NO_STACK);
@@ -505,18 +488,18 @@ fn run(t: &mut Thread, signal: i32) {
         }
         None => switching::keeping(|| function(signal, info, context)),
     }
-    t.alternate_stack = before;
-    t.handlers -= 1;
-    t.interrupted = interrupted;
+    t.alternate_stack.set(before);
+    t.handlers.update(|old| old - 1);
+    t.interrupted.set(interrupted);
     if any_time && errno() != error {
-        crate::hooks::hazards::spoiled_errno(t, handler.address);
+        events::handler_changed_errno(t, handler.address);
     }
-    t.mask = mask;
-    t.wait = wait;
-    t.deadline = deadline;
-    t.frame = frame;
-    t.outcome = outcome;
-    t.next = next;
+    t.mask.set(mask);
+    t.wait.set(wait);
+    t.deadline.set(deadline);
+    t.frame.set(frame);
+    t.outcome.set(outcome);
+    t.next.set(next);
     set_errno(error);
 }
 
@@ -534,7 +517,7 @@ fn set_alternate_stack(stack: &libc::stack_t) {
 }
 
 /// The stack that the program gave for handlers like this one, if the thread is not on it already.
-fn alternate_stack(t: &mut Thread, flags: i32) -> Option<libc::stack_t> {
+fn alternate_stack(t: &Thread, flags: i32) -> Option<libc::stack_t> {
     if flags & libc::SA_ONSTACK == 0 {
         return None;
     }
@@ -576,19 +559,32 @@ unsafe fn call_on(top: u64, function: Function, signal: i32, info: *mut c_void, 
 
 /// Whether an interrupted call is restarted: the last handler asked for it.
 pub fn restarts(t: &Thread) -> bool {
-    t.handler_flags & libc::SA_RESTART != 0
+    t.handler_flags.get() & libc::SA_RESTART != 0
 }
 
 /// A child process starts without pending signals, with an event descriptor of its own.
-pub fn forked(t: &mut Thread) {
-    t.pending = 0;
-    let signals = SIGNALS.get();
-    signals.process = 0;
-    signals.sent.clear();
+pub fn forked(t: &Thread) {
+    t.pending.set(0);
+    let signals = &*SIGNALS;
+    signals.process.set(0);
+    signals.sent.borrow_mut().clear();
     ARRIVED.store(0, Release);
     if event_descriptor() >= 0 {
         // SAFETY: our own descriptor.
         unsafe { sys!(libc::SYS_close, event_descriptor()) };
         open_event();
     }
+}
+
+/// Signals that the kernel delivers although the program has blocked them.
+static NEVER_BLOCKED: AtomicU64 = AtomicU64::new(0);
+
+/// From now on, these signals are left out of the masks that are given to the kernel.
+pub fn never_block(signals: u64) {
+    NEVER_BLOCKED.store(signals, Relaxed);
+}
+
+/// The mask that the kernel gets for this mask of the program.
+pub fn kernel_mask(mask: u64) -> u64 {
+    mask & !NEVER_BLOCKED.load(Relaxed)
 }

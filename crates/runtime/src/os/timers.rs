@@ -10,10 +10,12 @@
 use crate::base::held::Held;
 use crate::base::sys::sys;
 use crate::os::{clock, signals};
-use crate::sched::thread::NEVER;
-use crate::sched::token::{first_waiting, scheduler};
-use crate::sched::wait::{Wait, word};
+use crate::thread::table::first_waiting;
+use crate::thread::wait::{Wait, word};
+use crate::thread::{NEVER, table};
+use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use deadheat_model::ThreadId;
 
@@ -54,13 +56,13 @@ pub struct Timer {
     pub tells: Tells,
     /// Whose time it goes by.
     pub clock: i32,
-    at: u64,
-    interval: u64,
+    at: Cell<u64>,
+    interval: Cell<u64>,
     /// Of a descriptor: expirations that nobody read. Of others: those beyond the last that was told.
-    pub count: u64,
+    pub count: Cell<u64>,
 }
 
-static TIMERS: Held<Vec<Timer>> = Held::new(Vec::new());
+static TIMERS: Held<Vec<Rc<Timer>>> = Held::new(Vec::new());
 /// When the first of those that send signals runs out.
 static NEXT_SIGNAL: AtomicU64 = AtomicU64::new(NEVER);
 /// When the first of those that go by work runs out if the program works until then.
@@ -71,22 +73,26 @@ pub fn add(tells: Tells, clock: i32) {
     let fresh = Timer {
         tells,
         clock,
-        at: NEVER,
-        interval: 0,
-        count: 0,
+        at: Cell::new(NEVER),
+        interval: Cell::new(0),
+        count: Cell::new(0),
     };
-    TIMERS.get().push(fresh);
+    TIMERS.borrow_mut().push(Rc::new(fresh));
 }
 
 /// The timer of a descriptor.
-pub fn of_descriptor(fd: i32) -> Option<&'static mut Timer> {
-    TIMERS.get().iter_mut().find(|t| t.tells == Tells::Descriptor(fd))
+pub fn of_descriptor(fd: i32) -> Option<Rc<Timer>> {
+    TIMERS
+        .borrow()
+        .iter()
+        .find(|t| t.tells == Tells::Descriptor(fd))
+        .cloned()
 }
 
 /// The timer of this number.
-pub fn numbered(number: usize) -> Option<&'static mut Timer> {
+pub fn numbered(number: usize) -> Option<Rc<Timer>> {
     let is = |t: &Tells| matches!(t, Tells::Signal { timer, .. } | Tells::Thread { timer, .. } if *timer == number);
-    TIMERS.get().iter_mut().find(|t| is(&t.tells))
+    TIMERS.borrow().iter().find(|t| is(&t.tells)).cloned()
 }
 
 /// The lowest number that is free.
@@ -96,13 +102,13 @@ pub fn free_number() -> usize {
 
 /// Forgets the timer that tells so.
 pub fn remove(tells: Tells) {
-    TIMERS.get().retain(|t| t.tells != tells);
+    TIMERS.borrow_mut().retain(|t| t.tells != tells);
     wound_up();
 }
 
 /// In a child process: the kernel's timers that send signals are the parent's.
 pub fn forked() {
-    TIMERS.get().retain(|t| matches!(t.tells, Tells::Descriptor(_)));
+    TIMERS.borrow_mut().retain(|t| matches!(t.tells, Tells::Descriptor(_)));
     wound_up();
 }
 
@@ -128,39 +134,42 @@ impl Timer {
 
     /// What is left, 0 if it is not wound up, and the interval.
     pub fn left(&self) -> (u64, u64) {
-        let left = if self.at == NEVER {
+        let left = if self.at.get() == NEVER {
             0
         } else {
-            self.at.saturating_sub(self.time()).max(1)
+            self.at.get().saturating_sub(self.time()).max(1)
         };
-        (left, self.interval)
+        (left, self.interval.get())
     }
 
     /// Winds it up: the first moment by its time, never if there is none.
-    pub fn set(&mut self, first: Option<u64>, interval: u64) {
-        (self.at, self.interval, self.count) = (first.unwrap_or(NEVER), interval, 0);
+    pub fn set(&self, first: Option<u64>, interval: u64) {
+        self.at.set(first.unwrap_or(NEVER));
+        self.interval.set(interval);
+        self.count.set(0);
         wound_up();
     }
 
     /// How often it ran out since it was asked last.
-    fn expired(&mut self) -> u64 {
+    fn expired(&self) -> u64 {
         let now = self.time();
-        if self.at > now {
+        if self.at.get() > now {
             return 0;
         }
-        if self.interval == 0 {
-            self.at = NEVER;
+        if self.interval.get() == 0 {
+            self.at.set(NEVER);
             return 1;
         }
-        let times = 1 + (now - self.at) / self.interval;
-        self.at = self.at.saturating_add(times * self.interval);
+        let times = 1 + (now - self.at.get()) / self.interval.get();
+        self.at.set(self.at.get().saturating_add(times * self.interval.get()));
         times
     }
 }
 
 fn earliest(is_meant: impl Fn(&Timer) -> bool) -> u64 {
-    let meant = TIMERS.get().iter().filter(|t| is_meant(t));
-    meant.map(|t| t.at).min().unwrap_or(NEVER)
+    let all = TIMERS.borrow();
+    let meant = all.iter().filter(|t| is_meant(t));
+    meant.map(|t| t.at.get()).min().unwrap_or(NEVER)
 }
 
 fn is_descriptor(timer: &Timer) -> bool {
@@ -198,12 +207,12 @@ pub fn only(polled: &[libc::pollfd]) -> bool {
 
 /// Before anybody looks at descriptors: those whose time has come can be read.
 pub fn settle() {
-    for timer in TIMERS.get().iter_mut() {
+    for timer in TIMERS.borrow().iter() {
         if let Tells::Descriptor(fd) = timer.tells
             && let times @ 1.. = timer.expired()
         {
-            timer.count += times;
-            count(fd, timer.count);
+            timer.count.set(timer.count.get() + times);
+            count(fd, timer.count.get());
         }
     }
 }
@@ -230,7 +239,7 @@ fn count(fd: i32, times: u64) {
 /// A descriptor was read: its count begins anew.
 pub fn was_read(fd: i32) {
     if let Some(timer) = of_descriptor(fd) {
-        timer.count = 0;
+        timer.count.set(0);
     }
 }
 
@@ -251,16 +260,16 @@ pub fn send_signals() {
     if NEXT_SIGNAL.load(Relaxed).min(work_deadline()) > clock::now() {
         return;
     }
-    for timer in TIMERS.get().iter_mut() {
+    for timer in TIMERS.borrow().iter() {
         if is_descriptor(timer) {
             continue;
         }
         let times @ 1.. = timer.expired() else { continue };
-        timer.count = times - 1;
+        timer.count.set(times - 1);
         match timer.tells {
             Tells::Descriptor(_) | Tells::Signal { signal: 0, .. } => {}
             Tells::Signal { timer, signal, .. } if timer >= INTERVAL_TIMERS => signals::post_to_working(signal),
-            Tells::Signal { to, signal, value, .. } => match to.and_then(|to| scheduler().threads.get(to)) {
+            Tells::Signal { to, signal, value, .. } => match to.and_then(|to| table::thread(to)) {
                 Some(thread) => signals::send(thread, signal, libc::SI_TIMER, value),
                 None => signals::post_from_within(signal, libc::SI_TIMER, value),
             },
@@ -274,7 +283,7 @@ pub fn send_signals() {
 pub fn wake(count: u64) {
     // SAFETY: the count of a timer, which is never freed.
     unsafe { word(count) }.fetch_add(1, Relaxed);
-    if let Some(thread) = first_waiting(|t| t.wait == Wait::Futex(count, u32::MAX)) {
-        crate::sched::token::wake(thread);
+    if let Some(thread) = first_waiting(|t| t.wait.get() == Wait::Futex(count, u32::MAX)) {
+        crate::sched::state::wake(thread);
     }
 }

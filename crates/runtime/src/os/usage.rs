@@ -8,7 +8,7 @@ use crate::base::held::Held;
 use crate::base::sys::sys;
 use crate::base::{images, report, settings};
 use crate::os::invocation;
-use crate::sched::token;
+use crate::thread::table;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::ffi::{c_long, c_void};
@@ -51,16 +51,16 @@ pub unsafe extern "C" fn dh_register_marks(module: *const u8, start: *const u8, 
     if settings::mode().is_none() {
         return;
     }
-    if USAGE.get().marks.is_empty() {
+    if USAGE.borrow().marks.is_empty() {
         relative_libraries();
     }
     let (module, len) = (module as u64, end as usize - start as usize);
-    USAGE.get().marks.push(Marks { module, start, len });
+    USAGE.borrow_mut().marks.push(Marks { module, start, len });
 }
 
 /// Gives up the marks of the modules whose addresses are chosen. All their functions then count as used.
 pub fn lose_marks(is_chosen: impl Fn(u64) -> bool) {
-    for marks in USAGE.get().marks.extract_if(.., |marks| is_chosen(marks.module)) {
+    for marks in USAGE.borrow_mut().marks.extract_if(.., |marks| is_chosen(marks.module)) {
         let bias = marks.module;
         report::write(&Record::Used(Use::Marks { bias, bits: None }));
     }
@@ -71,7 +71,7 @@ pub fn finish() {
     /// Gathers the lowest bits of 8 bytes in the highest byte of the product.
     const GATHER: u64 = 0x0102_0408_1020_4080;
     let pack = |bytes: [u8; 8]| (u64::from_le_bytes(bytes).wrapping_mul(GATHER) >> 56) as u8;
-    for marks in &USAGE.get().marks {
+    for marks in &USAGE.borrow().marks {
         let mut bits = Vec::new();
         if marks.len > 0 {
             // SAFETY: a section of a loaded module, which only the holder of the token writes.
@@ -85,7 +85,7 @@ pub fn finish() {
 }
 
 fn record(used: Use) {
-    let recorded = &mut USAGE.get().recorded;
+    let recorded = &mut USAGE.borrow_mut().recorded;
     if recorded.contains(&used) {
         return;
     }
@@ -130,7 +130,7 @@ pub fn path(how: FileUse, directory: c_int, name: &[u8]) {
         return;
     }
     invocation::note_path(how, directory, name);
-    if token::me_unsettled().is_none() {
+    if table::me_unsettled().is_none() {
         return;
     }
     match absolute(directory, name) {
@@ -153,14 +153,14 @@ pub fn link_target(target: *const c_char, directory: c_int, link: *const c_char)
 
 /// The C library has made a unique name in `template`.
 pub fn temporary(template: *const c_char) {
-    let temporary = &mut USAGE.get().temporary;
+    let temporary = &mut USAGE.borrow_mut().temporary;
     if temporary.len() < MAX_NAMES {
         temporary.extend(readable(template).and_then(|name| absolute(AT_FDCWD, name)));
     }
 }
 
 fn is_temporary(path: &[u8]) -> bool {
-    let temporary = &USAGE.get().temporary;
+    let temporary = &USAGE.borrow().temporary;
     let mut ends = (1..=path.len()).filter(|end| matches!(path.get(*end), None | Some(b'/')));
     !temporary.is_empty()
         && ends.any(|end| temporary.contains(&path[..end]) && !path[end..].windows(2).any(|pair| pair == b".."))
@@ -225,7 +225,7 @@ pub fn system_call(number: c_long, [a, b, c, ..]: [usize; 6]) {
         libc::SYS_link | libc::SYS_rename => (FileUse::Tree, first),
         libc::SYS_linkat | libc::SYS_renameat | libc::SYS_renameat2 => (FileUse::Tree, second),
         libc::SYS_symlink | libc::SYS_symlinkat | libc::SYS_io_uring_setup | libc::SYS_mount | libc::SYS_chroot => {
-            return token::me_unsettled().map_or((), |_| record(Use::Unknown));
+            return table::me_unsettled().map_or((), |_| record(Use::Unknown));
         }
         _ => return,
     };

@@ -20,7 +20,7 @@
 mod elf;
 mod initial_stack;
 
-use crate::base::held::Held;
+use crate::base::fixed_addresses::{EXECUTABLE, MAPPINGS_END, RELOADED, STACK_END, has_fixed_addresses, protect};
 use crate::base::sys::sys;
 use core::ops::Range;
 use elf::File;
@@ -30,55 +30,27 @@ use libc::c_char;
 /// `replay --gdb` sets this variable, because a debugger loses track of a program that loads itself again.
 pub const DEBUGGER_VARIABLE: &str = "DEADHEAT_DEBUGGER";
 const PAGE: u64 = 4096;
-const MAPPINGS_END: u64 = 0x5550_0000_0000;
-const EXECUTABLE: u64 = MAPPINGS_END + (1 << 30);
-const STACK_END: u64 = 0x5555_0000_0000;
 const MAX_STACK: u64 = 8 << 30;
 /// The kernel keeps more than this free below the first stack, and puts no mapping there.
 const STACK_GAP: u64 = 32 << 20;
 /// Gaps between the mappings of a process that has just been linked.
 const MAX_GAPS: usize = 256;
 
-static RELOADED: Held<bool> = Held::new(false);
-static NEXT_STUBS: Held<u64> = Held::new(MAPPINGS_END);
-
 /// Starts the program again at fixed addresses, unless it has them. Returns only in the process that goes on.
 ///
 /// # Safety
 /// `arguments` is the dynamic loader's, and no code of the program has run.
 pub unsafe fn ensure_fixed_addresses(arguments: *const *const c_char) {
-    *RELOADED.get() = (MAPPINGS_END..STACK_END).contains(&(arguments as u64));
+    RELOADED.set((MAPPINGS_END..STACK_END).contains(&(arguments as u64)));
     if !has_fixed_addresses() {
         // SAFETY: the caller's promise.
         unsafe { reload(InitialStack::at(arguments)) };
     }
 }
 
-/// Whether every run of this program has the same addresses.
-pub fn has_fixed_addresses() -> bool {
-    // SAFETY: asks for the personality without changing it.
-    let personality = unsafe { sys!(libc::SYS_personality, 0xffff_ffffu32) };
-    *RELOADED.get() || personality > 0 && personality & libc::ADDR_NO_RANDOMIZE as isize != 0
-}
-
-/// Whether this address is reserved by the reload and holds nothing that is in use.
-pub fn is_abandoned(address: u64) -> bool {
-    *RELOADED.get() && address >= STACK_END
-}
-
-/// Maps `len` writable bytes for stubs, if that area exists and `is_near` accepts their address.
-pub fn map_stubs(len: u64, is_near: impl Fn(u64) -> bool) -> Option<u64> {
-    let at = *NEXT_STUBS.get();
-    if !*RELOADED.get() || at + len > EXECUTABLE || !is_near(at) {
-        return None;
-    }
-    *NEXT_STUBS.get() += len;
-    protect(at..at + len, libc::PROT_READ | libc::PROT_WRITE).then_some(at)
-}
-
 /// Lets the main thread's stack grow to `limit` bytes.
 pub fn extend_stack(limit: u64) {
-    if *RELOADED.get() {
+    if RELOADED.get() {
         protect(stack(limit), libc::PROT_READ | libc::PROT_WRITE);
     }
 }
@@ -151,11 +123,6 @@ fn map(at: u64, len: u64, flags: i32) -> Option<u64> {
     let flags = flags | libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
     // SAFETY: a new mapping that replaces nothing.
     u64::try_from(unsafe { sys!(libc::SYS_mmap, at, len, libc::PROT_NONE, flags, -1i32, 0usize) }).ok()
-}
-
-fn protect(range: Range<u64>, protection: i32) -> bool {
-    // SAFETY: callers name parts of the reservation.
-    unsafe { sys!(libc::SYS_mprotect, range.start, range.end - range.start, protection) == 0 }
 }
 
 fn stack_limit() -> u64 {

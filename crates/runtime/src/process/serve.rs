@@ -133,7 +133,7 @@ unsafe extern "C" fn serve(connection: &mut Connection) {
         set(TOOL_ENDED, &action, &raw mut before.action);
         sys!(libc::SYS_prctl, libc::PR_SET_PDEATHSIG, TOOL_ENDED, 0i32, 0i32, 0i32);
         hold_pages();
-        crate::sched::switching::Registers::can_be_exchanged();
+        crate::thread::registers::Registers::can_be_exchanged();
         let fork = real!(_Fork: fn() -> i32);
         let mut working_directory = [0u8; LONGEST_PATH];
         sys!(libc::SYS_getcwd, working_directory.as_mut_ptr(), LONGEST_PATH);

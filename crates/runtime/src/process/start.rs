@@ -4,28 +4,29 @@
 //! Called from `.preinit_array`, before shared libraries' constructors; `environ` is not set yet, so the
 //! environment comes from the loader's argument.
 
-use crate::base::bytes::c_string;
-use crate::base::settings::{PLAN, plan};
+use crate::base::settings::{PLAN, variable};
 use crate::base::sys::sys;
 #[cfg(not(test))]
 use crate::base::{
+    held,
     settings::REFUSED,
     sys::{exit_group, say},
 };
 use crate::base::{images, report};
 use crate::concolic;
-use crate::detect::observe;
+use crate::detect::{crashes, observe};
 use crate::os::ending::refuse;
 use crate::os::{clock, ending, invocation};
-use crate::sched::{switching, token};
-use crate::site;
+use crate::process::self_check::{libraries, self_check};
+use crate::sched::{state, switching, token};
+use crate::site::registration;
+use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::String;
 use alloc::vec::Vec;
-use deadheat_model::ThreadId;
-use deadheat_schedule::{AnyPolicy, CycleParameters, Deviation, Kind, Parameters, RacingPair, Search, Turn};
-use deadheat_wire::plan::{self, Mode, Plan, PlanError, Policy, Side};
-use deadheat_wire::record::{Notice, Record, Started};
+use deadheat_wire::plan;
+use deadheat_wire::plan::{Plan, PlanError};
+#[cfg(not(test))]
+use deadheat_wire::record::{Notice, Record};
 use libc::{c_char, c_int};
 
 #[unsafe(link_section = ".preinit_array")]
@@ -35,7 +36,7 @@ static BEFORE_ALL: unsafe extern "C" fn(c_int, *const *const c_char, *const *con
 unsafe extern "C" fn before_all(_count: c_int, arguments: *const *const c_char, environment: *const *const c_char) {
     // SAFETY: the loader's environment.
     let Some(path) = (unsafe { variable(environment, plan::PLAN_VARIABLE) }) else {
-        crate::intercept::forward();
+        crate::intercept::mutex_entry::forward();
         crate::os::launches::report_uncontrolled();
         // SAFETY: the loader's lists, and nothing else has run.
         unsafe { invocation::begin(arguments, environment) };
@@ -124,34 +125,7 @@ fn read_plan(path: &[u8]) -> Plan {
 /// A run that was forked at the end of the start-up goes on with the plan at `path`.
 pub fn replace_plan(path: &[u8]) {
     // The lists of the old plan may still be borrowed.
-    core::mem::forget(PLAN.get().replace(read_plan(path)));
-}
-
-/// Whether a process that begins with this environment is controlled.
-///
-/// # Safety
-/// It is an environment.
-pub unsafe fn is_controlled(environment: *const *const c_char) -> bool {
-    // SAFETY: the caller's.
-    unsafe { variable(environment, plan::PLAN_VARIABLE) }.is_some()
-}
-
-/// Value of an environment variable with its NUL.
-///
-/// # Safety
-/// `environment` is an environment.
-unsafe fn variable(mut environment: *const *const c_char, name: &str) -> Option<&'static [u8]> {
-    // SAFETY: ends in a null pointer; strings live as long as the process.
-    unsafe {
-        while !(*environment).is_null() {
-            let text: &'static [u8] = c_string(*environment);
-            if let Some(value) = text.strip_prefix(name.as_bytes()).and_then(|v| v.strip_prefix(b"=")) {
-                return Some(core::slice::from_raw_parts(value.as_ptr(), value.len() + 1));
-            }
-            environment = environment.add(1);
-        }
-    }
-    None
+    PLAN.set(Some(Box::leak(Box::new(read_plan(path)))));
 }
 
 /// Contents of a file; `path` ends in NUL.
@@ -198,11 +172,11 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     }
     crate::intercept::random::start(input_seed);
     crate::os::family::begin();
-    *PLAN.get() = Some(plan);
-    let Some(plan) = PLAN.get().as_ref() else { return };
+    let plan: &'static Plan = Box::leak(Box::new(plan));
+    PLAN.set(Some(plan));
     let main = token::start(plan.hang_yields, plan.extension.ending);
     crate::intercept::threads::adopt_main(main);
-    ending::start();
+    crashes::start();
     crate::intercept::fork::start();
     crate::os::peer::start();
     let is_checked = checked.is_some();
@@ -212,7 +186,7 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     if !seen {
         crate::os::inside::unseen_code();
     }
-    started(None, opaque.clone());
+    crate::os::family::announce(None, opaque.clone());
     libraries(&images);
     if !is_checked {
         self_check(&images);
@@ -220,7 +194,7 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     crate::intercept::new_delete::rebind();
     observe::start(plan);
     crate::detect::unseen::add_libraries(&images, &opaque);
-    site::attach_all();
+    registration::attach_all();
     if seen
         && plan
             .exchanges
@@ -229,7 +203,7 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
     {
         switching::start(main);
     }
-    if token::scheduler().others || crate::os::peer::present() {
+    if state::scheduler().others.get() || crate::os::peer::present() {
         crate::process::start_up::end();
     }
     if let Some(symbolic) = &plan.symbolic {
@@ -256,219 +230,14 @@ fn restore_stack_limit(limit: u64) {
     crate::process::reload::extend_stack(now.rlim_cur);
 }
 
-/// The first record of a process.
-pub fn started(parent: Option<u32>, opaque_libraries: Vec<String>) {
-    report::write(&Record::Started(Started {
-        version: deadheat_wire::VERSION,
-        pid: crate::base::sys::getpid() as u32,
-        parent,
-        name: crate::os::family::name(),
-        program: crate::memory::executable(),
-        fixed_addresses: crate::process::reload::has_fixed_addresses(),
-        opaque_libraries,
-    }));
-}
-
-/// Tells where the loaded libraries are.
-pub fn libraries(images: &[images::Image]) {
-    for image in images.iter().filter(|image| image.name.starts_with('/')) {
-        report::write(&Record::Library {
-            path: image.name.clone(),
-            bias: image.bias,
-        });
-    }
-}
-
-/// Whether each process follows a schedule of its own.
-pub fn is_recorded(plan: &Plan) -> bool {
-    match &plan.policy {
-        Policy::Replay { .. } | Policy::Deviations { .. } => true,
-        Policy::Search(search) => !search.prefixes.is_empty(),
-        _ => false,
-    }
-}
-
-/// The policy of a child process that begins with this thread, if it is not to go on by its parent's.
-pub fn recorded_of_child(first: ThreadId) -> Option<AnyPolicy> {
-    let plan = plan().filter(|plan| is_recorded(plan) || matches!(plan.policy, Policy::Search(_)))?;
-    Some(policy(plan, first))
-}
-
-/// The plan's policy for this process, in which this thread has the turn.
-pub fn policy(plan: &Plan, first: ThreadId) -> AnyPolicy {
-    policy_of(plan, &plan.policy, first)
-}
-
-fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
-    let own = crate::os::family::name();
-    let pair = match &plan.mode {
-        Mode::Confirm(targets) => RacingPair::new(targets.first.clone(), targets.second.clone()),
-        _ => RacingPair::default(),
-    };
-    let kind = match policy {
-        Policy::Search(search) => {
-            let prefix = search.prefixes.iter().find(|(process, _)| *process == own);
-            let prefix = prefix.map(|(_, prefix)| prefix.clone()).unwrap_or_default();
-            crate::sched::search::start(search.reversals.frames);
-            let base = policy_of(plan, &search.base.clone().into(), first);
-            return base.searching(Search::new(first, prefix, &search.reversals));
-        }
-        Policy::Fifo => Kind::Fifo { quantum: plan.quantum },
-        Policy::Newest => Kind::Newest { quantum: plan.quantum },
-        Policy::Abreast => Kind::Abreast { quantum: plan.quantum },
-        Policy::Delayed { place, first } => Kind::Delayed {
-            first: *first,
-            place: *place,
-            quantum: plan.quantum,
-        },
-        Policy::Random { seed, switch } => Kind::Random {
-            seed: *seed,
-            switch: *switch,
-        },
-        Policy::RaceDirected {
-            seed,
-            switch,
-            postponements,
-            flip,
-            last,
-            sooner,
-        } => Kind::RaceDirected(Parameters {
-            seed: *seed,
-            switch: *switch,
-            postponements: *postponements,
-            patience: deadheat_schedule::PATIENCE,
-            flip: *flip,
-            last: *last,
-            first_goes_first: sooner.map(|side| side == Side::First),
-        }),
-        Policy::CycleDirected {
-            seed,
-            switch,
-            postponements,
-        } => Kind::CycleDirected(CycleParameters {
-            seed: *seed,
-            switch: *switch,
-            postponements: *postponements,
-            patience: deadheat_schedule::PATIENCE,
-            parts: match &plan.mode {
-                Mode::Confirm(targets) => targets.cycle.len() as u32,
-                _ => 0,
-            },
-        }),
-        Policy::Pct { seed, depth, steps } => Kind::Pct {
-            seed: *seed,
-            depth: *depth,
-            steps: *steps,
-        },
-        Policy::Pos { seed } => Kind::Pos { seed: *seed },
-        Policy::Surw { seed, counts, object } => Kind::Surw {
-            seed: *seed,
-            counts: counts.clone(),
-            object: *object,
-        },
-        Policy::Overtaken { seed, switch, places } => Kind::Overtaken {
-            seed: *seed,
-            switch: *switch,
-            places: places.clone(),
-        },
-        Policy::Stale { seed } => Kind::Stale { seed: *seed },
-        Policy::Deviations { switches } => Kind::Deviations {
-            quantum: plan.quantum,
-            first,
-            switches: switches
-                .iter()
-                .filter(|d| d.process == own)
-                .map(|d| Deviation {
-                    of: d.of,
-                    point: d.point,
-                    waits: d.waits,
-                    to: d.to,
-                    timeout: d.timeout,
-                })
-                .collect(),
-        },
-        Policy::Replay { switches } => Kind::Replay {
-            turns: switches
-                .iter()
-                .filter(|s| s.process == own)
-                .map(|s| Turn {
-                    step: s.step,
-                    thread: s.to,
-                    timeout: s.timeout,
-                })
-                .collect(),
-        },
-    };
-    AnyPolicy::from_plan(kind, pair)
-}
-
-/// Names of functions that synchronise begin so.
-const FAMILIES: [&str; 6] = ["pthread_", "sem_", "mtx_", "cnd_", "thrd_", "call_once"];
-
-/// Whether a function synchronises threads.
-pub fn synchronises(name: &str) -> bool {
-    name == "syscall" || FAMILIES.iter().any(|f| name.starts_with(f))
-}
-
-/// Holds that our functions are reached, and that every synchronisation call in sight is modelled.
-pub fn self_check(images: &[images::Image]) {
-    for &(name, own) in crate::intercept::REPRESENTATIVES {
-        let seen = crate::base::real::look_up(libc::RTLD_DEFAULT, name);
-        if seen != own as usize && seen != 0 {
-            unmodelled(&name.to_string_lossy(), "does not reach the runtime");
-        }
-    }
-    for image in images {
-        crate::detect::dead_frame::note_imports(&image.imports);
-        for &name in &image.defines {
-            if name == "malloc" {
-                crate::intercept::own_allocations();
-            } else if name.starts_with("pthread_") {
-                unmodelled(
-                    name,
-                    "is defined by the program itself, so that its calls do not reach the runtime",
-                );
-            }
-        }
-        for &import in &image.imports {
-            let synchronises = FAMILIES.iter().any(|f| import.starts_with(f));
-            if synchronises && !crate::intercept::knows(import) && is_libc(import) {
-                unmodelled(import, "is not modelled");
-            }
-        }
-    }
-}
-
-/// Whether a name is the C library's, not one of the program's own that begins alike.
-fn is_libc(name: &str) -> bool {
-    let Ok(name) = alloc::ffi::CString::new(name) else {
-        return false;
-    };
-    let address = crate::base::real::find(&name);
-    let mut info = core::mem::MaybeUninit::<libc::Dl_info>::zeroed();
-    // SAFETY: the loader fills the structure; zeroed it is valid, and its names are C strings or null.
-    let file = unsafe {
-        libc::dladdr(address as *const core::ffi::c_void, info.as_mut_ptr());
-        c_string(info.assume_init().dli_fname)
-    };
-    address != 0
-        && file
-            .rsplit(|b| *b == b'/')
-            .next()
-            .is_some_and(|f| f.starts_with(b"libc.so"))
-}
-
-fn unmodelled(call: &str, why: &str) -> ! {
-    report::write(&Record::Notice(Notice::NotInterposed { call: call.into() }));
-    refuse(&format!("{call} {why}; the program cannot be run under control"))
-}
-
 #[cfg(not(test))]
 #[panic_handler]
 fn panicked(info: &core::panic::PanicInfo<'_>) -> ! {
+    // SAFETY: the process ends here.
+    unsafe { held::abandon_borrows() };
     say(&format!("deadheat: the runtime failed: {info}"));
     // SAFETY: null or our own record.
-    if unsafe { crate::sched::tls::thread().as_ref() }.is_some() {
+    if unsafe { crate::thread::tls::thread().as_ref() }.is_some() {
         report::write(&Record::Notice(Notice::Text(format!("the runtime failed: {info}"))));
         ending::finish(deadheat_wire::record::EndKind::Refused, None);
     }

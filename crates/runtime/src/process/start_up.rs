@@ -11,21 +11,20 @@ use crate::base::settings;
 use crate::detect::observe;
 use crate::direct::targets;
 use crate::process::serve::checkpoint;
-use crate::process::start;
-use crate::sched::thread::Thread;
-use crate::sched::token;
+use crate::sched::{policy, state, token};
 use crate::site;
+use crate::thread::{Thread, table};
 use deadheat_model::ThreadId;
 
 /// The running thread is about to create a thread.
 #[inline]
-pub fn before_thread(t: &mut Thread) {
+pub fn before_thread(t: &Thread) {
     if settings::in_start_up() {
         checkpoint::serve(t);
         end();
     }
-    if token::scheduler().threads.count() == 1 {
-        token::scheduler().bound_from_here();
+    if table::all().count() == 1 {
+        state::scheduler().bound_from_here();
     }
 }
 
@@ -36,9 +35,11 @@ pub fn end() {
     };
     site::hot::reset();
     targets::forget_hits();
-    let policy = start::policy(plan, ThreadId::MAIN);
-    token::follow(policy, start::is_recorded(plan), plan.places);
-    token::scheduler().trail.record_switches(plan.record_schedule);
-    token::scheduler().stalls.restrict(plan.extension.second.stall_limit);
+    let policy = policy::policy(plan, ThreadId::MAIN);
+    if token::follow(policy, policy::is_recorded(plan)) {
+        crate::detect::successions::start(plan.places);
+    }
+    state::scheduler().trail.record_switches(plan.record_schedule);
+    state::scheduler().stalls.restrict(plan.extension.second.stall_limit);
     observe::start_up_ended(plan);
 }

@@ -7,9 +7,8 @@ use crate::base::hash::FixedState;
 use crate::base::held::Held;
 use crate::memory::stacks;
 use crate::os::{clock, timers};
-use crate::sched::thread::{NEVER, Thread};
-use crate::sched::token;
-use crate::sched::wait::Wait;
+use crate::thread::wait::Wait;
+use crate::thread::{NEVER, Thread, table};
 use alloc::vec::Vec;
 use deadheat_model::{Operation, ThreadId};
 use deadheat_wire::extension::Ending;
@@ -53,7 +52,7 @@ static STALL: Held<Stall> = Held::new(Stall {
 /// Switches this on if the program is known to end.
 pub fn start(ending: Ending) {
     if let Ending::Expected { virtual_ns, patience } = ending {
-        let stall = STALL.get();
+        let stall = &mut *STALL.borrow_mut();
         (stall.from, stall.baseline_ns, stall.patience) = (virtual_ns.saturating_add(SECOND), virtual_ns, patience);
     }
 }
@@ -61,7 +60,7 @@ pub fn start(ending: Ending) {
 /// The running thread waits or yields.
 #[inline]
 pub fn note(t: &Thread) {
-    let stall = STALL.get();
+    let stall = &mut *STALL.borrow_mut();
     if clock::now() < stall.from {
         return;
     }
@@ -77,7 +76,7 @@ pub fn note(t: &Thread) {
 /// The threads that are blocked, if the run has stalled.
 #[inline]
 pub fn blocked_threads() -> Option<Vec<ThreadId>> {
-    let (stall, now) = (STALL.get(), clock::now());
+    let (stall, now) = (&mut *STALL.borrow_mut(), clock::now());
     let quiet = now.checked_sub(stall.since)? / stall.patience.max(1);
     let is_long = quiet >= LONG || stall.waits / stall.patience.max(1) >= MANY_WAITS;
     if !is_long || quiet < SHORTEST.max(stall.baseline_ns.saturating_mul(BASELINE_RUNS)) {
@@ -88,14 +87,17 @@ pub fn blocked_threads() -> Option<Vec<ThreadId>> {
         return None;
     }
     let mut blocked = Vec::new();
-    for t in token::threads() {
+    for t in table::threads() {
         let (waits, can_run) = (stall.waits_of.get(&t.id).copied().unwrap_or(0), t.enabled(now));
-        let is_blocked = waits == 0 && !can_run && t.deadline.saturating_sub(now) > DISTANT;
-        if !is_blocked && (waits < REPEATS || can_run && t.next != Operation::Yield) {
+        let is_blocked = waits == 0 && !can_run && t.deadline.get().saturating_sub(now) > DISTANT;
+        if !is_blocked && (waits < REPEATS || can_run && t.next.get() != Operation::Yield) {
             return None;
         }
-        let waits_for_a_thread = !matches!(t.wait, Wait::Signal | Wait::SignalSet(_) | Wait::Retry | Wait::Spin(..));
-        blocked.extend((is_blocked && t.deadline == NEVER && waits_for_a_thread).then_some(t.id));
+        let waits_for_a_thread = !matches!(
+            t.wait.get(),
+            Wait::Signal | Wait::SignalSet(_) | Wait::Retry | Wait::Spin(..)
+        );
+        blocked.extend((is_blocked && t.deadline.get() == NEVER && waits_for_a_thread).then_some(t.id));
     }
     (!blocked.is_empty()).then_some(blocked)
 }

@@ -20,19 +20,19 @@
 //! the thread (its registers are not saved) or on its stack apart (they are). A bound thread is at home.
 
 mod faults;
-mod registers;
 
 pub use faults::{begins, comes_again, ends};
 
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::base::sys::sys;
-use crate::sched::thread::Thread;
+pub use crate::thread::registers::keeping;
+use crate::thread::registers::{Registers, dh_exchange, dh_go_on, dh_leave};
+use crate::thread::{Thread, registers};
+use core::cell::Cell;
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicBool, AtomicPtr, AtomicU32, Ordering::*};
 use deadheat_model::{Operation, ThreadId};
 use deadheat_schedule::Cause;
-pub use registers::{Registers, keeping};
-use registers::{dh_exchange, dh_go_on, dh_leave};
 
 const WAIT: i32 = libc::FUTEX_WAIT | libc::FUTEX_PRIVATE_FLAG;
 const WAKE: i32 = libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG;
@@ -42,53 +42,29 @@ const GIVEN: u32 = 1;
 /// It is to have its thread again, without the turn.
 const RECALLED: u32 = 2;
 
-/// What switching keeps of a thread.
-pub struct Own {
-    registers: Registers,
-    /// The stack on which its kernel thread waits apart, and its block.
-    apart: u64,
-    block: *mut u8,
-    /// Above zero: it runs in its own kernel thread only, which runs nobody else.
-    bound: u32,
-}
-
-impl Own {
-    /// Of a new thread.
-    pub const fn new() -> Own {
-        Own {
-            registers: Registers::new(),
-            apart: 0,
-            block: core::ptr::null_mut(),
-            bound: 0,
-        }
-    }
-}
-
 /// Whether threads were, and are, exchanged in user space.
 struct Exchange {
-    begun: bool,
-    goes_on: bool,
+    begun: Cell<bool>,
+    goes_on: Cell<bool>,
     /// Whose kernel thread has the turn.
-    carrier: *mut Thread,
+    carrier: Cell<*const Thread>,
 }
 
-static EXCHANGE: Held<Exchange> = Held::new(Exchange {
-    begun: false,
-    goes_on: false,
-    carrier: core::ptr::null_mut(),
+static EXCHANGE: Shared<Exchange> = Shared(Exchange {
+    begun: Cell::new(false),
+    goes_on: Cell::new(false),
+    carrier: Cell::new(core::ptr::null_mut()),
 });
 
 /// Code was found that may ask the kernel for what is another thread's.
 static UNSEEN: AtomicBool = AtomicBool::new(false);
 
 /// Threads are exchanged in user space from now on, if that is safe in this program.
-pub fn start(main: &mut Thread) {
+pub fn start(main: &Thread) {
     if !UNSEEN.load(Relaxed) && Registers::can_be_exchanged() && !has_shadow_stack() {
-        *EXCHANGE.get() = Exchange {
-            begun: true,
-            goes_on: true,
-            carrier: main,
-        };
+        EXCHANGE.begun.set(true);
+        EXCHANGE.goes_on.set(true);
+        EXCHANGE.carrier.set(main);
         make_room(main);
         adopt(main);
     }
@@ -106,60 +82,52 @@ fn has_shadow_stack() -> bool {
 /// From now on the kernel switches.
 pub fn stop() {
     UNSEEN.store(true, Relaxed);
-    EXCHANGE.get().goes_on = false;
+    EXCHANGE.goes_on.set(false);
 }
 
 /// Whether threads were exchanged in this run.
 pub fn exchanges() -> bool {
-    EXCHANGE.get().begun
+    EXCHANGE.begun.get()
 }
 
 /// Gives a thread that does not run yet what it needs.
-pub fn make_room(t: &mut Thread) {
-    if EXCHANGE.get().begun {
-        t.switching.block = crate::os::ending::new_stack();
-        // SAFETY: a block of that size, the thread's own until it ends.
-        t.switching.apart = unsafe {
-            let own = &mut t.switching;
-            own.registers.take_room(own.block, crate::os::ending::ALTERNATE)
-        };
-    }
-}
-
-/// So many threads are alive. All but one wait on a futex, and a kernel with a hash table of futexes for each process
-/// (6.17) sizes it by the processors, so that each wake-up would walk a list of hundreds.
-pub fn make_room_for_waiters(threads: usize) {
-    const PR_FUTEX_HASH: i32 = 78;
-    const SET_SLOTS: i32 = 1;
-    const FEWEST: usize = 256;
-    static SLOTS: Held<usize> = Held::new(FEWEST);
-    if threads > *SLOTS.get() {
-        *SLOTS.get() *= 16;
-        // SAFETY: plain values. Other kernels refuse, and need nothing.
-        unsafe { sys!(libc::SYS_prctl, PR_FUTEX_HASH, SET_SLOTS, *SLOTS.get(), 0usize, 0usize) };
+pub fn make_room(t: &Thread) {
+    if EXCHANGE.begun.get() {
+        let (own, block) = (&t.switching, crate::os::ending::new_stack());
+        let mut registers = own.registers.get();
+        // SAFETY: the block has that size, and is this thread's alone.
+        own.apart
+            .set(unsafe { registers.take_room(block, crate::os::ending::ALTERNATE) });
+        own.registers.set(registers);
+        own.block.set(block);
     }
 }
 
 /// A thread that is at home for good, or never began, needs it no more.
-pub fn give_room_back(t: &mut Thread) {
-    let own = core::mem::replace(&mut t.switching, Own::new());
-    if !own.block.is_null() {
-        crate::os::ending::keep_stack(own.block);
-        t.switching.bound = 1;
+pub fn give_room_back(t: &Thread) {
+    let own = &t.switching;
+    let block = own.block.replace(core::ptr::null_mut());
+    own.registers.set(Registers::new());
+    own.apart.set(0);
+    own.bound.set(u32::from(!block.is_null()));
+    if !block.is_null() {
+        crate::os::ending::keep_stack(block);
     }
 }
 
 /// What only the thread itself can tell.
-pub fn adopt(t: &mut Thread) {
-    if EXCHANGE.get().begun {
-        t.switching.registers.thread_pointer = registers::thread_pointer();
+pub fn adopt(t: &Thread) {
+    if EXCHANGE.begun.get() {
+        let mut saved = t.switching.registers.get();
+        saved.thread_pointer = registers::thread_pointer();
+        t.switching.registers.set(saved);
     }
 }
 
 /// In a child process: its only kernel thread is this thread's.
-pub fn forked(t: &mut Thread) {
-    HOLDER.store(t, Release);
-    EXCHANGE.get().carrier = t;
+pub fn forked(t: &Thread) {
+    HOLDER.store((&raw const *t).cast_mut(), Release);
+    EXCHANGE.carrier.set(t);
 }
 
 fn wake(word: &AtomicU32) {
@@ -193,10 +161,10 @@ fn look_after_holder() {
     // SAFETY: records live as long as the process. Of one that runs only the id is read, which is set once; signal 0 only
     // asks whether the thread exists. If it is gone and still the holder, nobody else touches anything.
     unsafe {
-        let id = holder.as_ref().map_or(0, |t| (&raw const t.kernel_id).read_volatile());
+        let id = holder.as_ref().map_or(0, |t| (t.kernel_id.as_ptr()).read_volatile());
         let gone = id != 0 && sys!(libc::SYS_tgkill, crate::base::sys::getpid(), id, 0i32) == -(libc::ESRCH as isize);
-        if gone && HOLDER.load(Acquire) == holder && !(&*holder).ended {
-            crate::hooks::intercept::threads::vanished(&mut *holder);
+        if gone && HOLDER.load(Acquire) == holder && !(*holder).ended.get() {
+            crate::events::thread_vanished(&*holder);
         }
     }
 }
@@ -209,9 +177,9 @@ pub fn give(to: &Thread) {
 }
 
 /// Waits at home until the turn is given to this thread.
-pub fn await_turn(own: &mut Thread) {
+pub fn await_turn(own: &Thread) {
     let mut patience = FIRST_LOOK;
-    let looks_after_others = own.id == ThreadId::MAIN && !EXCHANGE.get().begun;
+    let looks_after_others = own.id == ThreadId::MAIN && !EXCHANGE.begun.get();
     while own.turn().load(Acquire) != GIVEN {
         if !looks_after_others {
             sleep(own.turn(), 0);
@@ -221,23 +189,31 @@ pub fn await_turn(own: &mut Thread) {
         }
     }
     own.turn().store(0, Relaxed);
-    EXCHANGE.get().carrier = own;
+    EXCHANGE.carrier.set(own);
 }
 
 /// Passes the turn to another thread; returns with it.
 #[inline]
-pub fn pass(from: &mut Thread, to: &mut Thread, cause: Cause) {
-    let exchange = EXCHANGE.get();
-    if !exchange.begun || from.switching.bound > 0 {
+pub fn pass(from: &Thread, to: &Thread, cause: Cause) {
+    let exchange = &*EXCHANGE;
+    if !exchange.begun.get() || from.switching.bound.get() > 0 {
         give(to);
         await_turn(from);
         return;
     }
     // SAFETY: records live as long as the process; who is saved is nowhere else.
     let result = unsafe {
-        if exchange.goes_on && to.switching.registers.are_saved() && to.mask == (&*exchange.carrier).mask {
+        if exchange.goes_on.get()
+            && to.switching.registers.get().are_saved()
+            && to.mask.get() == (*exchange.carrier.get()).mask.get()
+        {
             let in_statement = u32::from(!is_in_call(from, cause));
-            dh_exchange(&raw mut from.switching.registers, &raw mut to.switching.registers, GIVEN, in_statement)
+            dh_exchange(
+                from.switching.registers.as_ptr(),
+                to.switching.registers.as_ptr(),
+                GIVEN,
+                in_statement,
+            )
         } else {
             leave(from, to)
         }
@@ -252,16 +228,23 @@ pub fn pass(from: &mut Thread, to: &mut Thread, cause: Cause) {
 /// Whether a thread surely stops in a call that the program made, and that may change whatever calls may.
 fn is_in_call(t: &Thread, cause: Cause) -> bool {
     use Operation::{Acquire, Create, Join, Release};
-    t.handlers == 0 && (cause == Cause::Yield || matches!(t.next, Acquire(..) | Release(..) | Create | Join(_)))
+    t.handlers.get() == 0
+        && (cause == Cause::Yield || matches!(t.next.get(), Acquire(..) | Release(..) | Create | Join(_)))
 }
 
 /// The carrier leaves a thread, whose turn it was, and waits apart; another kernel thread goes on with `to`.
-unsafe fn leave(from: *mut Thread, to: *mut Thread) -> u32 {
-    let carrier = EXCHANGE.get().carrier;
+unsafe fn leave(from: *const Thread, to: *const Thread) -> u32 {
+    let carrier = EXCHANGE.carrier.get();
     // SAFETY: the carrier's stack apart is not used while it is the carrier.
     unsafe {
-        let (registers, apart) = (&raw mut (&mut *from).switching.registers, (&*carrier).switching.apart);
-        dh_leave(registers, apart, wait_apart, carrier.cast(), to.cast())
+        let (registers, apart) = ((*from).switching.registers.as_ptr(), (*carrier).switching.apart.get());
+        dh_leave(
+            registers,
+            apart,
+            wait_apart,
+            carrier.cast_mut().cast(),
+            to.cast_mut().cast(),
+        )
     }
 }
 
@@ -270,7 +253,7 @@ unsafe extern "C" fn wait_apart(own: *mut c_void, to: *mut c_void) -> ! {
     let (own, to) = (own.cast::<Thread>(), to.cast::<Thread>());
     // SAFETY: records live as long as the process. Without the turn only the word is looked at.
     unsafe {
-        registers::set_thread_pointer((&*own).switching.registers.thread_pointer);
+        registers::set_thread_pointer((*own).switching.registers.get().thread_pointer);
         give(&*to);
         let word = (*own).turn();
         while word.load(Acquire) == 0 {
@@ -279,37 +262,37 @@ unsafe extern "C" fn wait_apart(own: *mut c_void, to: *mut c_void) -> ! {
         let found = word.load(Acquire);
         if found == GIVEN {
             word.store(0, Relaxed);
-            EXCHANGE.get().carrier = own;
+            EXCHANGE.carrier.set(own);
         }
-        dh_go_on(&raw mut (&mut *own).switching.registers, found)
+        dh_go_on((*own).switching.registers.as_ptr(), found)
     }
 }
 
 /// Returns in the thread's own kernel thread.
-pub fn go_home(t: &mut Thread) {
-    let exchange = EXCHANGE.get();
+pub fn go_home(t: &Thread) {
+    let exchange = &*EXCHANGE;
     // One that is bound is there, also when the library cancels it out of its turn.
-    if exchange.begun && t.switching.bound == 0 && !core::ptr::eq(exchange.carrier, t) {
-        let own: *mut Thread = t;
+    if exchange.begun.get() && t.switching.bound.get() == 0 && !core::ptr::eq(exchange.carrier.get(), t) {
+        let own: *const Thread = t;
         // SAFETY: its kernel thread waits apart, since it is not the carrier.
         unsafe { leave(own, own) };
     }
 }
 
 /// Returns in the thread's own kernel thread, where it stays, alone.
-pub fn bind(t: &mut Thread) {
+pub fn bind(t: &Thread) {
     go_home(t);
-    t.switching.bound += 1;
+    t.switching.bound.update(|old| old + 1);
 }
 
 /// Another thread, which does not run, is at home when this returns.
-pub fn recall(other: &mut Thread) {
-    if !other.switching.registers.are_saved() {
+pub fn recall(other: &Thread) {
+    if !other.switching.registers.get().are_saved() {
         return;
     }
-    if core::ptr::eq(EXCHANGE.get().carrier, other) {
+    if core::ptr::eq(EXCHANGE.carrier.get(), other) {
         // Its kernel thread runs the one that asks.
-        if let Some(own) = crate::sched::token::me_unsettled() {
+        if let Some(own) = crate::thread::table::me_unsettled() {
             go_home(own);
         }
     }
@@ -323,14 +306,22 @@ pub fn recall(other: &mut Thread) {
 /// Waits until the kernel thread of an ended thread is gone, so that what libc does at its end (stack,
 /// malloc caches) has happened before anything else does.
 pub fn await_gone(thread: &Thread) {
-    let word: *const AtomicU32 = thread.gone_word;
+    let word: *const AtomicU32 = thread.gone_word.get();
     if word.is_null() && thread.id == ThreadId::MAIN {
         // The first kernel thread of a process stays until the last one ends.
         return;
     }
     if word.is_null() {
         // SAFETY: signal 0 only asks whether the thread exists.
-        while unsafe { sys!(libc::SYS_tgkill, crate::base::sys::getpid(), thread.kernel_id, 0i32) } == 0 {
+        while unsafe {
+            sys!(
+                libc::SYS_tgkill,
+                crate::base::sys::getpid(),
+                thread.kernel_id.get(),
+                0i32
+            )
+        } == 0
+        {
             // SAFETY: no arguments.
             unsafe { sys!(libc::SYS_sched_yield) };
         }

@@ -4,7 +4,7 @@ use crate::base::frames::frame;
 use crate::base::held::Held;
 use crate::base::report;
 use crate::memory::{stack, stacks};
-use crate::sched::token;
+use crate::thread::table;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use deadheat_wire::record::Record;
@@ -18,25 +18,25 @@ static SUSPENDED: Held<BTreeMap<u64, u32>> = Held::new(BTreeMap::new());
 /// The calling function suspends itself.
 #[unsafe(no_mangle)]
 pub extern "C" fn dh_task_suspended(task: u64) {
-    if token::me_unsettled().is_some() {
+    if table::me_unsettled().is_some() {
         let frame = frame!();
         let stack = stacks::number(frame, false, stack::bounds(frame.stack));
-        SUSPENDED.get().insert(task, stack);
+        SUSPENDED.borrow_mut().insert(task, stack);
     }
 }
 
 /// The task is resumed or dropped.
 #[unsafe(no_mangle)]
 pub extern "C" fn dh_task_resumed(task: u64) {
-    if token::me_unsettled().is_some() {
-        SUSPENDED.get().remove(&task);
+    if table::me_unsettled().is_some() {
+        SUSPENDED.borrow_mut().remove(&task);
     }
 }
 
 /// The memory is freed.
 #[inline]
 pub fn forget(start: u64, len: u64) {
-    let suspended = SUSPENDED.get();
+    let suspended = &mut *SUSPENDED.borrow_mut();
     if !suspended.is_empty() {
         suspended
             .extract_if(start..start.saturating_add(len), |_, _| true)
@@ -46,7 +46,7 @@ pub fn forget(start: u64, len: u64) {
 
 /// The run is stuck: records the tasks.
 pub fn record() {
-    let mut numbers: Vec<u32> = SUSPENDED.get().values().copied().collect();
+    let mut numbers: Vec<u32> = SUSPENDED.borrow().values().copied().collect();
     numbers.sort_unstable();
     numbers.dedup();
     if !numbers.is_empty() {

@@ -14,26 +14,23 @@ mod pick;
 mod preemption;
 mod stall_time;
 
-pub use account::forget as forget_passed;
 pub use preemption::without_preemption;
 pub use stall_time::clock_read;
 
-use crate::base::held::Held;
-use crate::hooks::intercept::unmodelled;
-use crate::hooks::{event_trace, journal, lock_order, observe, repeated_loads, successions};
-use crate::os::{clock, descriptors, signals};
-use crate::sched::thread::{NEVER, Thread, Threads};
+use crate::events;
+use crate::os::{clock, descriptors, signals, unmodelled};
+use crate::sched::running::me;
+use crate::sched::state::{POLL_EVERY, Scheduler, next_stamp, progress, scheduler};
 use crate::sched::trail::{Event, Trail};
-use crate::sched::wait::{Outcome, Wait, granule};
-use crate::sched::{stuck, switching, tls};
+use crate::sched::{stuck, switching};
+use crate::thread::table::{self, first_waiting};
+use crate::thread::wait::{Outcome, Wait, granule};
+use crate::thread::{NEVER, Thread};
 use alloc::vec::Vec;
-use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use deadheat_model::{Access, LockMode, ObjectKind, Operation, SiteKind, ThreadId};
-use deadheat_schedule::{AnyPolicy, Cause, Enabled, Search};
+use deadheat_schedule::{AnyPolicy, Cause};
 use deadheat_wire::extension::Ending;
 
-/// Descriptors are polled at every so many picks: a count, never a time.
-const POLL_EVERY: u32 = 32;
 /// Scheduling points between two heartbeats.
 const HEARTBEAT_STEPS: u64 = 1024;
 /// Idle rounds per live thread before virtual time jumps although somebody could spin on.
@@ -51,203 +48,30 @@ const LOOP: u64 = 5;
 /// A thread that yielded so often with a lock for which another waited polls with it, perhaps for that one, who gets it next.
 const UNFAIR: u32 = 64;
 
-/// Scheduler state, see the module.
-pub struct Scheduler {
-    /// The threads.
-    pub threads: Threads,
-    /// Hash and switches.
-    pub trail: Trail,
-    /// Scheduling points so far.
-    pub step: u64,
-    /// Signals and broadcasts of condition variables so far.
-    pub wakes: u64,
-    /// Whether the process started others, or was about to become another program.
-    pub others: bool,
-    /// Yields and turns lost to back edges since the last progress.
-    idled: u64,
-    /// Those of this round in which the thread computed.
-    computed: u64,
-    /// Number of that progress, by which threads know whether their own count is of before.
-    idle_since: u64,
-    /// What a thread's own count comes to when it idles for good.
-    hang: u64,
-    /// Could run, and idled less than others or was kept from a lock: the next turn is its.
-    starved: Option<ThreadId>,
-    stamp: u64,
-    picks: u32,
-    poll_every: u32,
-    /// Something was done with a descriptor that others may learn of since descriptors were looked at.
-    pub told: bool,
-    /// Descriptors were looked at since the policy was asked last: whoever waits for one may time out.
-    polled: bool,
-    policy: Option<AnyPolicy>,
-    /// Points at which the running thread goes on count towards the next look at descriptors: under policies
-    /// that switch at any point, not under fifo and replay.
-    restless: bool,
-    /// Threads that lost the turn before a target statement, and still stand there.
-    standing: u32,
-    /// A thread that has given the token up for good and may not be gone from the kernel yet.
-    leaving: Option<ThreadId>,
-    enabled: Vec<Enabled>,
-    /// Nobody else can run until the running thread does more than access memory.
-    alone: bool,
-    waited_outside: bool,
-    /// Virtual time that passed while a thread could run.
-    pub stalls: stall_time::StallTime,
-    /// A thread that waits for itself by way of others, and since which point.
-    ring: Option<(ThreadId, u64)>,
-    ending: Ending,
-    /// The step at which a bounded run ends.
-    last_step: u64,
-    /// The step of the next snapshot, or `last_step`.
-    next_look: u64,
-}
-
-static SCHEDULER: Held<Scheduler> = Held::new(Scheduler {
-    threads: Threads::new(),
-    trail: Trail::new(),
-    step: 0,
-    wakes: 0,
-    others: false,
-    idled: 0,
-    computed: 0,
-    idle_since: 0,
-    hang: 0,
-    starved: None,
-    stamp: 0,
-    picks: 0,
-    poll_every: POLL_EVERY,
-    told: false,
-    polled: false,
-    policy: None,
-    restless: false,
-    standing: 0,
-    leaving: None,
-    enabled: Vec::new(),
-    alone: false,
-    waited_outside: false,
-    stalls: stall_time::StallTime::NONE,
-    ring: None,
-    ending: Ending::Unknown,
-    last_step: u64::MAX,
-    next_look: idle::FIRST_SNAPSHOT,
-});
-
-/// Whether the run is controlled.
-static ACTIVE: AtomicBool = AtomicBool::new(false);
-
-/// Scheduler state, for the token holder.
-pub fn scheduler() -> &'static mut Scheduler {
-    SCHEDULER.get()
-}
-
 /// Takes control: from now on interposers are at work. Returns the main thread's record.
 /// The schedule is `fifo` until [`follow`] is called.
-pub fn start(hang_yields: u64, ending: Ending) -> &'static mut Thread {
+pub fn start(hang_yields: u64, ending: Ending) -> &'static Thread {
     let s = scheduler();
-    s.ending = ending;
+    s.ending.set(ending);
     crate::sched::stall::start(ending);
-    s.policy = Some(AnyPolicy::from_plan(
+    *s.policy.borrow_mut() = Some(AnyPolicy::from_plan(
         deadheat_schedule::Kind::Fifo { quantum: 0 },
         Default::default(),
     ));
-    s.hang = hang_yields.saturating_mul(YIELDS);
-    let main = s.threads.add(0);
-    tls::set_thread(main);
-    ACTIVE.store(true, Relaxed);
-    // SAFETY: just made.
-    unsafe { &mut *main }
+    s.hang.set(hang_yields.saturating_mul(YIELDS));
+    table::start()
 }
 
 /// This policy decides from now on.
-/// `replayed`: a recorded schedule is followed, so descriptors are looked at whenever it is asked. `places`: see
-/// [`successions::start`].
-pub fn follow(policy: AnyPolicy, replayed: bool, places: bool) {
+/// `replayed`: a recorded schedule is followed, so descriptors are looked at whenever it is asked. Returns whether the
+/// policy is a random one.
+pub fn follow(policy: AnyPolicy, replayed: bool) -> bool {
     let s = scheduler();
-    s.restless = policy.wants_timeouts() && !replayed;
-    if s.restless && !policy.searches() {
-        successions::start(places);
-    }
-    s.policy = Some(policy);
-    s.poll_every = if replayed { 1 } else { POLL_EVERY };
-}
-
-/// Lets go of all control (a child process that is not followed).
-pub fn stop() {
-    ACTIVE.store(false, Relaxed);
-}
-
-/// Whether the run is controlled.
-#[inline(always)]
-pub fn active() -> bool {
-    ACTIVE.load(Relaxed)
-}
-
-/// As [`me`], for what depends on nothing that the points in the journal change.
-#[inline(always)]
-pub fn me_unsettled() -> Option<&'static mut Thread> {
-    if !ACTIVE.load(Relaxed) {
-        return None;
-    }
-    // SAFETY: the word is null or our own record.
-    unsafe { tls::thread().as_mut() }.filter(|t| !t.ended)
-}
-
-/// This thread's record if the run is controlled and the thread holds the token.
-#[inline(always)]
-pub fn me() -> Option<&'static mut Thread> {
-    let t = me_with_locks()?;
-    repeated_loads::end();
-    Some(t)
-}
-
-/// As [`me`], for what depends on the locks held, but not on the number of scheduling points.
-#[inline(always)]
-pub fn me_with_locks() -> Option<&'static mut Thread> {
-    let t = me_unsettled()?;
-    if journal::is_open(t) {
-        journal::settle(t);
-    }
-    Some(t)
-}
-
-/// Number of the thread that calls.
-pub fn current() -> ThreadId {
-    me().map_or(ThreadId::MAIN, |t| t.id)
-}
-
-/// Whether this thread is under control and holds the token.
-#[inline(always)]
-pub fn running() -> bool {
-    me().is_some()
-}
-
-/// The thread with this number.
-pub fn thread(id: ThreadId) -> Option<&'static mut Thread> {
-    scheduler().threads.get(id)
-}
-
-/// The live threads.
-pub fn threads() -> impl Iterator<Item = &'static mut Thread> {
-    scheduler().threads.iter()
-}
-
-/// Number of the present scheduling point.
-pub fn step() -> u64 {
-    scheduler().step
-}
-
-/// Something moved: a lock was taken, a wait ended, output was made, an atomic changed its variable.
-#[inline]
-pub fn progress() {
-    scheduler().idled = 0;
-}
-
-/// A new place at the end of the queue.
-pub fn next_stamp() -> u64 {
-    let s = scheduler();
-    s.stamp += 1;
-    s.stamp
+    s.restless.set(policy.wants_timeouts() && !replayed);
+    let is_random = s.restless.get() && !policy.searches();
+    *s.policy.borrow_mut() = Some(policy);
+    s.poll_every.set(if replayed { 1 } else { POLL_EVERY });
+    is_random
 }
 
 /// Offers a scheduling point before an operation; returns when this thread may perform it.
@@ -261,24 +85,22 @@ pub fn point(next: Operation) {
 }
 
 /// The point after every unlock has code of its own.
-fn offer_to_continue(t: &mut Thread) {
+fn offer_to_continue(t: &Thread) {
     offer(t, Operation::Continue);
 }
 
-fn offer_any(t: &mut Thread, next: Operation) {
+fn offer_any(t: &Thread, next: Operation) {
     offer(t, next);
     if let Operation::Acquire(kind, object) | Operation::Release(kind, object) = next {
-        crate::hooks::quarantine::synchronised(t, kind, object.address);
-        crate::hooks::dead_frame::check(t, kind, object.address);
+        events::uses_object(t, kind, object.address);
     }
 }
 
 /// [`point`] for a caller that has its thread. Returns false if another thread or a signal handler ran meanwhile.
 #[inline(always)]
-pub fn offer(t: &mut Thread, next: Operation) -> bool {
+pub fn offer(t: &Thread, next: Operation) -> bool {
     scheduler().comes(t, &next);
-    let hash = scheduler().trail.hash;
-    crate::hooks::site::hot::synchronises();
+    let hash = scheduler().trail.hash.get();
     if matches!(next, Operation::Atomic(access) if access.kind == SiteKind::AtomicStore) {
         progress();
     }
@@ -286,23 +108,23 @@ pub fn offer(t: &mut Thread, next: Operation) -> bool {
         signals::deliver(t);
     }
     let s = scheduler();
-    if t.keep == 0 && s.threads.live.len() > 1 && !s.stays(&next) {
-        t.next = next;
+    if t.keep.get() == 0 && table::live() > 1 && !s.stays(&next) {
+        t.next.set(next);
         pick::hand_over(t, Cause::Point);
         signals::deliver(t);
     }
-    scheduler().trail.hash == hash
+    scheduler().trail.hash.get() == hash
 }
 
 /// The running thread is about to end the process; returns when it may.
 pub fn leave_process() {
     let Some(t) = me() else { return };
     let s = scheduler();
-    if t.keep > 0 || s.threads.live.len() == 1 {
+    if t.keep.get() > 0 || table::live() == 1 {
         return;
     }
     s.comes(t, &Operation::End);
-    t.next = Operation::End;
+    t.next.set(Operation::End);
     pick::hand_over(t, Cause::Point);
     signals::deliver(t);
 }
@@ -314,16 +136,16 @@ pub fn arrive(access: Access) {
     let s = scheduler();
     let next = Operation::Access(access);
     s.comes(t, &next);
-    if s.threads.live.len() == 1 || s.alone && !signals::arrived() || !s.meets(t, &access) && s.stays(&next) {
+    if table::live() == 1 || s.alone.get() && !signals::arrived() || !s.meets(t, &access) && s.stays(&next) {
         return;
     }
-    t.next = next;
+    t.next.set(next);
     pick::hand_over(t, Cause::Point);
-    scheduler().alone = scheduler().is_alone(t);
+    scheduler().alone.set(scheduler().is_alone(t));
 }
 
 /// Gives the processor up, in a call that the program made.
-pub fn give_way(t: &mut Thread) {
+pub fn give_way(t: &Thread) {
     yield_as(t, Cause::Yield);
 }
 
@@ -333,7 +155,7 @@ pub fn yield_spin(addr: Option<u64>) {
     let Some(t) = me() else { return };
     let s = scheduler();
     match addr {
-        Some(addr) if s.idled < s.round() => {
+        Some(addr) if s.idled.get() < s.round() => {
             // SAFETY: the program has just read there.
             let value = unsafe { granule(addr) };
             wait(t, Wait::Spin(addr, value), Operation::Yield, NEVER);
@@ -343,34 +165,38 @@ pub fn yield_spin(addr: Option<u64>) {
 }
 
 /// Lets the other threads run although `t` has work to do, so it does not count as idle.
-pub fn pass_turn(t: &mut Thread) {
+pub fn pass_turn(t: &Thread) {
     end_turn(t, Cause::Yield);
-    t.next = Operation::Yield;
+    t.next.set(Operation::Yield);
     pick::hand_over(t, Cause::Yield);
     signals::deliver(t);
 }
 
 #[inline]
-fn end_turn(t: &mut Thread, cause: Cause) {
+fn end_turn(t: &Thread, cause: Cause) {
     let s = scheduler();
-    s.alone = false;
-    s.step += 1;
+    s.alone.set(false);
+    s.step.update(|old| old + 1);
     s.trail.mix(t.id, Event::Yields, cause as u64);
-    if let Some(search) = s.search() {
+    if let Some(mut search) = s.search() {
         search.yields(cause);
     }
     clock::tick();
-    t.stamp = next_stamp();
+    t.stamp.set(next_stamp());
 }
 
-fn yield_as(t: &mut Thread, cause: Cause) {
+fn yield_as(t: &Thread, cause: Cause) {
     end_turn(t, cause);
     let s = scheduler();
-    if t.locks.back().is_some_and(|lock| waits_for(lock.0, lock.1).is_some()) {
-        t.kept_waiting = t.kept_waiting.saturating_add(1);
+    if t.locks
+        .borrow()
+        .back()
+        .is_some_and(|lock| waits_for(lock.0, lock.1).is_some())
+    {
+        t.kept_waiting.set(t.kept_waiting.get().saturating_add(1));
     }
     s.idles(Some(t), cause);
-    t.next = Operation::Yield;
+    t.next.set(Operation::Yield);
     if cause == Cause::Yield {
         crate::sched::stall::note(t);
         s.end_if_stalled();
@@ -380,37 +206,37 @@ fn yield_as(t: &mut Thread, cause: Cause) {
 }
 
 /// Waits; `next` is what the thread does when the wait is over.
-pub fn wait(t: &mut Thread, wait: Wait, next: Operation, deadline: u64) -> Outcome {
+pub fn wait(t: &Thread, wait: Wait, next: Operation, deadline: u64) -> Outcome {
     let s = scheduler();
-    s.alone = false;
-    s.step += 1;
-    t.since += 1;
+    s.alone.set(false);
+    s.step.update(|old| old + 1);
+    t.since.update(|old| old + 1);
     s.trail.mix(t.id, Event::Waits, 0);
-    if let Some(search) = s.search() {
+    if let Some(mut search) = s.search() {
         search.blocks(&next, || crate::sched::search::location(t, &next));
     }
     if deadline != NEVER {
         s.look_at_time(t);
     }
-    t.wait = wait;
-    t.deadline = deadline;
-    event_trace::waits(t, s.step);
-    t.woken = false;
-    t.ready = false;
-    t.next = next;
-    t.stamp = next_stamp();
-    if s.ring.is_none() && stuck::in_cycle(t) {
-        s.ring = Some((t.id, s.step));
+    t.wait.set(wait);
+    t.deadline.set(deadline);
+    events::waits(t, s.step.get());
+    t.woken.set(false);
+    t.ready.set(false);
+    t.next.set(next);
+    t.stamp.set(next_stamp());
+    if s.ring.get().is_none() && stuck::in_cycle(t) {
+        s.ring.set(Some((t.id, s.step.get())));
     }
     if !matches!(wait, Wait::Spin(..)) {
         crate::sched::stall::note(t);
     }
     pick::hand_over(t, Cause::Blocked);
-    crate::hooks::dead_frame::check_wait(t, wait);
-    let outcome = t.outcome;
-    t.wait = Wait::None;
-    t.shared = false;
-    t.deadline = NEVER;
+    events::wait_ended(t, wait);
+    let outcome = t.outcome.get();
+    t.wait.set(Wait::None);
+    t.shared.set(false);
+    t.deadline.set(NEVER);
     if outcome != Outcome::Ready {
         scheduler().trail.mix(t.id, Event::Outcome, outcome as u64);
     }
@@ -424,159 +250,120 @@ pub fn wait(t: &mut Thread, wait: Wait, next: Operation, deadline: u64) -> Outco
     outcome
 }
 
-/// Wakes a waiting thread: its condition holds from now on.
-pub fn wake(t: &mut Thread) {
-    scheduler().alone = false;
-    t.woken = true;
-    t.stamp = next_stamp();
-}
-
-/// The first in the queue of those that wait, not yet woken, and pass the test.
-pub fn first_waiting(test: impl Fn(&Thread) -> bool) -> Option<&'static mut Thread> {
-    scheduler()
-        .threads
-        .iter()
-        .filter(|t| !t.woken && test(t))
-        .min_by_key(|t| t.stamp)
-}
-
-/// The first `count` in that queue, in one pass.
-pub fn waiting(count: usize, test: impl Fn(&Thread) -> bool) -> Vec<&'static mut Thread> {
-    if count == 1 {
-        return first_waiting(test).into_iter().collect();
-    }
-    let mut all: Vec<_> = scheduler().threads.iter().filter(|t| !t.woken && test(t)).collect();
-    all.sort_unstable_by_key(|t| (t.stamp, t.id));
-    all.truncate(count);
-    all
-}
-
 /// The first that waits for this lock.
-fn waits_for(kind: ObjectKind, addr: u64) -> Option<&'static mut Thread> {
-    first_waiting(|w| w.wait == Wait::Lock(kind, addr))
+fn waits_for(kind: ObjectKind, addr: u64) -> Option<&'static Thread> {
+    first_waiting(|w| w.wait.get() == Wait::Lock(kind, addr))
 }
 
 /// `t` took a lock.
-pub fn acquired(t: &mut Thread, kind: ObjectKind, addr: u64, mode: LockMode) {
+pub fn acquired(t: &Thread, kind: ObjectKind, addr: u64, mode: LockMode) {
     progress();
-    t.idle_calls = 0;
-    let spot = lock_order::spot(t);
-    t.locks.push_back((kind, addr, mode, spot));
-    lock_order::took(t, kind, addr, mode);
-    successions::took(t, kind, addr);
-    observe::acquired(t.id, kind, addr, mode);
+    t.idle_calls.set(0);
+    let spot = events::lock_acquired(t, kind, addr, mode);
+    t.locks.borrow_mut().push_back((kind, addr, mode, spot));
 }
 
 /// `t` is about to give a lock back.
-pub fn released(t: &mut Thread, kind: ObjectKind, addr: u64) {
+pub fn released(t: &Thread, kind: ObjectKind, addr: u64) {
     let mode = t.release(kind, addr).unwrap_or_else(|| {
         given_for_another(kind, addr);
         LockMode::Write
     });
-    if t.kept_waiting >= UNFAIR {
-        t.kept_waiting = 0;
-        scheduler().starved = waits_for(kind, addr).map(|w| w.id);
+    if t.kept_waiting.get() >= UNFAIR {
+        t.kept_waiting.set(0);
+        scheduler().starved.set(waits_for(kind, addr).map(|w| w.id));
     }
-    lock_order::gave(t.id, kind, addr);
-    observe::released(t.id, kind, addr, mode);
+    events::lock_released(t, kind, addr, mode);
 }
 
 /// A thread gives a lock back that it did not take: whoever did has it no more, if that is certain.
 #[cold]
 fn given_for_another(kind: ObjectKind, addr: u64) {
     let is_it = |l: &(ObjectKind, u64, LockMode, _)| (l.0, l.1) == (kind, addr);
-    let mut holders = scheduler().threads.iter().filter(|w| w.locks.iter().any(is_it));
+    let mut holders = table::threads().filter(|w| w.locks.borrow().iter().any(is_it));
     if let (Some(holder), None) = (holders.next(), holders.next()) {
-        holder.locks.retain(|l| !is_it(l));
+        holder.locks.borrow_mut().retain(|l| !is_it(l));
     }
 }
 
 /// The first thing a new thread does with its record: waits for its first turn.
-pub fn begin(t: &mut Thread) {
+pub fn begin(t: &Thread) {
     switching::await_turn(t);
     pick::resumed(t);
     progress();
-    observe::thread_started(t.id);
+    events::thread_started(t);
     signals::deliver(t);
 }
 
 /// The last thing a thread does: gives the token up for good. Returns without it.
-pub fn end(t: &mut Thread) {
+pub fn end(t: &Thread) {
     switching::go_home(t);
     switching::give_room_back(t);
     let s = scheduler();
     progress();
-    if s.threads.live.len() == 1 {
+    if table::live() == 1 {
         // The last thread of a process whose main thread left by pthread_exit.
         crate::os::ending::exit_for_last(t);
     }
-    observe::thread_ended(t.id);
-    s.alone = false;
-    s.step += 1;
+    s.alone.set(false);
+    s.step.update(|old| old + 1);
     s.trail.mix(t.id, Event::Ends, 0);
-    event_trace::ends(t, s.step);
-    successions::ends(t);
-    s.threads.end(t);
+    events::thread_ended(t, s.step.get());
+    table::all().end(t);
     let (to, _) = s.ask(t, Cause::Ended);
-    s.trail.turned(t.id, s.step);
-    s.leaving = Some(t.id);
+    s.trail.turned(t.id, s.step.get());
+    s.leaving.set(Some(t.id));
     switching::give(to);
 }
 
 /// In a child process: only `t` lives on.
-pub fn forked(t: &mut Thread) {
+pub fn forked(t: &Thread) {
     let s = scheduler();
-    let others: Vec<ThreadId> = s.threads.iter().map(|o| o.id).filter(|id| *id != t.id).collect();
+    let others: Vec<ThreadId> = table::threads().map(|o| o.id).filter(|id| *id != t.id).collect();
     for id in others {
-        if let Some(other) = s.threads.get(id) {
-            s.threads.end(other);
+        if let Some(other) = table::thread(id) {
+            table::all().end(other);
         }
     }
-    s.leaving = None;
-    s.standing = 0;
-    s.ring = None;
+    s.leaving.set(None);
+    s.standing.set(0);
+    s.ring.set(None);
     progress();
-    s.step = 0;
+    s.step.set(0);
     crate::base::work::reset();
-    (t.since, t.points) = (0, 0);
+    t.since.set(0);
+    t.points.set(0);
     s.trail.restart();
-    if let Some(own) = crate::hooks::start::recorded_of_child(t.id) {
-        s.policy = Some(own);
+    if let Some(own) = crate::sched::policy::recorded_of_child(t.id) {
+        *s.policy.borrow_mut() = Some(own);
     }
 }
 
 impl Scheduler {
     /// A thread of a ring of threads that wait for one another, if there is one.
-    pub fn ring(&mut self) -> Option<ThreadId> {
-        let (first, _) = self.ring?;
+    pub fn ring(&self) -> Option<ThreadId> {
+        let (first, _) = self.ring.get()?;
         if !stuck::remains(first) {
-            self.ring = None;
+            self.ring.set(None);
         }
-        self.ring.map(|r| r.0)
-    }
-
-    /// The search layer of the policy, if it has one.
-    #[inline]
-    pub fn search(&mut self) -> Option<&mut Search> {
-        self.policy.as_mut()?.search()
+        self.ring.get().map(|r| r.0)
     }
 
     #[inline(always)]
-    fn comes(&mut self, t: &Thread, next: &Operation) {
-        self.step += 1;
-        self.alone &= matches!(next, Operation::Access(_));
+    fn comes(&self, t: &Thread, next: &Operation) {
+        self.step.update(|old| old + 1);
+        self.alone.update(|old| old & matches!(next, Operation::Access(_)));
         if !matches!(next, Operation::Access(_) | Operation::Continue) {
             self.trail.mix(t.id, Event::Comes, Trail::detail(next));
         }
-        event_trace::comes(t, self.step, next);
-        successions::comes(t, next);
-        if let Some(search) = self.search() {
+        events::arrives(t, self.step.get(), next);
+        if let Some(mut search) = self.search() {
             search.arrives(next, || crate::sched::search::location(t, next));
         }
         clock::tick();
-        if self.step.is_multiple_of(HEARTBEAT_STEPS) {
-            crate::base::report::heartbeat(self.step);
-            if self.step >= self.next_look {
+        if self.step.get().is_multiple_of(HEARTBEAT_STEPS) {
+            crate::base::report::heartbeat(self.step.get());
+            if self.step.get() >= self.next_look.get() {
                 self.look_at_long_run();
             }
         }
@@ -588,46 +375,46 @@ impl Scheduler {
     /// It is no hang as long as a thread that could run has not idled for long by itself: whoever polls, however often,
     /// says nothing of the one that he polls for, who may compute, or was not let run (held back before a statement,
     /// say). That one has a turn first, whatever the policy says.
-    fn idles(&mut self, t: Option<&mut Thread>, cause: Cause) {
-        if self.idled == 0 {
-            self.idle_since += 1;
-            self.computed = 0;
+    fn idles(&self, t: Option<&Thread>, cause: Cause) {
+        if self.idled.get() == 0 {
+            self.idle_since.update(|old| old + 1);
+            self.computed.set(0);
         }
-        self.idled += 1;
+        self.idled.update(|old| old + 1);
         let weight = if cause == Cause::Spin { LOOP } else { 1 };
         let own = match t {
-            Some(t) if t.computes => {
+            Some(t) if t.computes.get() => {
                 self.count_anew(t);
-                self.computed += 1;
-                t.idled
+                self.computed.update(|old| old + 1);
+                t.idled.get()
             }
             Some(t) => {
                 self.count_anew(t);
-                t.idled += weight;
+                t.idled.update(|old| old + weight);
                 if cause == Cause::Spin {
-                    t.spent = t.spent.saturating_sub(observe::turn());
+                    t.spent.set(t.spent.get().saturating_sub(self.back_edges.get()));
                 }
-                t.idled
+                t.idled.get()
             }
-            None => self.idled,
+            None => self.idled.get(),
         };
         let round = self.round();
-        if !self.idled.is_multiple_of(round) {
+        if !self.idled.get().is_multiple_of(round) {
             return;
         }
-        let passed = round.saturating_sub(core::mem::take(&mut self.computed)) * IDLE;
-        crate::base::report::heartbeat(self.step);
+        let passed = round.saturating_sub(self.computed.take()) * IDLE;
+        crate::base::report::heartbeat(self.step.get());
         let has_work = self.has_work();
-        for t in self.threads.iter() {
-            if matches!(t.wait, Wait::Spin(..)) {
-                t.wait = Wait::None;
+        for t in table::threads() {
+            if matches!(t.wait.get(), Wait::Spin(..)) {
+                t.wait.set(Wait::None);
             }
         }
         let (mut deadline, external) = self.outlook();
         // Somebody may look at a timer without waiting for it.
         deadline = deadline.min(crate::os::timers::descriptor_deadline());
         // Another process may write to memory that they share.
-        if external || self.others || unmodelled::may_run_out() {
+        if external || self.others.get() || unmodelled::may_run_out() {
             descriptors::poll(IDLE_POLL);
             return;
         }
@@ -636,15 +423,15 @@ impl Scheduler {
             clock::work_to(work.min(clock::now() + round * IDLE));
             return;
         }
-        if own >= self.hang {
+        if own >= self.hang.get() {
             let now = clock::now();
-            let ready = self.threads.iter().filter_map(|t| {
+            let ready = table::threads().filter_map(|t| {
                 self.count_anew(t);
-                t.enabled(now).then_some((t.idled, t.id))
+                t.enabled(now).then_some((t.idled.get(), t.id))
             });
             match ready.min() {
-                Some((least, thread)) if least < self.hang => self.starved = Some(thread),
-                _ if deadline == NEVER => stuck::hang(self.idled),
+                Some((least, thread)) if least < self.hang.get() => self.starved.set(Some(thread)),
+                _ if deadline == NEVER => stuck::hang(self.idled.get()),
                 _ => clock::advance_to(deadline),
             }
         }
@@ -665,13 +452,15 @@ impl Scheduler {
 
     /// So often do those who idle before somebody looks what else could be done.
     fn round(&self) -> u64 {
-        SPIN_ROUNDS * self.threads.live.len() as u64
+        SPIN_ROUNDS * table::live() as u64
     }
 
     /// What a thread's own counts hold is of after the last progress.
-    fn count_anew(&self, t: &mut Thread) {
-        if t.idle_since != self.idle_since {
-            (t.idled, t.spent, t.idle_since) = (0, 0, self.idle_since);
+    fn count_anew(&self, t: &Thread) {
+        if t.idle_since.get() != self.idle_since.get() {
+            t.idled.set(0);
+            t.spent.set(0);
+            t.idle_since.set(self.idle_since.get());
         }
     }
 }
@@ -682,11 +471,11 @@ pub fn spent(thread: ThreadId, used: u64, turn: i64) {
     if used == 0 || turn == i64::MAX {
         return;
     }
-    let Some(t) = s.threads.get(thread) else { return };
+    let Some(t) = table::thread(thread) else { return };
     s.count_anew(t);
-    t.spent += used as i64;
-    while t.spent >= turn {
-        t.spent -= turn;
-        t.idled += LOOP;
+    t.spent.update(|old| old + used as i64);
+    while t.spent.get() >= turn {
+        t.spent.update(|old| old - turn);
+        t.idled.update(|old| old + LOOP);
     }
 }

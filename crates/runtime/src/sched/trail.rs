@@ -7,7 +7,9 @@
 //! Of an object only its kind enters the hash. Which lock of a pool a program takes may follow from an address, and that
 //! from as little as the digits of a process id in a string; the schedule is the same.
 
+use crate::base::held::Held;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_model::{ObjectKind, Operation, ThreadId};
 use deadheat_wire::plan::Switch;
 use deadheat_wire::record::Record;
@@ -22,20 +24,21 @@ pub struct Hash(u64);
 impl Hash {
     /// Mixes an event in: one multiplication, as in FxHash.
     #[inline(always)]
-    pub fn mix(&mut self, thread: ThreadId, event: Event, detail: u64) {
+    #[must_use]
+    pub fn mixed(self, thread: ThreadId, event: Event, detail: u64) -> Hash {
         let who = (u64::from(thread.0) << 8 | event as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        self.0 = (self.0.rotate_left(5) ^ detail.wrapping_add(who)).wrapping_mul(0x517c_c1b7_2722_0a95);
+        Hash((self.0.rotate_left(5) ^ detail.wrapping_add(who)).wrapping_mul(0x517c_c1b7_2722_0a95))
     }
 }
 
 /// See the module.
 pub struct Trail {
     /// Of all events so far.
-    pub hash: Hash,
-    switches: Vec<Switch>,
-    recording: bool,
+    pub hash: Cell<Hash>,
+    switches: Held<Vec<Switch>>,
+    recording: Cell<bool>,
     /// Switches between threads.
-    pub switched: u64,
+    pub switched: Cell<u64>,
 }
 
 /// What happened at a scheduling point, for the hash.
@@ -61,34 +64,34 @@ impl Trail {
     /// Nothing happened yet.
     pub const fn new() -> Trail {
         Trail {
-            hash: Hash(0xcbf2_9ce4_8422_2325),
-            switches: Vec::new(),
-            recording: false,
-            switched: 0,
+            hash: Cell::new(Hash(0xcbf2_9ce4_8422_2325)),
+            switches: Held::new(Vec::new()),
+            recording: Cell::new(false),
+            switched: Cell::new(0),
         }
     }
 
     /// Keep switches for replay.
-    pub fn record_switches(&mut self, on: bool) {
-        self.recording = on;
+    pub fn record_switches(&self, on: bool) {
+        self.recording.set(on);
     }
 
     /// The hash of a run that ends at this step.
-    pub fn hash(&mut self, step: u64) -> u64 {
+    pub fn hash(&self, step: u64) -> u64 {
         self.mix(ThreadId::MAIN, Event::Ends, step);
-        self.hash.0
+        self.hash.get().0
     }
 
     /// The thread loses the turn at this step.
-    pub fn turned(&mut self, thread: ThreadId, step: u64) {
-        self.switched += 1;
+    pub fn turned(&self, thread: ThreadId, step: u64) {
+        self.switched.update(|old| old + 1);
         self.mix(thread, Event::Turn, step);
     }
 
     /// Mixes an event in.
     #[inline(always)]
-    pub fn mix(&mut self, thread: ThreadId, event: Event, detail: u64) {
-        self.hash.mix(thread, event, detail);
+    pub fn mix(&self, thread: ThreadId, event: Event, detail: u64) {
+        self.hash.update(|hash| hash.mixed(thread, event, detail));
     }
 
     /// What [`detail`](Self::detail) says of taking an object.
@@ -124,26 +127,26 @@ impl Trail {
     }
 
     /// The turn went to another thread, or a timed wait ran out.
-    pub fn switch(&mut self, switch: Switch) {
-        if self.recording {
-            self.switches.push(switch);
-            if self.switches.len() >= CHUNK {
+    pub fn switch(&self, switch: Switch) {
+        if self.recording.get() {
+            self.switches.borrow_mut().push(switch);
+            if self.switches.borrow().len() >= CHUNK {
                 self.flush();
             }
         }
     }
 
     /// Writes the switches kept so far.
-    pub fn flush(&mut self) {
-        if !self.switches.is_empty() {
-            crate::base::report::write(&Record::Switches(core::mem::take(&mut self.switches)));
+    pub fn flush(&self) {
+        if !self.switches.borrow().is_empty() {
+            crate::base::report::write(&Record::Switches(core::mem::take(&mut *self.switches.borrow_mut())));
         }
     }
 
     /// A child process starts a trail of its own.
-    pub fn restart(&mut self) {
-        self.switches.clear();
-        self.hash = Trail::new().hash;
-        self.switched = 0;
+    pub fn restart(&self) {
+        self.switches.borrow_mut().clear();
+        self.hash.set(Trail::new().hash.get());
+        self.switched.set(0);
     }
 }

@@ -4,9 +4,11 @@
 //! The executable is module 0 in every run of such a server, and each run's plan has the server's [`Patches`].
 
 use super::rows::Rows;
-use super::{Module, Site, executable_tables, layout_version, patch, synchronises_with};
 use crate::base::held::Held;
 use crate::base::settings;
+use crate::site::patch;
+use crate::site::selection::synchronises_with;
+use crate::site::{Module, Site, executable_tables, handler, layout_version};
 use alloc::string::String;
 use alloc::vec::Vec;
 use deadheat_wire::server::Patches;
@@ -20,7 +22,7 @@ pub fn patch(patches: Patches) -> bool {
     if layout_version::objection(tables).is_some() {
         return false;
     }
-    let module = Module::new(0, String::new(), 0, tables.own, false).with(tables);
+    let module = Module::new(0, String::new(), 0, tables.own, false).with(tables, handler::entry());
     let sites = |follows_unseen: bool, is_weak: bool| {
         let is_on = |kind| synchronises_with(kind, || follows_unseen, || is_weak);
         patch::sites(&module, |_, kind| is_on(kind).then_some(false))
@@ -32,13 +34,13 @@ pub fn patch(patches: Patches) -> bool {
         Patches::WithUnseenCode => sites(true, false),
         Patches::WithStaleReads => sites(true, true),
     };
-    *PATCHED.get() = Some((patches, outcome.stubs, Rows::of(&module)));
+    *PATCHED.borrow_mut() = Some((patches, outcome.stubs, Rows::of(&module)));
     outcome.skipped == 0
 }
 
 /// Hands the stubs to the first module of a run, which is the executable. Returns whether a server has patched it.
 pub(super) fn take_over(module: &mut Module) -> bool {
-    let Some((patches, stubs, rows)) = PATCHED.get().take() else {
+    let Some((patches, stubs, rows)) = PATCHED.borrow_mut().take() else {
         return false;
     };
     if module.number != 0 || settings::plan().map(Patches::of) != Some(patches) {

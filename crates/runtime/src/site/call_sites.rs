@@ -10,44 +10,40 @@
 //! does, if the plan switches the site on, in the others. Whether it does is looked up by return address. Where functions
 //! are measured, `__tsan_func_entry` and `__tsan_func_exit` are their entries and exits.
 //!
-//! Code of this kind has no sites at back edges. Its accesses count down in their place, [`PER_BACK_EDGE`] for one, so
+//! Code of this kind has no sites at back edges. Its accesses count down in their place, [`site::call_table::PER_BACK_EDGE`] for one, so
 //! that a loop that waits for a plain variable loses its turn.
 //!
 //! Cost: a call and a test in a plain run; about twenty instructions for an access whose cell holds the running
 //! context; a look-up in a direct-mapped table where sites are switched on.
 
 use crate::base::frames::Frame;
-use crate::base::hash::FixedState;
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::detect::check::{self, Use};
-use crate::detect::single_run;
 use crate::detect::shadow::{self, cell};
+use crate::detect::single_run;
 use crate::detect::{functions, granules, range, statements};
 use crate::direct::targets;
 use crate::memory;
-use crate::sched::token;
-use crate::site::{self, Site, reached};
+use crate::sched::running;
+use crate::site::call_table::{CALLS, CallSite, Image, slot};
+use crate::site::{Site, reached, registration};
+use crate::thread::table;
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 use core::cell::Cell;
-use core::ops::Range;
 use deadheat_model::{MemoryOrder, SiteId, SiteKind};
 use deadheat_wire::object::FLAG_DYNAMIC;
-use hashbrown::HashMap;
 
 /// What calls do: 0 nothing (a plain run), 1 run 1, 2 run 2, 3 what sites do that are switched on, 4 that and
 /// measuring.
-pub static PURPOSE: Held<u8> = Held::new(0);
+pub static PURPOSE: Shared<Cell<u8>> = Shared::cell(0);
 const GRANULES: u8 = 1;
 const STATEMENTS: u8 = 2;
 const SITES: u8 = 3;
 /// See [`PURPOSE`].
 pub const FUNCTIONS: u8 = 4;
 
-/// Accesses that count as one back edge.
-pub const PER_BACK_EDGE: i64 = 8;
 /// Accesses until the thread loses its turn, as [`site::set_budget`] gives them.
-pub static BUDGET: Held<i64> = Held::new(i64::MAX);
+pub static BUDGET: Shared<Cell<i64>> = Shared::cell(i64::MAX);
 
 /// What a call announces: `kind | flags << 8 | size << 16`.
 #[derive(Clone, Copy)]
@@ -77,56 +73,20 @@ impl Code {
     }
 }
 
-struct CallSite {
-    site: Site,
-    on: bool,
-    /// Where functions are measured: the number of the one that it enters, or lies in.
-    function: Cell<Option<u32>>,
-    /// And the threads in which it ran, see [`reached`].
-    threads: Cell<u64>,
-}
-
-struct Image {
-    addresses: Range<u64>,
-    bias: u64,
-    module: u16,
-}
-
-/// Slots of the cache of look-ups.
-const CACHE: usize = 4096;
-
-struct Calls {
-    images: Vec<Image>,
-    sites: HashMap<u64, &'static CallSite, FixedState>,
-}
-
-/// Sites looked up last, by address.
-static LOOKED_UP: Held<[(u64, Option<&'static CallSite>); CACHE]> = Held::new([(0, None); CACHE]);
-
-static CALLS: Held<Calls> = Held::new(Calls {
-    images: Vec::new(),
-    sites: HashMap::with_hasher(FixedState),
-});
-
-#[inline(always)]
-fn slot(address: u64) -> &'static mut (u64, Option<&'static CallSite>) {
-    &mut LOOKED_UP.get()[(address.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 52) as usize % CACHE]
-}
-
 /// The plan is known: calls have a meaning from now on.
 pub fn start() {
-    *PURPOSE.get() = match check::purpose() {
+    PURPOSE.set(match check::purpose() {
         Use::Granules => GRANULES,
         Use::Statements => STATEMENTS,
         Use::Nothing if functions::on() => FUNCTIONS,
         Use::Nothing => SITES,
-    };
+    });
 }
 
 /// Whether the run is under a plan.
 #[inline(always)]
 pub fn active() -> bool {
-    *PURPOSE.get() != 0
+    PURPOSE.get() != 0
 }
 
 /// A linked module with such calls announces itself by a call that returns to this address.
@@ -141,15 +101,14 @@ const NO_MODULE: u16 = u16::MAX;
 
 /// Where the file that holds an address was put, and its number.
 fn image_of(pc: u64) -> (u64, u16) {
-    let calls = CALLS.get();
-    if let Some(image) = calls.images.iter().find(|i| i.addresses.contains(&pc)) {
+    if let Some(image) = CALLS.borrow().images.iter().find(|i| i.addresses.contains(&pc)) {
         return (image.bias, image.module);
     }
     let (_, bias) = memory::module_of(pc);
     let extents = crate::base::images::extents();
     let addresses = extents.into_iter().find(|e| e.contains(&pc)).unwrap_or(pc..pc + 1);
-    let module = site::register_calls(pc, BUDGET.as_ptr()).unwrap_or(NO_MODULE);
-    CALLS.get().images.push(Image {
+    let module = registration::register_calls(pc, BUDGET.as_ptr()).unwrap_or(NO_MODULE);
+    CALLS.borrow_mut().images.push(Image {
         addresses,
         bias,
         module,
@@ -157,23 +116,9 @@ fn image_of(pc: u64) -> (u64, u16) {
     (bias, module)
 }
 
-/// Forgets the sites in these ranges, which were unloaded.
-pub fn forget(gone: &[Range<u64>]) {
-    let calls = CALLS.get();
-    let is_gone = |address: u64| gone.iter().any(|range| range.contains(&address));
-    calls.images.retain(|image| !is_gone(image.addresses.start));
-    calls.sites.retain(|&address, _| !is_gone(address));
-    *LOOKED_UP.get() = [(0, None); CACHE];
-}
-
-/// The site at this address, if a call was made from there.
-pub fn known(address: u64) -> Option<Site> {
-    CALLS.get().sites.get(&address).map(|known| known.site)
-}
-
 #[inline(always)]
 fn call_site(address: u64, code: Code, order: [MemoryOrder; 2]) -> &'static CallSite {
-    match *slot(address) {
+    match slot(address).get() {
         (of, Some(known)) if of == address => known,
         _ => look_up(address, code, order),
     }
@@ -181,14 +126,14 @@ fn call_site(address: u64, code: Code, order: [MemoryOrder; 2]) -> &'static Call
 
 #[cold]
 fn look_up(address: u64, code: Code, order: [MemoryOrder; 2]) -> &'static CallSite {
-    let known = CALLS.get().sites.get(&address).copied();
+    let known = CALLS.borrow().sites.get(&address).copied();
     let found = known.unwrap_or_else(|| {
         let (bias, module) = image_of(address);
         let id = SiteId {
             module,
             index: address.wrapping_sub(bias) as u32,
         };
-        let on = site::switched_on(id, code.kind());
+        let on = registration::switched_on(id, code.kind());
         let made: &'static CallSite = Box::leak(Box::new(CallSite {
             site: Site {
                 id,
@@ -206,10 +151,10 @@ fn look_up(address: u64, code: Code, order: [MemoryOrder; 2]) -> &'static CallSi
             function: Cell::new(None),
             threads: Cell::new(0),
         }));
-        CALLS.get().sites.insert(address, made);
+        CALLS.borrow_mut().sites.insert(address, made);
         made
     });
-    *slot(address) = (address, Some(found));
+    slot(address).set((address, Some(found)));
     found
 }
 
@@ -234,12 +179,14 @@ pub fn accessed_range(address: u64, len: u64, site: u64, kind: SiteKind, frame: 
 
 #[inline(always)]
 fn plain(address: u64, len: u64, site: u64, code: Code, frame: Frame) {
-    let budget = BUDGET.get();
-    *budget -= 1;
-    if *budget < 0 {
+    if table::me_unsettled().is_none() {
+        return;
+    }
+    BUDGET.update(|budget| budget - 1);
+    if BUDGET.get() < 0 {
         spun(frame);
     }
-    match *PURPOSE.get() {
+    match PURPOSE.get() {
         GRANULES => run_one(address, len, site, code),
         STATEMENTS => run_two(address, len, site, code, frame),
         SITES => {
@@ -260,33 +207,27 @@ fn plain(address: u64, len: u64, site: u64, code: Code, frame: Frame) {
 
 #[cold]
 fn first_in_thread(site: &CallSite, stack: u64) {
-    if token::running() {
+    if running::running() {
         site.threads.set(site.threads.get() | reached::running());
         site.function
             .set(site.function.get().or_else(|| functions::around(stack)));
     }
 }
 
-/// The statements that ran beside other threads: each with the number of its function, and the threads.
-pub fn reached() -> impl Iterator<Item = (SiteId, u32, u64)> {
-    let ran = CALLS.get().sites.values().filter(|call| call.threads.get() != 0);
-    ran.filter_map(|call| Some((call.site.id, call.function.get()?, call.threads.get())))
-}
-
 /// A call at the start of a function that is measured: `pc` is its return address, `stack` the function's stack pointer.
 pub extern "C" fn entered(pc: u64, stack: u64) {
-    if token::running() {
+    if running::running() {
         let found = call_site(pc - 1, Code::new(SiteKind::Entry, 0, 0), [MemoryOrder::Relaxed; 2]);
         let function = found.function.get().unwrap_or_else(|| functions::number(found.site.id));
         found.function.set(Some(function));
-        functions::entered_by_call(token::current(), function, stack);
+        functions::entered_by_call(running::current(), function, stack);
     }
 }
 
 /// A call at its end.
 pub extern "C" fn left(stack: u64) {
-    if token::running() {
-        functions::left_by_call(token::current(), stack);
+    if running::running() {
+        functions::left_by_call(running::current(), stack);
     }
 }
 
@@ -299,8 +240,8 @@ fn is_watched(site: u64, code: Code) -> bool {
 
 #[cold]
 fn spun(frame: Frame) {
-    if token::running() {
-        targets::note_frame(frame);
+    if running::running() {
+        table::note_frame(frame);
         targets::back_edge();
     }
 }
@@ -363,6 +304,9 @@ pub struct Atomic {
 
 /// A call is about to make an atomic operation: the scheduler lets its thread go on, then its event takes effect.
 pub fn before_atomic(address: u64, operation: Atomic, frame: Frame) {
+    if table::me_unsettled().is_none() {
+        return;
+    }
     let order = operation.orders.map(|o| MemoryOrder::from_u8(o as u8 & 7));
     let found = call_site(frame.pc - 1, operation.code, order);
     let site = Site {
@@ -372,7 +316,7 @@ pub fn before_atomic(address: u64, operation: Atomic, frame: Frame) {
         ..found.site
     };
     let frame = at(site.nop, frame);
-    if *PURPOSE.get() < SITES {
+    if PURPOSE.get() < SITES {
         targets::before_atomic(&site, address, frame);
     } else if found.on {
         targets::at_site(&site, address, u64::from(site.size), frame);
@@ -386,12 +330,15 @@ pub fn after_exchange(success: bool) {
 
 /// A call makes a fence.
 pub fn fence(order: i32, frame: Frame) {
+    if table::me_unsettled().is_none() {
+        return;
+    }
     let order = MemoryOrder::from_u8(order as u8 & 7);
     let code = Code::new(SiteKind::Fence, 0, 0);
-    let on = *PURPOSE.get() < SITES || call_site(frame.pc - 1, code, [order; 2]).on;
-    if on && token::running() {
-        crate::direct::meeting::event(token::current());
-        targets::note_frame(frame);
-        crate::detect::observe::fence(token::current(), order);
+    let on = PURPOSE.get() < SITES || call_site(frame.pc - 1, code, [order; 2]).on;
+    if on && running::running() {
+        crate::direct::meeting::event(running::current());
+        table::note_frame(frame);
+        crate::detect::atomics::fence(running::current(), order);
     }
 }

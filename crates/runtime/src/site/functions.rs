@@ -6,8 +6,9 @@
 use super::decode::{self, MAX_LEN};
 use super::near::{self, Pages};
 use super::patch::{self, Jump, Outcome, Switch};
-use super::{Module, Site, stub, synchronises};
 use crate::detect::functions;
+use crate::site::selection::synchronises;
+use crate::site::{Module, Site, stub};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::cell::Cell;

@@ -24,9 +24,9 @@ impl Part {
                 start: first,
                 len: self.size,
             };
-            return (crate::detect::statements::mask(bytes, granule), bytes);
+            return (mask(bytes, granule), bytes);
         }
-        let (mut mask, mut found) = (0, ByteRange { start: first, len: 0 });
+        let (mut all, mut found) = (0, ByteRange { start: first, len: 0 });
         let behind = granule
             .saturating_sub(first)
             .saturating_sub(self.size.saturating_sub(1));
@@ -36,14 +36,14 @@ impl Part {
                 start: at,
                 len: self.size,
             };
-            let here = crate::detect::statements::mask(bytes, granule);
-            if here != 0 && mask == 0 {
+            let here = mask(bytes, granule);
+            if here != 0 && all == 0 {
                 found = bytes;
             }
-            mask |= here;
+            all |= here;
             at += self.stride;
         }
-        (mask, found)
+        (all, found)
     }
 }
 
@@ -66,4 +66,16 @@ pub fn parts(desc: u64) -> impl Iterator<Item = Part> {
             stride: u64::from(word(entry + 12) as u32),
         }
     })
+}
+
+/// The bytes of a granule that lie in a range.
+#[inline]
+pub fn mask(bytes: ByteRange, granule: u64) -> u8 {
+    let low = bytes.start.max(granule) - granule;
+    let high = (bytes.start + bytes.len).min(granule + 8).saturating_sub(granule);
+    if low >= high {
+        0
+    } else {
+        ((0xff_u64 << low) & (0xff_u64 >> (8 - high))) as u8
+    }
 }

@@ -127,11 +127,6 @@ unsafe extern "C" {
     fn dh_site_entry();
 }
 
-/// Address of the entry that stubs call.
-pub fn entry() -> u64 {
-    dh_site_entry as *const () as u64
-}
-
 /// Called for each execution of a site that is switched on.
 ///
 /// # Safety
@@ -157,4 +152,9 @@ unsafe extern "C" fn dispatch(address: u64, len: u64, site: *const Site, frame: 
         crate::base::work::watched_access();
     }
     crate::direct::targets::at_site(site, address, len, at);
+}
+
+/// Address of the entry that stubs call.
+pub fn entry() -> u64 {
+    dh_site_entry as *const () as u64
 }

@@ -14,19 +14,19 @@
 //! A run that looks for unordered pairs also records the accesses that are not scheduling points, up to [`RECORDED`].
 //! It leaves out repetitions of one address between two synchronisations, and statements that were reported already.
 
-use super::Site;
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use crate::base::settings;
-use crate::detect::observe;
-use crate::direct::targets::Place;
+use crate::detect::clocks;
+use crate::direct::thread_states::Place;
 use crate::direct::{meeting, quarantine, unordered};
 use crate::memory::stack;
+use crate::site::{Gate, Site, is_sampled};
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::ops::Range;
 use deadheat_model::{Access, SiteKind, ThreadId};
-use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC};
 use deadheat_wire::plan::Mode;
 use hashbrown::HashMap;
 
@@ -40,21 +40,6 @@ const ADDRESSES: usize = 128;
 const ADDRESS_CHANGES: u32 = 1 << 13;
 /// Accesses of hot statements, other than scheduling points, that one run records for unordered pairs.
 const RECORDED: u64 = 1 << 19;
-/// Bytes of the largest access that is sampled.
-const LARGEST: u32 = 64;
-
-/// Lets an access pass if `address - low < span`, `address - hole >= hole_len` and `skip`, counted down, is not
-/// negative. The subtractions wrap. All zeroes is an open gate: every access enters the runtime.
-#[repr(C)]
-pub struct Gate {
-    pub(super) low: u64,
-    pub(super) span: u64,
-    pub(super) hole: u64,
-    pub(super) hole_len: u64,
-    pub(super) skip: i64,
-    /// One more than the index of the [`Heat`] that it was last closed for, 0 if it is not in `State::closed`.
-    heat: usize,
-}
 
 /// What one thread did at one statement.
 #[derive(Default)]
@@ -79,34 +64,27 @@ struct Paused {
 
 struct State {
     /// By thread and address of the site.
-    index: HashMap<(u64, u64), usize, FixedState>,
-    heats: Vec<Heat>,
-    closed: Vec<*mut Gate>,
-    paused: Vec<Paused>,
+    index: Held<HashMap<(u64, u64), usize, FixedState>>,
+    heats: Held<Vec<Heat>>,
+    closed: Held<Vec<*mut Gate>>,
+    paused: Held<Vec<Paused>>,
     /// Accesses that were offered for recording although they are not scheduling points.
-    recorded: u64,
+    recorded: Cell<u64>,
 }
 
 impl State {
     const fn new() -> State {
         State {
-            index: HashMap::with_hasher(FixedState),
-            heats: Vec::new(),
-            closed: Vec::new(),
-            paused: Vec::new(),
-            recorded: 0,
+            index: Held::new(HashMap::with_hasher(FixedState)),
+            heats: Held::new(Vec::new()),
+            closed: Held::new(Vec::new()),
+            paused: Held::new(Vec::new()),
+            recorded: Cell::new(0),
         }
     }
 }
 
-static STATE: Held<State> = Held::new(State::new());
-
-/// Whether executions of this target may be left out.
-pub fn is_sampled(site: &Site) -> bool {
-    matches!(site.kind, SiteKind::Read | SiteKind::Write | SiteKind::ReadWrite)
-        && (1..=LARGEST).contains(&site.size)
-        && site.flags & (FLAG_CSTRING | FLAG_DYNAMIC) == 0
-}
+static STATE: Shared<State> = Shared(State::new());
 
 /// The running thread is about to make a target access. Returns true if it is done with, because it is no scheduling
 /// point of a target. Otherwise the caller calls [`left`] once the thread may go on.
@@ -117,10 +95,10 @@ pub fn skips(site: &Site, access: Access, frame: Frame) -> bool {
     if starting && site.kind.is_atomic() {
         return !synchronises;
     }
-    let state = STATE.get();
+    let state = &*STATE;
     if is_sampled(site) && (synchronises || starting) {
         let number = state.heat_of(site, access.thread);
-        if !state.heats[number].is_point(access.bytes.start) {
+        if !state.heats.borrow_mut()[number].is_point(access.bytes.start) {
             if state.meets_paused(number, &access) {
                 return false;
             }
@@ -130,7 +108,7 @@ pub fn skips(site: &Site, access: Access, frame: Frame) -> bool {
     }
     if !starting {
         let met = Vec::new();
-        state.paused.push(Paused { access, met });
+        state.paused.borrow_mut().push(Paused { access, met });
     } else if site.kind != SiteKind::Free {
         quarantine::accessed(&access, frame, stack::bounds(frame.stack));
     }
@@ -139,7 +117,7 @@ pub fn skips(site: &Site, access: Access, frame: Frame) -> bool {
 
 /// The thread goes on from its target access.
 pub fn left(thread: ThreadId) {
-    let paused = &mut STATE.get().paused;
+    let paused = &mut *STATE.paused.borrow_mut();
     if let Some(at) = paused.iter().rposition(|p| p.access.thread == thread) {
         paused.swap_remove(at);
     }
@@ -152,7 +130,7 @@ pub fn left(thread: ThreadId) {
 /// The running thread comes to a synchronisation: its next accesses are no repetitions.
 #[inline]
 pub fn synchronises() {
-    if !STATE.get().closed.is_empty() && observe::looks_for_unordered() && STATE.get().recorded < RECORDED {
+    if !STATE.closed.borrow().is_empty() && clocks::looks_for_unordered() && STATE.recorded.get() < RECORDED {
         open_gates();
     }
 }
@@ -160,11 +138,11 @@ pub fn synchronises() {
 /// The next execution of every target enters the runtime.
 #[inline]
 pub fn open_gates() {
-    let state = STATE.get();
-    while let Some(gate) = state.closed.pop() {
+    let state = &*STATE;
+    while let Some(gate) = state.closed.borrow_mut().pop() {
         // SAFETY: gates are never unmapped, and only the thread that runs uses them.
         let gate = unsafe { &mut *gate };
-        gate.open(&mut state.heats);
+        gate.open(&mut state.heats.borrow_mut());
         gate.heat = 0;
     }
 }
@@ -172,12 +150,15 @@ pub fn open_gates() {
 /// Forgets all executions so far.
 pub fn reset() {
     open_gates();
-    *STATE.get() = State::new();
+    STATE.index.borrow_mut().clear();
+    STATE.heats.borrow_mut().clear();
+    STATE.paused.borrow_mut().clear();
+    STATE.recorded.set(0);
 }
 
 /// A lower bound of the accesses that a run for unordered pairs did not record.
 pub fn not_recorded() -> u64 {
-    STATE.get().recorded.saturating_sub(RECORDED)
+    STATE.recorded.get().saturating_sub(RECORDED)
 }
 
 impl Gate {
@@ -190,24 +171,28 @@ impl Gate {
 
 impl State {
     /// The number of the thread's heat at this site, brought up to date.
-    fn heat_of(&mut self, site: &Site, thread: ThreadId) -> usize {
+    fn heat_of(&self, site: &Site, thread: ThreadId) -> usize {
         // SAFETY: as in `open_gates`.
         if let Some(gate) = unsafe { site.gate.as_mut() }
             && gate.heat != 0
         {
-            gate.open(&mut self.heats);
+            gate.open(&mut self.heats.borrow_mut());
             return gate.heat - 1;
         }
-        *self.index.entry((thread.0.into(), site.nop)).or_insert_with(|| {
-            self.heats.push(Heat::default());
-            self.heats.len() - 1
-        })
+        *self
+            .index
+            .borrow_mut()
+            .entry((thread.0.into(), site.nop))
+            .or_insert_with(|| {
+                self.heats.borrow_mut().push(Heat::default());
+                self.heats.borrow().len() - 1
+            })
     }
 
     /// Whether the access conflicts with a paused one that this heat has not met yet.
-    fn meets_paused(&mut self, heat: usize, access: &Access) -> bool {
+    fn meets_paused(&self, heat: usize, access: &Access) -> bool {
         let mut meets = false;
-        for paused in &mut self.paused {
+        for paused in &mut *self.paused.borrow_mut() {
             if paused.access.conflicts(access) && !paused.met.contains(&heat) {
                 paused.met.push(heat);
                 meets = true;
@@ -217,13 +202,16 @@ impl State {
     }
 
     /// An access that is no scheduling point entered the runtime. Closes the gate for those that follow.
-    fn pass(&mut self, site: &Site, number: usize, access: Access, frame: Frame) {
+    fn pass(&self, site: &Site, number: usize, access: Access, frame: Frame) {
         let (address, bounds) = (access.bytes.start, stack::bounds(frame.stack));
         quarantine::accessed(&access, frame, bounds);
-        let mut range = self.heats[number].range.clone().unwrap_or(address..address + 1);
+        let mut range = self.heats.borrow()[number]
+            .range
+            .clone()
+            .unwrap_or(address..address + 1);
         if !settings::in_start_up() && unordered::wants(site.id) {
-            self.recorded += 1;
-            if self.recorded <= RECORDED {
+            self.recorded.update(|old| old + 1);
+            if self.recorded.get() <= RECORDED {
                 unordered::executed(&Place { access, frame, bounds }, site.kind);
                 range = address..address + 1;
             }
@@ -239,9 +227,9 @@ impl State {
         let hole = self.exclude_paused(number, &access, &mut range);
         (gate.low, gate.span) = (range.start, range.end - range.start);
         (gate.hole, gate.hole_len) = (hole.start, hole.end - hole.start);
-        gate.skip = self.heats[number].skip;
+        gate.skip = self.heats.borrow()[number].skip;
         if core::mem::replace(&mut gate.heat, number + 1) == 0 {
-            self.closed.push(gate);
+            self.closed.borrow_mut().push(gate);
         }
     }
 
@@ -249,7 +237,8 @@ impl State {
     /// that would hold this access too, narrows `range` to the gap between them.
     fn exclude_paused(&self, heat: usize, access: &Access, range: &mut Range<u64>) -> Range<u64> {
         let address = access.bytes.start;
-        let conflicting = self.paused.iter().filter_map(|paused| {
+        let all = self.paused.borrow();
+        let conflicting = all.iter().filter_map(|paused| {
             let bytes = paused.access.bytes;
             let conflicts = paused.access.conflicts(&Access { bytes, ..*access }) && !paused.met.contains(&heat);
             conflicts.then(|| bytes.start.saturating_sub(access.bytes.len - 1)..bytes.start.saturating_add(bytes.len))

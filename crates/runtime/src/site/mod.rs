@@ -7,33 +7,32 @@
 
 pub mod ahead;
 pub mod call_sites;
+pub mod call_table;
 mod decode;
-mod functions;
-mod group;
+pub mod functions;
+pub mod group;
 mod handler;
 pub mod hot;
 mod layout_version;
+pub mod machine_sites;
 mod near;
-mod patch;
+pub mod patch;
 pub mod reached;
+pub mod registration;
 mod rows;
+pub mod selection;
 pub mod stub;
 pub mod traps;
 
-pub use functions::FunctionSite;
-pub use group::parts as group;
-pub use patch::Switch;
-
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::arch::{asm, global_asm};
+use core::cell::Cell;
 use core::ops::Range;
 use deadheat_model::{Access, ByteRange, MemoryOrder, SiteId, SiteKind, ThreadId};
 use deadheat_wire::channel::module_key;
-use deadheat_wire::object::{SITE_SIZE, SiteDesc, UNIT_SIZE};
-use deadheat_wire::object::{UNIT_ASSEMBLY_ACCESSES, UNIT_OPAQUE_ASSEMBLY, UNIT_UNSEEN_ASSEMBLY};
-use deadheat_wire::plan::{Mode, Stop, Targets};
+use deadheat_wire::object::{FLAG_CSTRING, FLAG_DYNAMIC, SITE_SIZE, SiteDesc};
 use deadheat_wire::record::{self, Notice, Record};
 
 /// What a module hands over (`dh_register_module`), laid out as in its module object.
@@ -72,7 +71,7 @@ pub struct Site {
     /// Whether the plan names it.
     pub target: bool,
     /// The gate in its stub; null unless it is a target whose executions are sampled ([`hot`]).
-    pub gate: *mut hot::Gate,
+    pub gate: *mut Gate,
     /// The bytes of its NOP that the jump to its stub covers; none where it is a call.
     pub covered: Option<[u8; 5]>,
 }
@@ -121,37 +120,25 @@ pub struct Module {
     calls: bool,
     /// Whether its sites of the kind `MachineAccess` are on.
     has_machine_accesses: bool,
+    /// The address of the code that stubs call.
+    handler: u64,
 }
 
 struct Registry {
-    modules: Vec<Module>,
+    modules: Held<Vec<Module>>,
     /// Program's back edges so far, as far as the budgets were read.
-    back_edges: u64,
-    budget: i64,
+    back_edges: Cell<u64>,
+    budget: Cell<i64>,
     /// Some module has accesses in inline assembly.
-    has_assembly_accesses: bool,
+    has_assembly_accesses: Cell<bool>,
 }
 
-static REGISTRY: Held<Registry> = Held::new(Registry {
-    modules: Vec::new(),
-    back_edges: 0,
-    budget: i64::MAX,
-    has_assembly_accesses: false,
+static REGISTRY: Shared<Registry> = Shared(Registry {
+    modules: Held::new(Vec::new()),
+    back_edges: Cell::new(0),
+    budget: Cell::new(i64::MAX),
+    has_assembly_accesses: Cell::new(false),
 });
-
-/// Announces a module's tables.
-///
-/// # Safety
-/// `tables` describes sections of a loaded module that stays loaded.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn dh_register_module(tables: *const ModuleTables) {
-    // A plain run is decided upon before any constructor runs, so it needs no modules.
-    if crate::base::settings::mode().is_some() {
-        // SAFETY: as the caller promises.
-        register(unsafe { &*tables });
-        attach_all();
-    }
-}
 
 global_asm!(
     ".pushsection .data.rel.ro.dh_executable,\"aw\",@progbits",
@@ -174,12 +161,7 @@ global_asm!(
     version = const deadheat_wire::object::VERSION,
 );
 
-/// Registers the executable, ahead of the libraries, whose constructors run before its own.
-pub fn register_executable() {
-    register(executable_tables());
-}
-
-fn executable_tables() -> &'static ModuleTables {
+pub fn executable_tables() -> &'static ModuleTables {
     let tables: *const ModuleTables;
     // SAFETY: the address of the table above, which lies in the executable as the runtime does.
     unsafe {
@@ -188,257 +170,22 @@ fn executable_tables() -> &'static ModuleTables {
     }
 }
 
-fn range(bounds: [u64; 2]) -> Range<u64> {
-    if bounds[0] == 0 { 0..0 } else { bounds[0]..bounds[1].max(bounds[0]) }
-}
-
-fn register(tables: &ModuleTables) {
-    if let Some(objection) = layout_version::objection(tables) {
-        return layout_version::object_to(tables as *const ModuleTables as u64, &objection);
+pub fn range(bounds: [u64; 2]) -> Range<u64> {
+    if bounds[0] == 0 {
+        0..0
+    } else {
+        bounds[0]..bounds[1].max(bounds[0])
     }
-    let registry = REGISTRY.get();
-    if registry.modules.iter().any(|m| m.own == tables.own && !m.calls) {
-        return;
-    }
-    let flags = unit_flags(range(tables.units));
-    if flags & (UNIT_OPAQUE_ASSEMBLY | UNIT_UNSEEN_ASSEMBLY) != 0 {
-        crate::sched::switching::stop();
-    }
-    registry.has_assembly_accesses |= flags & UNIT_ASSEMBLY_ACCESSES != 0;
-    if let Some(module) = Module::named(tables.own, false) {
-        if tables.has_unseen != 0 && !tables.unseen.is_null() && crate::detect::unseen::sets_traps() {
-            // SAFETY: the module's block.
-            for region in deadheat_wire::unseen::decode(unsafe { &*tables.unseen }).unwrap_or_default() {
-                let loaded = region.ranges.iter().map(|r| r.start + module.bias..r.end + module.bias);
-                crate::detect::unseen::add(traps::Region::new(region.name, loaded));
-            }
-        }
-        registry.modules.push(module.with(tables));
-    }
-}
-
-/// The flags that some of these units has.
-fn unit_flags(units: Range<u64>) -> u32 {
-    if units.is_empty() {
-        return 0;
-    }
-    // SAFETY: rows of the module's table.
-    let rows = unsafe { core::slice::from_raw_parts(units.start as *const u8, (units.end - units.start) as usize) };
-    let flags = |row: &[u8]| row.last_chunk().map_or(0, |flags| u32::from_le_bytes(*flags));
-    rows.chunks_exact(UNIT_SIZE).fold(0, |all, row| all | flags(row))
 }
 
 /// Whether some module has accesses in inline assembly.
 pub fn has_assembly_accesses() -> bool {
-    REGISTRY.get().has_assembly_accesses
-}
-
-/// Switches on the sites of the kind `MachineAccess`, once assembly or unseen code can be the other side of their order.
-pub fn watch_machine_accesses() {
-    let is_due = |module: &Module| !module.has_machine_accesses && !module.calls;
-    let is_directed = matches!(crate::base::settings::mode(), Some(Mode::Confirm(_)));
-    if !is_directed || !crate::detect::unseen::is_followed() || !REGISTRY.get().modules.iter().any(is_due) {
-        return;
-    }
-    crate::detect::unseen::while_lifted(|| {
-        for module in REGISTRY.get().modules.iter_mut().filter(|module| is_due(module)) {
-            module.has_machine_accesses = true;
-            report_failures(&patch::sites(module, |_, kind| (kind == SiteKind::MachineAccess).then_some(false)));
-        }
-    });
-}
-
-/// Registers the file that holds the address `own` as a module whose sites are calls; its number. `budget` is the word
-/// that all such calls count down.
-pub fn register_calls(own: u64, budget: *mut i64) -> Option<u16> {
-    let module = Module::named(own, true)?;
-    let number = module.number;
-    REGISTRY.get().modules.push(Module { budget, ..module });
-    attach_all();
-    Some(number)
-}
-
-/// Whether the plan switches the site on that a call is, and whether as a target.
-pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
-    match crate::base::settings::mode()? {
-        Mode::Confirm(targets) => wanted(targets, id, kind),
-        Mode::Schedule | Mode::Functions => synchronises(kind).then_some(false),
-        Mode::Granules { .. }
-        | Mode::Statements { .. }
-        | Mode::ReadsFromGranules { .. }
-        | Mode::SampledStatements { .. }
-        | Mode::ReadsFromStatements { .. } => {
-            let chosen = crate::base::settings::plan()?.functions.as_ref();
-            chosen
-                .is_none_or(|sites| sites.binary_search(&id).is_ok())
-                .then_some(false)
-        }
-    }
-}
-
-/// Switches on what the plan wants in every module that is not yet; called by start-up once the plan
-/// is read, and for modules that come later.
-pub fn attach_all() {
-    let Some(mode) = crate::base::settings::mode() else { return };
-    let registry = REGISTRY.get();
-    for module in &mut registry.modules {
-        if !module.attached {
-            module.attached = true;
-            attach(module, mode);
-        }
-    }
-    if registry.has_assembly_accesses || registry.modules.iter().any(|module| module.has_machine_accesses) {
-        watch_machine_accesses();
-    }
-}
-
-/// Forgets the modules that lie in one of these ranges, which were unloaded. If one is loaded again it has its number again.
-pub fn detach(gone: &[Range<u64>]) {
-    REGISTRY.get().modules.retain(|module| {
-        let stays = !gone.iter().any(|range| range.contains(&module.own));
-        if !stays {
-            crate::detect::check::module_gone(module.context);
-        }
-        stays
-    });
-    traps::forget(gone);
-    crate::site::call_sites::forget(gone);
-    crate::detect::functions::forget(gone);
-}
-
-fn attach(module: &mut Module, mode: &Mode) {
-    crate::base::report::write(&Record::Module(module.number, module.record()));
-    let outcome = match mode {
-        _ if ahead::take_over(module) => match mode {
-            Mode::Confirm(targets) => patch_targets(module, targets),
-            _ => patch::Outcome::default(),
-        },
-        Mode::Granules { .. }
-        | Mode::Statements { .. }
-        | Mode::ReadsFromGranules { .. }
-        | Mode::SampledStatements { .. }
-        | Mode::ReadsFromStatements { .. } => match crate::base::settings::plan().and_then(|p| p.functions.as_ref()) {
-            None => patch::variants(module, |_| true),
-            Some(chosen) => functions::only(module, chosen),
-        },
-        Mode::Functions => {
-            let outcome = functions::all(module);
-            reached::attached(module);
-            outcome
-        }
-        Mode::Confirm(targets) => patch_targets(module, targets),
-        Mode::Schedule => patch::sites(module, |_, kind| synchronises(kind).then_some(false)),
-    };
-    report_failures(&outcome);
-    module.refill(REGISTRY.get().budget);
-    crate::detect::check::module_added(module.context);
-}
-
-fn report_failures(outcome: &patch::Outcome) {
-    if (outcome.skipped > 0 || !outcome.failed.is_empty()) && near::forbids_writable_code() {
-        crate::os::ending::refuse(
-            "this system forbids memory that is both writable and executable, so no race can be detected; run deadheat \
-             without MemoryDenyWriteExecute (systemd) or PR_SET_MDWE, or allow execmem (SELinux)",
-        );
-    }
-    for site in &outcome.failed {
-        crate::base::report::write(&Record::Notice(Notice::NotPatched { site: site.id }));
-    }
-    if outcome.skipped > 0 {
-        crate::base::report::write(&Record::Notice(Notice::Cut {
-            what: "statements or functions in which detection could not be enabled".into(),
-            count: outcome.skipped as u64,
-        }));
-    }
+    REGISTRY.has_assembly_accesses.get()
 }
 
 /// Whether the sites of some module are calls.
 pub fn has_calls() -> bool {
-    REGISTRY.get().modules.iter().any(|module| module.calls)
-}
-
-/// Switches on the targets of a plan that replaced one without targets.
-pub fn attach_targets() {
-    if let Some(Mode::Confirm(targets)) = crate::base::settings::mode() {
-        for module in &mut REGISTRY.get().modules {
-            report_failures(&patch_targets(module, targets));
-        }
-    }
-}
-
-/// Switches on the sites of a module that these targets want and that are not on yet.
-fn patch_targets(module: &mut Module, targets: &Targets) -> patch::Outcome {
-    let number = module.number;
-    let named = targets.first.iter().chain(&targets.second);
-    let mut named: Vec<u32> = named.filter(|id| id.module == number).map(|id| id.index).collect();
-    named.sort_unstable();
-    // A server or a checkpoint has switched on the synchronising sites already.
-    let only_listed = !module.stubs.is_empty();
-    let stops = targets.stop.iter().flat_map(|stop| &stop.at).filter(|id| id.module == number);
-    let mut listed: Vec<u32> = stops.map(|id| id.index).chain(named.iter().copied()).collect();
-    listed.sort_unstable();
-    listed.dedup();
-    if only_listed && listed.is_empty() {
-        return patch::Outcome::default();
-    }
-    let is_considered = |index: u32| !only_listed || listed.binary_search(&index).is_ok();
-    let mut on = Vec::new();
-    for site in &module.stubs {
-        // SAFETY: leaked rows; no stub is running.
-        let site = unsafe { &mut **site };
-        let is_listed = is_considered(site.id.index);
-        let target = is_listed && named.binary_search(&site.id.index).is_ok();
-        // After a fork, each write copies a page.
-        if site.target != target {
-            site.target = target;
-        }
-        if is_listed {
-            on.push(site.id.index);
-        }
-    }
-    on.sort_unstable();
-    let mut rows: Vec<u64> = match module.rows.as_ref().filter(|_| only_listed) {
-        Some(rows) => listed.iter().flat_map(|index| rows.of_site(*index)).collect(),
-        None => patch::rows_among(module, is_considered).collect(),
-    };
-    rows.sort_unstable();
-    let mut outcome = patch::sites_in(module, rows.into_iter(), |index, kind| {
-        let target = named.binary_search(&index).is_ok();
-        let wanted = target || is_auxiliary(targets, SiteId { module: number, index }, kind);
-        (wanted && on.binary_search(&index).is_err()).then_some(target)
-    });
-    module.stubs.append(&mut outcome.stubs);
-    outcome
-}
-
-/// Whether a site is switched on under these targets, and whether as a target.
-fn wanted(targets: &Targets, id: SiteId, kind: SiteKind) -> Option<bool> {
-    if targets.first.contains(&id) || targets.second.contains(&id) {
-        return Some(true);
-    }
-    is_auxiliary(targets, id, kind).then_some(false)
-}
-
-/// Whether a site is switched on under these targets although it is not one of them.
-fn is_auxiliary(targets: &Targets, id: SiteId, kind: SiteKind) -> bool {
-    let stops = |stop: &Stop| kind.is_access() && !kind.is_atomic() && stop.at.binary_search(&id).is_ok();
-    targets.atomics && synchronises(kind) || targets.stop.as_ref().is_some_and(stops)
-}
-
-/// Kinds that happens-before or the scheduler's liveness needs.
-fn synchronises(kind: SiteKind) -> bool {
-    synchronises_with(kind, crate::detect::unseen::is_followed, crate::detect::weak::is_planned)
-}
-
-/// The same in a run that follows unseen code or not, and that has stale reads or not.
-fn synchronises_with(kind: SiteKind, follows_unseen: impl Fn() -> bool, is_weak: impl Fn() -> bool) -> bool {
-    kind.is_atomic()
-        || matches!(
-            kind,
-            SiteKind::Fence | SiteKind::BackEdge | SiteKind::CompareExchangeResult
-        )
-        || kind == SiteKind::UnseenCode && follows_unseen()
-        || matches!(kind, SiteKind::LoadResult | SiteKind::WeakExchange) && is_weak()
+    REGISTRY.modules.borrow().iter().any(|module| module.calls)
 }
 
 impl Module {
@@ -472,11 +219,13 @@ impl Module {
             stubs: Vec::new(),
             calls,
             has_machine_accesses: false,
+            handler: 0,
         }
     }
 
-    fn with(self, tables: &ModuleTables) -> Module {
+    fn with(self, tables: &ModuleTables, handler: u64) -> Module {
         Module {
+            handler,
             descs: range(tables.descs),
             sites: range(tables.sites),
             variants: range(tables.variants),
@@ -519,7 +268,7 @@ impl Module {
             return 0;
         }
         let each = if self.calls {
-            crate::site::call_sites::PER_BACK_EDGE
+            crate::site::call_table::PER_BACK_EDGE
         } else {
             1
         };
@@ -542,16 +291,16 @@ impl Module {
 
 /// The site of a descriptor row in any module.
 pub fn of_desc(desc: u64) -> Option<Site> {
-    match REGISTRY.get().modules.iter().find(|m| m.descs.contains(&desc)) {
+    match REGISTRY.modules.borrow().iter().find(|m| m.descs.contains(&desc)) {
         Some(module) => module.site(desc),
-        None => crate::site::call_sites::known(desc),
+        None => crate::site::call_table::known(desc),
     }
 }
 
 /// Address of a NOP of this site in the plain body, 0 if it has none.
 pub fn nop_of(id: SiteId) -> u64 {
-    let mut modules = REGISTRY.get().modules.iter_mut();
-    let Some(module) = modules.find(|m| m.number == id.module) else {
+    let mut modules = REGISTRY.modules.borrow_mut();
+    let Some(module) = modules.iter_mut().find(|m| m.number == id.module) else {
         return 0;
     };
     if module.calls {
@@ -567,17 +316,40 @@ pub fn nop_of(id: SiteId) -> u64 {
 /// Gives every module this many back edges until the next call into the runtime. Returns how many of the last were used.
 #[inline]
 pub fn set_budget(budget: i64) -> u64 {
-    let registry = REGISTRY.get();
-    registry.budget = budget;
+    let registry = &*REGISTRY;
+    registry.budget.set(budget);
     let mut used = 0;
-    for module in &mut registry.modules {
+    for module in &mut *registry.modules.borrow_mut() {
         used += module.refill(budget);
     }
-    registry.back_edges += used;
+    registry.back_edges.update(|old| old + used);
     used
 }
 
 /// Back edges counted up to the last [`set_budget`].
 pub fn back_edges() -> u64 {
-    REGISTRY.get().back_edges
+    REGISTRY.back_edges.get()
+}
+
+/// Lets an access pass if `address - low < span`, `address - hole >= hole_len` and `skip`, counted down, is not
+/// negative. The subtractions wrap. All zeroes is an open gate: every access enters the runtime.
+#[repr(C)]
+pub struct Gate {
+    pub(super) low: u64,
+    pub(super) span: u64,
+    pub(super) hole: u64,
+    pub(super) hole_len: u64,
+    pub(super) skip: i64,
+    /// One more than the index of the statement's heat ([`hot`]) that it was last closed for, 0 if it is not in `State::closed`.
+    heat: usize,
+}
+
+/// Bytes of the largest access that is sampled.
+const LARGEST: u32 = 64;
+
+/// Whether executions of this target may be left out.
+pub fn is_sampled(site: &Site) -> bool {
+    matches!(site.kind, SiteKind::Read | SiteKind::Write | SiteKind::ReadWrite)
+        && (1..=LARGEST).contains(&site.size)
+        && site.flags & (FLAG_CSTRING | FLAG_DYNAMIC) == 0
 }

@@ -27,7 +27,7 @@ impl Pages {
     pub fn reserve(low: u64, high: u64, size: u64) -> Option<Pages> {
         let len = size.div_ceil(PAGE) * PAGE;
         let is_near = |at: u64| high.saturating_sub(at) < REACH && (at + len).saturating_sub(low) < REACH;
-        if let Some(start) = crate::hooks::reload::map_stubs(len, is_near) {
+        if let Some(start) = crate::base::fixed_addresses::map_stubs(len, is_near) {
             return Some(Pages { start, len, used: 0 });
         }
         let below = |n: u64| (low & !(PAGE - 1)).checked_sub(n * STEP + len);

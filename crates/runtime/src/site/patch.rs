@@ -4,14 +4,14 @@
 //! its detecting body over the 5-byte NOP that its plain body starts with. Pages are writable only
 //! while this runs. What cannot be decoded or reached is counted and reported, never guessed.
 
-use super::decode::{self, MAX_LEN};
-use super::hot::{self, Gate};
-use super::near::{self, Pages};
-use super::{Module, Site, handler, stub};
+use crate::site::decode::{self, MAX_LEN};
+use crate::site::near::{self, Pages};
+use crate::site::{self, Gate, Module, Site, stub};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use deadheat_model::SiteKind;
 use deadheat_wire::object::{BACK_EDGE, FLAG_DYNAMIC, PATCH_SIZE, SITE_SIZE, VARIANT_SIZE};
+use deadheat_wire::record::{Notice, Record};
 
 /// What a function's plain body starts with.
 const ENTRY_NOP: [u8; 5] = [0x0f, 0x1f, 0x44, 0, 0];
@@ -135,11 +135,11 @@ pub fn sites_in(
         chosen.iter().for_each(|s| outcome.fail(s));
         return outcome;
     };
-    let Some(entry) = pages.put(&handler::entry().to_le_bytes()) else {
+    let Some(entry) = pages.put(&module.handler.to_le_bytes()) else {
         return outcome;
     };
     // Gates are written while the program runs, so they have pages of their own.
-    let is_gated = |site: &Site| site.target && hot::is_sampled(site);
+    let is_gated = |site: &Site| site.target && site::is_sampled(site);
     let gated = chosen.iter().filter(|site| is_gated(site)).count();
     let mut gates = (gated > 0)
         .then(|| Pages::reserve(low, high, (gated * size_of::<Gate>()) as u64))
@@ -243,4 +243,22 @@ pub fn relative(at: u64) -> u64 {
 pub fn bytes<const N: usize>(at: u64) -> [u8; N] {
     // SAFETY: text of a loaded module; the section is followed by more of the segment or its page's rest.
     unsafe { (at as *const [u8; N]).read_unaligned() }
+}
+
+pub fn report_failures(outcome: &Outcome) {
+    if (outcome.skipped > 0 || !outcome.failed.is_empty()) && near::forbids_writable_code() {
+        crate::os::ending::refuse(
+            "this system forbids memory that is both writable and executable, so no race can be detected; run deadheat \
+             without MemoryDenyWriteExecute (systemd) or PR_SET_MDWE, or allow execmem (SELinux)",
+        );
+    }
+    for site in &outcome.failed {
+        crate::base::report::write(&Record::Notice(Notice::NotPatched { site: site.id }));
+    }
+    if outcome.skipped > 0 {
+        crate::base::report::write(&Record::Notice(Notice::Cut {
+            what: "statements or functions in which detection could not be enabled".into(),
+            count: outcome.skipped as u64,
+        }));
+    }
 }

@@ -8,16 +8,16 @@
 //! at a time, so nobody meets an instruction that is half written; a processor that still has the jump in its pipeline
 //! comes to the stub once more, which does the same again.
 
-use super::decode::{self, MAX_LEN};
-use super::near::{self, Pages};
-use super::patch;
-use super::{Module, REGISTRY, functions, stub, synchronises};
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use crate::base::report;
-use crate::site::call_sites;
+use crate::site::decode::{self, MAX_LEN};
+use crate::site::near::{self, Pages};
+use crate::site::selection::synchronises;
+use crate::site::{Module, REGISTRY, call_table, functions, patch, stub};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::arch::global_asm;
+use core::cell::Cell;
 use core::mem::offset_of;
 use core::ops::Range;
 use core::sync::atomic::Ordering::Relaxed;
@@ -56,24 +56,24 @@ struct Statement {
 
 struct Watched {
     /// The running thread's bit; 0 while it is the only one.
-    running: u64,
+    running: Cell<u64>,
     /// Those of the threads that began.
-    began: u64,
+    began: Cell<u64>,
     /// Whether every thread that was created has been joined.
-    alone: bool,
-    on: bool,
+    alone: Cell<bool>,
+    on: Cell<bool>,
     /// Those of each module that was switched on, by the module's number.
-    modules: Vec<(u16, &'static [Statement])>,
-    cut: usize,
+    modules: Held<Vec<(u16, &'static [Statement])>>,
+    cut: Cell<usize>,
 }
 
-static WATCHED: Held<Watched> = Held::new(Watched {
-    running: 0,
-    began: 1,
-    alone: true,
-    on: false,
-    modules: Vec::new(),
-    cut: 0,
+static WATCHED: Shared<Watched> = Shared(Watched {
+    running: Cell::new(0),
+    began: Cell::new(1),
+    alone: Cell::new(true),
+    on: Cell::new(false),
+    modules: Held::new(Vec::new()),
+    cut: Cell::new(0),
 });
 
 global_asm!(
@@ -116,58 +116,61 @@ unsafe extern "C" {
 /// The running thread's bit; 0 while it is the only one.
 #[inline(always)]
 pub fn running() -> u64 {
-    WATCHED.get().running
+    WATCHED.running.get()
 }
 
 /// Every thread that was created has been joined: what runs until the next one races with nothing.
 pub fn alone_again() {
-    let watched = WATCHED.get();
-    (watched.alone, watched.running) = (true, 0);
+    let watched = &*WATCHED;
+    watched.alone.set(true);
+    watched.running.set(0);
 }
 
 /// This thread is going to create another: from now on it counts.
 pub fn begin(creator: ThreadId) {
-    let watched = WATCHED.get();
-    if core::mem::take(&mut watched.alone) {
+    let watched = &*WATCHED;
+    if watched.alone.take() {
         // Looks that were used up meanwhile are given again.
-        watched.began = 0;
+        watched.began.set(0);
         switched(creator);
     }
-    let watched = WATCHED.get();
-    if core::mem::replace(&mut watched.on, true) {
+    let watched = &*WATCHED;
+    if watched.on.replace(true) {
         return;
     }
-    for module in &REGISTRY.get().modules {
+    for module in &*REGISTRY.modules.borrow() {
         watched.add(module);
     }
 }
 
 /// This thread runs now.
 pub fn switched(to: ThreadId) {
-    let watched = WATCHED.get();
-    if watched.alone {
+    let watched = &*WATCHED;
+    if watched.alone.get() {
         return;
     }
-    watched.running = 1 << (to.0 % 64);
-    let first = watched.began & watched.running == 0;
-    watched.began |= watched.running;
-    if first && watched.on {
-        let all = watched.modules.iter().flat_map(|(_, statements)| *statements);
+    watched.running.set(1 << (to.0 % 64));
+    let first = watched.began.get() & watched.running.get() == 0;
+    watched.began.update(|old| old | watched.running.get());
+    if first && watched.on.get() {
+        let modules = watched.modules.borrow();
+        let all = modules.iter().flat_map(|(_, statements)| *statements);
         all.for_each(Statement::look_again);
     }
 }
 
 /// A module was switched on.
 pub fn attached(module: &Module) {
-    let watched = WATCHED.get();
-    if watched.on {
+    let watched = &*WATCHED;
+    if watched.on.get() {
         watched.add(module);
     }
 }
 
 /// The statements in these pages are looked at no more, and count as run in all threads.
 pub fn end_within(pages: &Range<u64>) {
-    let all = WATCHED.get().modules.iter().flat_map(|(_, statements)| *statements);
+    let modules = WATCHED.modules.borrow();
+    let all = modules.iter().flat_map(|(_, statements)| *statements);
     for statement in all.filter(|s| (pages.start.saturating_sub(8)..pages.end).contains(&s.nop)) {
         if statement.jump.swap(0, Relaxed) != 0 {
             statement.put_jump(statement.bytes);
@@ -178,7 +181,8 @@ pub fn end_within(pages: &Range<u64>) {
 
 /// Code in these ranges was unloaded.
 pub fn forget(gone: &[Range<u64>]) {
-    let all = WATCHED.get().modules.iter().flat_map(|(_, statements)| *statements);
+    let modules = WATCHED.modules.borrow();
+    let all = modules.iter().flat_map(|(_, statements)| *statements);
     for statement in all.filter(|s| gone.iter().any(|range| range.contains(&s.nop))) {
         statement.jump.store(0, Relaxed);
     }
@@ -186,10 +190,10 @@ pub fn forget(gone: &[Range<u64>]) {
 
 /// Writes down which ran; `entries` are those of the functions, by their numbers.
 pub fn finish(entries: &[SiteId]) {
-    let watched = WATCHED.get();
-    watched.on = false;
+    let watched = &*WATCHED;
+    watched.on.set(false);
     let mut calls: BTreeMap<u16, Vec<(u32, u32, u64)>> = BTreeMap::new();
-    for (site, function, threads) in call_sites::reached() {
+    for (site, function, threads) in call_table::reached() {
         let entry = entries
             .get(function as usize)
             .filter(|entry| entry.module == site.module);
@@ -202,7 +206,7 @@ pub fn finish(entries: &[SiteId]) {
         sites.sort_unstable();
         report::write(&Record::Reached(Reached { module, sites }));
     }
-    for (module, statements) in core::mem::take(&mut watched.modules) {
+    for (module, statements) in core::mem::take(&mut *watched.modules.borrow_mut()) {
         let ran = |s: &Statement| (s.entry, s.site, s.threads.load(Relaxed));
         let mut sites: Vec<(u32, u32, u64)> = statements.iter().map(ran).filter(|s| s.2 != 0).collect();
         sites.sort_unstable();
@@ -214,18 +218,18 @@ pub fn finish(entries: &[SiteId]) {
         });
         report::write(&Record::Reached(Reached { module, sites }));
     }
-    if watched.cut > 0 {
+    if watched.cut.get() > 0 {
         report::write(&Record::Notice(Notice::Cut {
             what: "statements of which it is not known whether they ran".into(),
-            count: watched.cut as u64,
+            count: watched.cut.get() as u64,
         }));
     }
 }
 
 impl Watched {
-    fn add(&mut self, module: &Module) {
+    fn add(&self, module: &Module) {
         let entries = functions::entries(module);
-        let room = MOST.saturating_sub(self.modules.iter().map(|(_, s)| s.len()).sum());
+        let room = MOST.saturating_sub(self.modules.borrow().iter().map(|(_, s)| s.len()).sum());
         let mut statements = Vec::new();
         for row in module.sites.clone().step_by(PATCH_SIZE) {
             let Some(site) = module.site(patch::relative(row + 4)) else {
@@ -239,7 +243,7 @@ impl Watched {
                 continue;
             };
             if statements.len() == room {
-                self.cut += 1;
+                self.cut.update(|old| old + 1);
                 continue;
             }
             let nop = patch::relative(row);
@@ -260,8 +264,8 @@ impl Watched {
         }
         // The stubs hold their addresses, and may run until the process is gone.
         let statements: &[Statement] = statements.leak();
-        self.cut += statements.len() - switch_on(statements);
-        self.modules.push((module.number, statements));
+        self.cut.update(|old| old + (statements.len() - switch_on(statements)));
+        self.modules.borrow_mut().push((module.number, statements));
     }
 }
 

@@ -8,7 +8,7 @@
 //! Invariant: the stub leaves every register and the stack as it found them.
 
 use super::decode::{Nop, Operand, RDI, RSI, RSP};
-use super::hot::Gate;
+use crate::site::Gate;
 use alloc::vec::Vec;
 use core::mem::offset_of;
 use deadheat_wire::object::BACK_EDGE;

@@ -10,7 +10,8 @@ use crate::base::held::Held;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
-use core::sync::atomic::{AtomicBool, Ordering::*};
+use core::sync::atomic::AtomicBool;
+use core::sync::atomic::Ordering::{Relaxed, *};
 use libc::{PROT_EXEC, PROT_READ, PROT_WRITE};
 
 const PAGE: u64 = 4096;
@@ -31,12 +32,15 @@ pub struct Region {
 static REGIONS: Held<Vec<Region>> = Held::new(Vec::new());
 /// A thread that has ended, or that deadheat does not control, can hit a trap beside the token holder.
 static LOCKED: AtomicBool = AtomicBool::new(false);
+static HAS_REGIONS: AtomicBool = AtomicBool::new(false);
 
 fn with_regions<R>(work: impl FnOnce(&mut Vec<Region>) -> R) -> R {
     while LOCKED.swap(true, Acquire) {
         core::hint::spin_loop();
     }
-    let result = work(REGIONS.get());
+    let result = work(&mut REGIONS.borrow_mut());
+    HAS_REGIONS.store(!REGIONS.borrow().is_empty(), Relaxed);
+    crate::os::signals::never_block(if exist() { TRAP_SIGNAL } else { 0 });
     LOCKED.store(false, Release);
     result
 }
@@ -116,7 +120,7 @@ pub fn add(region: Region) -> bool {
 
 /// Whether there is any region.
 pub fn exist() -> bool {
-    !REGIONS.get().is_empty()
+    HAS_REGIONS.load(Relaxed)
 }
 
 /// Forgets the regions of unloaded files.
@@ -150,3 +154,6 @@ pub fn hit(address: u64, entered: impl FnOnce(&str)) -> bool {
         region.switch(false)
     })
 }
+
+/// The signal of a trap, as a bit of a mask.
+pub const TRAP_SIGNAL: u64 = 1 << (libc::SIGSEGV - 1);

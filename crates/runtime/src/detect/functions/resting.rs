@@ -11,7 +11,7 @@
 
 use super::Now;
 use crate::base::hash::FixedState;
-use crate::site::Switch;
+use crate::site::patch::Switch;
 use alloc::vec::Vec;
 use core::ops::Range;
 use deadheat_model::ThreadId;

@@ -4,11 +4,12 @@
 
 use crate::base::frames::frame;
 use crate::base::hash::FixedState;
-use crate::base::held::Held;
-use crate::detect::observe;
+use crate::base::held::{Held, RefMut};
+use crate::base::objects;
+use crate::detect::{atomics, observe};
 use crate::direct::unordered;
-use crate::sched::thread::Thread;
-use crate::sched::token;
+use crate::sched::{running, token};
+use crate::thread::Thread;
 use alloc::vec::Vec;
 use core::ffi::{c_int, c_uint, c_void};
 use core::hash::BuildHasher;
@@ -112,7 +113,7 @@ static STATE: Held<State> = Held::new(State {
 
 /// Each callback, by its number in `ompt_callbacks_t`.
 pub fn callbacks(task_memory: TaskMemory) -> [(c_int, *const c_void); 12] {
-    STATE.get().task_memory = Some(task_memory);
+    STATE.borrow_mut().task_memory = Some(task_memory);
     [
         (3, parallel_begin as _),
         (5, task_create as _),
@@ -130,53 +131,63 @@ pub fn callbacks(task_memory: TaskMemory) -> [(c_int, *const c_void); 12] {
 }
 
 fn new_number() -> u64 {
-    STATE.get().numbers += 1;
-    STATE.get().numbers
+    STATE.borrow_mut().numbers += 1;
+    STATE.borrow().numbers
 }
 
 fn number(data: Data<'_>) -> u64 {
     data.map_or(0, |number| *number)
 }
 
-fn task(number: u64) -> &'static mut Task {
-    STATE.get().tasks.entry(number).or_default()
+fn task(number: u64) -> RefMut<'static, Task> {
+    STATE.borrow_mut().map(|state| state.tasks.entry(number).or_default())
+}
+
+/// The implicit task of the thread that runs this task.
+fn implicit_of(number: u64) -> RefMut<'static, Task> {
+    let implicit = task(number).implicit;
+    task(implicit)
 }
 
 /// The barrier that the thread of this task is in, or comes to next.
 fn next_barrier(number: u64) -> Edge {
-    let implicit = task(task(number).implicit);
+    let implicit = implicit_of(number);
     Edge::Barrier(implicit.region, implicit.barriers)
 }
 
 extern "C" fn parallel_begin(_: Data<'_>, _: *const c_void, region: Data<'_>) {
-    if let (Some(t), Some(region)) = (token::me(), region) {
+    if let (Some(t), Some(region)) = (running::me(), region) {
         *region = new_number();
         Edge::Start(*region).release(t);
     }
 }
 
 extern "C" fn implicit_task(endpoint: c_int, region: Data<'_>, own: Data<'_>) {
-    let (Some(t), Some(own)) = (token::me(), own) else {
+    let (Some(t), Some(own)) = (running::me(), own) else {
         return;
     };
     if endpoint == BEGIN {
         *own = new_number();
         let region = number(region);
-        (task(*own).region, task(*own).implicit) = (region, *own);
+        task(*own).region = region;
+        task(*own).implicit = *own;
         Edge::Start(region).acquire(t);
     } else {
-        STATE.get().tasks.remove(own);
+        STATE.borrow_mut().tasks.remove(own);
     }
 }
 
 extern "C" fn sync_region(kind: c_int, endpoint: c_int, _: Data<'_>, own: Data<'_>) {
-    let (Some(t), own) = (token::me(), number(own)) else {
+    let (Some(t), own) = (running::me(), number(own)) else {
         return;
     };
     match (kind, endpoint) {
         (TASKWAIT, END) => Edge::Children(own).acquire(t),
         (TASKWAIT, _) => {}
-        (TASKGROUP, BEGIN) => task(own).groups.push(new_number()),
+        (TASKGROUP, BEGIN) => {
+            let group = new_number();
+            task(own).groups.push(group);
+        }
         (TASKGROUP, _) => task(own)
             .groups
             .pop()
@@ -185,14 +196,14 @@ extern "C" fn sync_region(kind: c_int, endpoint: c_int, _: Data<'_>, own: Data<'
         (_, BEGIN) => next_barrier(own).release(t),
         _ => {
             next_barrier(own).acquire(t);
-            task(task(own).implicit).barriers += 1;
+            implicit_of(own).barriers += 1;
         }
     }
 }
 
 /// A task group combines its reductions between the end of its wait and its own end.
 extern "C" fn sync_region_wait(kind: c_int, endpoint: c_int, _: Data<'_>, own: Data<'_>) {
-    if let (Some(t), TASKGROUP, END) = (token::me(), kind, endpoint)
+    if let (Some(t), TASKGROUP, END) = (running::me(), kind, endpoint)
         && let Some(group) = task(number(own)).groups.last()
     {
         Edge::Group(*group).acquire(t);
@@ -201,7 +212,7 @@ extern "C" fn sync_region_wait(kind: c_int, endpoint: c_int, _: Data<'_>, own: D
 
 /// The library combines partial results, under a lock of its own or inside a barrier.
 extern "C" fn reduction(_: c_int, endpoint: c_int, _: Data<'_>, own: Data<'_>) {
-    match (token::me(), endpoint) {
+    match (running::me(), endpoint) {
         (Some(t), BEGIN) => observe::acquire_all(t.id),
         (Some(t), _) => next_barrier(number(own)).release(t),
         _ => {}
@@ -209,7 +220,7 @@ extern "C" fn reduction(_: c_int, endpoint: c_int, _: Data<'_>, own: Data<'_>) {
 }
 
 extern "C" fn task_create(parent: Data<'_>, _: *const c_void, new: Data<'_>) {
-    let (Some(t), parent, Some(new)) = (token::me(), number(parent), new) else {
+    let (Some(t), parent, Some(new)) = (running::me(), number(parent), new) else {
         return;
     };
     *new = new_number();
@@ -221,12 +232,13 @@ extern "C" fn task_create(parent: Data<'_>, _: *const c_void, new: Data<'_>) {
         groups: Vec::from_iter(creator.groups.last().copied()),
         ..Task::default()
     };
+    drop(creator);
     *task(*new) = child;
     Edge::Start(*new).release(t);
 }
 
 unsafe extern "C" fn dependences(own: Data<'_>, list: *const Dependence, count: c_int) {
-    let (Some(t), own) = (token::me(), task(number(own))) else {
+    let (Some(t), mut own) = (running::me(), task(number(own))) else {
         return;
     };
     // SAFETY: the library's array of this length.
@@ -241,7 +253,7 @@ unsafe extern "C" fn dependences(own: Data<'_>, list: *const Dependence, count: 
 }
 
 extern "C" fn task_schedule(prior: Data<'_>, status: c_int, next: Data<'_>) {
-    let (Some(t), prior, next) = (token::me(), number(prior), number(next)) else {
+    let (Some(t), prior, next) = (running::me(), number(prior), number(next)) else {
         return;
     };
     let implicit = task(prior).implicit;
@@ -250,7 +262,7 @@ extern "C" fn task_schedule(prior: Data<'_>, status: c_int, next: Data<'_>) {
         YIELD | SWITCH => Edge::Start(prior).release(t),
         TASKWAIT_COMPLETE => {
             await_dependences(t, prior);
-            STATE.get().tasks.remove(&prior);
+            STATE.borrow_mut().tasks.remove(&prior);
         }
         _ => unordered::stop("an unknown OpenMP task state"),
     }
@@ -278,7 +290,7 @@ fn await_dependences(t: &Thread, number: u64) {
 
 fn complete(t: &Thread, number: u64) {
     next_barrier(number).release(t);
-    let done = STATE.get().tasks.remove(&number).unwrap_or_default();
+    let done = STATE.borrow_mut().tasks.remove(&number).unwrap_or_default();
     let parent = done.parent;
     Edge::Children(parent).release(t);
     done.groups.iter().for_each(|group| Edge::Group(*group).release(t));
@@ -292,7 +304,8 @@ fn complete(t: &Thread, number: u64) {
     }
     // The library recycles the task's memory without `free`.
     let (mut start, mut size) = (0, 0);
-    if let Some(task_memory) = STATE.get().task_memory {
+    let task_memory = STATE.borrow().task_memory;
+    if let Some(task_memory) = task_memory {
         // SAFETY: the library's function, which fills the two words.
         unsafe { task_memory(&raw mut start, &raw mut size, 0) };
     }
@@ -302,24 +315,25 @@ fn complete(t: &Thread, number: u64) {
 }
 
 extern "C" fn mutex_acquire(_: c_int, _: c_uint, _: c_uint, lock: u64) {
-    if let Some(t) = token::me() {
-        t.frame = frame!();
-        token::point(Operation::Acquire(KIND, observe::object(lock)));
+    if let Some(t) = running::me() {
+        t.frame.set(frame!());
+        token::point(Operation::Acquire(KIND, objects::object(lock)));
     }
 }
 
 extern "C" fn mutex_acquired(_: c_int, lock: u64) {
-    let Some(t) = token::me() else { return };
-    if let Some(previous) = STATE.get().holders.insert(lock, t.id) {
+    let Some(t) = running::me() else { return };
+    let previous = STATE.borrow_mut().holders.insert(lock, t.id);
+    if let Some(previous) = previous {
         release_lock(previous, lock);
-        STATE.get().overtaken.push((previous, lock));
+        STATE.borrow_mut().overtaken.push((previous, lock));
     }
     observe::acquired(t.id, ObjectKind::Mutex, lock, LockMode::Write);
-    observe::fence(t.id, MemoryOrder::Acquire);
+    atomics::fence(t.id, MemoryOrder::Acquire);
 }
 
 extern "C" fn mutex_released(_: c_int, lock: u64) {
-    let (Some(t), state) = (token::me(), STATE.get()) else {
+    let (Some(t), state) = (running::me(), &mut *STATE.borrow_mut()) else {
         return;
     };
     if let Some(at) = state.overtaken.iter().position(|known| *known == (t.id, lock)) {
@@ -333,13 +347,13 @@ extern "C" fn mutex_released(_: c_int, lock: u64) {
 }
 
 fn release_lock(holder: ThreadId, lock: u64) {
-    observe::fence(holder, MemoryOrder::Release);
+    atomics::fence(holder, MemoryOrder::Release);
     observe::released(holder, ObjectKind::Mutex, lock, LockMode::Write);
     observe::resume_running();
 }
 
 extern "C" fn flush() {
-    if let Some(t) = token::me() {
-        observe::fence(t.id, MemoryOrder::SequentiallyConsistent);
+    if let Some(t) = running::me() {
+        atomics::fence(t.id, MemoryOrder::SequentiallyConsistent);
     }
 }

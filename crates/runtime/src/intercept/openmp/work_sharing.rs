@@ -3,8 +3,8 @@
 //! The library hands it out without a scheduling point, so one thread would take all of it and nothing would race. A thread
 //! that has taken a piece therefore lets the others run.
 
-use crate::base::held::Held;
-use crate::sched::token;
+use crate::base::held::{Held, RefMut};
+use crate::sched::{running, token};
 use alloc::vec::Vec;
 use core::ffi::{c_int, c_void};
 
@@ -32,19 +32,18 @@ pub fn callbacks() -> [(c_int, *const c_void); 2] {
     [(20, work as _), (32, dispatch as _)]
 }
 
-fn taken(thread: u32) -> &'static mut Taken {
-    let (all, index) = (TAKEN.get(), thread as usize);
-    if all.len() <= index {
-        all.resize(index + 1, Taken::default());
-    }
-    &mut all[index]
+fn taken(thread: u32) -> RefMut<'static, Taken> {
+    TAKEN.borrow_mut().map(|all| {
+        all.resize(all.len().max(thread as usize + 1), Taken::default());
+        &mut all[thread as usize]
+    })
 }
 
 extern "C" fn work(kind: c_int, endpoint: c_int) {
-    match (token::me(), kind, endpoint) {
+    match (running::me(), kind, endpoint) {
         (Some(t), SINGLE_EXECUTOR, BEGIN) => token::pass_turn(t),
         (Some(t), _, BEGIN) => {
-            let taken = taken(t.id.0);
+            let mut taken = taken(t.id.0);
             (taken.is_static, taken.in_loop) = (kind == STATIC_LOOP, 0);
         }
         _ => {}
@@ -52,12 +51,13 @@ extern "C" fn work(kind: c_int, endpoint: c_int) {
 }
 
 extern "C" fn dispatch(_: *const c_void, _: *const c_void, kind: c_int) {
-    let Some(t) = token::me().filter(|t| kind == LOOP_CHUNK && !taken(t.id.0).is_static) else {
+    let Some(t) = running::me().filter(|t| kind == LOOP_CHUNK && !taken(t.id.0).is_static) else {
         return;
     };
-    let taken = taken(t.id.0);
+    let mut taken = taken(t.id.0);
     (taken.in_loop, taken.in_run) = (taken.in_loop + 1, taken.in_run + 1);
     if taken.in_run <= EVERY_CHUNK || taken.in_loop.is_power_of_two() {
+        drop(taken);
         token::pass_turn(t);
     }
 }

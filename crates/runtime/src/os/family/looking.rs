@@ -14,13 +14,13 @@ const MOST_TASKS: usize = 4096;
 /// find that none has run since the first.
 pub fn look(waiting: &Waiting) -> Rest {
     let says = |does: u32| {
-        if let Some(entry) = waiting.own.and_then(entries::process) {
+        if let Some(entry) = waiting.own.get().and_then(entries::process) {
             entry.does.store(does, Release);
         }
     };
-    says(waiting.said | LOOKS_AROUND);
+    says(waiting.said.get() | LOOKS_AROUND);
     let rest = twice(waiting);
-    says(waiting.said);
+    says(waiting.said.get());
     rest
 }
 
@@ -98,7 +98,7 @@ fn of_known(waiting: &Waiting, number: usize, id: u32, process: &entries::Proces
     if !looks && of_tasks(id, false, &mut Vec::new()) == Rest::Runs || changed() {
         return Rest::Runs;
     }
-    if waiting.said == SETTLES || is_later(waiting, number, process) {
+    if waiting.said.get() == SETTLES || is_later(waiting, number, process) {
         return Rest::Waits;
     }
     Rest::Sleeps
@@ -106,18 +106,18 @@ fn of_known(waiting: &Waiting, number: usize, id: u32, process: &entries::Proces
 
 /// The same, where what it says is enough.
 fn by_its_word(waiting: &Waiting, number: usize, process: &entries::Process) -> Option<Rest> {
-    let settles = waiting.said == SETTLES;
+    let settles = waiting.said.get() == SETTLES;
     match process.does.load(Acquire) & !LOOKS_AROUND {
-        SETTLES if settles && waiting.own.is_some_and(|own| own < number) => Some(Rest::Waits),
+        SETTLES if settles && waiting.own.get().is_some_and(|own| own < number) => Some(Rest::Waits),
         SETTLES => Some(Rest::Runs),
-        IDLE if !settles && waiting.own.is_some() && !is_later(waiting, number, process) => Some(Rest::Runs),
+        IDLE if !settles && waiting.own.get().is_some() && !is_later(waiting, number, process) => Some(Rest::Runs),
         _ => None,
     }
 }
 
 /// Whether this process goes first, of two that wait for time.
 fn is_later(waiting: &Waiting, number: usize, process: &entries::Process) -> bool {
-    let (Some(own), Some(mine)) = (waiting.own, waiting.own.and_then(entries::process)) else {
+    let (Some(own), Some(mine)) = (waiting.own.get(), waiting.own.get().and_then(entries::process)) else {
         return false;
     };
     let until = process.until.load(Acquire);

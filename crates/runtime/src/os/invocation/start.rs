@@ -2,11 +2,12 @@
 
 use super::{File, Name, attach, descriptor_status, invocation, mark, own_file, paths, status, stdin};
 use crate::base::bytes::c_string;
-use crate::base::held::Held;
+use crate::base::held::Shared;
 use crate::base::images;
 use crate::base::sys::{getpid, sys};
 use crate::os::launches;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_wire::invocation::{self as layout, Command, Mark, marker};
 use deadheat_wire::plan::{PLAN_VARIABLE, RECORD_VARIABLE};
 use libc::c_char;
@@ -17,7 +18,7 @@ type Strings = *const *const c_char;
 const MAX_STACK: u64 = 1 << 30;
 
 /// The arguments and the environment of an observed process, until the program's own code runs.
-static STARTING: Held<Option<(Strings, Strings)>> = Held::new(None);
+static STARTING: Shared<Cell<Option<(Strings, Strings)>>> = Shared::cell(None);
 
 /// # Safety
 /// It is a list of C strings that ends in a null pointer.
@@ -222,18 +223,18 @@ pub fn attach_observed(record: &[u8], arguments: Strings, environment: Strings) 
         directory.push(path.unwrap_or_default()).push("/").clone()
     };
     attach(above(3), above(1));
-    *STARTING.get() = Some((arguments, environment));
+    STARTING.set(Some((arguments, environment)));
 }
 
 /// The program's own code is about to run.
 pub fn has_started() {
-    *STARTING.get() = None;
+    STARTING.set(None);
 }
 
 /// The runtime cannot control this process. If it is an observed one that has not begun, it runs natively instead, since the
 /// command needs its result.
 pub fn fall_back() {
-    let Some((arguments, environment)) = STARTING.get().take() else {
+    let Some((arguments, environment)) = STARTING.take() else {
         return;
     };
     mark(marker::REFUSED, Some(getpid() as u64));

@@ -11,14 +11,16 @@ use super::Connection;
 use crate::base::held::Held;
 use crate::base::sys::{exit_group, gettid, sys};
 use crate::base::{processor, report, settings};
+use crate::os::own_ids::{KNOWS_PROCESS_ID, KNOWS_THREAD_ID, STALE_ID};
 use crate::os::{family, file_changes, signals};
 use crate::process::start;
-use crate::sched::thread::Thread;
-use crate::sched::{switching, token};
+use crate::sched::{state, switching};
 use crate::site;
+use crate::site::registration;
+use crate::thread::Thread;
 use alloc::vec::Vec;
-use core::ffi::{CStr, c_long};
-use core::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
+use core::ffi::CStr;
+use core::sync::atomic::Ordering::Relaxed;
 use deadheat_wire::server::{NOTE_FILE, SOCKET_FILE};
 
 /// The run's directory with a final slash, if this process is to serve.
@@ -26,11 +28,6 @@ static DIRECTORY: Held<Option<Vec<u8>>> = Held::new(None);
 /// Descriptors above the standard ones that the tool inherited and passed on, with device and inode. Runs from scratch
 /// share them too.
 static INHERITED: Held<Vec<(i32, u64, u64)>> = Held::new(Vec::new());
-/// Whether the program asked for its process id, and for its thread id.
-static KNOWS_PROCESS_ID: AtomicBool = AtomicBool::new(false);
-static KNOWS_THREAD_ID: AtomicBool = AtomicBool::new(false);
-/// In a fork whose start-up asked for its thread id: the server's id. Otherwise 0.
-static STALE_ID: AtomicI32 = AtomicI32::new(0);
 
 /// An open file as it is at the checkpoint.
 struct OpenFile {
@@ -43,35 +40,19 @@ struct OpenFile {
 pub fn prepare(plan: &[u8]) {
     file_changes::set_checkpoint(true);
     let name = plan.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1);
-    *DIRECTORY.get() = Some(plan[..name].to_vec());
+    *DIRECTORY.borrow_mut() = Some(plan[..name].to_vec());
     let inherited = descriptors()
         .into_iter()
         .flatten()
         .filter(|(fd, _)| *fd > libc::STDERR_FILENO);
     INHERITED
-        .get()
+        .borrow_mut()
         .extend(inherited.map(|(fd, file)| (fd, file.st_dev, file.st_ino)));
 }
 
-/// The program makes this system call.
-pub fn system_call(number: c_long) {
-    let knows = match number {
-        libc::SYS_getpid => &KNOWS_PROCESS_ID,
-        libc::SYS_gettid => &KNOWS_THREAD_ID,
-        _ => return,
-    };
-    knows.store(true, Relaxed);
-    let server = STALE_ID.load(Relaxed);
-    if server != 0 && (number == libc::SYS_getpid || gettid() == crate::base::sys::getpid()) {
-        // SAFETY: signals our own server. The tool then makes this run again from scratch.
-        unsafe { sys!(libc::SYS_kill, server, libc::SIGKILL) };
-        exit_group(settings::REFUSED);
-    }
-}
-
 /// Serves if this process was started for that. Returns in each fork, with the plan of its run in force.
-pub fn serve(main: &mut Thread) {
-    let Some(directory) = DIRECTORY.get().take() else {
+pub fn serve(main: &Thread) {
+    let Some(directory) = DIRECTORY.borrow_mut().take() else {
         return;
     };
     file_changes::set_checkpoint(false);
@@ -105,13 +86,13 @@ pub fn serve(main: &mut Thread) {
     if KNOWS_THREAD_ID.load(Relaxed) {
         STALE_ID.store(server, Relaxed);
     }
-    main.kernel_id = gettid();
+    main.kernel_id.set(gettid());
     switching::forked(main);
     signals::clear_event();
     report::continue_as(server);
     family::replaces(server as u32);
     start::replace_plan(&path("plan"));
-    site::attach_targets();
+    registration::attach_targets();
 }
 
 /// Whether a fork has all the state of this process, apart from its open files, and shares none.
@@ -124,7 +105,7 @@ fn can_be_forked() -> bool {
     one_thread
         && pending == 0
         && !signals::came()
-        && !token::scheduler().others
+        && !state::scheduler().others.get()
         && !KNOWS_PROCESS_ID.load(Relaxed)
         && !site::has_calls()
         && contents(c"/proc/self/timers").is_none_or(|timers| timers.is_empty())
@@ -154,7 +135,7 @@ fn open_files(outputs: &[Option<libc::stat>]) -> Option<Vec<OpenFile>> {
     const MEMORY_DEVICES: u32 = 1;
     let mut files = Vec::new();
     for (fd, file) in descriptors()? {
-        if fd == signals::event_descriptor() || INHERITED.get().contains(&(fd, file.st_dev, file.st_ino)) {
+        if fd == signals::event_descriptor() || INHERITED.borrow().contains(&(fd, file.st_dev, file.st_ino)) {
             continue;
         }
         // SAFETY: plain calls on an open descriptor.

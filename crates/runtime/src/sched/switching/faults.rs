@@ -7,8 +7,8 @@
 use super::{EXCHANGE, go_home};
 use crate::base::sys::{gettid, sys};
 use crate::memory::peek;
-use crate::sched::thread::Thread;
-use crate::sched::token::me_unsettled;
+use crate::thread::Thread;
+use crate::thread::table::me_unsettled;
 use core::arch::global_asm;
 use core::ffi::c_void;
 use libc::{c_int, siginfo_t, ucontext_t};
@@ -23,15 +23,15 @@ unsafe extern "C" {
 }
 
 /// The thread that was interrupted, if it is the one that has the turn.
-fn interrupted() -> Option<&'static mut Thread> {
-    let exchange = EXCHANGE.get();
+fn interrupted() -> Option<&'static Thread> {
+    let exchange = &*EXCHANGE;
     // SAFETY: the record of a live thread.
-    let carries = || unsafe { (&*exchange.carrier).kernel_id == gettid() };
-    me_unsettled().filter(|_| exchange.begun && carries())
+    let carries = || unsafe { (&*exchange.carrier.get()).kernel_id.get() == gettid() };
+    me_unsettled().filter(|_| exchange.begun.get() && carries())
 }
 
 fn is_home(t: &Thread) -> bool {
-    core::ptr::eq(EXCHANGE.get().carrier, t)
+    core::ptr::eq(EXCHANGE.carrier.get(), t)
 }
 
 /// A thread faulted. If it is not at home: has it go there and on with the same instruction once the handler returns.
@@ -109,13 +109,13 @@ pub unsafe fn begins(context: *mut c_void) -> bool {
             sys!(libc::SYS_sigaltstack, 0usize, &raw mut (*context).uc_stack);
         }
     }
-    t.switching.bound += 1;
+    t.switching.bound.update(|old| old + 1);
     true
 }
 
 /// See [`begins`]. Where a handler is left by a jump its thread stays bound.
 pub fn ends() {
     if let Some(t) = me_unsettled() {
-        t.switching.bound -= 1;
+        t.switching.bound.update(|old| old - 1);
     }
 }

@@ -7,10 +7,12 @@
 //!
 //! Every choice from the window is a valid schedule. A policy that follows a recording names the threads that it needs.
 
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use crate::os::clock;
-use crate::sched::thread::{Thread, Threads};
+use crate::thread::table::Threads;
+use crate::thread::{Thread, table};
 use alloc::vec::Vec;
+use core::cell::Cell;
 use deadheat_model::{Operation, ThreadId};
 use deadheat_schedule::Cause;
 
@@ -37,10 +39,10 @@ static STATE: Held<Crowd> = Held::new(Crowd {
 });
 
 /// Threads in a wait that a descriptor or another process may end. Without any, nobody needs to be looked at for that.
-pub static WAITING_OUTSIDE: Held<u32> = Held::new(0);
+pub static WAITING_OUTSIDE: Shared<Cell<u32>> = Shared::cell(0);
 
 fn is_paused(t: &Thread) -> bool {
-    matches!(t.next, Operation::Access(_) | Operation::Part(_))
+    matches!(t.next.get(), Operation::Access(_) | Operation::Part(_))
 }
 
 /// The threads to choose from, ascending, or `None` for all. They include one that can run if any can, and those that
@@ -51,9 +53,9 @@ pub fn window(
     running: ThreadId,
     cause: Cause,
     needed: impl FnOnce() -> Option<Vec<ThreadId>>,
-) -> Option<Vec<*mut Thread>> {
-    let crowd = STATE.get();
-    let Some(needed) = (threads.live.len() > CROWD).then(needed).flatten() else {
+) -> Option<Vec<&'static Thread>> {
+    let crowd = &mut *STATE.borrow_mut();
+    let Some(needed) = (table::live() > CROWD).then(needed).flatten() else {
         crowd.window.clear();
         return None;
     };
@@ -67,7 +69,7 @@ impl Crowd {
         running: ThreadId,
         cause: Cause,
         needed: Vec<ThreadId>,
-    ) -> Vec<*mut Thread> {
+    ) -> Vec<&'static Thread> {
         if self.window.is_empty() {
             self.window
                 .extend(threads.iter().filter(|t| is_paused(t)).map(|t| t.id));
@@ -81,7 +83,7 @@ impl Crowd {
         let now = clock::now();
         // A directed policy holds back a paused thread, and one that ends the process, as long as others have work.
         let has_work =
-            |t: &Thread| !is_paused(t) && t.next != Operation::End && (t.id != running || cause == Cause::Point);
+            |t: &Thread| !is_paused(t) && t.next.get() != Operation::End && (t.id != running || cause == Cause::Point);
         let mut members = self.window.iter().filter_map(|id| threads.get(*id));
         let mut work = members.any(|t| t.enabled(now) && has_work(t));
         for (passed, t) in threads.after(self.cursor).enumerate() {
@@ -99,10 +101,7 @@ impl Crowd {
         }
         let mut ids = self.window.clone();
         ids.sort_unstable();
-        ids.iter()
-            .filter_map(|id| threads.get(*id))
-            .map(core::ptr::from_mut)
-            .collect()
+        ids.iter().filter_map(|id| threads.get(*id)).collect()
     }
 
     fn admit(&mut self, thread: ThreadId) {
@@ -112,8 +111,9 @@ impl Crowd {
 
     /// Removes the threads that ended, and the oldest of those that are not paused.
     fn evict(&mut self, threads: &Threads) {
-        self.window.retain(|id| threads.get(*id).is_some_and(|t| !t.ended));
-        let stays = |id: &ThreadId| threads.get(*id).is_some_and(|t| is_paused(t));
+        self.window
+            .retain(|id| threads.get(*id).is_some_and(|t| !t.ended.get()));
+        let stays = |id: &ThreadId| threads.get(*id).is_some_and(is_paused);
         let mut excess = self
             .window
             .iter()

@@ -1,46 +1,48 @@
 //! Repeated loads that the running thread passes without a decision ([`crate::detect::repeated_loads`]): how many it may,
 //! and what they amount to.
 
-use super::{HEARTBEAT_STEPS, Scheduler};
 use crate::os::{clock, timers};
-use crate::sched::thread::Thread;
+use crate::sched::state::Scheduler;
+use crate::sched::token::HEARTBEAT_STEPS;
 use crate::sched::trail::Event;
+use crate::thread::{Thread, table};
 
 impl Scheduler {
     /// How many atomic loads the thread may pass now; `None` if this run never lets it.
     pub fn spare_loads(&self, t: &Thread) -> Option<u32> {
-        let policy = self.policy.as_ref()?;
+        let policy = self.policy.borrow();
+        let policy = policy.as_ref()?;
         // Random policies record the succession of all operations.
-        if t.keep > 0 || self.restless && !policy.searches() {
+        if t.keep.get() > 0 || self.restless.get() && !policy.searches() {
             return None;
         }
         let alarm = timers::signal_deadline().min(timers::work_deadline());
         let before_alarm = (alarm.saturating_sub(clock::now()) / clock::TICK).saturating_sub(1);
-        let spare = before_alarm.min(HEARTBEAT_STEPS - 1 - self.step % HEARTBEAT_STEPS) as u32;
-        if self.threads.live.len() == 1 {
+        let spare = before_alarm.min(HEARTBEAT_STEPS - 1 - self.step.get() % HEARTBEAT_STEPS) as u32;
+        if table::live() == 1 {
             return Some(spare);
         }
-        let before_poll = match self.restless {
-            true => self.poll_every - 1 - self.picks % self.poll_every,
+        let before_poll = match self.restless.get() {
+            true => self.poll_every.get() - 1 - self.picks.get() % self.poll_every.get(),
             false => u32::MAX,
         };
         let spare = spare.min(before_poll).min(policy.spare_loads()?);
-        Some(if self.starved.is_some() { 0 } else { spare })
+        Some(if self.starved.get().is_some() { 0 } else { spare })
     }
 
     /// Makes up for loads that were passed. `details` is what each adds to the schedule's hash.
     #[inline]
-    pub fn account_loads(&mut self, t: &Thread, details: impl ExactSizeIterator<Item = u64>) {
-        let (count, id, mut hash) = (details.len() as u32, t.id, self.trail.hash);
-        details.for_each(|detail| hash.mix(id, Event::Comes, detail));
-        self.trail.hash = hash;
-        self.step += u64::from(count);
+    pub fn account_loads(&self, t: &Thread, details: impl ExactSizeIterator<Item = u64>) {
+        let (count, id, mut hash) = (details.len() as u32, t.id, self.trail.hash.get());
+        details.for_each(|detail| hash = hash.mixed(id, Event::Comes, detail));
+        self.trail.hash.set(hash);
+        self.step.update(|old| old + u64::from(count));
         clock::ticks(count.into());
-        let is_asked = self.threads.live.len() > 1;
-        if is_asked && self.restless {
-            self.picks = self.picks.wrapping_add(count);
+        let is_asked = table::live() > 1;
+        if is_asked && self.restless.get() {
+            self.picks.set(self.picks.get().wrapping_add(count));
         }
-        if let Some(policy) = &mut self.policy {
+        if let Some(policy) = &mut *self.policy.borrow_mut() {
             policy.passed_loads(count, is_asked);
         }
     }

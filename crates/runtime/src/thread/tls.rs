@@ -1,7 +1,7 @@
 //! The one thread-local word of the runtime: the thread's record. Initial-exec, so reading it is two
 //! instructions and never allocates.
 
-use crate::sched::thread::Thread;
+use crate::thread::Thread;
 use core::arch::{asm, global_asm};
 
 global_asm!(
@@ -25,7 +25,7 @@ global_asm!(
 
 /// This thread's record; null in threads that the runtime did not see begin.
 #[inline(always)]
-pub fn thread() -> *mut Thread {
+pub fn thread() -> *const Thread {
     let thread;
     // SAFETY: reads our own thread-local word.
     unsafe {
@@ -36,7 +36,7 @@ pub fn thread() -> *mut Thread {
 }
 
 /// Makes this the thread's record.
-pub fn set_thread(thread: *mut Thread) {
+pub fn set_thread(thread: *const Thread) {
     // SAFETY: writes our own thread-local word.
     unsafe {
         asm!("mov {0}, qword ptr [rip + dh_tls@GOTTPOFF]", "mov qword ptr fs:[{0}], {1}", out(reg) _, in(reg) thread,

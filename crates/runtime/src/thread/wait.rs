@@ -3,7 +3,7 @@
 //! Lock state lies in glibc's own fields (first words of the objects), so that static initialisers and
 //! destroy functions need nothing of ours.
 
-use crate::sched::thread::{NEVER, Thread};
+use crate::thread::{NEVER, Thread};
 use core::sync::atomic::{AtomicI32, AtomicU64, Ordering::Relaxed};
 use deadheat_model::{ObjectKind, ThreadId, WaitReason};
 
@@ -85,23 +85,24 @@ impl Wait {
                 Wait::None => true,
                 Wait::Lock(kind, a) => {
                     let free = word(a).load(Relaxed) == 0;
-                    free || thread.shared && kind == ObjectKind::Mutex && crate::hooks::intercept::mutex::owner_died(a)
+                    free || thread.shared.get() && kind == ObjectKind::Mutex && crate::thread::lock_words::owner_died(a)
                 }
                 Wait::Condition(c) => {
-                    thread.woken || thread.shared && crate::hooks::intercept::shared::signals(c) != thread.signals_seen
+                    thread.woken.get()
+                        || thread.shared.get() && crate::thread::lock_words::signals(c) != thread.signals_seen.get()
                 }
-                Wait::Futex(..) => thread.woken,
-                Wait::Join(other) => crate::sched::token::thread(other).is_none_or(|t| t.ended),
+                Wait::Futex(..) => thread.woken.get(),
+                Wait::Join(other) => crate::thread::table::thread(other).is_none_or(|t| t.ended.get()),
                 Wait::Barrier(a, round) => word(a + 4).load(Relaxed) != round,
                 Wait::Semaphore(a) => word(a).load(Relaxed) > 0,
-                Wait::ReadLock(a) => crate::hooks::intercept::rwlock::readable(a),
-                Wait::WriteLock(a) => crate::hooks::intercept::rwlock::writable(a),
-                Wait::Once(a) => crate::hooks::intercept::once::settled(a),
+                Wait::ReadLock(a) => crate::thread::lock_words::readable(a),
+                Wait::WriteLock(a) => crate::thread::lock_words::writable(a),
+                Wait::Once(a) => crate::thread::lock_words::settled(a),
                 Wait::Guard(a) => *((a + 1) as *const u8) == 0,
                 Wait::Sleep | Wait::Signal => false,
-                Wait::Descriptors | Wait::Retry => thread.ready,
+                Wait::Descriptors | Wait::Retry => thread.ready.get(),
                 Wait::Spin(a, value) => granule(a) != value,
-                Wait::SignalSet(set) => thread.ready || thread.pending & set != 0,
+                Wait::SignalSet(set) => thread.ready.get() || thread.pending.get() & set != 0,
             }
         }
     }
@@ -125,7 +126,7 @@ impl Wait {
 
     /// The record's word for it.
     pub fn reason(self) -> WaitReason {
-        let object = |kind, a| WaitReason::Object(kind, crate::hooks::observe::object(a));
+        let object = |kind, a| WaitReason::Object(kind, crate::base::objects::object(a));
         match self {
             Wait::Lock(kind, a) => object(kind, a),
             Wait::Condition(a) => object(ObjectKind::Condition, a),
@@ -177,15 +178,17 @@ impl Wait {
 
 impl Thread {
     /// Whether the thread can run now; notes why.
-    pub fn enabled(&mut self, now: u64) -> bool {
-        if self.wait.holds(self) {
-            self.outcome = Outcome::Ready;
-        } else if self.pending & !self.mask != 0
-            || self.cancelled && !self.uncancellable && (self.cancel_due || self.wait.cancellable())
+    pub fn enabled(&self, now: u64) -> bool {
+        if self.wait.get().holds(self) {
+            self.outcome.set(Outcome::Ready);
+        } else if self.pending.get() & !self.mask.get() != 0
+            || self.cancelled.get()
+                && !self.uncancellable.get()
+                && (self.cancel_due.get() || self.wait.get().cancellable())
         {
-            self.outcome = Outcome::Interrupted;
-        } else if self.deadline <= now {
-            self.outcome = Outcome::TimedOut;
+            self.outcome.set(Outcome::Interrupted);
+        } else if self.deadline.get() <= now {
+            self.outcome.set(Outcome::TimedOut);
         } else {
             return false;
         }
@@ -194,11 +197,11 @@ impl Thread {
 
     /// Whether the world outside the process may end its wait.
     pub fn waits_outside(&self) -> bool {
-        self.wait.external() || self.shared && self.wait != Wait::None
+        self.wait.get().external() || self.shared.get() && self.wait.get() != Wait::None
     }
 
     /// Whether it waits with a deadline.
     pub fn timed(&self) -> bool {
-        self.wait != Wait::None && self.deadline != NEVER
+        self.wait.get() != Wait::None && self.deadline.get() != NEVER
     }
 }

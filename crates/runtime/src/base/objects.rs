@@ -2,6 +2,7 @@
 //! destroyed or freed is another object.
 
 use crate::base::hash::FixedState;
+use crate::base::held::Held;
 use deadheat_model::ObjectId;
 use hashbrown::HashMap;
 
@@ -100,4 +101,18 @@ impl Objects {
             self.recent[Self::slot(address)].0 = 0;
         }
     }
+}
+
+static OBJECTS: Held<Objects> = Held::new(Objects::new());
+
+/// The object that is at this address now.
+#[inline]
+pub fn object(address: u64) -> ObjectId {
+    OBJECTS.borrow_mut().at(address)
+}
+
+/// Ends the objects in this range, and calls `gone` with each.
+#[inline]
+pub fn destroyed(address: u64, len: u64, gone: impl FnMut(ObjectId)) {
+    OBJECTS.borrow_mut().destroyed(address, len, gone);
 }

@@ -9,6 +9,7 @@ use core::mem::offset_of;
 use core::sync::atomic::{AtomicU8, Ordering::Relaxed};
 
 /// Where a thread's registers are kept while another one runs in its place.
+#[derive(Clone, Copy)]
 #[repr(C)]
 pub struct Registers {
     /// Stack pointer, below which the others lie; 0 while they are not saved.

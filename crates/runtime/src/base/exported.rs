@@ -48,3 +48,11 @@ pub fn exports(name: &str) -> bool {
     let mut offsets = probed.take_while(|offset| *offset != EMPTY);
     offsets.any(|offset| line(offset.into()) == name.as_bytes())
 }
+
+/// Names of functions that synchronise begin so.
+pub const FAMILIES: [&str; 6] = ["pthread_", "sem_", "mtx_", "cnd_", "thrd_", "call_once"];
+
+/// Whether a function synchronises threads.
+pub fn synchronises(name: &str) -> bool {
+    name == "syscall" || FAMILIES.iter().any(|f| name.starts_with(f))
+}

@@ -1,0 +1,27 @@
+//! Calls that the scheduler does not model.
+
+use crate::base::held::Held;
+use alloc::string::ToString;
+use alloc::vec::Vec;
+use deadheat_wire::record::{Notice, Record};
+
+static NOT_MODELLED: Held<Vec<(&'static str, u64)>> = Held::new(Vec::new());
+
+/// Counts a call that is let through without a model.
+pub fn not_modelled(call: &'static str) {
+    let calls = &mut *NOT_MODELLED.borrow_mut();
+    match calls.iter_mut().find(|c| c.0 == call) {
+        Some(known) => known.1 += 1,
+        None => calls.push((call, 1)),
+    }
+}
+
+/// Records what was let through.
+pub fn notices() {
+    for (call, count) in core::mem::take(&mut *NOT_MODELLED.borrow_mut()) {
+        crate::base::report::write(&Record::Notice(Notice::NotModelled {
+            call: call.to_string(),
+            count,
+        }));
+    }
+}

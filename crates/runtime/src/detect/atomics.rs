@@ -1,0 +1,137 @@
+//! What atomic operations and fences mean to the detector.
+
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::detect::clocks::{OBSERVER, Purpose, clocks};
+use crate::detect::refresh::{change_clocks, refresh};
+use crate::detect::{functions, granules, statements, unseen, weak};
+use crate::direct::{thread_states, unordered};
+use crate::site::Site;
+use deadheat_detect::{AtomicEvent, AtomicKind};
+use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
+use hashbrown::HashSet;
+
+/// A stand-alone fence.
+pub fn fence(t: ThreadId, order: MemoryOrder) {
+    // With volatile accesses it takes the place of an atomic operation, so it takes as long. A compiler barrier takes no time.
+    if order != MemoryOrder::Relaxed {
+        crate::os::clock::tick();
+    }
+    unlisted_fence(t, weak::fence(t, order));
+}
+
+/// A fence that is no statement of the program.
+pub fn unlisted_fence(t: ThreadId, order: MemoryOrder) {
+    change_clocks(t, |clocks| {
+        clocks.fence(t, order);
+    });
+}
+
+/// An atomic operation is made now (a compare-exchange: was made just before). `before` is the value
+/// that it finds.
+pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, success: bool) {
+    let changes = clocks().map_or(0, |clocks| clocks.changes());
+    unseen::before_access(t);
+    let Some(mut clocks) = clocks() else { return };
+    if site.flags & deadheat_wire::object::FLAG_ASSEMBLY != 0 {
+        by_assembly(address, len);
+    }
+    let kind = match site.kind {
+        SiteKind::AtomicLoad => AtomicKind::Load,
+        SiteKind::AtomicStore => AtomicKind::Store,
+        SiteKind::AtomicCompareExchange => AtomicKind::CompareExchange {
+            success,
+            failure: site.failure_order,
+        },
+        _ => AtomicKind::Update,
+    };
+    let before = (len <= 8).then_some(before);
+    let mut event = AtomicEvent {
+        address,
+        size: len as u32,
+        kind,
+        order: site.order,
+        before,
+    };
+    if OBSERVER.purpose.get() == Purpose::Functions {
+        clocks.atomic_waited(t, event, thread_states::waited(t));
+        drop(clocks);
+        return functions::changed();
+    }
+    let is_fence = weak::before(&mut clocks, t, site, &mut event);
+    let context = clocks.atomic_begin(t, &event);
+    drop(clocks);
+    match OBSERVER.purpose.get() {
+        Purpose::Granules => granules::atomic(context, &event, u64::from(site.id.index)),
+        Purpose::Statements => statements::atomic(t, context, site, &event),
+        Purpose::Confirm if site.target => unordered::made(t, site, success),
+        Purpose::Schedule | Purpose::Functions | Purpose::Confirm => {}
+    }
+    // The access itself lies between what the operation acquires and what it gives.
+    if let Some(mut clocks) = crate::detect::clocks::clocks() {
+        clocks.atomic_end(t, &event);
+        if is_fence {
+            clocks.fence(t, MemoryOrder::SequentiallyConsistent);
+        }
+        if clocks.changes() != changes {
+            drop(clocks);
+            refresh(t);
+        }
+    }
+}
+
+/// A library call of `t` stores with release order into a word that instrumented code loads inline (the
+/// fast path of a C++ guard).
+pub fn library_store(t: ThreadId, address: u64, size: u32) {
+    change_clocks(t, |clocks| {
+        let order = MemoryOrder::Release;
+        let event = AtomicEvent {
+            address,
+            size,
+            kind: AtomicKind::Store,
+            order,
+            before: None,
+        };
+        clocks.atomic_begin(t, &event);
+        clocks.atomic_end(t, &event);
+    });
+}
+
+/// A library or system call of `t` reads a word with acquire order that instrumented code stores into inline.
+pub fn library_load(t: ThreadId, address: u64, size: u32) {
+    acquire_load(t, address, size, None);
+}
+
+/// The kernel has read this value from a futex word for `t`. Without the value, a word would no longer count as a lock.
+pub fn futex_load(t: ThreadId, address: u64, value: u32) {
+    acquire_load(t, address, 4, Some(value.into()));
+}
+
+fn acquire_load(t: ThreadId, address: u64, size: u32, before: Option<u64>) {
+    change_clocks(t, |clocks| {
+        let event = AtomicEvent {
+            address,
+            size,
+            kind: AtomicKind::Load,
+            order: MemoryOrder::Acquire,
+            before,
+        };
+        clocks.atomic_begin(t, &event);
+        clocks.atomic_end(t, &event);
+    });
+}
+
+/// The thread makes a futex call, which is a full fence.
+pub fn full_fence(thread: ThreadId) {
+    if weak::is_on() {
+        unlisted_fence(thread, MemoryOrder::SequentiallyConsistent);
+    }
+}
+
+/// The 8-byte granules that assembly has accessed.
+pub static GRANULES: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
+
+/// Assembly accesses these bytes.
+pub fn by_assembly(address: u64, len: u64) {
+    GRANULES.borrow_mut().extend(address / 8..(address + len).div_ceil(8));
+}

@@ -1,0 +1,152 @@
+//! The happens-before clocks of a run, and what the run uses them for.
+
+use crate::base::held::{Held, RefMut, Shared};
+use crate::base::{objects, settings};
+use crate::sched::state::scheduler;
+use crate::sched::token;
+use crate::site;
+use alloc::vec::Vec;
+use core::cell::Cell;
+use deadheat_detect::{HappensBefore, LockId, Lockset};
+use deadheat_model::{LockMode, ObjectKind, ThreadId};
+use deadheat_wire::record;
+use deadheat_wire::record::Held as HeldLock;
+
+/// What this run is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    Schedule,
+    Granules,
+    Statements,
+    Confirm,
+    Functions,
+}
+
+/// Slots of the cache of lock numbers.
+const CACHE: usize = 1024;
+
+pub struct Observer {
+    pub purpose: Cell<Purpose>,
+    pub clocks: Held<Option<HappensBefore>>,
+    /// Lock numbers by (kind, address).
+    pub cache: Held<[(ObjectKind, u64, LockId); CACHE]>,
+    pub running: Cell<ThreadId>,
+    /// Unordered pairs of target accesses are looked for.
+    pub unordered: Cell<bool>,
+    /// Threads that were created and not joined yet.
+    pub unjoined: Cell<u32>,
+}
+
+pub static OBSERVER: Shared<Observer> = Shared(Observer {
+    purpose: Cell::new(Purpose::Schedule),
+    clocks: Held::new(None),
+    cache: Held::new([(ObjectKind::Mutex, 0, LockId(0)); CACHE]),
+    running: Cell::new(ThreadId::MAIN),
+    unordered: Cell::new(false),
+    unjoined: Cell::new(0),
+});
+
+/// The clocks, if this run keeps any.
+#[inline(always)]
+pub fn clocks() -> Option<RefMut<'static, HappensBefore>> {
+    OBSERVER.clocks.some_mut()
+}
+
+pub fn cache_slot(addr: u64) -> usize {
+    (addr >> 3 ^ addr >> 13) as usize & (CACHE - 1)
+}
+
+pub fn lock_id(clocks: &mut HappensBefore, kind: ObjectKind, addr: u64) -> LockId {
+    let observer = &*OBSERVER;
+    let slot = &mut observer.cache.borrow_mut()[cache_slot(addr)];
+    if (slot.0, slot.1) == (kind, addr) {
+        return slot.2;
+    }
+    let id = clocks.lock(kind, objects::object(addr));
+    *slot = (kind, addr, id);
+    id
+}
+
+/// Whether pairs are looked for that nothing orders.
+pub fn looks_for_unordered() -> bool {
+    OBSERVER.unordered.get()
+}
+
+/// The detector's number of the mutex at an address.
+pub fn mutex(addr: u64) -> LockId {
+    clocks().map_or(LockId(0), |mut clocks| lock_id(&mut clocks, ObjectKind::Mutex, addr))
+}
+
+/// Whether the clocks follow the order that locks make.
+pub fn has_lock_edges() -> bool {
+    clocks().is_some_and(|clocks| clocks.keeps_full())
+}
+
+/// `t` takes this free lock, which it does not hold, and gives it back.
+#[inline(always)]
+pub fn passed_through(t: ThreadId, lock: LockId) {
+    // Without lock edges a pair leaves things as they were.
+    if let Some(clocks) = &mut clocks() {
+        clocks.passed_through(t, lock);
+    }
+}
+
+/// What [`acquired`] and [`released`] tell the clocks, the running context apart.
+pub fn took(t: ThreadId, kind: ObjectKind, addr: u64) {
+    if let Some(clocks) = &mut clocks() {
+        let lock = lock_id(clocks, kind, addr);
+        clocks.acquired(t, lock, LockMode::Write);
+    }
+}
+
+/// See [`took`].
+pub fn gave(t: ThreadId, kind: ObjectKind, addr: u64) {
+    if let Some(clocks) = &mut clocks() {
+        let lock = lock_id(clocks, kind, addr);
+        clocks.released(t, lock, LockMode::Write);
+    }
+}
+
+/// The locks that a thread holds.
+pub fn held(t: ThreadId) -> Vec<record::Held> {
+    let Some(clocks) = &mut clocks() else { return Vec::new() };
+    clocks
+        .held(t)
+        .iter()
+        .filter_map(|h| {
+            let (kind, object) = clocks.lock_object(h.lock)?;
+            Some(record::Held {
+                kind,
+                object,
+                mode: h.mode,
+            })
+        })
+        .collect()
+}
+
+/// The locks of a lockset.
+pub fn locks(lockset: Lockset) -> Vec<HeldLock> {
+    let Some(clocks) = &mut clocks() else {
+        return Vec::new();
+    };
+    clocks
+        .locksets()
+        .locks(lockset)
+        .filter_map(|(lock, mode)| {
+            let (kind, object) = clocks.lock_object(lock)?;
+            Some(HeldLock { kind, object, mode })
+        })
+        .collect()
+}
+
+/// Whether the plan asks for weak behaviour.
+pub fn plans_stale_reads() -> bool {
+    settings::plan().is_some_and(|plan| plan.extension.weak.is_some())
+}
+
+/// Gives the running thread its back edges; those used are of the thread that ran.
+pub fn refill() {
+    let observer = &*OBSERVER;
+    let used = site::set_budget(scheduler().back_edges.get());
+    token::spent(observer.running.get(), used, scheduler().back_edges.get());
+}

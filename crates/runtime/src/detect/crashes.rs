@@ -1,0 +1,103 @@
+//! The handlers that record a crash or an exit.
+
+use crate::base::real::real;
+use crate::detect::{observe, unseen};
+use crate::events::Place;
+use crate::os::ending::{CRASHES, die, finish, has_ended, set_handler};
+use crate::sched::switching;
+use crate::thread::{table, tls};
+use core::ffi::c_void;
+use deadheat_model::{ObjectKind, ThreadId};
+use deadheat_wire::record::EndKind;
+use libc::{c_int, siginfo_t};
+
+/// Handlers for crashes, the handler that runs last at `exit`.
+pub fn start() {
+    for signal in CRASHES {
+        restore(signal);
+    }
+    // SAFETY: a function that lives as long as the process. Registered before any other, it runs last.
+    unsafe { real!(on_exit: fn(Exited, *mut c_void) -> i32)(exited, core::ptr::null_mut()) };
+}
+
+type Exited = extern "C" fn(i32, *mut c_void);
+
+extern "C" fn exited(status: i32, _: *mut c_void) {
+    if table::active() {
+        finish(EndKind::Exit(status & 255), None);
+    }
+}
+
+/// Puts our crash handler in place of the default.
+pub fn restore(signal: i32) {
+    set_handler(
+        signal,
+        crashed as *const () as usize,
+        libc::SA_SIGINFO | libc::SA_ONSTACK | libc::SA_NODEFER,
+    );
+}
+
+/// Whether this is our crash handler.
+pub fn is_ours(handler: usize) -> bool {
+    handler == crashed as *const () as usize
+}
+
+/// Records a crash, then lets it happen.
+pub extern "C" fn crashed(signal: i32, info: *const libc::siginfo_t, context: *mut libc::ucontext_t) {
+    if signal == libc::SIGSEGV && crate::detect::outside::let_through(context) {
+        return;
+    }
+    let faults = matches!(signal, libc::SIGSEGV | libc::SIGBUS | libc::SIGFPE | libc::SIGILL);
+    // SAFETY: the kernel's arguments.
+    let (frame, fault) = unsafe {
+        let registers = &(*context).uc_mcontext.gregs;
+        let kernel_made = (*info).si_code > 0;
+        let fault = (faults && kernel_made).then(|| (*info).si_addr() as u64);
+        (
+            crate::base::frames::Frame {
+                pc: registers[libc::REG_RIP as usize] as u64,
+                frame: registers[libc::REG_RBP as usize] as u64,
+                stack: registers[libc::REG_RSP as usize] as u64,
+            },
+            fault,
+        )
+    };
+    // SAFETY: the process ends here.
+    unsafe { crate::base::held::abandon_borrows() };
+    if !has_ended() {
+        // SAFETY: null or our own record.
+        let (id, bounds) = match unsafe { tls::thread().as_ref() } {
+            Some(t) => (t.id, t.stack.get()),
+            None => (ThreadId::MAIN, (0, 0)),
+        };
+        let at = (id, crate::memory::stack::walk(frame, true, bounds));
+        if let (false, libc::SIGSEGV, Some(address)) = (crate::direct::quarantine::dies(), signal, fault) {
+            crate::direct::quarantine::faulted(address, id, &at.1);
+        }
+        finish(EndKind::Signal(signal), Some(Place { at, fault }));
+    }
+    die(signal)
+}
+
+/// Runs a handler of the program's, which need not return.
+///
+/// # Safety
+/// The handler's address, and the kernel's arguments.
+pub unsafe fn run(handler: usize, signal: c_int, info: *const siginfo_t, context: *mut c_void) {
+    // SAFETY: as demanded; a handler that takes only the signal does not look at the rest.
+    unsafe {
+        // The fault may be in the runtime, on the program's memory, and the handler need not return.
+        crate::base::held::abandon_borrows();
+        let bound = switching::begins(context);
+        // The kernel orders a handler after its installation, which any thread may have made.
+        if let Some(t) = table::me_unsettled() {
+            observe::told(t.id, ObjectKind::Descriptor, None);
+        }
+        unseen::suspend();
+        let run: extern "C" fn(c_int, *const siginfo_t, *mut c_void) = core::mem::transmute(handler);
+        run(signal, info, context);
+        if bound {
+            switching::ends();
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! The functions that detecting bodies call when a check misses.
+
+use crate::base::frames::{Frame, frame};
+use crate::detect::check::{Use, purpose};
+use crate::detect::{granules, range, statements};
+use crate::direct::targets;
+use crate::memory::heap;
+use crate::sched::running;
+use crate::thread::table;
+
+/// A check that found another context in the cell: `kind` is twice the size plus one for writes.
+pub unsafe extern "C" fn slow(address: u64, desc: u64, kind: u32, frame: u64) {
+    let (len, write) = (u64::from(kind >> 1), kind & 1 != 0);
+    crate::base::work::slow_check();
+    match own_purpose() {
+        Use::Granules => granules::access(address, len, write, desc),
+        Use::Statements => statements::check(address, len, desc, detecting_frame(frame)),
+        Use::Nothing => {}
+    }
+}
+
+/// The detecting body's frame behind the thunk that called the function this is inlined into: the thunk's frame
+/// holds the return address.
+#[inline(always)]
+fn detecting_frame(frame: u64) -> Frame {
+    let thunk = crate::memory::stack::callers_frame();
+    Frame {
+        // SAFETY: a thunk makes a frame of its own, and the runtime is compiled with frame pointers.
+        pc: unsafe { *((thunk + 8) as *const u64) },
+        frame,
+        stack: thunk + 16,
+    }
+}
+
+/// A loop of a detecting body went round often without a scheduling point.
+pub unsafe extern "C" fn back_edge(_desc: u64, _: u64, _: u32, frame: u64) {
+    if running::running() {
+        table::note_frame(detecting_frame(frame));
+        targets::back_edge();
+    }
+}
+
+/// A detecting body is about to read a range.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn dh_range_r(address: u64, len: i64, desc: u64) {
+    match own_purpose() {
+        Use::Granules => range::granules::<false>(address, len, desc),
+        Use::Statements => statements::check(address, len.max(0) as u64, desc, frame!()),
+        Use::Nothing => {}
+    }
+}
+
+/// A detecting body is about to write a range.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn dh_range_w(address: u64, len: i64, desc: u64) {
+    match own_purpose() {
+        Use::Granules => range::granules::<true>(address, len, desc),
+        Use::Statements => statements::check(address, len.max(0) as u64, desc, frame!()),
+        Use::Nothing => {}
+    }
+}
+
+/// A detecting body is about to read a C string, its end included.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn dh_cstring_r(address: u64, desc: u64) {
+    let len = targets::string_len(address) as i64;
+    // SAFETY: as our caller.
+    unsafe { dh_range_r(address, len, desc) }
+}
+
+/// A detecting body is about to free a block: a write to all of it.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn dh_free(block: u64, desc: u64) {
+    let len = heap::usable(block);
+    match own_purpose() {
+        Use::Granules => range::granules::<true>(block, len as i64, desc),
+        Use::Statements => statements::check(block, len, desc, frame!()),
+        Use::Nothing => {}
+    }
+}
+
+/// What a check is for. A thread outside control must not touch the detector, whose state belongs to the holder of the token.
+#[inline(always)]
+fn own_purpose() -> Use {
+    table::me_unsettled().map_or(Use::Nothing, |_| purpose())
+}

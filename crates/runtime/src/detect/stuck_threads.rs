@@ -1,0 +1,149 @@
+//! Records the threads of a run that goes no further: what each waits for, and what it holds.
+
+use crate::direct::thread_states::recent_atomics;
+use crate::events::Stuck;
+use crate::memory;
+use crate::sched::stuck::{holder, leads_to, stack};
+use crate::thread::wait::{Wait, word};
+use crate::thread::{Thread, table};
+use alloc::vec::Vec;
+use core::sync::atomic::Ordering::Relaxed;
+use deadheat_model::{ObjectId, ObjectKind, ThreadId, WaitReason};
+use deadheat_wire::record;
+use deadheat_wire::record::{Deadlock, Hang, Record, Waiting};
+
+/// The first of these words that is a lock which another thread holds.
+fn contended(t: &Thread, words: &[u64]) -> Option<(ThreadId, ObjectId)> {
+    let mut held = words.iter().copied().filter_map(word_holder);
+    held.find(|(holder, _)| *holder != t.id)
+}
+
+/// Locks such as parking_lot's and abseil's put a waiter to sleep on a futex of its own, after it has marked the lock's word.
+fn record_contended() {
+    let sleepers = crate::thread::table::threads().filter(|t| futex(t.wait.get()).is_some());
+    let lock_of = |t: &Thread| {
+        let (thread, (holder, lock)) = (t.id, contended(t, &recent_atomics(t.id).1)?);
+        Some(record::Contended { thread, holder, lock })
+    };
+    let all: Vec<_> = sleepers.filter_map(lock_of).collect();
+    if !all.is_empty() {
+        memory::tell(all.iter().map(|contended| contended.lock));
+        crate::base::report::write(&Record::Contended(all));
+    }
+}
+
+/// The hand-made lock that a thread sleeps or spins on, and its holder.
+fn wanted_word(t: &Thread) -> Option<(ThreadId, ObjectId)> {
+    match t.wait.get() {
+        Wait::Futex(address, _) => word_holder(address),
+        Wait::None | Wait::Spin(..) => contended(t, &[recent_atomics(t.id).0]),
+        _ => None,
+    }
+}
+
+fn waiting() -> Vec<Waiting> {
+    let threads: Vec<Waiting> = table::threads().map(describe).collect();
+    tell(&threads);
+    threads
+}
+
+/// Records what the objects lie in that threads wait for and hold.
+fn tell(threads: &[Waiting]) {
+    for waiting in threads {
+        let wanted = match waiting.reason {
+            WaitReason::Object(_, object) => Some(object),
+            _ => None,
+        };
+        memory::tell(waiting.held.iter().map(|h| h.object).chain(wanted));
+    }
+}
+
+fn describe(t: &Thread) -> Waiting {
+    let word = wanted_word(t);
+    let mut held = held(t);
+    let words = crate::detect::clocks::held(t.id).into_iter().filter(is_waited_for);
+    held.extend(words);
+    if let WaitReason::Object(kind, object) = t.wait.get().reason() {
+        crate::direct::quarantine::synchronised(t, kind, object.address);
+    }
+    Waiting {
+        thread: t.id,
+        reason: word.map_or_else(
+            || t.wait.get().reason(),
+            |(_, object)| WaitReason::Object(ObjectKind::LockWord, object),
+        ),
+        holder: word.map_or_else(|| holder(t.wait.get()), |(thread, _)| Some(thread)),
+        stack: stack(t),
+        held,
+    }
+}
+
+fn futex(wait: Wait) -> Option<u64> {
+    match wait {
+        Wait::Futex(address, _) => Some(address),
+        _ => None,
+    }
+}
+
+/// The thread that has taken the hand-made lock (Rust's mutex is one) whose word is at a futex's address.
+fn word_holder(address: u64) -> Option<(ThreadId, ObjectId)> {
+    let mut threads = table::threads();
+    let holder = threads.find_map(|t| {
+        let held = crate::detect::clocks::held(t.id);
+        let word = held
+            .iter()
+            .find(|h| h.kind == ObjectKind::LockWord && h.object.address == address)?;
+        Some((t.id, word.object))
+    });
+    // A thread that parks counts its token down from 0, which looks like the taking of a lock until it sleeps on the -1.
+    // SAFETY: a word that is held is mapped.
+    holder.filter(|_| unsafe { word(address) }.load(Relaxed) != -1)
+}
+
+/// Whether a lock is a word that some thread sleeps on: of what was taken once, that proves a lock.
+fn is_waited_for(held: &record::Held) -> bool {
+    let mut threads = table::threads();
+    let address = held.object.address;
+    held.kind == ObjectKind::LockWord
+        && threads.any(|t| wanted_word(t).is_some_and(|(_, word)| word.address == address))
+}
+
+/// The locks that a thread holds.
+pub fn held(t: &Thread) -> Vec<record::Held> {
+    let record = |&(kind, address, mode, _): &_| record::Held {
+        kind,
+        object: crate::base::objects::object(address),
+        mode,
+    };
+    t.locks.borrow().iter().map(record).collect()
+}
+
+/// Records the threads of the cycle that a thread waits in, and those that wait for them.
+pub fn record_cycle(first: ThreadId) {
+    let threads = table::threads().filter(|t| leads_to(t, first));
+    let threads: Vec<Waiting> = threads.map(describe).collect();
+    tell(&threads);
+    crate::base::report::write(&Record::Deadlock(Deadlock { threads }));
+}
+
+/// Writes the records of a deadlock or a hang.
+pub fn record(stuck: Stuck<'_>) {
+    let hang = |threads, yields| {
+        record_contended();
+        crate::base::report::write(&Record::Hang(Hang { threads, yields }));
+    };
+    match stuck {
+        Stuck::Deadlock => {
+            table::threads().for_each(|t| crate::detect::dead_frame::check_wait(t, t.wait.get()));
+            record_contended();
+            crate::base::report::write(&Record::Deadlock(Deadlock { threads: waiting() }));
+        }
+        Stuck::Cycle(first) => record_cycle(first),
+        Stuck::Hang { yields } => hang(waiting(), yields),
+        Stuck::Stalled(blocked) => {
+            let mut threads = waiting();
+            threads.retain(|waiting| blocked.contains(&waiting.thread));
+            hang(threads, 0);
+        }
+    }
+}

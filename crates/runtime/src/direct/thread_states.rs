@@ -1,0 +1,150 @@
+//! Each thread's latest target and atomic operations.
+
+use crate::base::frames::Frame;
+use crate::base::held::{Held, RefMut};
+use crate::site::Site;
+use alloc::vec::Vec;
+use deadheat_model::{Access, SiteKind, ThreadId};
+use deadheat_schedule::{Spin, SpinDetector};
+
+/// Where a thread is, or was last, at a site.
+#[derive(Clone, Copy, Debug)]
+pub struct Place {
+    /// What it does there.
+    pub access: Access,
+    /// The site's frame; its code address is the site's own.
+    pub frame: Frame,
+    /// What may be read of its stack.
+    pub bounds: (u64, u64),
+}
+
+#[derive(Clone, Copy, Default)]
+pub struct State {
+    pub place: Option<Place>,
+    pub spin: SpinDetector,
+    /// A hash of its locals when it last spun.
+    pub locals: Option<u64>,
+    /// A compare-exchange whose result is not known, and the value before it.
+    pub exchange: Option<(Site, u64, u64)>,
+    /// The address of its last atomic operation.
+    pub last: u64,
+    /// The addresses of its last read-modify-writes, the newest first.
+    pub recent: [u64; RECENT],
+}
+
+const RECENT: usize = 8;
+
+static STATES: Held<Vec<State>> = Held::new(Vec::new());
+
+impl State {
+    #[inline(always)]
+    pub fn updated(&mut self, address: u64) {
+        let mut moved = address;
+        for recent in &mut self.recent {
+            moved = core::mem::replace(recent, moved);
+            if moved == address {
+                break;
+            }
+        }
+    }
+}
+
+#[inline(always)]
+pub fn state(thread: ThreadId) -> RefMut<'static, State> {
+    STATES.borrow_mut().map(|states| {
+        if states.len() <= thread.index() {
+            add_states(states, thread);
+        }
+        &mut states[thread.index()]
+    })
+}
+
+#[cold]
+fn add_states(states: &mut Vec<State>, last: ThreadId) {
+    states.resize(last.index() + 1, State::default());
+}
+
+/// How many further loads of the thread cannot be a spin.
+#[inline]
+pub fn loads_before_spin(thread: ThreadId) -> u32 {
+    state(thread).spin.spare()
+}
+
+/// The thread has passed these repeated operations; `read` gives the kind and address of each, and the value that it found.
+#[inline]
+pub fn passed<T>(thread: ThreadId, operations: &[T], read: impl Fn(&T) -> (SiteKind, u64, u64)) {
+    if let Some(last) = operations.last() {
+        let mut state = state(thread);
+        state.last = read(last).1;
+        state.spin.passed(operations, read);
+    }
+}
+
+/// What remains to be done if some of them wrote.
+#[inline]
+pub fn passed_writes(thread: ThreadId, operations: impl DoubleEndedIterator<Item = (SiteKind, u64, u64)> + Clone) {
+    if operations.clone().any(|(kind, ..)| kind == SiteKind::AtomicStore) {
+        crate::sched::state::progress();
+    }
+    let (mut newest, mut count) = ([0; RECENT], 0);
+    for (_, address, _) in operations.rev().filter(|(kind, ..)| updates(*kind)) {
+        if !newest[..count].contains(&address) {
+            newest[count] = address;
+            count += 1;
+        }
+        if count == RECENT {
+            break;
+        }
+    }
+    newest[..count]
+        .iter()
+        .rev()
+        .for_each(|address| state(thread).updated(*address));
+}
+
+#[inline(always)]
+pub fn updates(kind: SiteKind) -> bool {
+    !matches!(kind, SiteKind::AtomicLoad | SiteKind::AtomicStore)
+}
+
+/// Whether the thread's last atomic operation read what it had waited for.
+pub fn waited(thread: ThreadId) -> bool {
+    state(thread).spin.waited
+}
+
+/// The addresses of the thread's last atomic operation and of its last read-modify-writes, the newest first; 0 where there
+/// was none.
+pub fn recent_atomics(thread: ThreadId) -> (u64, [u64; 8]) {
+    let state = state(thread);
+    (state.last, state.recent)
+}
+
+/// Where the thread is at a site.
+pub fn place(thread: ThreadId) -> Option<Place> {
+    state(thread).place
+}
+
+/// The value at an address that the program is about to access atomically (a mix of it if it is large).
+#[inline(always)]
+pub fn value(address: u64, len: u64) -> u64 {
+    // SAFETY: the program's own instruction reads or writes these bytes next.
+    unsafe {
+        match len {
+            1 => (address as *const u8).read_volatile().into(),
+            2 => (address as *const u16).read_unaligned().into(),
+            4 => (address as *const u32).read_unaligned().into(),
+            8 => (address as *const u64).read_unaligned(),
+            16 => {
+                let [low, high] = (address as *const [u64; 2]).read_unaligned();
+                low ^ high.rotate_left(32)
+            }
+            _ => 0,
+        }
+    }
+}
+
+/// Notes an atomic operation that finds this value. Returns the loop if the thread spins.
+#[inline(always)]
+pub fn operation(thread: ThreadId, kind: SiteKind, address: u64, found: u64) -> Option<Spin> {
+    state(thread).spin.operation(kind, address, found)
+}

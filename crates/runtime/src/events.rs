@@ -1,0 +1,128 @@
+//! The one interface by which a layer calls those above it.
+//!
+//! The scheduler announces what threads do, and asks a few questions, without knowing who listens. [`wire`] connects the
+//! functions of this module to an [`Observer`]. That happens at link time, so the calls are direct and can be inlined.
+
+use alloc::vec::Vec;
+
+/// The types in the interface.
+pub mod types {
+    pub use crate::base::images::Image;
+    pub use crate::thread::Thread;
+    pub use crate::thread::wait::Wait;
+    pub use deadheat_model::{CyclePart, LockMode, ObjectKind, Operation, ThreadId};
+    pub use deadheat_schedule::Met;
+    pub use deadheat_wire::plan::Spot;
+    pub use deadheat_wire::record::EndKind;
+}
+use types::*;
+
+/// Where the process came to its end.
+pub struct Place {
+    /// Thread and stack.
+    pub at: (ThreadId, Vec<u64>),
+    /// Address of a memory fault.
+    pub fault: Option<u64>,
+}
+
+/// Why a run goes no further.
+#[derive(Clone, Copy)]
+pub enum Stuck<'a> {
+    /// Every thread waits for another.
+    Deadlock,
+    /// This thread is in a cycle of waits.
+    Cycle(ThreadId),
+    /// The threads only yield or spin.
+    Hang { yields: u64 },
+    /// These threads are blocked, and the others repeat themselves.
+    Stalled(&'a [ThreadId]),
+}
+
+macro_rules! interface {
+    ($($(#[$doc:meta])* fn $name:ident($($argument:ident: $type:ty),*) $(-> $result:ty = $default:expr)?;)*) => {
+        /// Receives the events. By default it ignores them.
+        #[allow(unused_variables)]
+        pub trait Observer {
+            $($(#[$doc])* fn $name($($argument: $type),*) $(-> $result)? { $($default)? })*
+        }
+
+        // SAFETY: `wire` defines these symbols with the same signatures.
+        unsafe extern "Rust" {
+            $(
+                $(#[$doc])*
+                #[link_name = concat!("deadheat_rt::events::", stringify!($name))]
+                pub safe fn $name($($argument: $type),*) $(-> $result)?;
+            )*
+        }
+
+        /// Sends the events to this [`Observer`]. A program that has a scheduler does so exactly once.
+        macro_rules! wire {
+            ($observer:ty) => {
+                const _: () = {
+                    use crate::events::types::*;
+                    use crate::events::{Observer, Place, Stuck};
+                    $(
+                        #[unsafe(export_name = concat!("deadheat_rt::events::", stringify!($name)))]
+                        fn $name($($argument: $type),*) $(-> $result)? {
+                            <$observer as Observer>::$name($($argument),*)
+                        }
+                    )*
+                };
+            };
+        }
+        pub(crate) use wire;
+    };
+}
+
+interface! {
+    /// The thread is about to create another.
+    fn before_thread(t: &Thread);
+    /// The running thread is about to create a process.
+    fn before_process();
+    /// A new thread has the token for the first time.
+    fn thread_started(t: &Thread);
+    /// The thread has the token again.
+    fn thread_resumed(t: &Thread, step: u64);
+    /// The thread gives up the token for the last time.
+    fn thread_ended(t: &Thread, step: u64);
+    /// The kernel thread that held the token has exited without the runtime's knowledge.
+    fn thread_vanished(t: &Thread);
+
+    /// The thread has reached a scheduling point, before this operation.
+    fn arrives(t: &Thread, step: u64, next: &Operation);
+    /// The thread has passed the scheduling point of an operation on this object.
+    fn uses_object(t: &Thread, kind: ObjectKind, address: u64);
+    /// The thread begins the wait that its record names.
+    fn waits(t: &Thread, step: u64);
+    /// The thread continues after this wait.
+    fn wait_ended(t: &Thread, wait: Wait);
+    /// The thread has acquired a lock. Returns the location of that.
+    fn lock_acquired(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode) -> Spot = Spot::default();
+    /// The thread is about to release a lock.
+    fn lock_released(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode);
+    /// The policy has paused two threads at conflicting accesses.
+    fn threads_met(met: &Met, step: u64);
+
+    /// Locks that the thread has passed without a scheduling decision must be reported to the scheduler now.
+    fn settle_locks(t: &Thread);
+    /// The same for the running thread's repeated atomic operations.
+    fn settle_loads();
+    /// The current state of a part of a lock cycle at which the thread is paused.
+    fn cycle_part(t: &Thread, part: CyclePart) -> Operation = Operation::Part(part);
+    /// The address of the lock that the thread has acquired last, if that is an atomic variable.
+    fn innermost_lock_word(t: &Thread) -> Option<u64> = None;
+
+    /// A signal has arrived. This is called in its handler, on any thread.
+    fn signal_arrived();
+    /// The thread handles or accepts a signal.
+    fn signal_taken(t: &Thread, signal: i32);
+    /// The signal handler at this address has returned with another `errno`.
+    fn handler_changed_errno(t: &Thread, handler: usize);
+
+    /// `dlopen` has returned, and these files are loaded.
+    fn libraries_loaded(images: &[Image]);
+    /// The run goes no further, and ends next.
+    fn is_stuck(stuck: Stuck<'_>);
+    /// The run ends.
+    fn run_ends(how: EndKind, place: Option<Place>);
+}

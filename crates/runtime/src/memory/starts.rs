@@ -1,0 +1,89 @@
+//! The starts of free blocks: a bit for each 16 bytes, in leaves of 64 MiB of addresses.
+
+use crate::base::fixed_addresses::RANGES;
+use crate::base::sys::sys;
+use core::sync::atomic::Ordering::*;
+use core::sync::atomic::{AtomicPtr, AtomicU8};
+
+const LEAF: u64 = 64 << 20;
+const LEAVES: usize = ((RANGES[0].end - RANGES[0].start + RANGES[1].end - RANGES[1].start) / LEAF) as usize;
+const LEAF_BYTES: usize = (LEAF / 16 / 8) as usize;
+
+/// The leaves' table, mapped with the first free.
+static TABLE: AtomicPtr<AtomicPtr<AtomicU8>> = AtomicPtr::new(core::ptr::null_mut());
+
+fn map(bytes: usize) -> *mut u8 {
+    let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
+    // Near the runtime's other memory, far from the program's.
+    let hint = 0x1280_0000_0000usize;
+    // SAFETY: a new mapping that replaces nothing.
+    let at = unsafe { sys!(libc::SYS_mmap, hint, bytes, 3i32, flags, -1i32, 0usize) };
+    if at < 0 && at > -4096 {
+        core::ptr::null_mut()
+    } else {
+        at as *mut u8
+    }
+}
+
+fn place(start: u64) -> Option<(usize, usize, u8)> {
+    let [low, high] = &RANGES;
+    let at = if high.contains(&start) {
+        start - high.start + (low.end - low.start)
+    } else if low.contains(&start) {
+        start - low.start
+    } else {
+        return None;
+    };
+    let (leaf, within) = ((at / LEAF) as usize, at % LEAF / 16);
+    Some((leaf, (within / 8) as usize, 1 << (within % 8)))
+}
+
+/// The byte with a start's bit, if there ever was a free block near it.
+fn byte(start: u64) -> Option<(&'static AtomicU8, u8)> {
+    let table = TABLE.load(Acquire);
+    if table.is_null() {
+        return None;
+    }
+    let (leaf, byte, bit) = place(start)?;
+    // SAFETY: the table has `LEAVES` entries, a leaf `LEAF_BYTES`; neither is ever unmapped.
+    unsafe {
+        let leaf = (*table.add(leaf)).load(Acquire);
+        (!leaf.is_null()).then(|| (&*leaf.add(byte), bit))
+    }
+}
+
+pub fn is_free(start: u64) -> bool {
+    byte(start).is_some_and(|(byte, bit)| byte.load(Relaxed) & bit != 0)
+}
+
+/// The address is another block's.
+pub fn clear(start: u64) {
+    if let Some((byte, bit)) = byte(start)
+        && byte.load(Relaxed) & bit != 0
+    {
+        byte.fetch_and(!bit, Relaxed);
+    }
+}
+
+/// Only the holder of the turn frees here.
+pub fn set(start: u64) {
+    let Some((leaf, at, bit)) = place(start) else { return };
+    if TABLE.load(Relaxed).is_null() {
+        TABLE.store(map(LEAVES * size_of::<AtomicPtr<AtomicU8>>()).cast(), Release);
+    }
+    let table = TABLE.load(Relaxed);
+    if table.is_null() {
+        return;
+    }
+    // SAFETY: as in `byte`; fresh mappings are zero, which is null or clear.
+    unsafe {
+        let slot = &*table.add(leaf);
+        if slot.load(Relaxed).is_null() {
+            slot.store(map(LEAF_BYTES).cast(), Release);
+        }
+        let leaf = slot.load(Relaxed);
+        if !leaf.is_null() {
+            (*leaf.add(at)).fetch_or(bit, Relaxed);
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Writes the last records of a run.
+
+use crate::base::report;
+use crate::detect::observe;
+use crate::direct::targets;
+use crate::events::Place;
+use crate::sched::state::scheduler;
+use crate::thread::table;
+use deadheat_wire::record::{EndKind, Ended, Record};
+
+/// Collects the results of the scheduler and of every observer.
+pub fn record(how: EndKind, place: Option<Place>) {
+    crate::detect::journal::settle_own();
+    crate::intercept::mutex::process_ends();
+    if matches!(how, EndKind::Exit(_)) {
+        crate::detect::misuse::process_ends();
+        crate::detect::hazards::process_ends();
+    }
+    let s = scheduler();
+    s.trail.flush();
+    if let Some(t) = table::thread(crate::sched::running::current()) {
+        crate::detect::successions::ends(t);
+    }
+    let how = match (how, s.ring()) {
+        (EndKind::Exit(_), Some(first)) => {
+            crate::detect::stuck_threads::record_cycle(first);
+            EndKind::Deadlock
+        }
+        _ => how,
+    };
+    if matches!(how, EndKind::Deadlock | EndKind::Hang) {
+        crate::sched::tasks::record();
+    }
+    observe::finish();
+    crate::detect::successions::finish();
+    crate::sched::search::finish();
+    crate::concolic::sources::finish();
+    crate::base::not_modelled::notices();
+    report::heartbeat(s.step.get());
+    crate::os::family::leaves();
+    let (at, fault_address) = match place {
+        Some(place) => (Some(place.at), place.fault),
+        None => (None, None),
+    };
+    crate::os::usage::finish();
+    report::write(&Record::Work(crate::base::work::total()));
+    report::write(&Record::Ended(Ended {
+        how,
+        pid: report::process_id(),
+        schedule_hash: s.trail.hash(s.step.get()),
+        steps: s.step.get(),
+        order: crate::detect::successions::hash(),
+        switches: s.trail.switched.get(),
+        threads: table::all().count(),
+        back_edges: observe::back_edges(),
+        virtual_ns: crate::os::clock::now(),
+        target_hits: observe::target_hits(),
+        let_go: s.let_go(),
+        wakes: s.wakes.get(),
+        hurried_ns: s.stalls.total(),
+        others: s.others.get(),
+        stopped: targets::has_stopped(),
+        at,
+        fault_address,
+        assertion: crate::os::ending::take_assertion(),
+    }));
+    if how != EndKind::Exec {
+        report::leave();
+    }
+}

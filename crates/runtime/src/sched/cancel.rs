@@ -1,0 +1,27 @@
+//! Delivers the cancellation of a thread.
+
+use crate::base::real::real;
+use crate::thread::Thread;
+use libc::{c_int, pthread_t};
+
+/// A cancellation point: does not return if the thread is to go.
+pub fn test(t: &Thread) {
+    if t.cancelled.get() && !t.uncancellable.get() {
+        t.cancelled.set(false);
+        // SAFETY: unwinds through frames that hold nothing, or returns.
+        unsafe { pthread_testcancel() }
+    }
+}
+
+/// The thread, which may be cancelled anywhere and was, has its turn: does not return unless it has disabled that.
+#[cold]
+pub fn arrives(t: &Thread) {
+    t.cancel_due.set(false);
+    t.cancelled.set(t.uncancellable.get());
+    // SAFETY: the calling thread; unwinds as a cancellation point does.
+    unsafe { real!(pthread_cancel: fn(pthread_t) -> c_int)(t.pthread.get()) };
+}
+
+unsafe extern "C" {
+    fn pthread_testcancel();
+}

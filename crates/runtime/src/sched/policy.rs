@@ -1,0 +1,129 @@
+//! Makes the scheduling policy that a plan names.
+
+use crate::base::settings::plan;
+use deadheat_model::ThreadId;
+use deadheat_schedule::{AnyPolicy, CycleParameters, Deviation, Kind, Parameters, RacingPair, Search, Turn};
+use deadheat_wire::plan::{Mode, Plan, Policy, Side};
+
+/// Whether each process follows a schedule of its own.
+pub fn is_recorded(plan: &Plan) -> bool {
+    match &plan.policy {
+        Policy::Replay { .. } | Policy::Deviations { .. } => true,
+        Policy::Search(search) => !search.prefixes.is_empty(),
+        _ => false,
+    }
+}
+
+/// The policy of a child process that begins with this thread, if it is not to go on by its parent's.
+pub fn recorded_of_child(first: ThreadId) -> Option<AnyPolicy> {
+    let plan = plan().filter(|plan| is_recorded(plan) || matches!(plan.policy, Policy::Search(_)))?;
+    Some(policy(plan, first))
+}
+
+/// The plan's policy for this process, in which this thread has the turn.
+pub fn policy(plan: &Plan, first: ThreadId) -> AnyPolicy {
+    policy_of(plan, &plan.policy, first)
+}
+
+fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
+    let own = crate::os::family::name();
+    let pair = match &plan.mode {
+        Mode::Confirm(targets) => RacingPair::new(targets.first.clone(), targets.second.clone()),
+        _ => RacingPair::default(),
+    };
+    let kind = match policy {
+        Policy::Search(search) => {
+            let prefix = search.prefixes.iter().find(|(process, _)| *process == own);
+            let prefix = prefix.map(|(_, prefix)| prefix.clone()).unwrap_or_default();
+            crate::sched::search::start(search.reversals.frames);
+            let base = policy_of(plan, &search.base.clone().into(), first);
+            return base.searching(Search::new(first, prefix, &search.reversals));
+        }
+        Policy::Fifo => Kind::Fifo { quantum: plan.quantum },
+        Policy::Newest => Kind::Newest { quantum: plan.quantum },
+        Policy::Abreast => Kind::Abreast { quantum: plan.quantum },
+        Policy::Delayed { place, first } => Kind::Delayed {
+            first: *first,
+            place: *place,
+            quantum: plan.quantum,
+        },
+        Policy::Random { seed, switch } => Kind::Random {
+            seed: *seed,
+            switch: *switch,
+        },
+        Policy::RaceDirected {
+            seed,
+            switch,
+            postponements,
+            flip,
+            last,
+            sooner,
+        } => Kind::RaceDirected(Parameters {
+            seed: *seed,
+            switch: *switch,
+            postponements: *postponements,
+            patience: deadheat_schedule::PATIENCE,
+            flip: *flip,
+            last: *last,
+            first_goes_first: sooner.map(|side| side == Side::First),
+        }),
+        Policy::CycleDirected {
+            seed,
+            switch,
+            postponements,
+        } => Kind::CycleDirected(CycleParameters {
+            seed: *seed,
+            switch: *switch,
+            postponements: *postponements,
+            patience: deadheat_schedule::PATIENCE,
+            parts: match &plan.mode {
+                Mode::Confirm(targets) => targets.cycle.len() as u32,
+                _ => 0,
+            },
+        }),
+        Policy::Pct { seed, depth, steps } => Kind::Pct {
+            seed: *seed,
+            depth: *depth,
+            steps: *steps,
+        },
+        Policy::Pos { seed } => Kind::Pos { seed: *seed },
+        Policy::Surw { seed, counts, object } => Kind::Surw {
+            seed: *seed,
+            counts: counts.clone(),
+            object: *object,
+        },
+        Policy::Overtaken { seed, switch, places } => Kind::Overtaken {
+            seed: *seed,
+            switch: *switch,
+            places: places.clone(),
+        },
+        Policy::Stale { seed } => Kind::Stale { seed: *seed },
+        Policy::Deviations { switches } => Kind::Deviations {
+            quantum: plan.quantum,
+            first,
+            switches: switches
+                .iter()
+                .filter(|d| d.process == own)
+                .map(|d| Deviation {
+                    of: d.of,
+                    point: d.point,
+                    waits: d.waits,
+                    to: d.to,
+                    timeout: d.timeout,
+                })
+                .collect(),
+        },
+        Policy::Replay { switches } => Kind::Replay {
+            turns: switches
+                .iter()
+                .filter(|s| s.process == own)
+                .map(|s| Turn {
+                    step: s.step,
+                    thread: s.to,
+                    timeout: s.timeout,
+                })
+                .collect(),
+        },
+    };
+    AnyPolicy::from_plan(kind, pair)
+}

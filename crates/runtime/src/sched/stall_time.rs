@@ -1,0 +1,55 @@
+//! The virtual time that passes while a thread could run.
+
+use crate::os::clock;
+use core::cell::Cell;
+use deadheat_wire::extension::StallLimit;
+
+/// The stalls of a run so far, in nanoseconds.
+pub struct StallTime {
+    /// The time that the policy skipped.
+    pub(super) skipped: Cell<u64>,
+    /// The time that passed by work.
+    pub(super) worked: Cell<u64>,
+    pub(super) limit: Cell<Option<StallLimit>>,
+    /// [`clock::worked`] at the last look at the time.
+    pub(super) last_look: Cell<u64>,
+    /// Whether another thread could run then.
+    pub(super) was_contended: Cell<bool>,
+}
+
+impl StallTime {
+    pub(super) const fn new() -> StallTime {
+        StallTime {
+            skipped: Cell::new(0),
+            worked: Cell::new(0),
+            limit: Cell::new(None),
+            last_look: Cell::new(0),
+            was_contended: Cell::new(false),
+        }
+    }
+
+    /// All stalls together.
+    pub fn total(&self) -> u64 {
+        self.skipped.get().saturating_add(self.worked.get())
+    }
+
+    /// Applies the plan's limit from now on.
+    pub fn restrict(&self, limit: Option<StallLimit>) {
+        self.limit.set(limit);
+        clock::speed_up(limit.map_or(0, |limit| limit.fast_steps));
+    }
+
+    /// How much more time the policy may skip, if that is limited.
+    pub(super) fn left(&self) -> Option<u64> {
+        self.limit
+            .get()
+            .map(|limit| limit.ns.saturating_sub(self.skipped.get()))
+    }
+
+    /// This much time has passed by work while a thread could run.
+    pub(super) fn add_work(&self, passed: u64) {
+        if !clock::is_fast() && self.limit.get().is_none_or(|limit| limit.fast_steps > 0) {
+            self.worked.set(self.worked.get().saturating_add(passed));
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! Enables the sites of volatile accesses, once a run needs them.
+
+use crate::detect::unseen::{is_followed, while_lifted};
+use crate::site::patch::{self, report_failures};
+use crate::site::{Module, REGISTRY};
+use deadheat_model::SiteKind;
+use deadheat_wire::plan::Mode;
+
+/// Switches on the sites of the kind `MachineAccess`, once assembly or unseen code can be the other side of their order.
+pub fn watch_machine_accesses() {
+    let is_due = |module: &Module| !module.has_machine_accesses && !module.calls;
+    let is_directed = matches!(crate::base::settings::mode(), Some(Mode::Confirm(_)));
+    if !is_directed || !is_followed() || !REGISTRY.modules.borrow().iter().any(is_due) {
+        return;
+    }
+    while_lifted(|| {
+        for module in REGISTRY.modules.borrow_mut().iter_mut().filter(|module| is_due(module)) {
+            module.has_machine_accesses = true;
+            report_failures(&patch::sites(module, |_, kind| {
+                (kind == SiteKind::MachineAccess).then_some(false)
+            }));
+        }
+    });
+}

@@ -1,0 +1,245 @@
+//! Registers modules, and enables the sites that the plan needs.
+
+use crate::site::machine_sites::watch_machine_accesses;
+use crate::site::patch::{self, report_failures};
+use crate::site::selection::synchronises;
+use crate::site::{
+    Module, ModuleTables, REGISTRY, ahead, executable_tables, functions, handler, layout_version, range, reached, traps,
+};
+use alloc::vec::Vec;
+use core::ops::Range;
+use deadheat_model::{SiteId, SiteKind};
+use deadheat_wire::object::{UNIT_ASSEMBLY_ACCESSES, UNIT_OPAQUE_ASSEMBLY, UNIT_SIZE, UNIT_UNSEEN_ASSEMBLY};
+use deadheat_wire::plan::{Mode, Stop, Targets};
+use deadheat_wire::record::Record;
+
+/// Announces a module's tables.
+///
+/// # Safety
+/// `tables` describes sections of a loaded module that stays loaded.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn dh_register_module(tables: *const ModuleTables) {
+    // A plain run is decided upon before any constructor runs, so it needs no modules.
+    if crate::base::settings::mode().is_some() {
+        // SAFETY: as the caller promises.
+        register(unsafe { &*tables });
+        attach_all();
+    }
+}
+
+/// Registers the executable, ahead of the libraries, whose constructors run before its own.
+pub fn register_executable() {
+    register(executable_tables());
+}
+
+fn register(tables: &ModuleTables) {
+    if let Some(objection) = layout_version::objection(tables) {
+        return layout_version::object_to(tables as *const ModuleTables as u64, &objection);
+    }
+    let registry = &*REGISTRY;
+    if registry
+        .modules
+        .borrow()
+        .iter()
+        .any(|m| m.own == tables.own && !m.calls)
+    {
+        return;
+    }
+    let flags = unit_flags(range(tables.units));
+    if flags & (UNIT_OPAQUE_ASSEMBLY | UNIT_UNSEEN_ASSEMBLY) != 0 {
+        crate::sched::switching::stop();
+    }
+    registry
+        .has_assembly_accesses
+        .update(|old| old | (flags & UNIT_ASSEMBLY_ACCESSES != 0));
+    if let Some(module) = Module::named(tables.own, false) {
+        if tables.has_unseen != 0 && !tables.unseen.is_null() && crate::detect::unseen::sets_traps() {
+            // SAFETY: the module's block.
+            for region in deadheat_wire::unseen::decode(unsafe { &*tables.unseen }).unwrap_or_default() {
+                let loaded = region.ranges.iter().map(|r| r.start + module.bias..r.end + module.bias);
+                crate::detect::unseen::add(traps::Region::new(region.name, loaded));
+            }
+        }
+        registry
+            .modules
+            .borrow_mut()
+            .push(module.with(tables, handler::entry()));
+    }
+}
+
+/// The flags that some of these units has.
+fn unit_flags(units: Range<u64>) -> u32 {
+    if units.is_empty() {
+        return 0;
+    }
+    // SAFETY: rows of the module's table.
+    let rows = unsafe { core::slice::from_raw_parts(units.start as *const u8, (units.end - units.start) as usize) };
+    let flags = |row: &[u8]| row.last_chunk().map_or(0, |flags| u32::from_le_bytes(*flags));
+    rows.chunks_exact(UNIT_SIZE).fold(0, |all, row| all | flags(row))
+}
+
+/// Registers the file that holds the address `own` as a module whose sites are calls; its number. `budget` is the word
+/// that all such calls count down.
+pub fn register_calls(own: u64, budget: *mut i64) -> Option<u16> {
+    let module = Module::named(own, true)?;
+    let number = module.number;
+    REGISTRY.modules.borrow_mut().push(Module { budget, ..module });
+    attach_all();
+    Some(number)
+}
+
+/// Whether the plan switches the site on that a call is, and whether as a target.
+pub fn switched_on(id: SiteId, kind: SiteKind) -> Option<bool> {
+    match crate::base::settings::mode()? {
+        Mode::Confirm(targets) => wanted(targets, id, kind),
+        Mode::Schedule | Mode::Functions => synchronises(kind).then_some(false),
+        Mode::Granules { .. }
+        | Mode::Statements { .. }
+        | Mode::ReadsFromGranules { .. }
+        | Mode::SampledStatements { .. }
+        | Mode::ReadsFromStatements { .. } => {
+            let chosen = crate::base::settings::plan()?.functions.as_ref();
+            chosen
+                .is_none_or(|sites| sites.binary_search(&id).is_ok())
+                .then_some(false)
+        }
+    }
+}
+
+/// Switches on what the plan wants in every module that is not yet; called by start-up once the plan
+/// is read, and for modules that come later.
+pub fn attach_all() {
+    let Some(mode) = crate::base::settings::mode() else {
+        return;
+    };
+    let registry = &*REGISTRY;
+    for module in &mut *registry.modules.borrow_mut() {
+        if !module.attached {
+            module.attached = true;
+            attach(module, mode);
+        }
+    }
+    if registry.has_assembly_accesses.get()
+        || registry
+            .modules
+            .borrow()
+            .iter()
+            .any(|module| module.has_machine_accesses)
+    {
+        watch_machine_accesses();
+    }
+}
+
+/// Forgets the modules that lie in one of these ranges, which were unloaded. If one is loaded again it has its number again.
+pub fn detach(gone: &[Range<u64>]) {
+    REGISTRY.modules.borrow_mut().retain(|module| {
+        let stays = !gone.iter().any(|range| range.contains(&module.own));
+        if !stays {
+            crate::detect::check::module_gone(module.context);
+        }
+        stays
+    });
+    traps::forget(gone);
+    crate::site::call_table::forget(gone);
+    crate::detect::functions::forget(gone);
+}
+
+fn attach(module: &mut Module, mode: &Mode) {
+    crate::base::report::write(&Record::Module(module.number, module.record()));
+    let outcome = match mode {
+        _ if ahead::take_over(module) => match mode {
+            Mode::Confirm(targets) => patch_targets(module, targets),
+            _ => patch::Outcome::default(),
+        },
+        Mode::Granules { .. }
+        | Mode::Statements { .. }
+        | Mode::ReadsFromGranules { .. }
+        | Mode::SampledStatements { .. }
+        | Mode::ReadsFromStatements { .. } => match crate::base::settings::plan().and_then(|p| p.functions.as_ref()) {
+            None => patch::variants(module, |_| true),
+            Some(chosen) => functions::only(module, chosen),
+        },
+        Mode::Functions => {
+            let outcome = functions::all(module);
+            reached::attached(module);
+            outcome
+        }
+        Mode::Confirm(targets) => patch_targets(module, targets),
+        Mode::Schedule => patch::sites(module, |_, kind| synchronises(kind).then_some(false)),
+    };
+    report_failures(&outcome);
+    module.refill(REGISTRY.budget.get());
+    crate::detect::check::module_added(module.context);
+}
+
+/// Switches on the targets of a plan that replaced one without targets.
+pub fn attach_targets() {
+    if let Some(Mode::Confirm(targets)) = crate::base::settings::mode() {
+        for module in &mut *REGISTRY.modules.borrow_mut() {
+            report_failures(&patch_targets(module, targets));
+        }
+    }
+}
+
+/// Switches on the sites of a module that these targets want and that are not on yet.
+fn patch_targets(module: &mut Module, targets: &Targets) -> patch::Outcome {
+    let number = module.number;
+    let named = targets.first.iter().chain(&targets.second);
+    let mut named: Vec<u32> = named.filter(|id| id.module == number).map(|id| id.index).collect();
+    named.sort_unstable();
+    // A server or a checkpoint has switched on the synchronising sites already.
+    let only_listed = !module.stubs.is_empty();
+    let stops = targets
+        .stop
+        .iter()
+        .flat_map(|stop| &stop.at)
+        .filter(|id| id.module == number);
+    let mut listed: Vec<u32> = stops.map(|id| id.index).chain(named.iter().copied()).collect();
+    listed.sort_unstable();
+    listed.dedup();
+    if only_listed && listed.is_empty() {
+        return patch::Outcome::default();
+    }
+    let is_considered = |index: u32| !only_listed || listed.binary_search(&index).is_ok();
+    let mut on = Vec::new();
+    for site in &module.stubs {
+        // SAFETY: leaked rows; no stub is running.
+        let site = unsafe { &mut **site };
+        let is_listed = is_considered(site.id.index);
+        let target = is_listed && named.binary_search(&site.id.index).is_ok();
+        // After a fork, each write copies a page.
+        if site.target != target {
+            site.target = target;
+        }
+        if is_listed {
+            on.push(site.id.index);
+        }
+    }
+    on.sort_unstable();
+    let mut rows: Vec<u64> = match module.rows.as_ref().filter(|_| only_listed) {
+        Some(rows) => listed.iter().flat_map(|index| rows.of_site(*index)).collect(),
+        None => patch::rows_among(module, is_considered).collect(),
+    };
+    rows.sort_unstable();
+    let mut outcome = patch::sites_in(module, rows.into_iter(), |index, kind| {
+        let target = named.binary_search(&index).is_ok();
+        let wanted = target || is_auxiliary(targets, SiteId { module: number, index }, kind);
+        (wanted && on.binary_search(&index).is_err()).then_some(target)
+    });
+    module.stubs.append(&mut outcome.stubs);
+    outcome
+}
+
+/// Whether a site is switched on under these targets, and whether as a target.
+fn wanted(targets: &Targets, id: SiteId, kind: SiteKind) -> Option<bool> {
+    if targets.first.contains(&id) || targets.second.contains(&id) {
+        return Some(true);
+    }
+    is_auxiliary(targets, id, kind).then_some(false)
+}
+
+/// Whether a site is switched on under these targets although it is not one of them.
+fn is_auxiliary(targets: &Targets, id: SiteId, kind: SiteKind) -> bool {
+    let stops = |stop: &Stop| kind.is_access() && !kind.is_atomic() && stop.at.binary_search(&id).is_ok();
+    targets.atomics && synchronises(kind) || targets.stop.as_ref().is_some_and(stops)
+}

@@ -1,0 +1,109 @@
+//! The words of synchronisation objects from which a wait's condition is read.
+//!
+//! Offsets and flags are those of the intercepted functions, which keep their state in glibc's fields.
+
+use crate::base::sys;
+use crate::thread::table;
+use crate::thread::wait::{Wait, word};
+use core::sync::atomic::Ordering::Relaxed;
+use deadheat_model::ThreadId;
+
+/// Bits of an owner's word that hold the thread's number plus one; the process's id lies above, below the sign.
+const THREAD_BITS: u32 = 10;
+/// What does not fit: as it is, two owners could be taken for one.
+const MOST_THREADS: i32 = (1 << THREAD_BITS) - 1;
+const MOST_PROCESSES: i32 = (1 << (31 - THREAD_BITS)) - 1;
+
+/// The word by which a thread of this process owns a lock; unlike that of any of another process if the lock is shared.
+pub fn word_of(thread: ThreadId, shared: bool) -> i32 {
+    let own = thread.0 as i32 + 1;
+    if !shared {
+        return own;
+    }
+    let process = sys::getpid();
+    if own >= MOST_THREADS || process >= MOST_PROCESSES {
+        crate::base::not_modelled::not_modelled(
+            "a lock that processes share, in a thread or process of too high a number",
+        );
+    }
+    (process & MOST_PROCESSES) << THREAD_BITS | own & MOST_THREADS
+}
+
+/// Whether the process that this word of a shared lock names has ended.
+pub fn owner_is_gone(owner: i32) -> bool {
+    let pid = owner >> THREAD_BITS;
+    if pid <= 0 || pid == sys::getpid() || sys::getpid() > MOST_PROCESSES {
+        return false;
+    }
+    // Until its parent waits for it, a process that has ended is a zombie.
+    let path = alloc::format!("/proc/{pid}/stat\0");
+    let mut text = [0u8; 256];
+    // SAFETY: a path with its end and a buffer of ours.
+    let got = unsafe {
+        let fd = sys::sys!(libc::SYS_open, path.as_ptr(), libc::O_RDONLY | libc::O_CLOEXEC, 0i32) as i32;
+        if fd < 0 {
+            return sys::sys!(libc::SYS_kill, pid, 0i32) == -(libc::ESRCH as isize);
+        }
+        let got = sys::sys!(libc::SYS_read, fd, text.as_mut_ptr(), text.len());
+        sys::sys!(libc::SYS_close, fd);
+        got
+    };
+    // The state follows the name, which stands in brackets.
+    let text = &text[..got.max(0) as usize];
+    let state = text.iter().rposition(|b| *b == b')').and_then(|at| text.get(at + 2));
+    matches!(state, Some(b'Z' | b'X'))
+}
+
+/// The number of signals that a shared condition variable got while no thread of the signalling process waited. Those of
+/// other processes wake when it changes, all of them: they may, and nobody is forgotten.
+pub fn signals(condition: u64) -> i32 {
+    // SAFETY: a live condition variable; the C library's own counter lies there.
+    unsafe { word(condition) }.load(Relaxed)
+}
+
+pub const RUNNING: i32 = 1;
+
+/// Whether no initialiser runs.
+pub unsafe fn settled(a: u64) -> bool {
+    // SAFETY: a live once control.
+    unsafe { word(a) }.load(Relaxed) & 3 != RUNNING
+}
+
+pub const WRITER: u64 = 4;
+
+/// Whether processes share it.
+pub const SHARED_AT: u64 = 28;
+
+const RWLOCK_KIND: u64 = 48;
+const PREFERS_WRITERS: i32 = 2;
+
+/// Whether a reader may enter.
+pub unsafe fn readable(a: u64) -> bool {
+    // SAFETY: a live lock.
+    unsafe {
+        let prefers_writers = word(a + RWLOCK_KIND).load(Relaxed) & 0xff == PREFERS_WRITERS;
+        word(a + WRITER).load(Relaxed) == 0
+            && !(prefers_writers && table::threads().any(|t| t.wait.get() == Wait::WriteLock(a)))
+    }
+}
+
+/// Whether a writer may enter.
+pub unsafe fn writable(a: u64) -> bool {
+    // SAFETY: a live lock.
+    unsafe { word(a).load(Relaxed) == 0 && word(a + WRITER).load(Relaxed) == 0 }
+}
+
+pub const OWNER: u64 = 8;
+pub const KIND: u64 = 16;
+pub const ROBUST: i32 = 16;
+pub const SHARED: i32 = 128;
+
+/// Whether the robust mutex at `a`, which processes share, is held by a process that has ended. Asks the kernel.
+///
+/// # Safety
+/// A live mutex.
+pub unsafe fn owner_died(a: u64) -> bool {
+    const BOTH: i32 = ROBUST | SHARED;
+    // SAFETY: fields of a live mutex.
+    unsafe { word(a + KIND).load(Relaxed) & BOTH == BOTH && owner_is_gone(word(a + OWNER).load(Relaxed)) }
+}

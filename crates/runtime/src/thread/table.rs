@@ -1,0 +1,204 @@
+//! The table of threads, and the record of the calling thread.
+
+use crate::base::frames::Frame;
+use crate::base::hash::FixedState;
+use crate::base::held::{Held, Ref, Shared};
+use crate::base::sys::sys;
+use crate::thread::wait::Wait;
+use crate::thread::{Thread, tls};
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::cell::Cell;
+use core::sync::atomic::AtomicBool;
+use core::sync::atomic::Ordering::Relaxed;
+use deadheat_model::ThreadId;
+use hashbrown::HashMap;
+
+/// All threads.
+pub struct Threads {
+    all: Held<Vec<&'static Thread>>,
+    /// Those that have not ended, ascending.
+    live: Held<Vec<&'static Thread>>,
+    by_pthread: Held<HashMap<u64, u32, FixedState>>,
+}
+
+impl Threads {
+    /// No threads.
+    pub const fn new() -> Threads {
+        Threads {
+            all: Held::new(Vec::new()),
+            live: Held::new(Vec::new()),
+            by_pthread: Held::new(HashMap::with_hasher(FixedState)),
+        }
+    }
+
+    /// Makes the record of a new thread.
+    pub fn add(&self, stamp: u64) -> &'static Thread {
+        let thread = Box::leak(Box::new(Thread::new(ThreadId(self.count()), stamp)));
+        self.all.borrow_mut().push(thread);
+        self.live.borrow_mut().push(thread);
+        make_room_for_waiters(live());
+        thread
+    }
+
+    /// Takes a record back that `add` made last (creation failed).
+    pub fn remove_last(&self) {
+        self.live.borrow_mut().pop();
+        self.all.borrow_mut().pop();
+    }
+
+    /// The thread with this number.
+    pub fn get(&self, id: ThreadId) -> Option<&'static Thread> {
+        self.all.borrow().get(id.index()).copied()
+    }
+
+    /// Number of threads created, main included.
+    pub fn count(&self) -> u32 {
+        self.all.borrow().len() as u32
+    }
+
+    /// Live threads.
+    pub fn iter(&self) -> impl Iterator<Item = &'static Thread> + '_ {
+        (0..).map_while(|at| self.live.borrow().get(at).copied())
+    }
+
+    /// Live threads, beginning with the first after this one and going round once.
+    pub fn after(&self, id: ThreadId) -> impl Iterator<Item = &'static Thread> + '_ {
+        let first = self.live.borrow().partition_point(|t| t.id <= id);
+        (first..live()).chain(0..first).map(|at| self.live.borrow()[at])
+    }
+
+    /// Names a thread by its `pthread_t`.
+    pub fn name(&self, thread: &Thread, pthread: u64) {
+        thread.pthread.set(pthread);
+        self.by_pthread.borrow_mut().insert(pthread, thread.id.0);
+    }
+
+    /// The thread with this `pthread_t` that was not joined yet.
+    pub fn find(&self, pthread: u64) -> Option<&'static Thread> {
+        self.get(ThreadId(*self.by_pthread.borrow().get(&pthread)?))
+    }
+
+    /// Forgets the `pthread_t` of a thread that was joined.
+    pub fn forget(&self, thread: &Thread) {
+        self.by_pthread.borrow_mut().remove(&thread.pthread.get());
+        thread.pthread.set(0);
+    }
+
+    /// The thread has ended.
+    pub fn end(&self, thread: &Thread) {
+        thread.ended.set(true);
+        thread.wait.set(Wait::None);
+        let mut live = self.live.borrow_mut();
+        if let Ok(at) = live.binary_search_by_key(&thread.id, |t| t.id) {
+            live.remove(at);
+        }
+    }
+}
+
+/// So many threads are alive. All but one wait on a futex, and a kernel with a hash table of futexes for each process
+/// (6.17) sizes it by the processors, so that each wake-up would walk a list of hundreds.
+pub fn make_room_for_waiters(threads: usize) {
+    const PR_FUTEX_HASH: i32 = 78;
+    const SET_SLOTS: i32 = 1;
+    const FEWEST: usize = 256;
+    static SLOTS: Shared<Cell<usize>> = Shared::cell(FEWEST);
+    if threads > SLOTS.get() {
+        SLOTS.update(|old| old * 16);
+        // SAFETY: plain values. Other kernels refuse, and need nothing.
+        unsafe { sys!(libc::SYS_prctl, PR_FUTEX_HASH, SET_SLOTS, SLOTS.get(), 0usize, 0usize) };
+    }
+}
+
+/// Whether the run is controlled.
+pub static ACTIVE: AtomicBool = AtomicBool::new(false);
+
+/// Lets go of all control (a child process that is not followed).
+pub fn stop() {
+    ACTIVE.store(false, Relaxed);
+}
+
+/// Whether the run is controlled.
+#[inline(always)]
+pub fn active() -> bool {
+    ACTIVE.load(Relaxed)
+}
+
+/// As [`crate::sched::running::me`], for what depends on nothing that the points in the journal change.
+#[inline(always)]
+pub fn me_unsettled() -> Option<&'static Thread> {
+    if !ACTIVE.load(Relaxed) {
+        return None;
+    }
+    // SAFETY: the word is null or our own record.
+    unsafe { tls::thread().as_ref() }.filter(|t| !t.ended.get())
+}
+
+/// The thread with this number.
+pub fn thread(id: ThreadId) -> Option<&'static Thread> {
+    all().get(id)
+}
+
+/// The live threads.
+pub fn threads() -> impl Iterator<Item = &'static Thread> {
+    all().iter()
+}
+
+/// The first in the queue of those that wait, not yet woken, and pass the test.
+pub fn first_waiting(test: impl Fn(&Thread) -> bool) -> Option<&'static Thread> {
+    all()
+        .iter()
+        .filter(|t| !t.woken.get() && test(t))
+        .min_by_key(|t| t.stamp.get())
+}
+
+/// The first `count` in that queue, in one pass.
+pub fn waiting(count: usize, test: impl Fn(&Thread) -> bool) -> Vec<&'static Thread> {
+    if count == 1 {
+        return first_waiting(test).into_iter().collect();
+    }
+    let mut all: Vec<_> = all().iter().filter(|t| !t.woken.get() && test(t)).collect();
+    all.sort_unstable_by_key(|t| (t.stamp.get(), t.id));
+    all.truncate(count);
+    all
+}
+
+static THREADS: Shared<Threads> = Shared(Threads::new());
+
+/// All threads.
+pub fn all() -> &'static Threads {
+    &THREADS
+}
+
+/// Makes the calling thread the main thread of a controlled run.
+pub fn start() -> &'static Thread {
+    let main = all().add(0);
+    tls::set_thread(main);
+    ACTIVE.store(true, Relaxed);
+    main
+}
+
+/// Notes where the thread leaves the program's code.
+pub fn note_frame(frame: Frame) {
+    let thread = tls::thread();
+    if !thread.is_null() {
+        // SAFETY: the running thread's own record.
+        unsafe { (*thread).frame.set(frame) };
+    }
+}
+
+/// The innermost frame that is known of a thread's code.
+pub fn frame_of(thread: ThreadId) -> Frame {
+    all().get(thread).map_or(Frame::default(), |t| t.frame.get())
+}
+
+/// Number of threads that have not ended.
+#[inline(always)]
+pub fn live() -> usize {
+    all().live.borrow().len()
+}
+
+/// The live threads, ascending.
+pub fn live_threads() -> Ref<'static, Vec<&'static Thread>> {
+    all().live.borrow()
+}

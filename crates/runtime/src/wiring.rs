@@ -1,0 +1,128 @@
+//! Connects the scheduler's events to the observers.
+
+use crate::detect::{clocks, dead_frame, hazards, journal, kernel_edges, lock_order, observe, repeated_loads};
+use crate::detect::{stuck_threads, successions};
+use crate::direct::{event_trace, quarantine, targets};
+use crate::events::types::*;
+use crate::events::{self, Observer, Place, Stuck};
+use crate::process::{finish, self_check, start_up};
+use crate::site::hot;
+
+struct Runtime;
+
+events::wire!(Runtime);
+
+impl Observer for Runtime {
+    fn before_thread(t: &Thread) {
+        start_up::before_thread(t);
+    }
+
+    fn before_process() {
+        start_up::end();
+    }
+
+    fn thread_started(t: &Thread) {
+        observe::thread_started(t.id);
+    }
+
+    fn thread_resumed(t: &Thread, step: u64) {
+        hot::open_gates();
+        observe::switched(t.id);
+        event_trace::resumes(t, step);
+    }
+
+    fn thread_ended(t: &Thread, step: u64) {
+        observe::thread_ended(t.id);
+        event_trace::ends(t, step);
+        successions::ends(t);
+    }
+
+    fn thread_vanished(t: &Thread) {
+        crate::intercept::threads::vanished(t);
+    }
+
+    #[inline(always)]
+    fn arrives(t: &Thread, step: u64, next: &Operation) {
+        event_trace::comes(t, step, next);
+        successions::comes(t, next);
+        if !matches!(next, Operation::Access(_) | Operation::End) {
+            hot::synchronises();
+        }
+    }
+
+    fn uses_object(t: &Thread, kind: ObjectKind, address: u64) {
+        quarantine::synchronised(t, kind, address);
+        dead_frame::check(t, kind, address);
+    }
+
+    fn waits(t: &Thread, step: u64) {
+        event_trace::waits(t, step);
+    }
+
+    fn wait_ended(t: &Thread, wait: Wait) {
+        dead_frame::check_wait(t, wait);
+    }
+
+    fn lock_acquired(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode) -> Spot {
+        lock_order::took(t, kind, address, mode);
+        successions::took(t, kind, address);
+        observe::acquired(t.id, kind, address, mode);
+        lock_order::spot(t)
+    }
+
+    fn lock_released(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode) {
+        lock_order::gave(t.id, kind, address);
+        observe::released(t.id, kind, address, mode);
+    }
+
+    fn threads_met(met: &Met, step: u64) {
+        targets::met(met, step);
+    }
+
+    #[inline(always)]
+    fn settle_locks(t: &Thread) {
+        if journal::is_open(t) {
+            journal::settle(t);
+        }
+    }
+
+    #[inline(always)]
+    fn settle_loads() {
+        repeated_loads::end();
+    }
+
+    fn cycle_part(t: &Thread, part: CyclePart) -> Operation {
+        lock_order::refreshed(t, part)
+    }
+
+    fn innermost_lock_word(t: &Thread) -> Option<u64> {
+        let clocks = clocks::clocks()?;
+        let (kind, object) = clocks.lock_object(clocks.held(t.id).last()?.lock)?;
+        (kind == ObjectKind::LockWord).then_some(object.address)
+    }
+
+    fn signal_arrived() {
+        journal::buffer::signal_came();
+    }
+
+    fn signal_taken(t: &Thread, signal: i32) {
+        kernel_edges::told_by(t, kernel_edges::signal_edge(signal));
+    }
+
+    fn handler_changed_errno(t: &Thread, handler: usize) {
+        hazards::spoiled_errno(t, handler);
+    }
+
+    fn libraries_loaded(images: &[Image]) {
+        self_check::self_check(images);
+        self_check::libraries(images);
+    }
+
+    fn is_stuck(stuck: Stuck<'_>) {
+        stuck_threads::record(stuck);
+    }
+
+    fn run_ends(how: EndKind, place: Option<Place>) {
+        finish::record(how, place);
+    }
+}
