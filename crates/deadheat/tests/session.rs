@@ -282,3 +282,21 @@ fn an_option_without_effect_gets_a_notice() {
         );
     }
 }
+
+#[test]
+fn a_second_hunt_does_not_suspect_a_proven_deadlock() {
+    let source = "#include <mutex>
+#include <thread>
+std::mutex x, y;
+int main() {
+  std::thread a([] { std::lock_guard<std::mutex> g(x); std::lock_guard<std::mutex> h(y); });
+  std::thread b([] { std::lock_guard<std::mutex> g(y); std::lock_guard<std::mutex> h(x); });
+  a.join(); b.join();
+}";
+    let place = Place::new("deadlock-again");
+    place.build_with("c++", "cycle.cpp", source, &["-O0"]);
+    for effort in ["quick", "normal"] {
+        let (status, report, _) = run(&place, &format!("hunt --suspected --effort {effort} -- ./cycle"));
+        assert!(status == 1 && !report.contains("suspected deadlock"), "{report}");
+    }
+}

@@ -130,7 +130,7 @@ fn coverage(stats: &Stats, verbose: bool) -> String {
     }
     if search.schedules_reused > 0 {
         parts.push(format!(
-            "{} of an unfinished search reused",
+            "{} of an earlier search reused",
             count(search.schedules_reused.into(), "run")
         ));
     }

@@ -5,7 +5,7 @@ use crate::findings::stuck::Stuck;
 use crate::program::context::Context;
 use crate::program::hash::Fnv;
 use deadheat_confirm::candidate::BadRun;
-use deadheat_confirm::ends::stalled::stall_ms;
+use deadheat_confirm::ends::stalled::{is_stalled_failure, stall_ms};
 use deadheat_confirm::outcome::Outcome;
 use deadheat_model::{Evidence, FindingKind, Harm, HarmKind, ObjectKind, Verdict, WaitReason};
 use deadheat_report::finding::{self, Finding, Frame};
@@ -15,6 +15,11 @@ use std::collections::HashSet;
 
 const STALLED: &str = "these threads wait without a deadline, while all others only repeat the same waits";
 const NEEDS_REUSE: &str = "it needs a new block to get the address of a freed one";
+
+/// A failure with reused blocks is tried without them first, unless it needs a stall.
+fn needs_reuse(bad: &BadRun) -> bool {
+    bad.shown.plan.extension.reuses_blocks && !is_stalled_failure(&bad.shown.run)
+}
 
 /// The kind of a bad end. A crash or an abort is a crash, wherever it came from; a failed expectation
 /// (assertion, exception, exit status) is an order violation, since other orders fulfil it.
@@ -289,7 +294,7 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         probability: None,
         replay: None,
         varies: false,
-        reasons: Vec::from_iter(bad.shown.plan.extension.reuses_blocks.then(|| NEEDS_REUSE.into())),
+        reasons: Vec::from_iter(needs_reuse(bad).then(|| NEEDS_REUSE.into())),
         confident: false,
         supplementary: false,
         hand_off: None,

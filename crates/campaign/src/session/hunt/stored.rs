@@ -100,7 +100,8 @@ impl Work<'_> {
             .filter(|t| t.tries > 0 && self.options.oracle.is_empty())
         {
             let done = t.is_done(self.judge.rules.tries);
-            if (t.settled || done) && t.hits > 0 && !self.stored_as_real(&cycle.fingerprint) {
+            // Without its run, a cycle that was proven would be listed as suspected beside the stored finding.
+            if (t.settled || done) && t.hits > 0 {
                 return case;
             }
             (case.tries, case.hits) = (t.tries, t.hits);
