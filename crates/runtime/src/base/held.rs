@@ -174,9 +174,18 @@ pub unsafe fn abandon_borrows() {
     IS_ABANDONED.store(true, Relaxed);
 }
 
+/// The only call in it never returns, so a borrow makes its caller save no registers.
+#[inline(always)]
+#[track_caller]
+fn conflict() {
+    if !IS_ABANDONED.load(Relaxed) {
+        borrowed_twice();
+    }
+}
+
 #[cold]
 #[inline(never)]
 #[track_caller]
-fn conflict() {
-    assert!(IS_ABANDONED.load(Relaxed), "its state is borrowed twice");
+fn borrowed_twice() -> ! {
+    panic!("its state is borrowed twice");
 }

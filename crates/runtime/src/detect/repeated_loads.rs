@@ -164,9 +164,10 @@ pub fn passes_as_expected(key: Key) -> bool {
         return false;
     }
     // SAFETY: a batch is open only while there are entries, and `limit` is at most its length. The program reads the
-    // granule next.
+    // granule next. No borrow is live when the program calls, and nothing is called here. Counting the two borrows
+    // would add a fifth to the cost of a load.
     unsafe {
-        let entries = state.entries.borrow();
+        let entries = &*state.entries.as_ptr();
         let next = entries.get_unchecked(state.last.get() as usize).next;
         let entry = entries.get_unchecked(next as usize);
         if entry.key.address != key.address || entry.key.statement != key.statement || entry.key.stack != key.stack {
@@ -175,7 +176,7 @@ pub fn passes_as_expected(key: Key) -> bool {
         if state.passed.get() == state.limit.get() || entry.granule != granule(key.address) {
             return false;
         }
-        *state.batch.borrow_mut().get_unchecked_mut(state.passed.get()) = next;
+        *(*state.batch.as_ptr()).get_unchecked_mut(state.passed.get()) = next;
         state.last.set(next);
     }
     state.passed.update(|old| old + 1);
@@ -269,7 +270,7 @@ fn settle() {
     // SAFETY: the record of the thread that opened the batch.
     let t = unsafe { &*state.thread.replace(NOBODY) };
     let batch = &state.batch.borrow()[..state.passed.take()];
-    let entries = state.entries.borrow();
+    let entries = &state.entries.borrow()[..];
     let entry = |index: &u32| &entries[*index as usize];
     let read = |index: &u32| (entry(index).kind, entry(index).key.address, entry(index).value);
     thread_states::passed(t.id, batch, read);
