@@ -270,7 +270,7 @@ fn an_observed_server_may_be_deleted_and_must_be_instrumented() {
     assert_eq!(deleted.with("findings"), "server (observed)", "{deleted:#?}");
     assert_eq!(first_finding(&deleted)["accesses"][0]["stack"][0]["function"], "serve");
 
-    let link = "cc -w -c server.c spin.c && $CC -pthread server.o spin.o -o server";
+    let link = "/usr/bin/cc -w -c server.c spin.c && $CC -pthread server.o spin.o -o server";
     let linked = run(&project, &format!("{link}; {serve}"));
     assert_eq!(linked.with("incomplete"), "server (observed)", "{linked:#?}");
 }
