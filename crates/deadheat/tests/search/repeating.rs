@@ -95,7 +95,11 @@ fn check(place: &Place, program: &str) -> u64 {
             continue;
         };
         reused += report["stats"]["search"]["schedules_reused"].as_u64().unwrap();
-        if report["stats"]["complete"] == true {
+        // The budget may also end after the search, before a failure is traced to its statements.
+        let is_cut = report["notices"]
+            .to_string()
+            .contains("time ran out during minimisation");
+        if report["stats"]["complete"] == true && !is_cut {
             assert_eq!(findings(&report), findings(&whole), "{program} after stops");
             break;
         }

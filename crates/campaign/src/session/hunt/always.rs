@@ -79,6 +79,9 @@ impl Work<'_> {
             self.note_error(error);
             None
         });
+        if stage.stopped() {
+            self.note_cut_minimisation();
+        }
         let token = self.token(&self.execution(averted.as_ref().unwrap_or(&good)));
         let command = self.input.command();
         self.state.notices

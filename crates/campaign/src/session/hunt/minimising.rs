@@ -42,6 +42,12 @@ impl Work<'_> {
         !tasks(trials, &mut state.failures, &mut state.weak, &state.minimised, false).is_empty()
     }
 
+    pub(super) fn note_cut_minimisation(&mut self) {
+        if !self.state.notices.contains(&Notice::MinimisationCut) {
+            self.state.notices.push(Notice::MinimisationCut);
+        }
+    }
+
     /// Shrinks the schedules of the findings that are due, and finds the orderings that would forbid their stale reads.
     pub(super) fn minimise(&mut self, trials: &mut Trials, allowance: Allowance, is_ending: bool, phase: &PhaseOne) {
         let (mut failures, mut weak) = (
@@ -62,10 +68,8 @@ impl Work<'_> {
             stop: minimiser.stop,
         };
         match minimisation::minimise(minimiser, &mut tasks, allowance.runs_per_object(), workers) {
-            Ok(false) if !self.state.notices.contains(&Notice::MinimisationCut) => {
-                self.state.notices.push(Notice::MinimisationCut)
-            }
-            Ok(_) => {}
+            Ok(true) => {}
+            Ok(false) => self.note_cut_minimisation(),
             Err(error) => self.note_error(error),
         }
         // Those with a story are no tasks any more. Their keys would hide another run with the same schedule.
