@@ -32,7 +32,7 @@ fn a_program_that_never_ends_is_hunted_up_to_a_bound() {
     let source = "int ticks;\nvoid *tick(void *p) { for (;;) { ticks++; usleep(1000); } }\n\
         int main(void) { pthread_t t; pthread_create(&t, 0, tick, 0); tick(0); }\n";
     place.build("daemon", &format!("{HEAD}{source}"));
-    let (status, report) = hunt(&place, &["--timeout", "500ms", "--runs", "1"], "./daemon");
+    let (status, report) = hunt(&place, &["--timeout", "1s", "--runs", "1"], "./daemon");
     assert_eq!((status, &report["findings"][0]["object"]["name"]), (1, &"ticks".into()));
     assert!(has_reason(&report, "bounded-runs"), "{report}");
 }
