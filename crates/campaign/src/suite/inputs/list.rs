@@ -87,8 +87,25 @@ impl Line {
     }
 }
 
+/// A line in which every kind of white space that is neither quoted nor escaped is a space, such as a no-break space.
+fn with_plain_spaces(line: &str) -> String {
+    let (mut quote, mut is_escaped) = (None, false);
+    let plain = |character: char| {
+        match (std::mem::take(&mut is_escaped), quote, character) {
+            (true, ..) => {}
+            (_, None | Some('"'), '\\') => is_escaped = true,
+            (_, None, '\'' | '"') => quote = Some(character),
+            (_, None, _) if character.is_whitespace() => return ' ',
+            _ => quote = quote.filter(|quote| *quote != character),
+        }
+        character
+    };
+    line.chars().map(plain).collect()
+}
+
 /// Splits a line into at most `limit` words, as a shell does.
 fn words(line: &str, limit: usize) -> Result<Vec<String>, SyntaxError> {
+    let line = with_plain_spaces(line);
     // A backslash at the end escapes nothing, and is dropped.
     let backslashes = line.len() - line.trim_end_matches('\\').len();
     let mut lexer = Shlex::new(&line[..line.len() - backslashes % 2]);
@@ -110,6 +127,10 @@ mod tests {
         assert_eq!(split(r#"a 'b c' "d\"e" f\ g '' # h"#), ["a", "b c", "d\"e", "f g", ""]);
         assert_eq!(words("'a", 10), Err(SyntaxError::OpenQuote));
         assert_eq!(split(r"a b\\\"), ["a", r"b\"]);
+        assert_eq!(
+            split("a\u{a0}b\x0c'c\u{a0}d' e\\\u{a0}f"),
+            ["a", "b", "c\u{a0}d", "e\u{a0}f"]
+        );
         assert!(split("  # nothing").is_empty());
         assert_eq!(words("a b c", 2), Err(SyntaxError::TooManyWords));
         assert_eq!(words("a b # c", 2).unwrap(), ["a", "b"]);
