@@ -8,7 +8,7 @@ static COUNT: Mutex<u32> = Mutex::new(0);
 static NEVER: Condvar = Condvar::new();
 
 fn wait() {
-    let (mut count, result) = NEVER.wait_timeout(COUNT.lock().unwrap(), Duration::from_millis(1)).unwrap();
+    let (mut count, result) = NEVER.wait_timeout_while(COUNT.lock().unwrap(), Duration::from_millis(1), |_| true).unwrap();
     assert!(result.timed_out());
     *count += 1;
 }

@@ -46,6 +46,7 @@ pub mod verify;
 
 pub use concolic::{coverage, explore, export};
 pub use deadheat_confirm as confirm;
+pub use deadheat_dpor::Shard as SearchShard;
 pub use deadheat_model::weak::MemoryModel;
 pub use deadheat_planner::Effort;
 pub use deadheat_report as report;

@@ -5,7 +5,9 @@ use crate::program::embedded_suppressions;
 use crate::program::input::Input;
 use crate::search::cache::{self, Cache};
 use crate::store::StoreError;
-use deadheat_confirm::{Client, Oracle, Outcome, Program, ProgramError, Run, RunError, Stage, StageError, StageOptions};
+use deadheat_confirm::{
+    Client, Oracle, Outcome, Program, ProgramError, Run, RunError, Stage, StageError, StageOptions,
+};
 use deadheat_model::{SiteId, Verdict};
 use deadheat_planner::Effort;
 use deadheat_report::baseline::Baseline;
@@ -52,6 +54,12 @@ pub struct Options {
     pub walks: Option<u32>,
     /// Which stale reads are tried.
     pub memory_model: deadheat_model::weak::MemoryModel,
+    /// The most spurious events of one execution of the exhaustive search.
+    pub max_spurious: u32,
+    /// A hunt without findings is incomplete unless it is exhaustive.
+    pub requires_exhaustive: bool,
+    /// This process's part of the exhaustive search.
+    pub shard: Option<deadheat_dpor::Shard>,
     /// Runs at the same time.
     pub jobs: usize,
     /// First seed.
@@ -124,6 +132,16 @@ impl PreviousRun {
     }
 }
 
+/// The budget of a search for which the user gave none. The exhaustive effort runs until it is finished.
+pub fn default_budget(named: Option<Effort>, usual: Duration) -> Duration {
+    const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+    if named == Some(Effort::Exhaustive) {
+        UNLIMITED
+    } else {
+        usual
+    }
+}
+
 /// The effort that the user named, or else the one that the budget implies.
 pub fn effort(named: Option<Effort>, budget: Option<Duration>, runs: Option<u32>) -> Effort {
     const LONG_BUDGET: Duration = Duration::from_secs(60);
@@ -140,9 +158,18 @@ impl Options {
     /// A hash of all that decides what a search finds, beside the program and its input.
     pub fn search_settings(&self) -> String {
         // Raise it when the planner or the detector finds more than before.
-        const SEARCH_VERSION: u32 = 1;
+        const SEARCH_VERSION: u32 = 2;
         let version = (env!("CARGO_PKG_VERSION"), deadheat_wire::VERSION, SEARCH_VERSION);
-        let search = (self.effort, self.runs, self.tries, self.walks, self.memory_model, self.seed, self.switch);
+        let search = (
+            self.effort,
+            self.runs,
+            self.tries,
+            self.walks,
+            self.memory_model,
+            self.seed,
+            self.switch,
+        );
+        let search = (search, self.max_spurious, self.requires_exhaustive, self.shard);
         let running = (self.isolate, self.follow, &self.oracle, &self.functions);
         let rules: Vec<&str> = self.suppressions.rules().collect();
         let warnings: Vec<&str> = self.warnings.iter().map(|warning| &*warning.fingerprint).collect();

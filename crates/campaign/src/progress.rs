@@ -80,6 +80,16 @@ impl Progress {
         ));
     }
 
+    /// Shows how far the exhaustive search has come.
+    pub fn executions(&self, progress: &deadheat_dpor::Progress, runs: u64) {
+        const WIDTH: usize = 20;
+        let (made, all) = (progress.executions, progress.estimate.max(1));
+        let bar = "=".repeat((made as f64 / all as f64 * WIDTH as f64) as usize);
+        let bound = progress.preemptions.map(|most| format!(", all with at most {most} preemptions")).unwrap_or_default();
+        let rate = runs as f64 / self.begun.elapsed().as_secs_f64().max(0.001);
+        self.bar.set_message(format!("[{bar:WIDTH$}] {made} of about {all} executions{bound}, {rate:.0} runs/s"));
+    }
+
     /// Shows work that comes before the first run.
     pub fn waiting(&self, text: &str) {
         self.bar.set_message(text.to_owned());

@@ -3,6 +3,7 @@
 pub mod cache;
 pub mod edge_codes;
 pub mod journal;
+pub mod roles;
 pub mod summary;
 pub mod watched;
 pub mod weak;

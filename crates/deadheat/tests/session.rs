@@ -69,9 +69,9 @@ fn remains(report: &Value, reason: &str) -> Option<Value> {
 #[test]
 fn only_a_hunt_gives_a_verdict() {
     let place = place("verdict");
-    for mode in ["single", "locked"] {
+    for (mode, verdict) in [("single", "complete: "), ("locked", "exhaustive: ")] {
         let (status, out, _) = run(&place, &format!("hunt --require-complete -- ./modes {mode}"));
-        assert!(status == 0 && last_line(&out).starts_with("complete: "), "{out}");
+        assert!(status == 0 && last_line(&out).starts_with(verdict), "{out}");
     }
     let (_, page, _) = run(&place, "hunt --format html -- ./modes single");
     assert!(page.contains(">complete: "), "{page}");

@@ -42,7 +42,7 @@ impl HappensBefore {
     fn acquire_atomic(&mut self, thread: ThreadId, event: &AtomicEvent) {
         self.observe_words(thread, event);
         if event.reads() {
-            match self.histories.is_some().then(|| self.note_read(thread, event)).flatten() {
+            match self.older_release(event) {
                 Some(older) if event.order.acquires() => drop(self.learn(thread, &older.clocks, None, true)),
                 Some(older) => self.threads[thread.index()].keep_for_fence(&older, true),
                 None => self.read_edges(thread, event),
@@ -51,6 +51,9 @@ impl HappensBefore {
                 Some(_) if event.effective_order().acquires() => self.acquire_unseen(thread),
                 Some(release) => self.threads[thread.index()].keep_for_fence(release, true),
                 None => {}
+            }
+            if self.histories.is_some() {
+                self.note_read(thread, event);
             }
         }
     }
@@ -104,8 +107,8 @@ impl HappensBefore {
         // A thread learns nothing from what its own relaxed write gives, but the write may show that a word is no lock.
         let has_words = !self.atomics.words(event.address & !7).is_empty();
         self.changes += u64::from(has_words || event.order != MemoryOrder::Relaxed || self.histories.is_some());
-        if let Some(histories) = &mut self.histories {
-            if core::mem::take(&mut histories.overtakes) {
+        if let Some(histories) = &self.histories {
+            if histories.chosen > 0 {
                 self.note_overtaking_write(thread, event);
                 if event.order.releases() {
                     self.advance(thread, true);

@@ -79,6 +79,7 @@ mod locks;
 mod lockset;
 mod reads_from;
 mod recent_accesses;
+mod sc_order;
 mod signature;
 mod statements;
 mod store_buffers;

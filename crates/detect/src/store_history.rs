@@ -1,19 +1,17 @@
 //! Store histories: which older stores an atomic load may read.
 //!
-//! The model follows Lidbury and Donaldson (POPL 2017) with the rules of C++20. The total order of sequentially
-//! consistent (SC) operations is the order of execution. A load may go back as far as the newest store
-//! that it must see. It must see a store if that, or a read of it,
-//! - happens before the load; or
-//! - is SC, or happens before an SC fence, and that comes before the load in the total order. A load that is not SC takes
-//!   the place of the last SC fence that happens before it.
+//! The model follows Lidbury and Donaldson (POPL 2017) with the rules of C++20. A load may go back as far as the newest store
+//! that it must see. It must see a store if that, or a read of it, happens before the load, or if missing it would leave the
+//! sequentially consistent (SC) operations without a total order ([`crate::sc_order`]).
 //!
-//! Modification order is the order of execution too, with one exception. A store that is not SC may *overtake* the newest one,
-//! if a load in its place could miss that and it is no read-modify-write. It then comes directly before it, and is overwritten at once.
+//! Modification order is the order of execution, with one exception. A store may *overtake* the stores that a load in its place
+//! could miss, unless it would come directly before a read-modify-write. It is then overwritten at once.
 //!
 //! Wherever a bound is reached or something is unknown, fewer stores are readable, never more.
 
 use crate::atomics::{AtomicEvent, AtomicKind, Release};
 use crate::happens_before::HappensBefore;
+use crate::sc_order::{Kept, Nodes, ScOrder};
 use crate::store_buffers::{StoreBuffers, StoreId};
 use crate::vector_clock::{Epoch, VectorClock};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -21,7 +19,7 @@ use alloc::vec::Vec;
 use deadheat_model::{MemoryOrder, ThreadId};
 
 /// Stores that are kept of a location.
-const STORES: usize = 8;
+const STORES: usize = 16;
 /// SC fences that are kept.
 const FENCES: usize = 64;
 /// A store is visible to all threads after this many nanoseconds.
@@ -31,8 +29,12 @@ const VISIBLE_AFTER: u64 = 1_000_000;
 struct Store {
     /// Its writer and its readers, each with the first epoch in which it knew the store.
     known_to: Vec<(ThreadId, Epoch)>,
-    /// Its place in the total order, or that of its first SC read.
+    /// Its place in the order of execution of SC operations, or that of its first SC read.
     sc_place: Option<u64>,
+    /// The SC operations that the store, and its reads, put before all that is later by coherence.
+    precede: [Kept; 2],
+    /// Those among the store and its reads that are SC.
+    sc: Kept,
     /// None for the value that was there before the first atomic store.
     id: Option<StoreId>,
     made_at: u64,
@@ -70,15 +72,12 @@ struct Fence {
 pub(crate) struct Histories {
     locations: BTreeMap<u64, Location>,
     fences: VecDeque<Fence>,
-    /// The last place in the total order.
-    places: u64,
+    pub order: ScOrder,
     pub buffers: StoreBuffers,
     now: u64,
     label: u32,
-    /// The age that was chosen for the next load.
-    chosen: usize,
-    /// The next store overtakes the newest.
-    pub overtakes: bool,
+    /// The number of stores that the next load misses, or that the next store overtakes.
+    pub chosen: usize,
 }
 
 /// How many stores a load may miss.
@@ -100,11 +99,6 @@ pub struct Older {
 }
 
 impl Histories {
-    fn next_place(&mut self) -> u64 {
-        self.places += 1;
-        self.places
-    }
-
     /// The history of a location. That of any other that overlaps it is dropped.
     fn location(&mut self, thread: ThreadId, event: &AtomicEvent) -> &mut Location {
         if self
@@ -112,7 +106,12 @@ impl Histories {
             .get(&event.address)
             .is_none_or(|known| known.size != event.size)
         {
+            let known = self.locations.len();
             self.forget(event.address, event.size.into());
+            // The constraints of the dropped histories are lost.
+            if self.locations.len() < known {
+                self.order.close();
+            }
         }
         self.locations.entry(event.address).or_insert_with(|| Location {
             size: event.size,
@@ -132,11 +131,67 @@ impl Histories {
         }
     }
 
-    /// The SC fence as of which a load sees the total order. If it was dropped, a later one stands for it.
-    fn fence_before(&self, clock: &VectorClock, is_sc: bool) -> Option<&Fence> {
-        let mut newest_first = self.fences.iter().rev();
-        let found = newest_first.find(|fence| is_sc || clock.get(fence.thread) >= fence.epoch);
-        found.or(self.fences.front().filter(|_| self.fences.len() == FENCES))
+    /// The place up to which the operations of closed windows precede an access, and the last fence among those. If that
+    /// fence was dropped, a later one stands for it.
+    fn closed_before(&self, clock: &VectorClock, is_sc: bool) -> (u64, Option<&Fence>) {
+        let oldest = self.fences.front().filter(|_| self.fences.len() == FENCES);
+        let own = self
+            .fences
+            .iter()
+            .rfind(|fence| clock.get(fence.thread) >= fence.epoch)
+            .or(oldest);
+        let place = match is_sc {
+            true => self.order.closed(),
+            false => self
+                .order
+                .latest_before(own.map_or(0, |fence| fence.place))
+                .min(self.order.closed()),
+        };
+        let last = self.fences.iter().rfind(|fence| fence.place <= place);
+        (place, last.or(oldest.filter(|_| place > 0)))
+    }
+
+    /// Notes an access that comes `age` stores before the newest one, in the order of SC operations. Returns the operations
+    /// that it puts before what is later by coherence, itself if it is SC, and its place.
+    fn order_access(
+        &mut self,
+        (thread, clock): (ThreadId, &VectorClock),
+        event: &AtomicEvent,
+        (age, is_write): (usize, bool),
+    ) -> (Nodes, Nodes, Option<u64>) {
+        self.location(thread, event);
+        let (order, stores) = (&mut self.order, &self.locations[&event.address].stores);
+        let source = stores.len().saturating_sub(age + 1);
+        let all = stores.range(..=source).flat_map(|store| store.precede);
+        // Reads of the same store are not ordered.
+        let earlier = all
+            .take(2 * source + 1 + usize::from(is_write))
+            .fold(0, |all, kept| all | order.get(kept));
+        let added = is_sc(event.effective_order()).then(|| order.add(thread, clock, earlier));
+        let own = added.map_or(0, |(own, _)| own);
+        let precede = own | order.fences_before(clock);
+        order.owe((thread, clock.get(thread)), earlier);
+        for later in stores.range(source + 1..).filter(|_| precede != 0) {
+            order.order(precede, order.get(later.sc) | order.fences_after(&later.known_to));
+            later.known_to.iter().for_each(|access| order.owe(*access, precede));
+        }
+        (precede, own, added.map(|(_, place)| place))
+    }
+
+    /// Adds a store that overtakes `age` others.
+    fn insert(&mut self, address: u64, age: usize, mut store: Store, (precede, own): (Nodes, Nodes)) {
+        let Some(Location { stores, .. }) = self.locations.get_mut(&address) else {
+            return;
+        };
+        self.order.keep(&mut store.precede[0], precede);
+        self.order.keep(&mut store.sc, own);
+        stores.insert(stores.len() - age, store);
+        if stores.len() > STORES
+            && let Some(dropped) = stores.pop_front()
+        {
+            let earlier = dropped.precede.map(|kept| self.order.get(kept));
+            self.order.keep(&mut stores[0].precede[0], earlier[0] | earlier[1]);
+        }
     }
 }
 
@@ -156,18 +211,39 @@ impl HappensBefore {
     /// How many stores this load may miss.
     pub fn missable(&mut self, thread: ThreadId, load: &AtomicEvent) -> Missable {
         self.ensure(thread);
+        self.histories
+            .iter_mut()
+            .for_each(|histories| histories.order.reserve());
         let of_load = |histories: &Histories| {
             let location = histories.locations.get(&load.address).filter(|l| l.size == load.size)?;
             let (clock, is_sc) = (&self.threads[thread.index()].clocks.full, is_sc(load.order));
-            let fence = histories.fence_before(clock, is_sc);
-            let place = if is_sc { u64::MAX } else { fence.map_or(0, |f| f.place) };
-            let may_miss = |store: &&Store| {
+            let (order, (place, fence)) = (&histories.order, histories.closed_before(clock, is_sc));
+            let stores = &location.stores;
+            let (before, mut later) = (
+                if is_sc {
+                    order.before(clock)
+                } else {
+                    order.fences_before(clock)
+                },
+                0,
+            );
+            let mut may_miss = |at: &usize| {
+                let (store, source) = (&stores[*at], &stores[*at - 1]);
+                later |= order.get(store.sc) | order.fences_after(&store.known_to);
+                // An SC load also follows what it acquires.
+                let acquired = if is_sc && load.reads() {
+                    order.before(&source.release.clocks.full)
+                } else {
+                    0
+                };
                 histories.now.saturating_sub(store.made_at) < VISIBLE_AFTER
                     && !store.is_known_to(clock)
                     && store.sc_place.is_none_or(|own| own > place)
                     && fence.is_none_or(|fence| !store.is_known_to(&fence.covered))
+                    && order.closure(before | acquired) & later == 0
             };
-            let missed = || location.stores.iter().skip(1).rev().take_while(may_miss);
+            let count = (1..stores.len()).rev().take_while(&mut may_miss).count();
+            let missed = || stores.iter().rev().take(count);
             let is_buffered = |store: &&Store| store.id.is_some_and(|id| histories.buffers.holds(id));
             Some(Missable {
                 c11: missed().count(),
@@ -187,67 +263,76 @@ impl HappensBefore {
         Some(Older { value, missed })
     }
 
-    /// Whether this store may overtake the newest one: 1 under the models that allow it, else 0.
+    /// How many stores this store may overtake.
     pub fn overtakable(&mut self, thread: ThreadId, store: &AtomicEvent) -> Missable {
-        let may_miss = !is_sc(store.order) && self.missable(thread, store).c11 > 0;
+        let missable = self.missable(thread, store).c11;
         let of_store = |histories: &Histories| {
-            let mut newest_first = histories.locations.get(&store.address)?.stores.iter().rev();
-            let (newest, earlier) = (newest_first.next().filter(|s| !s.is_update)?, newest_first.next()?);
+            let stores = &histories.locations.get(&store.address)?.stores;
+            let c11 = (1..=missable).rfind(|age| !stores[stores.len() - age].is_update)?;
+            let (newest, earlier) = (stores.back()?, stores.iter().nth_back(1)?);
+            let is_buffered = !newest.is_update && histories.buffers.can_overtake(newest.id?, thread, earlier.id);
             Some(Missable {
-                c11: 1,
-                tso: histories.buffers.can_overtake(newest.id?, thread, earlier.id).into(),
+                c11,
+                tso: is_buffered.into(),
             })
         };
-        let histories = self.histories.as_ref().filter(|_| may_miss);
-        histories.and_then(of_store).unwrap_or_default()
+        self.histories.as_ref().and_then(of_store).unwrap_or_default()
     }
 
-    /// The next operation, which is this store, overtakes the newest. Returns the label of that. The caller keeps the newest
-    /// value in memory, and tells that of this store with [`HappensBefore::overtaken_with`].
-    pub fn overtake(&mut self, store: &AtomicEvent) -> Option<u32> {
+    /// The next operation, which is this store, overtakes `age` stores, at most as many as it may. Returns the label of the oldest, or
+    /// `None` if that is a read-modify-write. The caller keeps the newest value in memory, and tells that of this store with
+    /// [`HappensBefore::overtaken_with`].
+    pub fn overtake(&mut self, store: &AtomicEvent, age: usize) -> Option<u32> {
         let histories = self.histories.as_mut()?;
-        let label = histories.locations.get(&store.address)?.stores.back()?.label;
-        histories.overtakes = true;
+        let oldest = histories
+            .locations
+            .get(&store.address)?
+            .stores
+            .iter()
+            .nth_back(age.checked_sub(1)?)?;
+        let label = (!oldest.is_update).then_some(oldest.label)?;
+        histories.chosen = age;
         Some(label)
     }
 
-    /// The store that has just overtaken another one wrote this value.
-    pub fn overtaken_with(&mut self, address: u64, value: u64) {
+    /// The store that has just overtaken `age` others wrote this value.
+    pub fn overtaken_with(&mut self, address: u64, age: usize, value: u64) {
         let location = self.histories.as_mut().and_then(|h| h.locations.get_mut(&address));
-        if let Some(store) = location.and_then(|location| location.stores.iter_mut().nth_back(1)) {
+        if let Some(store) = location.and_then(|location| location.stores.iter_mut().nth_back(age)) {
             store.value = value;
         }
     }
 
-    /// Notes a store that overtakes the newest. It leaves the release clock of its location alone.
+    /// Notes a store that overtakes others. It leaves the release clock of its location alone.
     pub(crate) fn note_overtaking_write(&mut self, thread: ThreadId, event: &AtomicEvent) {
         let epoch = self.full_epoch(thread);
         let Some(histories) = &mut self.histories else { return };
-        let Some(location) = histories.locations.get_mut(&event.address) else {
-            return;
-        };
-        let writer = &self.threads[thread.index()];
+        let (writer, age) = (&self.threads[thread.index()], core::mem::take(&mut histories.chosen));
         let mut release = Release::default();
         match &writer.release_fence {
             _ if event.order.releases() => release.clocks.copy_from(&writer.clocks),
             Some(fence) => release.clocks.copy_from(&fence.clocks),
             None => {}
         }
-        let at = location.stores.len() - 1;
-        let id = histories.buffers.push(thread, location.stores[at - 1].id);
+        let (precede, own, sc_place) = histories.order_access((thread, &writer.clocks.full), event, (age, true));
+        let overwrites = histories
+            .location(thread, event)
+            .stores
+            .iter()
+            .nth_back(age)
+            .and_then(|store| store.id);
+        let id = histories.buffers.push(thread, overwrites);
         histories.buffers.drain(id);
         let store = Store {
             known_to: Vec::from([(thread, epoch)]),
+            sc_place,
             id: Some(id),
             made_at: histories.now,
             label: histories.label,
             release,
             ..Store::default()
         };
-        location.stores.insert(at, store);
-        if location.stores.len() > STORES {
-            location.stores.pop_front();
-        }
+        histories.insert(event.address, age, store, (precede, own));
     }
 
     /// Whether only this thread has used the location, and has never loaded it. Code for x86-64 updates such a word as a fence.
@@ -260,7 +345,13 @@ impl HappensBefore {
     pub fn publish_all(&mut self) {
         if let Some(histories) = &mut self.histories {
             histories.locations.clear();
+            histories.order.close();
         }
+    }
+
+    /// All SC operations so far precede all later ones, as they do around a fence in the kernel.
+    pub fn order_in_time(&mut self) {
+        self.histories.iter_mut().for_each(|histories| histories.order.close());
     }
 
     /// The thread executes a locked instruction or a system call.
@@ -271,35 +362,56 @@ impl HappensBefore {
         }
     }
 
-    /// Notes a read. Returns the release clock of the store if that is not the newest.
-    pub(crate) fn note_read(&mut self, thread: ThreadId, event: &AtomicEvent) -> Option<Release> {
+    /// The release clock of the store that a load reads, if that is not the newest.
+    pub(crate) fn older_release(&self, event: &AtomicEvent) -> Option<Release> {
+        let histories = self.histories.as_ref().filter(|histories| histories.chosen > 0)?;
+        let store = histories
+            .locations
+            .get(&event.address)?
+            .stores
+            .iter()
+            .nth_back(histories.chosen)?;
+        Some(store.release.clone())
+    }
+
+    /// Notes a read, after it has acquired.
+    pub(crate) fn note_read(&mut self, thread: ThreadId, event: &AtomicEvent) {
         let epoch = self.full_epoch(thread);
-        let histories = self.histories.as_mut()?;
+        let Some(histories) = &mut self.histories else { return };
         let age = core::mem::take(&mut histories.chosen);
-        let place = is_sc(event.effective_order()).then(|| histories.next_place());
+        histories.order.reserve();
+        let clock = &self.threads[thread.index()].clocks.full;
+        let (precede, own, place) = histories.order_access((thread, clock), event, (age, false));
         let is_load = event.kind == AtomicKind::Load;
-        let location = histories.location(thread, event);
+        let Some(location) = histories.locations.get_mut(&event.address) else {
+            return;
+        };
         location.scratch_of = location.scratch_of.filter(|owner| *owner == thread && !is_load);
-        let store = location.stores.iter_mut().nth_back(age)?;
+        let Some(store) = location.stores.iter_mut().nth_back(age) else {
+            return;
+        };
         if store.known_to.iter().all(|(known, _)| *known != thread) {
             store.known_to.push((thread, epoch));
         }
         store.sc_place = store.sc_place.or(place);
-        let (id, release) = (store.id, (age > 0).then(|| store.release.clone()));
+        histories.order.keep(&mut store.precede[1], precede);
+        histories.order.keep(&mut store.sc, own);
+        let id = store.id;
         if let Some(id) = id.filter(|(writer, _)| *writer != thread) {
             histories.buffers.drain(id);
         }
         if !is_load {
             histories.buffers.drain_thread(thread);
         }
-        release
     }
 
     /// Notes a write, before it changes the release clock of its location.
     pub(crate) fn note_write(&mut self, thread: ThreadId, event: &AtomicEvent) {
         let epoch = self.full_epoch(thread);
         let Some(histories) = &mut self.histories else { return };
-        let place = is_sc(event.order).then(|| histories.next_place());
+        histories.order.reserve();
+        let clock = &self.threads[thread.index()].clocks.full;
+        let (precede, own, place) = histories.order_access((thread, clock), event, (0, true));
         let overwrites = histories
             .location(thread, event)
             .stores
@@ -326,10 +438,8 @@ impl HappensBefore {
             }
             _ => location.stores.clear(),
         }
-        if location.stores.len() == STORES {
-            location.stores.pop_front();
-        }
-        location.stores.push_back(Store {
+        let has_lost_history = location.stores.is_empty();
+        let store = Store {
             known_to: Vec::from([(thread, epoch)]),
             sc_place: place,
             id: Some(id),
@@ -337,7 +447,11 @@ impl HappensBefore {
             label,
             is_update: event.reads(),
             ..Store::default()
-        });
+        };
+        histories.insert(event.address, 0, store, (precede, own));
+        if has_lost_history {
+            histories.order.close();
+        }
     }
 
     /// Notes an SC fence, after it has acquired and before it releases.
@@ -351,7 +465,7 @@ impl HappensBefore {
         if histories.fences.len() == FENCES {
             histories.fences.pop_front();
         }
-        let (epoch, place) = (clock.get(thread), histories.next_place());
+        let (epoch, place) = (clock.get(thread), histories.order.add_fence(thread, clock));
         histories.fences.push_back(Fence {
             thread,
             epoch,

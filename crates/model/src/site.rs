@@ -46,7 +46,7 @@ pub enum SiteKind {
     Group = 14,
     /// Inline assembly that reads and writes a memory operand, taken as an atomic update of it.
     Assembly = 15,
-    /// Right behind an atomic load, or an atomic store that is not sequentially consistent.
+    /// Right behind an atomic load or store.
     LoadResult = 16,
     /// Before a weak compare-exchange, which fails if the byte at the operand is set.
     WeakExchange = 17,

@@ -15,14 +15,14 @@ pub enum MemoryModel {
     C11,
 }
 
-/// One stale read, overtaking store or spurious failure.
+/// One stale read, overtaking store, spurious failure, spurious wake-up or choice of a waiter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Choice {
     /// The thread.
     pub thread: ThreadId,
-    /// How many atomic loads, stores and weak compare-exchanges that thread has made before.
+    /// How many atomic loads, stores, weak compare-exchanges, waits and signals that thread has made before.
     pub ordinal: u64,
-    /// How many stores the load misses. 1 for a store, 0 for a spurious failure.
+    /// How many stores the load misses or the store overtakes, or how many waiters the signal skips. 0 for a spurious event.
     pub age: u8,
 }
 
@@ -37,6 +37,10 @@ pub enum AtomicAction {
     Update,
     /// A fence.
     Fence,
+    /// A wait that returns spuriously.
+    Wait,
+    /// A signal that wakes another thread than the one that has waited longest.
+    Signal,
 }
 
 impl AtomicAction {
@@ -46,6 +50,7 @@ impl AtomicAction {
             AtomicAction::Load => MemoryOrder::Acquire,
             AtomicAction::Store => MemoryOrder::Release,
             AtomicAction::Update | AtomicAction::Fence => MemoryOrder::AcquireRelease,
+            AtomicAction::Wait | AtomicAction::Signal => MemoryOrder::Relaxed,
         }
     }
 }

@@ -176,6 +176,7 @@ fn of_instruction(ir: &Ir, i: Value, found: &mut Watched) {
                 SiteKind::AtomicUpdate,
                 found,
             );
+            weak_memory::flag_park(i, &mut found.statements);
         }
         LLVMOpcode::LLVMAtomicCmpXchg => {
             let size = ir.store_size(ir::type_of(ir::operand(i, 1)));

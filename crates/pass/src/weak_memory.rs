@@ -1,19 +1,19 @@
 //! The sites that let the runtime make a load stale, a store overtake another and a weak compare-exchange fail, and the idioms that are fences.
 
 use crate::ir::{self, Ir, Value, llvm};
-use crate::shim;
 use crate::watched_statements::{Extent, Statement};
+use crate::{debug_location, shim};
 use deadheat_model::{MemoryOrder, SiteKind};
-use deadheat_wire::object::FLAG_HAS_RESULT;
+use deadheat_wire::object::{FLAG_HAS_RESULT, FLAG_PARKS};
 use llvm_sys::LLVMIntPredicate;
 use llvm_sys::core::*;
 
-/// Adds the site behind the last of the statements, if that is an atomic load, or an atomic store that is not SC.
+/// Adds the site behind the last of the statements, if that is an atomic load or store.
 pub fn after_access(ir: &Ir, found: &mut Vec<Statement>) {
-    let Some(access) = found.last_mut().filter(|last| match last.kind {
-        SiteKind::AtomicStore => last.order != MemoryOrder::SequentiallyConsistent,
-        kind => kind == SiteKind::AtomicLoad,
-    }) else {
+    let Some(access) = found
+        .last_mut()
+        .filter(|last| matches!(last.kind, SiteKind::AtomicLoad | SiteKind::AtomicStore))
+    else {
         return;
     };
     if !matches!(access.extent, Extent::Bytes(1..=8)) || llvm!(shim::dh_is_own(access.pointer)) != 0 {
@@ -77,6 +77,20 @@ pub fn split_weak_exchange(ir: &Ir, attempt: &Statement) -> Option<[Statement; 2
         ..Statement::new(exchange, SiteKind::CompareExchangeResult)
     };
     Some([asks, tells])
+}
+
+/// Flags the last of the statements if it is the update with which the standard library of Rust parks a thread.
+pub fn flag_park(update: Value, found: &mut [Statement]) {
+    let own = debug_location::read(debug_location::node(update));
+    let mut frames = std::iter::successors(own, |frame| {
+        (!frame.inlined_at.is_null()).then(|| debug_location::read(frame.inlined_at))?
+    });
+    let is_park = |name: &str| name == "park" || name.ends_with("6Parker4park") || name.contains("6Parker4park17h");
+    if frames.any(|frame| frame.file.ends_with("std/src/sys/sync/thread_parking/futex.rs") && is_park(frame.function))
+        && let Some(statement) = found.last_mut().filter(|last| last.owner == update)
+    {
+        statement.flags |= FLAG_PARKS;
+    }
 }
 
 /// A fence at this instruction. `Relaxed` stands for one that binds the compiler alone.

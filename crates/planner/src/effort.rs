@@ -18,6 +18,8 @@ pub enum Effort {
     Normal,
     /// No step is limited by its cost, and random schedules go on while they show new orders.
     Thorough,
+    /// The normal search, and then every execution.
+    Exhaustive,
 }
 
 /// The constants of one effort.
@@ -47,7 +49,7 @@ impl Effort {
                 quiet: 0,
                 stale_factor: 0,
             },
-            Effort::Normal => Table {
+            Effort::Normal | Effort::Exhaustive => Table {
                 allowance: 500_000,
                 directed_allowances: 8,
                 min_directed_runs: 64,
@@ -98,6 +100,10 @@ pub struct Settings {
     pub max_optional_runs: Option<u32>,
     /// The weakest model to try.
     pub memory_model: MemoryModel,
+    /// The most spurious events of one execution of the exhaustive search. With 0, no wait returns spuriously in any run.
+    pub max_spurious: u32,
+    /// This process's part of the exhaustive search.
+    pub shard: Option<deadheat_dpor::Shard>,
     /// The first run may end at a bound. A program that does not end is then searched without waiting for the time limit.
     pub probes_length: bool,
     /// The baseline runs come first, as a program with a client needs.

@@ -165,7 +165,11 @@ pub enum Item {
         schedule: Schedule,
         /// The loads that are stale.
         weak: Weak,
+        /// Waits may return spuriously, and a signal may wake any waiter.
+        varies_wake_ups: bool,
     },
+    /// Detection in one execution of the exhaustive search.
+    Execute(deadheat_dpor::Job),
 }
 
 /// How a run ended.
@@ -225,6 +229,8 @@ pub struct Observation {
     pub cost: Cost,
     /// The candidates, lock cycles and failures that were new.
     pub news: u32,
+    /// What an [`Item::Execute`] has led to.
+    pub expansion: Option<deadheat_dpor::Expansion>,
 }
 
 /// Candidates that share their directed runs, and need more of them.
@@ -259,6 +265,12 @@ pub struct Facts {
     pub has_few_statements: bool,
     /// It has atomics that can read stale values, and nothing prevents such runs.
     pub can_read_stale: bool,
+    /// Nothing prevents runs with spurious wake-ups, and whether it has atomics with which threads may wait.
+    pub can_vary_wake_ups: Option<bool>,
+    /// Nothing is known to prevent the exhaustive search.
+    pub can_enumerate: bool,
+    /// A run has had a race, a misuse or a failure.
+    pub has_finding: bool,
     /// Some candidate waits for [`Item::Prove`].
     pub has_new_candidates: bool,
     /// Some run waits for [`Item::JudgeFailures`].

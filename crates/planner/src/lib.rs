@@ -11,6 +11,7 @@ mod coverage;
 mod directed;
 mod edge_search;
 mod effort;
+mod exhaustive;
 mod freed_uses;
 pub mod frontier;
 mod item;

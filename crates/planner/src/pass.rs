@@ -1,7 +1,8 @@
 //! All kinds of search in one scope: the beginning of a long run, or the whole run.
 
 use crate::edge_search::EdgeSearch;
-use crate::effort::{Allowance, Settings};
+use crate::effort::{Allowance, Settings, Share, WHOLE_SHARE};
+use crate::exhaustive::ExhaustiveSearch;
 use crate::freed_uses;
 use crate::item::{Facts, Item, Observation, RunSummary, Scope};
 use crate::policies::Policies;
@@ -10,6 +11,8 @@ use crate::stale_reads::{Context, StaleReads};
 
 /// While the edge search is unfinished, the runs with stale reads get 1/N of what it has cost beyond one allowance.
 const STALE_DIVISOR: u64 = 4;
+/// After every execution, random schedules add only what that search leaves out, such as blocks that another thread reuses.
+const SHARE_AFTER_ALL: Share = WHOLE_SHARE / 4;
 
 /// See the module.
 #[derive(Debug)]
@@ -18,6 +21,7 @@ pub(crate) struct Pass {
     pub edges: EdgeSearch,
     pub stale: StaleReads,
     pub random: Option<RandomSearch>,
+    pub exhaustive: ExhaustiveSearch,
     first: RunSummary,
     /// The runs that looked for uses of freed blocks, once they are planned.
     freed_runs: Option<u32>,
@@ -31,6 +35,10 @@ impl Pass {
             edges: EdgeSearch::new(settings, scope, first, beginning.map(|pass| &pass.edges)),
             stale: StaleReads::default(),
             random: None,
+            exhaustive: ExhaustiveSearch {
+                is_over: scope != Scope::Whole,
+                ..ExhaustiveSearch::default()
+            },
             first: first.run.clone(),
             freed_runs: None,
         }
@@ -66,6 +74,7 @@ impl Pass {
                 + self.freed_runs.unwrap_or(0)
                 + self.random.as_ref().map_or(0, |random| random.runs),
             allowance: self.plain_allowance(settings, facts),
+            wakes: self.first.wakes,
         };
         action(&mut self.stale, &context)
     }
@@ -86,8 +95,13 @@ impl Pass {
     /// The next batch after the edge search.
     pub fn next(&mut self, settings: &Settings, facts: &Facts) -> Option<Vec<Item>> {
         (self.freed_uses(settings, facts))
+            .or_else(|| {
+                let allowance = self.edges.allowance(settings, self.edges.price.0);
+                self.exhaustive.next(settings, facts, &self.first, allowance)
+            })
             .or_else(|| self.random(settings, facts)?.next(facts))
             .or_else(|| {
+                (!self.exhaustive.has_made_all()).then_some(())?;
                 self.with_stale(settings, facts, |stale, context| {
                     stale.next(context, facts).or_else(|| stale.next_on_x86(context, facts))
                 })
@@ -114,7 +128,12 @@ impl Pass {
 
     /// The random search, unless it can add nothing: a failure is attributed to a race, or the runs would be too few.
     fn random(&mut self, settings: &Settings, facts: &Facts) -> Option<&mut RandomSearch> {
-        let allowance = self.plain_allowance(settings, facts);
+        let share = if self.exhaustive.has_made_all() {
+            SHARE_AFTER_ALL
+        } else {
+            WHOLE_SHARE
+        };
+        let allowance = self.plain_allowance(settings, facts).scaled(share);
         if facts.has_harmful_race || facts.has_passing_run || allowance.runs() == 1 && !facts.needs_passing_run {
             return None;
         }

@@ -5,7 +5,7 @@
 //! | 0 | the first detection run |
 //! | 1 | making what was seen a good finding: proofs, repetitions, directed runs at proven races, minimisation |
 //! | 2 | the edge search and the other directed runs, which share the cost equally |
-//! | 3 | uses of freed blocks, random schedules, stale reads |
+//! | 3 | uses of freed blocks, the exhaustive search, random schedules, stale reads |
 //!
 //! A long run is searched twice: its beginning with every kind of run, and then the whole, where the edges that the
 //! beginning has reversed count as tested.
@@ -17,6 +17,7 @@ use crate::effort::{Allowance, Effort, Goal, Settings, Tries};
 use crate::item::{Choice, Facts, Item, Observation, RunEnd, RunSummary, Scope};
 use crate::pass::Pass;
 use crate::random_search::RandomSearch;
+use deadheat_dpor::Explorer;
 
 /// A run is long if a step could not afford this many, and if it has this many times the scheduling points of a beginning.
 const LONG_RUNS: u32 = 16;
@@ -45,6 +46,8 @@ pub struct Progress {
     pub stale_runs: u32,
     /// The stale reads in them.
     pub stale_reads: u64,
+    /// The exhaustive search, if it has begun.
+    pub executions: Option<deadheat_dpor::Progress>,
     /// The random schedules without detection.
     pub random_runs: u32,
     /// The groups of objects that got no run.
@@ -71,6 +74,8 @@ pub struct Planner {
     whole: Option<Pass>,
     /// The random schedules that look for a failure without its long stall.
     stall_search: Option<RandomSearch>,
+    /// The exhaustive search of an earlier hunt, until the pass that continues it begins.
+    stored: Option<Explorer>,
     has_checked_freed_uses: bool,
     has_final_ranking: bool,
     directed_cost: Cost,
@@ -94,11 +99,32 @@ impl Planner {
             beginning: None,
             whole: None,
             stall_search: None,
+            stored: None,
             has_checked_freed_uses: false,
             has_final_ranking: false,
             directed_cost: 0,
             is_finished: false,
         }
+    }
+
+    /// Continues the exhaustive search of an earlier hunt with the same settings.
+    pub fn resume(&mut self, explorer: Option<Explorer>) {
+        self.stored = explorer;
+    }
+
+    /// The exhaustive search, for a later hunt.
+    pub fn take_explorer(&mut self) -> Option<Explorer> {
+        self.stored
+            .take()
+            .or_else(|| self.whole.as_mut()?.exhaustive.explorer.take())
+    }
+
+    /// How far the exhaustive search has come, if it has begun.
+    pub fn executions(&self) -> Option<deadheat_dpor::Progress> {
+        self.stored
+            .as_ref()
+            .map(Explorer::progress)
+            .or_else(|| self.whole.as_ref()?.exhaustive.progress())
     }
 
     /// The next batch; none when the hunt is finished. The results of the last batch must have been applied.
@@ -220,12 +246,9 @@ impl Planner {
         }
         // Further whole runs would be stopped too. Those of a program that does not end are short, and show other beginnings.
         if self.searches() && self.whole.is_none() && !facts.has_one_schedule && (!is_stopped || facts.is_endless) {
-            self.whole = Some(Pass::new(
-                &self.settings,
-                Scope::Whole,
-                self.whole_run()?,
-                self.beginning.as_ref(),
-            ));
+            let mut pass = Pass::new(&self.settings, Scope::Whole, self.whole_run()?, self.beginning.as_ref());
+            pass.exhaustive.explorer = self.stored.take();
+            self.whole = Some(pass);
         }
         let settings = &self.settings;
         // The first schedules find most candidates, whose statements the directed runs need for attribution.
@@ -395,6 +418,10 @@ impl Planner {
                     pass.stale.apply(result);
                 }
             }
+            Item::Execute(job) => self
+                .whole
+                .iter_mut()
+                .for_each(|pass| pass.exhaustive.apply(job, result)),
             // Their results are in the facts.
             Item::Prove { .. }
             | Item::JudgeFailures
@@ -413,6 +440,7 @@ impl Planner {
         let settings = &self.settings;
         let mut progress = Progress {
             is_finished: self.is_finished,
+            executions: self.executions(),
             is_quiet: is_needless && self.first.as_ref().is_some_and(|(scope, _)| *scope == Scope::Whole),
             ..Progress::default()
         };
@@ -423,7 +451,8 @@ impl Planner {
             progress.is_quiet = is_whole && pass.edges.is_quiet(settings);
             progress.has_tested_all = progress.is_quiet && progress.untested == 0;
             progress.tested.extend(pass.edges.tested(settings));
-            progress.has_stale_reads_left = !self.is_finished && pass.has_stale_reads(settings, facts);
+            progress.has_stale_reads_left =
+                !self.is_finished && !pass.exhaustive.has_made_all() && pass.has_stale_reads(settings, facts);
             progress.stale_runs += pass.stale.runs;
             progress.stale_reads += pass.stale.stale_reads;
             if let Some(random) = &pass.random {

@@ -1,4 +1,4 @@
-//! The runs that look for failures and races that need stale reads.
+//! The runs that look for failures and races that need stale reads or spurious wake-ups.
 //!
 //! Each run detects under a random schedule or one that tested an edge, and makes some or all loads stale that may be. The first
 //! runs use `tso`, so that a bug which x86-64 can show is found as that.
@@ -33,6 +33,9 @@ const PATTERNS: [u8; 4] = [0b1010_1010, 0b1101_1101, 0b1111_1111, 0b0010_0100];
 const UNPREEMPTED_RUNS: u32 = 8 * PATTERNS.len() as u32;
 /// The probabilities of a switch, in 1/1024.
 const SWITCHES: [u32; 3] = [100, 300, 500];
+/// One of this many runs varies wake-ups too. A program without stale reads gets at most [`WAKE_UP_RUNS`], which all do.
+const RUNS_PER_WAKE_UP_RUN: u32 = 4;
+const WAKE_UP_RUNS: u32 = 2 * BATCH;
 /// A run should not switch threads much more often than this.
 const MAX_SWITCHES: u64 = 2000;
 
@@ -64,6 +67,8 @@ pub(crate) struct Context<'a> {
     /// The other schedules so far.
     pub other_runs: u32,
     pub allowance: Allowance,
+    /// The first run signalled a condition variable.
+    pub wakes: bool,
 }
 
 impl Context<'_> {
@@ -78,7 +83,12 @@ impl StaleReads {
     /// Whether runs are left. Where the program fails without stale reads, most of these runs would too.
     pub fn is_due(&self, context: &Context<'_>, facts: &Facts) -> bool {
         let is_barren = self.opportunities == 0 && self.runs >= BARREN_RUNS.max(self.tso_runs.unwrap_or(0) + BATCH);
-        let is_wanted = facts.can_read_stale && !facts.has_failure && !facts.has_harmful_race;
+        let may_wait = facts
+            .can_vary_wake_ups
+            .is_some_and(|has_atomics| has_atomics || context.wakes);
+        let is_wanted = (facts.can_read_stale || may_wait && self.runs < WAKE_UP_RUNS)
+            && !facts.has_failure
+            && !facts.has_harmful_race;
         is_wanted && !is_barren && facts.stale_failure_on_x86.is_none() && self.runs < context.wanted()
     }
 
@@ -90,8 +100,8 @@ impl StaleReads {
         let wanted = context.wanted();
         let tso_runs = *self.tso_runs.get_or_insert(TSO_RUNS.min(wanted / 3));
         let item = |number: u32| match number.checked_sub(tso_runs) {
-            None => self.item(context, number, true),
-            Some(later) => self.item(context, later, false),
+            None => self.item(context, facts, number, true),
+            Some(later) => self.item(context, facts, later, false),
         };
         Some((self.runs..wanted.min(self.runs + BATCH)).map(item).collect())
     }
@@ -103,7 +113,7 @@ impl StaleReads {
         }
         let end = *self.failed_at.get_or_insert(self.runs) + context.wanted();
         let numbers = self.runs..end.min(self.runs + BATCH);
-        (!numbers.is_empty()).then(|| numbers.map(|number| self.item(context, number, true)).collect())
+        (!numbers.is_empty()).then(|| numbers.map(|number| self.item(context, facts, number, true)).collect())
     }
 
     /// Takes in the result of a run.
@@ -114,7 +124,7 @@ impl StaleReads {
         self.opportunities = self.opportunities.max(result.run.stale_opportunities);
     }
 
-    fn item(&self, context: &Context<'_>, number: u32, is_tso: bool) -> Item {
+    fn item(&self, context: &Context<'_>, facts: &Facts, number: u32, is_tso: bool) -> Item {
         let settings = context.settings;
         let seed = Rng::new(settings.seed ^ u64::from(number) << 32 ^ u64::from(is_tso) << 31).bits();
         let max_switch = (1024 * MAX_SWITCHES / context.steps).clamp(1, 1024) as u32;
@@ -145,14 +155,15 @@ impl StaleReads {
             false if test.is_some() && !is_c11 => Choices::Random { seed, chance: 1024 },
             false => Choices::Random { seed, chance },
         };
+        let is_due = !facts.can_read_stale || number % RUNS_PER_WAKE_UP_RUN == RUNS_PER_WAKE_UP_RUN - 1;
         Item::StaleReads {
+            varies_wake_ups: is_due && facts.can_vary_wake_ups.is_some(),
             scope: context.scope,
             schedule: test.cloned().unwrap_or_else(|| Schedule::of(base)),
             weak: Weak {
-                model: if is_tso {
-                    MemoryModel::Tso
-                } else {
-                    settings.memory_model
+                model: match settings.memory_model {
+                    MemoryModel::C11 if is_tso => MemoryModel::Tso,
+                    model => model,
                 },
                 choices,
                 strengthened: Vec::new(),

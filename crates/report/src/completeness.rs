@@ -49,6 +49,8 @@ pub enum Effort {
     Normal,
     /// No step was limited by its cost.
     Thorough,
+    /// The default search, and then every execution.
+    Exhaustive,
 }
 
 /// How many of several inputs were hunted.
@@ -155,6 +157,13 @@ pub enum Remaining {
         /// How many.
         count: u32,
     },
+    /// The budget ended before the exhaustive search did.
+    Executions,
+    /// Tests that are required to be exhaustive, and are not.
+    NotExhaustive {
+        /// How many.
+        count: u32,
+    },
 }
 
 impl Remaining {
@@ -179,6 +188,7 @@ impl Remaining {
             | (Some(TestsNotExecuted { count }), TestsNotExecuted { count: more })
             | (Some(UnfinishedTests { count }), UnfinishedTests { count: more })
             | (Some(UnrepeatableTests { count }), UnrepeatableTests { count: more })
+            | (Some(NotExhaustive { count }), NotExhaustive { count: more })
             | (Some(UnprovenRaces { count }), UnprovenRaces { count: more })
             | (Some(UnexploredBranches { count }), UnexploredBranches { count: more }) => {
                 *count = count.saturating_add(more);

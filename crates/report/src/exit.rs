@@ -1,6 +1,7 @@
 //! The exit status of a command that reports findings.
 
-use crate::finding::Report;
+use crate::completeness::Remaining;
+use crate::finding::{Report, Stats};
 use deadheat_model::Verdict;
 
 /// Nothing that counts was found.
@@ -29,6 +30,13 @@ pub fn if_complete(status: u8, complete: bool, required: bool) -> u8 {
     } else {
         status
     }
+}
+
+/// The status if some test, or with `all` every test, is required to be exhaustive. A shard answers for its own part.
+pub fn if_exhaustive(status: u8, stats: &Stats, all: bool) -> u8 {
+    let is_lacking = stats.remaining.iter().any(|left| matches!(left, Remaining::NotExhaustive { .. }));
+    let falls_short = !stats.complete || stats.executions.is_some_and(|executions| executions.shortfall.is_some());
+    if_complete(status, !(is_lacking || all && falls_short), true)
 }
 
 /// The status under `--exit-code`.

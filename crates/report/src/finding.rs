@@ -480,6 +480,12 @@ pub struct Stats {
     /// Whether a hunt finished its search. Always false for commands that do not hunt.
     #[serde(default)]
     pub complete: bool,
+    /// Whether it is complete, and every execution within the bounds of `executions` was made and passed.
+    #[serde(default)]
+    pub exhaustive: bool,
+    /// What the exhaustive search has covered. Missing if no hunted program has threads.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub executions: Option<crate::executions::Executions>,
     /// Why a hunt is incomplete. Empty if it is complete, and for commands that do not hunt.
     #[serde(default)]
     pub remaining: Vec<Remaining>,
@@ -590,6 +596,12 @@ impl Stats {
     pub fn conclude(&mut self, remaining: Vec<Remaining>) {
         self.complete = remaining.is_empty();
         self.remaining = remaining;
+        self.update_exhaustive();
+    }
+
+    /// Derives `exhaustive` from `complete` and `executions`.
+    pub fn update_exhaustive(&mut self) {
+        self.exhaustive = self.complete && self.executions.is_some_and(|executions| executions.are_all());
     }
 }
 

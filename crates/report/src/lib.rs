@@ -29,6 +29,7 @@ pub mod confidence;
 pub mod coverage;
 pub mod debugger;
 mod evidence;
+pub mod executions;
 pub mod exit;
 pub mod finding;
 pub mod format;

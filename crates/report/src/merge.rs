@@ -1,6 +1,7 @@
 //! The statistics of several hunts as one.
 
 use crate::completeness::{Remaining, Search};
+use crate::executions::Executions;
 use crate::finding::Stats;
 
 impl Stats {
@@ -19,6 +20,8 @@ impl Stats {
             suppressed,
             stopped,
             complete,
+            exhaustive: _,
+            executions,
             remaining,
             search,
             effort,
@@ -66,6 +69,8 @@ impl Stats {
         self.commands.extend(commands);
         self.suppressions.extend(&suppressions);
         self.complete &= complete;
+        self.executions = self.executions.into_iter().chain(executions).reduce(Executions::plus);
+        self.update_exhaustive();
         for reason in remaining {
             reason.add_to(&mut self.remaining);
         }

@@ -2,6 +2,7 @@
 
 use crate::as_text::json_as_text;
 use crate::completeness::Remaining;
+use crate::executions::Executions;
 use crate::finding::Report;
 use crate::notice::Notice;
 use crate::reading::printable;
@@ -30,6 +31,12 @@ pub struct TestResult {
     pub status: TestStatus,
     /// Whether it started a thread.
     pub threaded: bool,
+    /// Whether it is clean, and every execution within the bounds of `executions` was made.
+    #[serde(default)]
+    pub exhaustive: bool,
+    /// What the exhaustive search has covered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub executions: Option<Executions>,
     /// Why it is incomplete. Empty if nothing is left to do.
     pub remaining: Vec<Remaining>,
     /// Why it failed, was skipped or could not be hunted.
@@ -267,7 +274,7 @@ impl TestResult {
     pub fn set_findings(&mut self, ids: Vec<String>) {
         let fails = |left: &Remaining| matches!(left, Remaining::FailingTests { .. });
         if !ids.is_empty() {
-            self.status = TestStatus::Findings;
+            (self.status, self.exhaustive) = (TestStatus::Findings, false);
             self.reason.take_if(|reason| *reason == Reason::Accepted);
         } else if self.status == TestStatus::Findings {
             self.status = match &self.remaining[..] {
@@ -280,6 +287,12 @@ impl TestResult {
             }
         }
         self.findings = ids;
+    }
+
+    /// Records what the exhaustive search has covered, once the status is known.
+    pub fn set_executions(&mut self, executions: Option<Executions>) {
+        self.executions = executions;
+        self.exhaustive = self.status == TestStatus::Clean && executions.is_some_and(|executions| executions.are_all());
     }
 
     /// The result as `--fail-on` with this verdict sees it.
@@ -302,6 +315,9 @@ impl TestResult {
         let parts = [
             (!timing.is_empty()).then(|| format!("timing: {}", timing.join(", "))),
             self.reason.as_ref().map(Reason::to_string),
+            self.executions
+                .filter(|_| self.findings.is_empty())
+                .and_then(|made| if self.exhaustive { Some(made.all()) } else { made.some() }),
             (!left.is_empty()).then(|| format!("left: {}", verdict::left(&left))),
             self.earlier_build.then(|| "result of an earlier build".into()),
         ];
@@ -311,7 +327,14 @@ impl TestResult {
 
     /// Its line in the text report, with colours.
     pub fn line(&self) -> String {
-        let (style, status) = (self.status.style(), self.status.words());
+        let (style, status) = (
+            self.status.style(),
+            if self.exhaustive {
+                "exhaustive"
+            } else {
+                self.status.words()
+            },
+        );
         let mut line = format!(
             "{style}{status:>16}{style:#} [{:>7.2}s] {}",
             self.seconds,
@@ -367,7 +390,16 @@ pub fn summary(tests: &[TestResult], all: bool, verbose: bool) -> String {
     let totals = TestStatus::ALL.into_iter().filter_map(|status| {
         let number = tests.iter().filter(|test| test.status == status).count();
         let with = if status == TestStatus::Findings { "with " } else { "" };
-        (number > 0).then(|| format!("{number} {with}{}", status.words()))
+        let exhaustive = tests
+            .iter()
+            .filter(|test| test.status == status && test.exhaustive)
+            .count();
+        let among = if exhaustive > 0 {
+            format!(" ({exhaustive} exhaustive)")
+        } else {
+            String::new()
+        };
+        (number > 0).then(|| format!("{number} {with}{}{among}", status.words()))
     });
     let totals = totals.collect::<Vec<_>>().join(", ");
     let _ = writeln!(out, "{}: {totals}", count(tests.len() as u64, "test"));

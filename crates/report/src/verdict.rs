@@ -1,4 +1,4 @@
-//! The last line of a hunt's report: complete or incomplete, the coverage reached, what is left and how to go on.
+//! The last line of a hunt's report: exhaustive, complete or incomplete, the coverage reached, what is left and how to go on.
 
 use crate::completeness::{Effort, Remaining};
 use crate::finding::Stats;
@@ -13,6 +13,14 @@ pub fn line(stats: &Stats) -> Option<String> {
 /// The verdict line; without `verbose` it does not say how edges were tested.
 pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> {
     let disabled = crate::unproven::disabled_sentences(&stats.disabled);
+    if let Some(executions) = stats.executions.filter(|_| stats.exhaustive && stats.complete) {
+        let rest = if verbose {
+            format!("; {}", coverage(stats, verbose))
+        } else {
+            String::new()
+        };
+        return Some(format!("exhaustive: {}{rest}", executions.all()));
+    }
     if stats.complete {
         let more = match stats.effort {
             Some(Effort::Quick) => ". Only the default schedule was checked (--effort quick).",
@@ -122,6 +130,7 @@ fn coverage(stats: &Stats, verbose: bool) -> String {
         0 => schedules,
         quiet => format!("{schedules} (nothing new in the last {quiet})"),
     });
+    parts.extend(stats.executions.and_then(|executions| executions.some()));
     if search.tests_reused > 0 {
         parts.push(format!(
             "the search of {} reused",
@@ -169,6 +178,9 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::UnrepeatableTests { count: n } => format!("{} that cannot be repeated", count(n.into(), "test")),
         Remaining::UnprovenRaces { count: n } => format!("{} not proven", count(n.into(), "unordered race")),
         Remaining::UncontrolledExec => "what the program does after exec".into(),
+        Remaining::Executions => "further executions".into(),
+        Remaining::NotExhaustive { count: 1 } => "the executions that require-exhaustive demands".into(),
+        Remaining::NotExhaustive { count: n } => format!("the executions that require-exhaustive demands of {n} tests"),
     };
     remaining.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
@@ -198,6 +210,14 @@ fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
             "build the code that the notes name with deadheat, or keep its input as it is (--fixed)"
         }
         Remaining::UnexploredBranches { .. } => "run the command again, which continues the exploration",
+        Remaining::Executions => "run the command again, which continues the search",
+        Remaining::NotExhaustive { .. } if has(Remaining::Executions) => {
+            "run the command again, which continues the search"
+        }
+        Remaining::NotExhaustive { .. } if stats.effort == Some(crate::completeness::Effort::Exhaustive) => {
+            "change what keeps the test from being exhaustive"
+        }
+        Remaining::NotExhaustive { .. } => "use --effort exhaustive",
         _ if stats.stopped == Some(Stop::Tries) => "raise --runs, or use --budget instead",
         _ => "hunt again with a larger --budget",
     }

@@ -19,6 +19,7 @@ pub struct WeakMemory {
 }
 
 /// A load that does not read the newest store, a store that takes effect before an earlier one, or a weak compare-exchange that fails although the values are equal.
+/// With the action `wait` it is a spurious wake-up, and with `signal` a signal that does not wake the oldest waiter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StaleRead {
     /// The atomic variable's name in backticks, or its address.
@@ -64,6 +65,8 @@ pub enum Action {
     Store,
     ReadModifyWrite,
     Fence,
+    Wait,
+    Signal,
 }
 
 /// A memory ordering.
@@ -85,6 +88,8 @@ impl From<AtomicAction> for Action {
             AtomicAction::Store => Action::Store,
             AtomicAction::Update => Action::ReadModifyWrite,
             AtomicAction::Fence => Action::Fence,
+            AtomicAction::Wait => Action::Wait,
+            AtomicAction::Signal => Action::Signal,
         }
     }
 }
@@ -132,6 +137,19 @@ impl WeakMemory {
         let mut lines = Vec::new();
         for read in &self.stale_reads {
             let (thread, variable, load) = (who(read.load.thread), &read.variable, read.load.describe());
+            if matches!(read.load.action, Action::Wait | Action::Signal) {
+                let stack = &read.load.stack;
+                let call = stack
+                    .iter()
+                    .find(|frame| frame.line > 0 && !frame.of_system())
+                    .or(stack.first());
+                let at = call.map(|frame| format!(" at {}", frame.place())).unwrap_or_default();
+                lines.push(match read.load.action {
+                    Action::Wait => format!("{thread} wakes up spuriously from its wait{at}"),
+                    _ => format!("{thread}'s signal{at} does not wake the thread that has waited longest"),
+                });
+                continue;
+            }
             let variable = match variable.starts_with('`') {
                 true => variable.clone(),
                 false => format!("the atomic {variable}"),
@@ -167,6 +185,13 @@ impl WeakMemory {
             let missed = read.missed.iter();
             lines.extend(missed.map(|store| format!("  it misses {}'s {}", who(store.thread), store.describe())));
         }
+        if self
+            .stale_reads
+            .iter()
+            .all(|read| matches!(read.load.action, Action::Wait | Action::Signal))
+        {
+            return lines;
+        }
         lines.push(String::from(match self.on_x86 {
             true => "x86-64 can do this: the store waits in a store buffer",
             false => "this run needs a processor like ARM, or a compiler that reorders; `--memory-model tso` checks x86-64 alone",
@@ -187,6 +212,9 @@ impl WeakMemory {
             .any(|read| read.load.action == Action::ReadModifyWrite)
         {
             lines.push("retry the compare-exchange in a loop, or use the strong one".into());
+        }
+        if self.stale_reads.iter().any(|read| read.load.action == Action::Wait) {
+            lines.push("wait in a loop that checks the condition again".into());
         }
         lines
     }

@@ -11,7 +11,7 @@ pub mod types {
     pub use crate::thread::Thread;
     pub use crate::thread::wait::Wait;
     pub use deadheat_model::{CyclePart, LockMode, ObjectKind, Operation, ThreadId};
-    pub use deadheat_schedule::Met;
+    pub use deadheat_schedule::{Met, Question};
     pub use deadheat_wire::plan::Spot;
     pub use deadheat_wire::record::EndKind;
 }
@@ -100,6 +100,8 @@ interface! {
     fn lock_acquired(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode) -> Spot = Spot::default();
     /// The thread is about to release a lock.
     fn lock_released(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode);
+    /// The thread that runs next in a scripted run, unless the policy is to decide.
+    fn pick(question: &Question<'_>) -> Option<ThreadId> = None;
     /// The policy has paused two threads at conflicting accesses.
     fn threads_met(met: &Met, step: u64);
 

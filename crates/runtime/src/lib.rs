@@ -6,7 +6,7 @@
 //! - [`process`]: taking control, forking further runs, and the last records;
 //! - [`intercept`]: one file per family of interposed functions;
 //! - [`concolic`]: expressions over the input, in a program's symbolic flavour;
-//! - [`direct`], [`detect`], [`site`]: directed runs, detection, and the instrumented statements that both use;
+//! - [`direct`], [`systematic`], [`detect`], [`site`]: directed runs, scripted runs, detection, and the instrumented statements that they use;
 //! - [`os`], [`sched`]: time, descriptors, signals and processes; scheduling points, waits and switches;
 //! - [`memory`]: heap blocks, stacks and mappings;
 //! - [`events`]: what the layers below the observers announce;
@@ -39,5 +39,6 @@ mod os;
 mod process;
 mod sched;
 mod site;
+mod systematic;
 mod thread;
 mod wiring;

@@ -7,6 +7,7 @@ use crate::events::types::*;
 use crate::events::{self, Observer, Place, Stuck};
 use crate::process::{finish, self_check, start_up};
 use crate::site::hot;
+use crate::systematic;
 
 struct Runtime;
 
@@ -35,6 +36,7 @@ impl Observer for Runtime {
         observe::thread_ended(t.id);
         event_trace::ends(t, step);
         successions::ends(t);
+        systematic::ends(t);
     }
 
     fn thread_vanished(t: &Thread) {
@@ -45,6 +47,7 @@ impl Observer for Runtime {
     fn arrives(t: &Thread, step: u64, next: &Operation) {
         event_trace::comes(t, step, next);
         successions::comes(t, next);
+        systematic::arrives(t, next);
         if !matches!(next, Operation::Access(_) | Operation::End) {
             hot::synchronises();
         }
@@ -57,6 +60,7 @@ impl Observer for Runtime {
 
     fn waits(t: &Thread, step: u64) {
         event_trace::waits(t, step);
+        systematic::waits(t);
     }
 
     fn wait_ended(t: &Thread, wait: Wait) {
@@ -73,6 +77,10 @@ impl Observer for Runtime {
     fn lock_released(t: &Thread, kind: ObjectKind, address: u64, mode: LockMode) {
         lock_order::gave(t.id, kind, address);
         observe::released(t.id, kind, address, mode);
+    }
+
+    fn pick(question: &Question<'_>) -> Option<ThreadId> {
+        systematic::pick(question)
     }
 
     fn threads_met(met: &Met, step: u64) {
@@ -106,6 +114,7 @@ impl Observer for Runtime {
     }
 
     fn signal_taken(t: &Thread, signal: i32) {
+        systematic::give_up(deadheat_model::execution::Obstacle::External);
         kernel_edges::told_by(t, kernel_edges::signal_edge(signal));
     }
 

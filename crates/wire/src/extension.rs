@@ -5,6 +5,7 @@
 
 use crate::plan::Plan;
 use crate::weak::Weak;
+use deadheat_model::execution::Script;
 use serde::{Deserialize, Serialize};
 
 /// See the module.
@@ -37,6 +38,10 @@ pub struct Second {
     pub max_steps: u64,
     /// It is a test command's real run, which cannot be repeated. Time is real, and a run of `Mode::Statements` checks all memory.
     pub is_observed: bool,
+    /// Random weak choices include spurious wake-ups, and the choice of the waiter that a signal wakes.
+    pub varies_wake_ups: bool,
+    /// It is a run of the exhaustive search. Its weak choices must be `Choices::Scripted`.
+    pub script: Option<Script>,
 }
 
 /// A bound on stalls. It restricts when sleeps and timed waits expire, and not the order of the threads that can run.

@@ -92,6 +92,8 @@ pub const FLAG_ASSEMBLY: u8 = FLAG_VPTR;
 pub const FLAG_BITFIELD: u8 = 16;
 /// Flag of an atomic load or store, which is no bit-field: a `LoadResult` site follows it.
 pub const FLAG_HAS_RESULT: u8 = FLAG_BITFIELD;
+/// Flag of an atomic update, which is no bit-field: it begins Rust's `thread::park`, and ends it if it finds 1.
+pub const FLAG_PARKS: u8 = FLAG_BITFIELD;
 /// Flag of a dynamic write, which is no bit-field: it stands for the allocation of a heap block.
 pub const FLAG_ALLOCATION: u8 = FLAG_BITFIELD;
 /// Flag of a read or write of one byte, which is no bit-field: it stands for a call on a lock or a similar object.

@@ -109,6 +109,8 @@ pub enum Record {
     Work(deadheat_model::work::Work),
     /// Something that the process used.
     Used(crate::usage::Use),
+    /// The events of a run that had a script.
+    Log(deadheat_model::execution::Log),
 }
 
 /// A program that a run starts.

@@ -103,6 +103,7 @@ pub fn start_up_plan(plan: &Plan) -> Option<Plan> {
     };
     let mut extension = plan.extension.clone();
     (extension.second.stall_limit, extension.second.max_steps) = (None, 0);
+    (extension.second.varies_wake_ups, extension.second.script) = (false, None);
     if let Some(weak) = &mut extension.weak {
         (weak.choices, weak.strengthened) = (crate::weak::Choices::Listed(Vec::new()), Vec::new());
     }

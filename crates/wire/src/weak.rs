@@ -31,6 +31,8 @@ pub enum Choices {
     Listed(Vec<Choice>),
     /// A thread's n-th load that may be stale reads the oldest store that it can if bit n modulo 8 is set, else the newest.
     Pattern(u8),
+    /// Those that the plan's script needs.
+    Scripted,
 }
 
 /// One executed atomic operation or fence.

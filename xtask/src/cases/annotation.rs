@@ -30,6 +30,8 @@ pub struct Case {
     pub oracle: Vec<String>,
     /// The effort of its hunts.
     pub effort: String,
+    /// Its hunts must make every execution.
+    pub is_exhaustive: bool,
     /// The reasons for which the hunt of a correct case may be incomplete.
     pub incomplete: Vec<String>,
     /// Flags of the compiler.
@@ -153,6 +155,7 @@ impl Case {
             client: None,
             oracle: Vec::new(),
             effort: "normal".into(),
+            is_exhaustive: false,
             incomplete: Vec::new(),
             flags: Vec::new(),
             frontends: Vec::new(),
@@ -207,6 +210,7 @@ impl Case {
                 self.frontends = words().map(String::from).collect();
             }
             "effort" => self.effort = value.trim().to_owned(),
+            "verdict" if value.trim() == "exhaustive" => self.is_exhaustive = true,
             "incomplete" => self.incomplete = words().map(String::from).collect(),
             "flags" => self.flags = words().map(String::from).collect(),
             "with" => self.with = words().map(|name| self.path.with_file_name(name)).collect(),

@@ -225,6 +225,9 @@ fn hunt(
         let unexpected = left.into_iter().filter(|reason| !job.case.incomplete.contains(reason));
         differences.extend(unexpected.map(|reason| Difference::Missing(format!("a complete hunt; left: {reason}"))));
     }
+    if stage == Stage::Hunt && job.case.is_exhaustive && !job.opaque && !reported::is_exhaustive(&json) {
+        differences.push(Difference::Missing("an exhaustive hunt".into()));
+    }
     let shown = found.iter().any(|r| r.real);
     if shown != (status.code() == Some(1)) {
         differences.push(Difference::Surplus(format!(

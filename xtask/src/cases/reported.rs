@@ -79,6 +79,11 @@ pub fn remaining(json: &str) -> Result<Vec<String>, serde_json::Error> {
     Ok(if has_no_verdict { vec!["no verdict".into()] } else { reasons })
 }
 
+/// Whether a report says that every execution was made.
+pub fn is_exhaustive(json: &str) -> bool {
+    serde_json::from_str::<serde_json::Value>(json).is_ok_and(|report| report["stats"]["exhaustive"] == true)
+}
+
 /// Reads a report on the case whose source file is called `source` (no directories).
 pub fn read(json: &str, source: &str) -> Result<Vec<Reported>, serde_json::Error> {
     let report: Report = serde_json::from_str(json)?;

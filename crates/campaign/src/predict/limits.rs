@@ -85,6 +85,17 @@ impl Limits {
         self.outside > 0 || self.lost > 0 || !self.others.is_empty() || self.notices.iter().any(cuts)
     }
 
+    /// Whether threads may have synchronised, or raced, in a way that the runs did not follow.
+    pub fn hides_order(&self) -> bool {
+        let hides = |notice: &Notice| {
+            matches!(
+                notice,
+                Notice::NotModelled { .. } | Notice::OrderUnknown { .. } | Notice::NotReplayable { .. }
+            )
+        };
+        self.notices.iter().any(hides)
+    }
+
     /// The calls and files after which a run could not prove unordered races or read stale values.
     pub fn unknown_order(&self) -> Vec<String> {
         let place = |notice: &Notice| match notice {

@@ -19,7 +19,7 @@ use std::path::PathBuf;
 /// The directory's default name inside a store.
 pub const DIRECTORY: &str = "coverage";
 /// The most bytes of an entry after decompression.
-const MAX_BYTES: u64 = 64 << 20;
+const MAX_BYTES: u64 = 256 << 20;
 
 /// What is known about one test or hunt.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -53,6 +53,8 @@ impl Entry {
 pub struct Clean {
     /// Its figures.
     pub search: Search,
+    /// What its exhaustive search has covered.
+    pub executions: Option<deadheat_report::executions::Executions>,
     /// The kinds of search that had to stay off.
     pub disabled: Vec<DisabledSearch>,
     /// The edges that it tested.

@@ -32,6 +32,8 @@ struct Entry {
 pub struct Journal {
     /// The edges by location, with the class that each had when it was first seen.
     pub edges: BTreeMap<u64, (EdgeCode, EdgeClass)>,
+    /// The exhaustive search, which is stored as it stands and not replayed.
+    pub explorer: Option<deadheat_dpor::Explorer>,
     /// The entries of an earlier hunt that this one has not reached.
     ahead: VecDeque<Entry>,
     #[serde(skip)]
@@ -87,6 +89,7 @@ impl Journal {
         self.close();
         (!self.passed.is_empty()).then(|| Journal {
             edges: self.edges,
+            explorer: self.explorer,
             ahead: self.passed.into(),
             ..Journal::default()
         })

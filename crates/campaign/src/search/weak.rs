@@ -115,6 +115,7 @@ impl WeakProofs<'_> {
         for number in 0..MEETING_RUNS {
             let mut plan = self.judge.rules.directed(&targets, number);
             plan.extension.weak.clone_from(&detection.plan.extension.weak);
+            plan.extension.second.varies_wake_ups = detection.plan.extension.second.varies_wake_ups;
             plan.extension.second.max_steps = detection.plan.extension.second.max_steps;
             let run = self.judge.stage.run(&plan)?;
             if races(&run)

@@ -5,6 +5,7 @@
 
 mod always;
 mod conclusion;
+mod executions;
 mod executor;
 mod facts;
 mod failures;
@@ -160,8 +161,13 @@ impl<'a> Work<'a> {
     /// How many runs can go on at the same time.
     fn jobs(&self) -> usize {
         let stage = self.stage;
-        let is_alone = matches!(stage.isolation, Isolation::Shared(_)) || !stage.isolation.own_network() && stage.program.listens();
-        if is_alone || stage.shared_file().is_some() { 1 } else { self.options.jobs.max(1) }
+        let is_alone = matches!(stage.isolation, Isolation::Shared(_))
+            || !stage.isolation.own_network() && stage.program.listens();
+        if is_alone || stage.shared_file().is_some() {
+            1
+        } else {
+            self.options.jobs.max(1)
+        }
     }
 
     /// Whether the user stopped the work.

@@ -21,6 +21,7 @@ use crate::suite::test_case::Test;
 use deadheat_confirm::{Isolation, Stage, StageOptions};
 use deadheat_planner::Effort;
 use deadheat_report::baseline::Baseline;
+use deadheat_report::executions::Executions;
 use deadheat_report::finding::{self, ChosenInput};
 use deadheat_report::notice::StoreNotice;
 use deadheat_report::test_result::{Reused, TestResult, TestStatus};
@@ -40,6 +41,8 @@ pub struct Settings {
     pub budget: Duration,
     /// How far it is searched.
     pub effort: Effort,
+    /// It fails unless it is exhaustive.
+    pub requires_exhaustive: bool,
     /// The user's limit for one run.
     pub limit: Option<Duration>,
     /// Its suppressions.
@@ -130,11 +133,22 @@ impl Session<'_> {
 
     fn take_test(&mut self, examination: Examination, test: &Test, settings: &Settings) -> TestResult {
         let Examination {
-            result,
+            mut result,
             hunt,
             has_only_first_run,
             ..
         } = examination;
+        let lacking = Remaining::NotExhaustive { count: 1 };
+        let is_threaded = !matches!(result.status, TestStatus::SingleThreaded | TestStatus::Skipped);
+        // A test that had no hunt has not been told that yet.
+        if settings.requires_exhaustive && is_threaded && result.executions.is_none() {
+            result.remaining.push(lacking);
+            result.status = if result.status == TestStatus::Clean {
+                TestStatus::Incomplete
+            } else {
+                result.status
+            };
+        }
         let stats = &mut self.totals.stats;
         stats.schedules += u32::from(has_only_first_run);
         stats.search.tests_reused += u32::from(result.reused == Some(Reused::Result));
@@ -148,7 +162,13 @@ impl Session<'_> {
             let command = cause::command(file, arguments, &test.program.stdin);
             self.totals.stats.commands.push((command, true));
         }
+        let unsearched = || Executions::none(self.options.memory_model.into(), self.options.max_spurious);
+        let executions = is_threaded.then(|| result.executions.unwrap_or_else(unsearched));
+        let stats = &mut self.totals.stats;
+        stats.executions = stats.executions.into_iter().chain(executions).reduce(Executions::plus);
+        stats.update_exhaustive();
         if let Some(mut hunt) = hunt {
+            hunt.report.stats.executions = None;
             if let Some(baseline) = &settings.baseline {
                 baseline.leave_out(&mut hunt.report, |finding| {
                     settings.suppressions.suppresses(finding).is_some()

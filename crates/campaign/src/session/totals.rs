@@ -68,7 +68,7 @@ impl Totals {
     /// Records a reason why the session is incomplete.
     pub fn leave(&mut self, reason: Remaining) {
         if self.has_verdict {
-            self.stats.complete = false;
+            (self.stats.complete, self.stats.exhaustive) = (false, false);
             reason.add_to(&mut self.stats.remaining);
         }
     }

@@ -7,11 +7,14 @@ pub use helpers::Helpers;
 
 use deadheat_model::search::Observed;
 use deadheat_model::{MemoryOrder, MisuseKind, ObjectId, ObjectKind, ThreadId};
-use deadheat_wire::channel::{self, COMMITTED_AT, Damage, HEADER_SIZE, LAST_NEWS_AT, LOST_AT, OBSERVATIONS_AT, STEPS_AT};
+use deadheat_wire::channel::{
+    self, COMMITTED_AT, Damage, HEADER_SIZE, LAST_NEWS_AT, LOST_AT, OBSERVATIONS_AT, STEPS_AT,
+};
 use deadheat_wire::plan::{ProcessName, Switch};
 use deadheat_wire::record::{
-    Busy, Contended, Snapshot, Stack, CycleLink, Deadlock, EndKind, Ended, FreedUse, Functions, Granules, HandOffs, Hang, Held, Launch, Meeting, Memory,
-    Misuse, Module, Notice, Pair, Reached, Record, Started, Step, ThreadCreated, Unordered, Visited,
+    Busy, Contended, CycleLink, Deadlock, EndKind, Ended, FreedUse, Functions, Granules, HandOffs, Hang, Held, Launch,
+    Meeting, Memory, Misuse, Module, Notice, Pair, Reached, Record, Snapshot, Stack, Started, Step, ThreadCreated,
+    Unordered, Visited,
 };
 use deadheat_wire::usage::Use;
 use deadheat_wire::weak::{AtomicOperation, WeakRun};
@@ -109,6 +112,8 @@ pub struct Records {
     pub snapshot: Option<Of<Snapshot>>,
     /// Its stale reads, if the plan allowed any.
     pub weak: Option<WeakRun>,
+    /// Its events, if the plan had a script.
+    pub log: Option<deadheat_model::execution::Log>,
     /// The orderings that forbid them, once the tool has found those.
     pub strengthening: Vec<(AtomicOperation, MemoryOrder)>,
     /// See [`Record::EndedEarly`].
@@ -227,11 +232,19 @@ impl Records {
         }
         sorted.number_modules(known, seen.modules);
         for (process, (mut addresses, pairs)) in seen.unfinished {
-            sorted.pairs.extend(pairs.into_iter().map(|record| Of { process, record }));
+            sorted
+                .pairs
+                .extend(pairs.into_iter().map(|record| Of { process, record }));
             addresses.sort_unstable();
             addresses.dedup();
             if !addresses.is_empty() {
-                merge_granules(&mut sorted.granules, Granules { addresses, ..Granules::default() });
+                merge_granules(
+                    &mut sorted.granules,
+                    Granules {
+                        addresses,
+                        ..Granules::default()
+                    },
+                );
             }
         }
         seen.launches.conclude(seen.ids.first().copied(), &mut sorted);
@@ -316,10 +329,15 @@ impl Records {
             Record::FreedUse(record) => self.freed_uses.push(Of { process, record }),
             Record::Deadlock(record) => self.deadlock = Some(Of { process, record }),
             Record::Hang(record) => self.hang = Some(Of { process, record }),
-            Record::Suspended(all) => self.suspended.extend(all.into_iter().map(|record| Of { process, record })),
-            Record::Contended(all) => self.contended.extend(all.into_iter().map(|record| Of { process, record })),
+            Record::Suspended(all) => self
+                .suspended
+                .extend(all.into_iter().map(|record| Of { process, record })),
+            Record::Contended(all) => self
+                .contended
+                .extend(all.into_iter().map(|record| Of { process, record })),
             Record::Snapshot(record) => self.snapshot = Some(Of { process, record }),
             Record::Weak(weak) => self.weak = self.weak.take().or(Some(weak)),
+            Record::Log(log) => self.log = self.log.take().or(Some(log)),
             Record::SharedFile(file) => self.shared_file = self.shared_file.take().or(Some(file)),
             Record::EndedEarly => self.ended_early = true,
             Record::Switches(s) => self.switches.extend(s),
@@ -437,7 +455,11 @@ impl Records {
 
     /// Whether the runtime ended the run because the program does not end by itself.
     pub fn reached_bound(&self) -> bool {
-        self.ended_early && self.misuses.iter().all(|misuse| misuse.kind != MisuseKind::UseAfterReturn)
+        self.ended_early
+            && self
+                .misuses
+                .iter()
+                .all(|misuse| misuse.kind != MisuseKind::UseAfterReturn)
     }
 
     /// The end of the process that ended badly, if one did, else of the program's own.

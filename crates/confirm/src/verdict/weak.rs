@@ -74,13 +74,11 @@ impl Judge<'_> {
         (shown, model): (&Shown, MemoryModel),
         may_change: &mut dyn FnMut(&AtomicOperation) -> bool,
     ) -> Result<Vec<Strengthened>, RunError> {
-        let Some(weak) = shown
-            .run
-            .records
-            .weak
-            .as_ref()
-            .filter(|w| w.choices.iter().any(|c| c.age > 0))
-        else {
+        let Some(weak) = shown.run.records.weak.as_ref().filter(|w| {
+            w.reads
+                .iter()
+                .any(|read| matches!(read.load.action, AtomicAction::Load | AtomicAction::Store))
+        }) else {
             return Ok(Vec::new());
         };
         let forbids = |changes: &[Strengthened]| -> Result<bool, RunError> {
@@ -99,6 +97,7 @@ impl Judge<'_> {
             .flat_map(|read| read.missed.iter().chain([&read.load]));
         for operation in ends.chain(weak.operations.iter().rev()) {
             if operations.len() < OPERATIONS
+                && !matches!(operation.action, AtomicAction::Wait | AtomicAction::Signal)
                 && operations.iter().all(|o| o.key != operation.key)
                 && may_change(operation)
             {

@@ -35,6 +35,7 @@ pub struct Configured {
 pub struct Scope {
     pub budget: Option<Duration>,
     pub effort: Option<Effort>,
+    pub require_exhaustive: Option<bool>,
     timeout: Option<Duration>,
     suppressions: Option<PathBuf>,
     baseline: Option<PathBuf>,
@@ -45,6 +46,7 @@ pub struct Scope {
 pub struct Overridden {
     pub budget: Option<Duration>,
     pub effort: Option<Effort>,
+    pub require_exhaustive: Option<bool>,
     pub timeout: Option<Duration>,
     pub suppressions: Option<Arc<Suppressions>>,
     pub baseline: Option<Arc<Baseline>>,
@@ -98,10 +100,11 @@ impl Configured {
 
 impl Scope {
     /// What the user gave on the command line.
-    pub fn of_command_line(budget: Option<Duration>, runs: &Runs) -> Scope {
+    pub fn of_command_line(budget: Option<Duration>, runs: &Runs, completeness: Completeness) -> Scope {
         Scope {
             budget,
             effort: runs.effort,
+            require_exhaustive: completeness.require_exhaustive.then_some(true),
             timeout: runs.timeout,
             suppressions: runs.suppressions.clone(),
             baseline: runs.baseline.clone(),
@@ -136,6 +139,7 @@ impl Config {
         runs.jobs = runs.jobs.or(self.jobs);
         runs.suppressions = runs.suppressions.take().or(self.defaults.suppressions.clone());
         runs.baseline = runs.baseline.take().or(self.defaults.baseline.clone());
+        completeness.require_exhaustive |= self.defaults.require_exhaustive == Some(true);
         completeness.require_complete |= self.require_complete;
     }
 
@@ -152,6 +156,7 @@ impl Config {
             effort: matching()
                 .find_map(|own| own.scope.effort)
                 .filter(|_| command_line.effort.is_none()),
+            require_exhaustive: matching().find_map(|own| own.scope.require_exhaustive),
             timeout: timeout.filter(|_| command_line.timeout.is_none()),
             suppressions: suppressions.filter(|_| command_line.suppressions.is_none()),
             baseline: matching()

@@ -13,7 +13,7 @@ use deadheat_campaign::inputs::{self, List};
 use deadheat_campaign::report::coverage::Coverage;
 use deadheat_campaign::report::{Format, Notice, Suppressions, Verdict};
 use deadheat_campaign::shard::job::{Whole, Work};
-use deadheat_campaign::{Extent, Hunt as Hunted, HuntError, Options, Session, Store};
+use deadheat_campaign::{Effort, Extent, Hunt as Hunted, HuntError, Options, SearchShard, Session, Store};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::ffi::OsString;
 use std::ops::ControlFlow;
@@ -45,9 +45,15 @@ pub fn hunt(mut hunt: Hunt, has_budget: bool, notices: Vec<Notice>) -> ExitCode 
     }
     match hunt.configured.load(&[], hunt.output.quiet) {
         Ok(config) => {
+            let named = hunt.runs.effort;
             config.complete(&mut hunt.runs, &mut hunt.completeness);
+            let usual = deadheat_campaign::options::default_budget(hunt.runs.effort, hunt.budget);
+            let implied = hunt.completeness.require_exhaustive.then_some(Effort::Exhaustive);
+            hunt.runs.effort = named.or(implied).or(hunt.runs.effort);
             hunt.output.fail_by_default_on(config.fail_on);
-            hunt.budget = config.defaults.budget.filter(|_| !has_budget).unwrap_or(hunt.budget);
+            if !has_budget {
+                hunt.budget = config.defaults.budget.unwrap_or(usual);
+            }
         }
         Err(refusal) => return refusal.exit(),
     }
@@ -133,6 +139,7 @@ impl<'a> Request<'a> {
 
     fn run(&self, notices: Vec<Notice>) -> Result<ExitCode, Refusal> {
         let mut options = reporting(self.extent.clone(), self.budget, self.runs, self.output)?;
+        options.requires_exhaustive = self.completeness.require_exhaustive;
         if let Some(oracles) = self.oracles {
             options.oracle = Oracle {
                 check: oracles.check.clone(),
@@ -154,7 +161,11 @@ impl<'a> Request<'a> {
             options.store = Some(share.store.clone());
             match &mut list {
                 Some(list) => list.programs = share.part.select(std::mem::take(&mut list.programs)),
-                None => options.seed = share.part.shard.seed(options.seed),
+                None => {
+                    let shard = share.part.shard;
+                    let own = SearchShard { index: shard.index - 1, count: shard.count };
+                    (options.seed, options.shard) = (shard.seed(options.seed), (options.effort == Effort::Exhaustive).then_some(own));
+                }
             }
         }
         let (mut hunt, coverage) = self.session(program, list, options)?;
@@ -347,6 +358,9 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         tries: runs.tries,
         walks: runs.walks,
         memory_model: runs.memory_model,
+        max_spurious: runs.max_spurious,
+        requires_exhaustive: false,
+        shard: None,
         enough: runs.fail_fast.then_some(Verdict::Real),
         plain: 0,
         jobs: runs.jobs.map_or(cores, |j| j as usize),

@@ -30,6 +30,7 @@ pub fn table(arguments: arguments::Table, notices: &[Notice]) -> ExitCode {
         arguments.quiet,
         arguments.format != "human" && arguments.output.is_none(),
     );
+    arguments.completeness.apply(&mut options, arguments.runs.effort);
     for notice in notices {
         anstream::eprintln!("deadheat: note: {notice}");
     }
@@ -67,7 +68,7 @@ pub fn table(arguments: arguments::Table, notices: &[Notice]) -> ExitCode {
         table.rows.push(row);
     }
     let complete = table.rows.iter().all(|row| row.complete);
-    let status = exit::if_complete(status, complete, arguments.completeness.require_complete);
+    let status = exit::if_complete(status, complete, arguments.completeness.is_required());
     let text = match arguments.format.as_str() {
         "json" => table.json(),
         "markdown" => table.markdown(),

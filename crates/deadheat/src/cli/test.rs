@@ -259,7 +259,7 @@ impl TestOptions {
         }
         self.sharding.prepare(&mut self.output)?;
         let config = self.configured.load(homes, self.output.quiet)?;
-        let command_line = Scope::of_command_line(self.budget, &self.runs);
+        let command_line = Scope::of_command_line(self.budget, &self.runs, self.completeness);
         config.complete(&mut self.runs, &mut self.completeness);
         self.output.fail_by_default_on(config.fail_on);
         let total = self
@@ -409,15 +409,20 @@ impl TestOptions {
 /// The command line wins over an override, and an override over the defaults, which `options` already has.
 fn settings(test: &test_case::Test, config: &Config, command_line: &Scope, options: &Options) -> Settings {
     let own = config.overrides_of(test, command_line);
-    let budget = command_line
-        .budget
-        .or(own.budget)
-        .or(config.defaults.budget)
-        .unwrap_or(DEFAULT_BUDGET);
     let named = command_line.effort.or(own.effort).or(config.defaults.effort);
+    let budget = command_line.budget.or(own.budget).or(config.defaults.budget);
+    let budget = budget.unwrap_or(deadheat_campaign::options::default_budget(named, DEFAULT_BUDGET));
+    let required = command_line
+        .require_exhaustive
+        .or(own.require_exhaustive)
+        .or(config.defaults.require_exhaustive);
+    let requires_exhaustive = required == Some(true);
+    let implied = requires_exhaustive.then_some(deadheat_campaign::Effort::Exhaustive);
+    let named = command_line.effort.or(own.effort).or(implied).or(named);
     Settings {
         budget,
         effort: deadheat_campaign::options::effort(named, Some(budget), options.runs),
+        requires_exhaustive,
         limit: own.timeout.or(options.limit),
         warnings: options.warnings.clone(),
         suppressions: own.suppressions.unwrap_or_else(|| options.suppressions.clone()),

@@ -103,7 +103,7 @@ fn run(arguments: &Verify) -> Result<ExitCode, Refusal> {
     };
     match std::io::stdout().write_all(text.as_bytes()) {
         Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Err(refusal(error)),
-        _ => Ok(result.status(arguments.completeness.require_complete).into()),
+        _ => Ok(result.status(arguments.completeness.is_required()).into()),
     }
 }
 
@@ -119,11 +119,13 @@ fn options(arguments: &Verify, store: PathBuf) -> Result<Options, Refusal> {
         store: Some(store),
         ..Runs::from_arg_matches(&nothing_given).map_err(refusal)?
     };
-    Ok(Options {
+    let mut options = Options {
         oracle: Oracle {
             check: arguments.oracles.check.clone(),
             same_output: arguments.oracles.expect_output.is_some(),
         },
         ..hunting::options(Extent::Hunt, Some(arguments.budget), &runs, arguments.quiet)?
-    })
+    };
+    arguments.completeness.apply(&mut options, None);
+    Ok(options)
 }

@@ -1,5 +1,6 @@
 //! The search as users meet it: it repeats under any load, continues where it was stopped, and is shared within a suite.
 
+mod exhaustive;
 mod polling;
 #[path = "../programs/mod.rs"]
 mod programs;

@@ -38,6 +38,7 @@ pub fn run(program: &[Vec<Instruction>], model: MemoryModel, rng: &mut TestRng) 
     engine.keep_histories();
     let mut left: Vec<&[Instruction]> = program.iter().map(Vec::as_slice).collect();
     let (mut memory, mut events) = ([0; 2], Vec::new());
+    let closes_windows = rng.random_range(0..3) == 0;
     let mut modification_orders = [Vec::new(), Vec::new()];
     let allowed = |missable: Missable| match model {
         MemoryModel::Tso => missable.tso,
@@ -48,6 +49,10 @@ pub fn run(program: &[Vec<Instruction>], model: MemoryModel, rng: &mut TestRng) 
         let Some(&(action, location, order)) = left[thread].split_off_first() else {
             continue;
         };
+        // In a long run, a window of the total order can end anywhere.
+        if closes_windows && rng.random_range(0..6) == 0 {
+            engine.order_in_time();
+        }
         let (id, mut value) = (ThreadId(thread as u32), memory[location as usize]);
         let event = AtomicEvent {
             address: 0x1000 + 8 * location,
@@ -66,9 +71,9 @@ pub fn run(program: &[Vec<Instruction>], model: MemoryModel, rng: &mut TestRng) 
                 value = engine.miss(&event, age).unwrap().value;
             }
         }
-        let overtakes = action == AtomicAction::Store
-            && rng.random_range(0..=allowed(engine.overtakable(id, &event))) > 0
-            && engine.overtake(&event).is_some();
+        let overtaken = (action == AtomicAction::Store)
+            .then(|| rng.random_range(0..=allowed(engine.overtakable(id, &event))))
+            .filter(|age| engine.overtake(&event, *age).is_some());
         match action {
             AtomicAction::Fence => engine.fence(id, order),
             _ => engine.atomic(id, event),
@@ -84,9 +89,9 @@ pub fn run(program: &[Vec<Instruction>], model: MemoryModel, rng: &mut TestRng) 
         };
         events.push(event);
         let writes = &mut modification_orders[location as usize];
-        if overtakes {
-            engine.overtaken_with(address, events.len() as u64);
-            writes.insert(writes.len() - 1, events.len() - 1);
+        if let Some(age) = overtaken {
+            engine.overtaken_with(address, age, events.len() as u64);
+            writes.insert(writes.len() - age, events.len() - 1);
         } else if event.writes() {
             memory[location as usize] = events.len() as u64;
             writes.push(events.len() - 1);

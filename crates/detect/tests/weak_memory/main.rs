@@ -34,7 +34,7 @@ fn outcome(events: &[Event]) -> String {
 }
 
 /// A name, a program, its weak outcome, and whether that is seen under `c11` and under `tso`.
-const LITMUS: [(&str, &str, &str, bool, bool); 27] = [
+const LITMUS: [(&str, &str, &str, bool, bool); 28] = [
     ("SB", "Wx Ry | Wy Rx", "00", true, true),
     ("SB", "Wxr Rya | Wyr Rxa", "00", true, true),
     ("SB", "Wxs Rys | Wys Rxs", "00", false, false),
@@ -48,6 +48,8 @@ const LITMUS: [(&str, &str, &str, bool, bool); 27] = [
     ("MP", "Wx Wyr | Rya Rx", "10", false, false),
     ("MP", "Wxs Wys | Rys Rxs", "10", false, false),
     ("MP", "Wx Fr Wy | Ry Fa Rx", "10", false, false),
+    // The last load is executed after the first update, and precedes it in the total order.
+    ("sequence lock", "Uxs Wy | Ry Rxs", "10", true, false),
     ("IRIW", "Wx | Wy | Rx Ry | Ry Rx", "1010", true, false),
     ("IRIW", "Wxr | Wyr | Rxa Rya | Rya Rxa", "1010", true, false),
     ("IRIW", "Wxs | Wys | Rxs Rys | Rys Rxs", "1010", false, false),
@@ -114,7 +116,7 @@ fn orders_of(action: AtomicAction) -> [MemoryOrder; 4] {
 fn every_execution_of_a_random_program_satisfies_the_axioms() {
     let mut rng = rng();
     let mut beyond_tso = 0;
-    for _ in 0..1500 {
+    for _ in 0..std::env::var("PROGRAMS").map_or(1500, |count| count.parse().unwrap()) {
         let mut program = vec![Vec::new(); rng.random_range(2..=4)];
         for _ in 0..rng.random_range(4..=12) {
             let action = [Load, Load, Load, Store, Store, Update, Fence][rng.random_range(0..7)];

@@ -97,6 +97,8 @@ impl<'a> Parties<'a> {
                     Action::Load => "reads",
                     Action::Store => "stores to",
                     Action::ReadModifyWrite | Action::Fence => "updates",
+                    Action::Wait => "wakes up spuriously from",
+                    Action::Signal => "signals",
                 };
                 further.push(Party::new(
                     Some(operation.thread),

@@ -105,6 +105,8 @@ impl Marks {
             let what = match read.load.action {
                 crate::weak::Action::Load => "reads an old value",
                 crate::weak::Action::Store => "stores a value that an earlier store replaces",
+                crate::weak::Action::Wait => "wakes up spuriously",
+                crate::weak::Action::Signal => "wakes a later waiter",
                 _ => "fails spuriously",
             };
             self.aside(at(&read.load).as_ref(), format!("{} {what}", who(read.load.thread)));

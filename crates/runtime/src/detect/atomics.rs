@@ -17,6 +17,7 @@ pub fn fence(t: ThreadId, order: MemoryOrder) {
     if order != MemoryOrder::Relaxed {
         crate::os::clock::tick();
     }
+    crate::systematic::fence(t, order, Some(SiteKind::Fence));
     unlisted_fence(t, weak::fence(t, order));
 }
 
@@ -58,7 +59,7 @@ pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
         drop(clocks);
         return functions::changed();
     }
-    let is_fence = weak::before(&mut clocks, t, site, &mut event);
+    let fence = weak::before(&mut clocks, t, site, &mut event);
     let context = clocks.atomic_begin(t, &event);
     drop(clocks);
     match OBSERVER.purpose.get() {
@@ -67,10 +68,13 @@ pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
         Purpose::Confirm if site.target => unordered::made(t, site, success),
         Purpose::Schedule | Purpose::Functions | Purpose::Confirm => {}
     }
+    if let Some(fence) = fence {
+        crate::systematic::implied_fence(t, fence == weak::Implied::Dummy);
+    }
     // The access itself lies between what the operation acquires and what it gives.
     if let Some(mut clocks) = crate::detect::clocks::clocks() {
         clocks.atomic_end(t, &event);
-        if is_fence {
+        if fence.is_some() {
             clocks.fence(t, MemoryOrder::SequentiallyConsistent);
         }
         if clocks.changes() != changes {
@@ -124,7 +128,11 @@ fn acquire_load(t: ThreadId, address: u64, size: u32, before: Option<u64>) {
 /// The thread makes a futex call, which is a full fence.
 pub fn full_fence(thread: ThreadId) {
     if weak::is_on() {
+        crate::systematic::fence(thread, MemoryOrder::SequentiallyConsistent, None);
+        // The wake-up orders two threads without any access, so the total order must follow time here.
+        change_clocks(thread, |clocks| clocks.order_in_time());
         unlisted_fence(thread, MemoryOrder::SequentiallyConsistent);
+        change_clocks(thread, |clocks| clocks.order_in_time());
     }
 }
 

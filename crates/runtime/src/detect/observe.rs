@@ -102,7 +102,9 @@ pub fn start(plan: &'static Plan) {
 
 /// The start-up is over ([`crate::process::start_up`]): sets up what `start_up_plan` leaves out of the mode.
 pub fn start_up_ended(plan: &'static Plan) {
-    plan.extension.weak.iter().for_each(weak::start);
+    if let Some(weak) = &plan.extension.weak {
+        weak::start(weak, plan.extension.second.varies_wake_ups);
+    }
     match &plan.mode {
         Mode::Statements { granules, lock_words }
         | Mode::ReadsFromStatements { granules, lock_words }
@@ -347,7 +349,7 @@ fn gone(addr: u64, len: u64, freed: bool) {
         ObjectKind::Stream,
     ];
     let mut held = Vec::new();
-
+    crate::systematic::forget(addr, len);
     objects::destroyed(addr, len, |object| {
         if freed && crate::detect::misuse::may_be_held(object.address, addr + len) {
             held.push(object);
@@ -460,6 +462,7 @@ pub fn unmapped(addr: u64, len: u64) {
 
 /// The memory is another object's from now on: its accesses are forgotten.
 pub fn forget(addr: u64, len: u64) {
+    crate::systematic::forget(addr, len);
     match OBSERVER.purpose.get() {
         Purpose::Schedule | Purpose::Functions => {}
         Purpose::Granules => shadow::clear(addr, len),

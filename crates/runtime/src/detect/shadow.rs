@@ -48,6 +48,8 @@ const ALL: [Range<u64>; 3] = {
 
 /// Beyond this many bytes pages of the shadow are given back rather than zeroed.
 const GIVE_BACK: u64 = 256 << 10;
+/// The same for side bytes. Those of a new thread's stack are untouched, so zeroing them would fault in every page.
+const GIVE_BACK_SIDE: u64 = 16 << 10;
 const PAGE: u64 = 4096;
 
 /// A cell: the contexts of the last write (low half) and the last read.
@@ -238,9 +240,9 @@ pub fn clear(address: u64, len: u64) {
         for (low, high) in [(start, first), (last, end)] {
             clear_sets(low, high);
         }
-        give_back_or_zero(cell(start) as u64, end - start);
+        give_back_or_zero(cell(start) as u64, end - start, GIVE_BACK);
         // Sets are read only where the side byte says so.
-        give_back_or_zero(side(first) as u64, (last - first) >> 6);
+        give_back_or_zero(side(first) as u64, (last - first) >> 6, GIVE_BACK_SIDE);
         if end - start >= GIVE_BACK {
             give_back(set(first) as u64, (last - first) >> 1);
         }
@@ -264,10 +266,10 @@ unsafe fn clear_sets(low: u64, high: u64) {
 
 /// # Safety
 /// The bytes are shadow.
-unsafe fn give_back_or_zero(at: u64, len: u64) {
+unsafe fn give_back_or_zero(at: u64, len: u64, threshold: u64) {
     // SAFETY: as the caller promises.
     unsafe {
-        if len < GIVE_BACK {
+        if len < threshold {
             core::ptr::write_bytes(at as *mut u8, 0, len as usize);
             return;
         }

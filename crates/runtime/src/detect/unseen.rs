@@ -191,6 +191,7 @@ fn enter(thread: ThreadId, place: UnseenPlace) {
 }
 
 fn order(thread: ThreadId) {
+    crate::systematic::give_up(deadheat_model::execution::Obstacle::UnseenCode);
     weak::barrier();
     if let Some(clocks) = &mut clocks::clocks().filter(|_| clocks::looks_for_unordered()) {
         clocks.ran_unseen_code(thread);

@@ -1,10 +1,10 @@
-//! Stale reads and spurious failures, in the runs whose plan asks for them.
+//! Stale reads, spurious failures and spurious wake-ups, in the runs whose plan asks for them.
 //!
 //! The program's own instruction makes a stale load: the old value is written to the location just before it, and the newest
 //! one is put back at the site right behind it. No other thread runs in between. The same site undoes a store that overtakes
 //! the newest one.
 
-use crate::base::held::{Held, Shared};
+use crate::base::held::{Held, RefMut, Shared};
 use crate::base::{images, report};
 use crate::detect::clocks;
 use crate::memory::stacks;
@@ -20,7 +20,7 @@ use deadheat_detect::{AtomicEvent, AtomicKind, HappensBefore, Missable};
 use deadheat_model::weak::{AtomicAction, Choice, MemoryModel};
 use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
 use deadheat_schedule::Rng;
-use deadheat_wire::object::FLAG_HAS_RESULT;
+use deadheat_wire::object::{FLAG_HAS_RESULT, FLAG_PARKS};
 use deadheat_wire::record::Record;
 use deadheat_wire::weak::{AtomicOperation, Choices, StaleRead, Weak, WeakRun};
 
@@ -48,6 +48,91 @@ struct PerThread {
     fails: bool,
 }
 
+/// What a script wants of a thread's next operations.
+#[derive(Clone, Copy, Default)]
+pub struct Scripted {
+    /// The stores that its load misses, or that its store overtakes.
+    pub age: u8,
+    /// Its weak compare-exchange fails, or its wait returns.
+    pub is_spurious: bool,
+    /// The waiters that its signal skips.
+    pub waiter: u8,
+    /// Its update is not one of a dummy variable.
+    pub is_shared: bool,
+}
+
+/// Why an atomic operation is also a full fence.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Implied {
+    /// Its instruction may be meant as one.
+    Instruction,
+    /// It updates a variable that nothing else seems to use.
+    Dummy,
+}
+
+/// What is decided.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Age,
+    Spurious,
+    Waiter,
+    NoFence,
+}
+
+static SCRIPTED: Held<Vec<Scripted>> = Held::new(Vec::new());
+/// The model has not allowed what the script wanted.
+static HAS_REFUSED: Shared<Cell<bool>> = Shared::cell(false);
+/// The value of the last store, if it has overtaken others.
+static OVERTAKING_VALUE: Shared<Cell<Option<u64>>> = Shared::cell(None);
+
+/// See [`Scripted`].
+pub fn scripted(thread: ThreadId) -> RefMut<'static, Scripted> {
+    SCRIPTED.borrow_mut().map(|all| {
+        all.resize(all.len().max(thread.index() + 1), Scripted::default());
+        &mut all[thread.index()]
+    })
+}
+
+/// Whether the model has not allowed something that the script wanted.
+pub fn has_refused() -> bool {
+    HAS_REFUSED.get()
+}
+
+/// The value of the last store, if memory does not have it.
+pub fn take_overtaking_value() -> Option<u64> {
+    OVERTAKING_VALUE.take()
+}
+
+/// Whether code may have synchronised unseen.
+pub fn is_stopped() -> bool {
+    STOPPED.get()
+}
+
+/// Whether the wait that the thread is about to begin returns at once.
+#[inline]
+pub fn wakes_spuriously(thread: ThreadId, address: u64) -> bool {
+    IS_ON.get()
+        && STATE
+            .some_mut()
+            .is_some_and(|mut state| state.wakes_spuriously(thread, address))
+}
+
+/// The position in the queue of the waiter that a signal wakes.
+#[inline]
+pub fn waiter(thread: ThreadId, address: u64, waiters: impl FnOnce() -> usize) -> usize {
+    let Some(mut state) = STATE.some_mut().filter(|_| IS_ON.get()) else {
+        return 0;
+    };
+    let others = waiters().saturating_sub(1).min(u8::MAX.into()) as u8;
+    let most = Some(others).filter(|others| *others > 0 && state.varies_wake_ups);
+    let Some(skipped) = state.choose(thread, Kind::Waiter, most) else {
+        return 0;
+    };
+    state.note(thread, AtomicAction::Signal, MemoryOrder::Relaxed, address);
+    state.record(None, skipped.into(), 0);
+    skipped.into()
+}
+
 /// An operation whose stack is known by its number.
 #[derive(Clone, Copy)]
 struct Executed(ThreadId, AtomicAction, MemoryOrder, u64, u32);
@@ -60,8 +145,9 @@ struct State {
     images: Vec<Range<u64>>,
     /// The newest value of a location that holds an old one: address, size, value.
     displaced: Option<(u64, usize, u64)>,
-    /// The operation that displaced it is a store.
-    overtakes: bool,
+    /// The stores that are overtaken, if the operation that displaced it is a store.
+    overtaken: usize,
+    varies_wake_ups: bool,
     operations: VecDeque<Executed>,
     /// Operations so far.
     count: u32,
@@ -72,7 +158,7 @@ static STATE: Held<Option<State>> = Held::new(None);
 static IS_ON: Shared<Cell<bool>> = Shared::cell(false);
 
 /// The start-up is over.
-pub fn start(plan: &'static Weak) {
+pub fn start(plan: &'static Weak, varies_wake_ups: bool) {
     let Some(clocks) = &mut clocks::clocks().filter(|clocks| clocks.keeps_full() && !STOPPED.get()) else {
         return;
     };
@@ -87,7 +173,8 @@ pub fn start(plan: &'static Weak) {
         threads: Vec::new(),
         images: images::extents(),
         displaced: None,
-        overtakes: false,
+        overtaken: 0,
+        varies_wake_ups: varies_wake_ups || matches!(plan.choices, Choices::Listed(_) | Choices::Scripted),
         operations: VecDeque::new(),
         count: 0,
     });
@@ -122,13 +209,10 @@ pub fn fence(thread: ThreadId, order: MemoryOrder) -> MemoryOrder {
     }
 }
 
-/// An atomic operation is about to take effect. Returns whether a full fence must follow it.
+/// An atomic operation is about to take effect. Returns the full fence that must follow it, if any.
 #[inline]
-pub fn before(clocks: &mut HappensBefore, thread: ThreadId, site: &Site, event: &mut AtomicEvent) -> bool {
-    STATE
-        .borrow_mut()
-        .as_mut()
-        .is_some_and(|state| state.before(clocks, thread, site, event))
+pub fn before(clocks: &mut HappensBefore, thread: ThreadId, site: &Site, event: &mut AtomicEvent) -> Option<Implied> {
+    STATE.borrow_mut().as_mut()?.before(clocks, thread, site, event)
 }
 
 /// The load or store has executed.
@@ -137,7 +221,7 @@ pub fn loaded() {
     if let Some(state) = &mut *STATE.borrow_mut()
         && let Some((address, size, newest)) = state.displaced.take()
     {
-        if core::mem::take(&mut state.overtakes) {
+        if state.overtaken > 0 {
             state.stored(address, size);
         }
         write(address, size, newest);
@@ -147,8 +231,8 @@ pub fn loaded() {
 /// A weak compare-exchange follows. It fails if the byte at `flag` is set.
 pub fn weak_exchange(thread: ThreadId, flag: u64) {
     let Some(state) = &mut *STATE.borrow_mut() else { return };
-    let is_allowed = state.plan.model == MemoryModel::C11 && !state.of(thread).fails;
-    let fails = state.choose(thread, is_allowed.then_some(0)).is_some();
+    let is_allowed = state.plan.model == MemoryModel::C11 && (!state.of(thread).fails || !state.is_random());
+    let fails = state.choose(thread, Kind::Spurious, is_allowed.then_some(0)).is_some();
     state.of(thread).fails = fails;
     if fails {
         state.run.on_x86 = false;
@@ -196,6 +280,22 @@ impl State {
         matches!(self.plan.choices, Choices::Listed(_))
     }
 
+    /// Whether the run makes its own choices. They need limits, so that loops end.
+    fn is_random(&self) -> bool {
+        matches!(self.plan.choices, Choices::Random { .. } | Choices::Pattern(_))
+    }
+
+    fn wakes_spuriously(&mut self, thread: ThreadId, address: u64) -> bool {
+        let wakes = self
+            .choose(thread, Kind::Spurious, self.varies_wake_ups.then_some(0))
+            .is_some();
+        if wakes {
+            self.note(thread, AtomicAction::Wait, MemoryOrder::Relaxed, address);
+            self.record(None, 0, 0);
+        }
+        wakes
+    }
+
     /// Keeps an operation for the report. Returns its ordering in this run.
     fn note(&mut self, thread: ThreadId, action: AtomicAction, order: MemoryOrder, address: u64) -> MemoryOrder {
         let Some(t) = table::thread(thread).filter(|_| self.is_listed()) else {
@@ -215,14 +315,28 @@ impl State {
         strengthened.map_or(order, |(_, order)| *order)
     }
 
-    /// Counts a load, a store or a weak compare-exchange, and decides about it. `most` is the highest age that is allowed.
-    fn choose(&mut self, thread: ThreadId, most: Option<u8>) -> Option<u8> {
-        let ordinal = self.of(thread).ordinal;
+    /// What the script wants of this decision.
+    fn wanted(&self, thread: ThreadId, kind: Kind) -> Option<u8> {
+        let mut own = (self.plan.choices == Choices::Scripted).then(|| scripted(thread))?;
+        match kind {
+            Kind::Age => Some(core::mem::take(&mut own.age)).filter(|age| *age > 0),
+            Kind::Spurious => core::mem::take(&mut own.is_spurious).then_some(0),
+            Kind::NoFence => Some(0),
+            Kind::Waiter => Some(core::mem::take(&mut own.waiter)).filter(|skipped| *skipped > 0),
+        }
+    }
+
+    /// Counts an operation that can have a choice, and decides about it. `most` is the highest age that is allowed.
+    fn choose(&mut self, thread: ThreadId, kind: Kind, most: Option<u8>) -> Option<u8> {
+        let (ordinal, wanted) = (self.of(thread).ordinal, self.wanted(thread, kind));
         self.of(thread).ordinal += 1;
-        let most = most.filter(|_| !STOPPED.get() && !state::scheduler().others.get())?;
+        let most = most.filter(|_| !STOPPED.get() && !state::scheduler().others.get());
+        HAS_REFUSED.update(|old| old || wanted > most && kind != Kind::NoFence);
+        let most = most?;
         self.run.opportunities += 1;
         self.of(thread).opportunities += 1;
         let age = match &self.plan.choices {
+            Choices::Scripted => wanted.filter(|wanted| *wanted <= most)?,
             Choices::Pattern(bits) => {
                 let is_due = bits >> ((self.of(thread).opportunities - 1) % 8) & 1 == 1;
                 Some(most).filter(|_| is_due && self.run.choices.len() < MAX_CHOICES)?
@@ -263,7 +377,13 @@ impl State {
         self.run.operations = last.map(|executed| executed.recorded()).collect();
     }
 
-    fn before(&mut self, clocks: &mut HappensBefore, thread: ThreadId, site: &Site, event: &mut AtomicEvent) -> bool {
+    fn before(
+        &mut self,
+        clocks: &mut HappensBefore,
+        thread: ThreadId,
+        site: &Site,
+        event: &mut AtomicEvent,
+    ) -> Option<Implied> {
         if self.displaced.is_some() {
             ending::refuse("the site behind an atomic operation is not enabled; hunt with --memory-model sc");
         }
@@ -281,14 +401,38 @@ impl State {
             self.record(None, newest, newest);
         }
         match action {
+            // As if another thread had unparked this one.
+            AtomicAction::Update if site.flags & FLAG_PARKS != 0 && self.wakes_spuriously(thread, event.address) => {
+                event.before = Some(1);
+                write(event.address, event.size as usize, 1);
+            }
             _ if site.flags & FLAG_HAS_RESULT == 0 => {}
             AtomicAction::Load => self.load(clocks, thread, event, newest),
             AtomicAction::Store => self.store(clocks, thread, event, newest),
             _ => {}
         }
-        let is_dummy = is_locked && clocks.is_scratch(thread, event.address) && self.is_variable(thread, event.address);
         // ThreadSanitizer's calls do not tell a `__sync` builtin, which is a fence, from an `__atomic` one.
-        is_dummy || site.kind == SiteKind::Assembly || is_locked && crate::site::has_calls()
+        if site.kind == SiteKind::Assembly || is_locked && crate::site::has_calls() {
+            return Some(Implied::Instruction);
+        }
+        let is_dummy =
+            is_locked && self.is_variable(thread, event.address) && self.is_dummy(clocks, thread, event.address);
+        is_dummy.then_some(Implied::Dummy)
+    }
+
+    /// Whether an update of this variable counts as a fence. Only the exhaustive search knows that a variable will be shared later
+    /// in the run. It records that as a choice, so that a replay agrees.
+    fn is_dummy(&mut self, clocks: &HappensBefore, thread: ThreadId, address: u64) -> bool {
+        let seems_dummy = clocks.is_scratch(thread, address);
+        let is_scripted = self.plan.choices == Choices::Scripted;
+        let is_shared = is_scripted && scripted(thread).is_shared;
+        let may_differ = seems_dummy && self.plan.model == MemoryModel::C11 && (is_shared || self.is_listed());
+        let differs = self.choose(thread, Kind::NoFence, may_differ.then_some(0)).is_some();
+        if is_scripted {
+            !is_shared
+        } else {
+            seems_dummy && !differs
+        }
     }
 
     /// Whether it is a static variable, or a local or thread-local one of this thread. A word on the heap is no dummy.
@@ -311,12 +455,16 @@ impl State {
     fn store(&mut self, clocks: &mut HappensBefore, thread: ThreadId, store: &AtomicEvent, newest: u64) {
         let overtakable = clocks.overtakable(thread, store);
         let most = Some(self.allowed(overtakable)).filter(|most| *most > 0);
-        let Some(label) = self.choose(thread, most).and_then(|_| clocks.overtake(store)) else {
+        let Some(age) = self.choose(thread, Kind::Age, most).map(usize::from) else {
             return;
         };
-        self.run.on_x86 &= overtakable.tso > 0;
+        let Some(label) = clocks.overtake(store, age) else {
+            self.run.choices.pop();
+            return HAS_REFUSED.set(true);
+        };
+        self.run.on_x86 &= age <= overtakable.tso;
         self.record(Some(label), 0, newest);
-        (self.displaced, self.overtakes) = (Some((store.address, store.size as usize, newest)), true);
+        (self.displaced, self.overtaken) = (Some((store.address, store.size as usize, newest)), age);
     }
 
     /// The value of an overtaking store is known once it has executed.
@@ -326,8 +474,10 @@ impl State {
         // SAFETY: the program has just stored to these bytes.
         unsafe { core::ptr::copy_nonoverlapping(address as *const u8, bytes.as_mut_ptr(), size) };
         let value = u64::from_le_bytes(bytes);
+        OVERTAKING_VALUE.set(Some(value));
+        let age = core::mem::take(&mut self.overtaken);
         if let Some(clocks) = &mut clocks::clocks() {
-            clocks.overtaken_with(address, value);
+            clocks.overtaken_with(address, age, value);
         }
         if let Some(recorded) = self.run.reads.last_mut() {
             recorded.value = value;
@@ -340,14 +490,14 @@ impl State {
         let stale = &mut self.of(thread).stale;
         let known = stale.iter().position(|(address, _)| *address == load.address);
         let in_a_row = known.map_or(0, |at| core::mem::take(&mut stale[at].1));
-        let most = Some(most).filter(|most| *most > 0 && in_a_row < MAX_IN_A_ROW);
-        let Some(age) = self.choose(thread, most).map(usize::from) else {
+        let most = Some(most).filter(|most| *most > 0 && (in_a_row < MAX_IN_A_ROW || !self.is_random()));
+        let Some(age) = self.choose(thread, Kind::Age, most).map(usize::from) else {
             return;
         };
         let Some(older) = clocks.miss(load, age) else { return };
         let stale = &mut self.of(thread).stale;
         stale[..=known.unwrap_or(3)].rotate_right(1);
-        stale[0] = (load.address, in_a_row + 1);
+        stale[0] = (load.address, in_a_row.saturating_add(1));
         self.run.on_x86 &= age <= missable.tso;
         self.record(Some(older.missed), older.value, newest);
         self.displaced = Some((load.address, load.size as usize, newest));
@@ -367,14 +517,6 @@ extern "C" fn dh_loaded() {
 fn loaded_weakly() {
     if table::me_unsettled().is_some() {
         loaded();
-    }
-}
-
-/// A detecting body is about to make a weak compare-exchange.
-#[unsafe(no_mangle)]
-extern "C" fn dh_weak_exchange(flag: u64) {
-    if let Some(t) = table::me_unsettled() {
-        weak_exchange(t.id, flag);
     }
 }
 

@@ -18,6 +18,7 @@ use crate::direct::thread_states::{Place, place, state, updates, value};
 use crate::direct::{meeting, quarantine, thread_states, unordered};
 use crate::sched::{running, search, state, token};
 use crate::site::{self, Site};
+use crate::systematic;
 use crate::thread::Thread;
 use crate::thread::table::{self, note_frame};
 use core::cell::Cell;
@@ -103,7 +104,7 @@ fn visit(site: &Site, address: u64, len: u64, frame: Frame) {
     let thread = t.id;
     match site.kind {
         SiteKind::LoadResult => return weak::loaded(),
-        SiteKind::WeakExchange => return weak::weak_exchange(thread, address),
+        SiteKind::WeakExchange => return weak_exchange(t, address, frame),
         _ => meeting::event(thread),
     }
     match site.kind {
@@ -237,6 +238,7 @@ fn atomic(t: &Thread, continues: Continues, site: &Site, statement: u64, address
     let (thread, stack) = (t.id, t.frame.get().stack);
     let (found, is_load) = (value(address, len), site.kind == SiteKind::AtomicLoad);
     search::take_last_location();
+    systematic::reaches(t, site, address, len);
     let is_undisturbed = match thread_states::operation(thread, site.kind, address, found) {
         Some(spin) => {
             spins(thread, spin, t.frame.get());
@@ -289,6 +291,7 @@ fn exchanged(t: &Thread, continues: Continues, success: bool) {
     let Some((site, address, before)) = state(thread).exchange.take() else {
         return;
     };
+    systematic::exchanged(t, success);
     atomics::atomic(thread, &site, address, u64::from(site.size), before, success);
     if success {
         state(thread).spin.progress();
@@ -428,6 +431,24 @@ unsafe extern "C" fn dh_fence(desc: u64) {
             SiteKind::UnseenCode => unseen::at_assembly(running::current(), &site),
             _ => atomics::fence(running::current(), site.order),
         }
+    }
+}
+
+/// A weak compare-exchange follows. It fails if the byte at `flag` is set.
+#[inline]
+pub fn weak_exchange(t: &Thread, flag: u64, frame: Frame) {
+    if weak::is_on() {
+        t.frame.set(frame);
+        systematic::weak_exchange(t);
+        weak::weak_exchange(t.id, flag);
+    }
+}
+
+/// A detecting body is about to make a weak compare-exchange.
+#[unsafe(no_mangle)]
+extern "C" fn dh_weak_exchange(flag: u64) {
+    if let Some(t) = table::me_unsettled() {
+        weak_exchange(t, flag, crate::base::frames::frame!());
     }
 }
 

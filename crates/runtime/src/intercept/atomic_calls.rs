@@ -106,7 +106,7 @@ macro_rules! exchanges {
         unsafe extern "C" fn $name(address: *mut $type, expected: *mut $type, value: $type, order: i32, failure: i32) -> i32 {
             let mut fails = 0u8;
             if let Some(t) = table::me_unsettled().filter(|_| $is_weak) {
-                weak::weak_exchange(t.id, (&raw mut fails).expose_provenance() as u64);
+                crate::direct::targets::weak_exchange(t, (&raw mut fails).expose_provenance() as u64, frame!());
             }
             before!(address, AtomicCompareExchange, $type, order, failure);
             // SAFETY: the program's own objects.

@@ -23,6 +23,7 @@ interpose! {
         } else {
             real!(pthread_cancel: fn(pthread_t) -> c_int)(pthread)
         };
+        crate::systematic::give_up(deadheat_model::execution::Obstacle::Unmodelled);
         point(Operation::Continue);
         result
     }

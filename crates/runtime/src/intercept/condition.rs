@@ -2,21 +2,22 @@
 //! but its clock and whether it was destroyed (glibc's flag word), and, if processes share it, counts of signals
 //! and waiters ([`shared`]).
 
-use super::{interpose, mutex, shared};
+use super::{interpose, mutex, shared, wake_ups};
 use crate::base::held::Shared;
 use crate::base::objects;
 use crate::detect::{lock_order, misuse, observe};
 use crate::os::clock;
 use crate::sched::cancel;
 use crate::sched::state::{scheduler, wake};
-use crate::sched::token::{point, wait};
-use crate::thread::table::waiting;
+use crate::sched::token::point;
+use crate::systematic::{self, Intent};
 use crate::thread::wait::{Outcome, Wait, word};
 use crate::thread::{NEVER, Thread, lock_words};
 use core::cell::Cell;
 use core::ffi::c_void;
 use core::sync::atomic::AtomicI32;
 use core::sync::atomic::Ordering::Relaxed;
+use deadheat_model::execution::Primitive;
 use deadheat_model::{LockMode, ObjectKind, Operation};
 use libc::{c_int, timespec};
 
@@ -94,6 +95,7 @@ pub unsafe fn wait_on(t: &Thread, c: u64, m: u64, deadline: Option<u64>) -> c_in
         }
         must_be_live(t, c);
         let usual = Operation::Acquire(ObjectKind::Condition, objects::object(c));
+        systematic::intends(t, Intent::Wait { mutex: m, is_timed: deadline != NEVER });
         if deadline == NEVER {
             lock_order::waits(t, ObjectKind::Condition, c, LockMode::Write, Some(m));
             point(lock_order::coming(t, Wait::Condition(c), usual));
@@ -117,9 +119,14 @@ pub unsafe fn wait_on(t: &Thread, c: u64, m: u64, deadline: Option<u64>) -> c_in
         };
         t.shared.set(is_shared);
         let next = mutex::coming(t, m);
-        let outcome = wait(t, Wait::Condition(c), next, deadline);
+        let outcome = wake_ups::wait(t, Wait::Condition(c), next, deadline);
         count_waiter(-1);
-        if outcome == Outcome::Ready {
+        // No signal has chosen this moment, so other threads may take the mutex first.
+        if matches!(outcome, None | Some(Outcome::TimedOut)) {
+            t.shared.set(false);
+            point(next);
+        }
+        if outcome == Some(Outcome::Ready) {
             observe::acquire_edge(t.id, ObjectKind::Condition, c);
             if is_shared {
                 shared::taken(t);
@@ -128,7 +135,7 @@ pub unsafe fn wait_on(t: &Thread, c: u64, m: u64, deadline: Option<u64>) -> c_in
         let relocked = mutex::lock(t, m, NEVER, count.max(1));
         cancel::test(t);
         match (relocked, outcome) {
-            (0, Outcome::TimedOut) => libc::ETIMEDOUT,
+            (0, Some(Outcome::TimedOut)) => libc::ETIMEDOUT,
             (error, _) => error,
         }
     }
@@ -136,6 +143,7 @@ pub unsafe fn wait_on(t: &Thread, c: u64, m: u64, deadline: Option<u64>) -> c_in
 
 /// Wakes one waiter or all.
 pub fn signal(t: &Thread, c: u64, all: bool) {
+    systematic::intends(t, Intent::Primitive(if all { Primitive::Broadcast } else { Primitive::TryDecrement }));
     point(Operation::Release(ObjectKind::Condition, objects::object(c)));
     scheduler().wakes.update(|old| old + 1);
     lock_order::signals(t, ObjectKind::Condition, c);
@@ -145,7 +153,7 @@ pub fn signal(t: &Thread, c: u64, all: bool) {
         must_be_live(t, c);
         is_shared(c)
     };
-    for waiter in waiting(if all { usize::MAX } else { 1 }, |w| w.wait.get() == Wait::Condition(c)) {
+    for waiter in wake_ups::woken(t, c, if all { usize::MAX } else { 1 }, |w| w.wait.get() == Wait::Condition(c)) {
         if !edge {
             observe::release_edge(t.id, ObjectKind::Condition, c);
             edge = true;

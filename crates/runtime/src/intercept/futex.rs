@@ -1,6 +1,7 @@
 //! `syscall`: futex operations are modelled (C++20 waits, Rust's std and others sleep by them), likewise
 //! `sched_yield` and `getrandom`; everything else goes to the kernel.
 
+use super::wake_ups;
 use crate::base::frames::frame;
 use crate::base::sys::{c_result, fail, syscall6};
 use crate::base::{not_modelled, objects};
@@ -9,6 +10,7 @@ use crate::os::clock;
 use crate::sched::running::me;
 use crate::sched::state::{progress, wake};
 use crate::sched::token::{point, wait};
+use crate::systematic::{self, Intent};
 use crate::thread::table::first_waiting;
 use crate::thread::wait::{Outcome, Wait, word};
 use crate::thread::{NEVER, Thread};
@@ -42,10 +44,17 @@ fn bits(call: &Call) -> u32 {
     }
 }
 
+/// The exhaustive search has a model of plain waits and wake-ups only.
+fn modelled(call: &Call, intent: Intent) -> Intent {
+    let is_plain = call.operation & libc::FUTEX_CMD_MASK != libc::FUTEX_WAIT_REQUEUE_PI && bits(call) == ALL;
+    if is_plain { intent } else { Intent::Unmodelled }
+}
+
 unsafe fn futex_wait(t: &Thread, call: &Call) -> c_int {
     let acquire = Operation::Acquire(ObjectKind::Futex, objects::object(call.address));
-    point(acquire);
     let time = call.fourth as *const timespec;
+    systematic::intends(t, modelled(call, Intent::FutexWait { expected: call.value, is_timed: !time.is_null() }));
+    point(acquire);
     let realtime = call.operation & libc::FUTEX_CLOCK_REALTIME != 0;
     // SAFETY: the caller's time-out and word.
     let (deadline, value) = unsafe {
@@ -69,9 +78,14 @@ unsafe fn futex_wait(t: &Thread, call: &Call) -> c_int {
         return fail(libc::EINVAL);
     };
     if value != call.value {
+        systematic::skips_wait(t);
         return refuse(t, call.address);
     }
-    match wait(t, Wait::Futex(call.address, bits(call)), Operation::Continue, deadline) {
+    let outcome = match call.operation & libc::FUTEX_CMD_MASK {
+        libc::FUTEX_WAIT_REQUEUE_PI => Some(wait(t, Wait::Futex(call.address, ALL), Operation::Continue, deadline)),
+        _ => wake_ups::wait(t, Wait::Futex(call.address, bits(call)), Operation::Continue, deadline),
+    };
+    match outcome.unwrap_or(Outcome::Ready) {
         Outcome::Ready => 0,
         Outcome::TimedOut => fail(libc::ETIMEDOUT),
         // SAFETY: the same arguments. The kernel restarts only a wait without a timeout.
@@ -92,14 +106,14 @@ fn acquire(t: &Thread, address: u64) {
 }
 
 /// Wakes up to `count` waiters of an address whose bits meet `mask`.
-fn futex_wake(address: u64, count: u32, mask: u32) -> c_int {
+fn futex_wake(t: &Thread, address: u64, count: u32, mask: u32) -> c_int {
     let mut woken = 0;
     let meets = |t: &Thread| match t.wait.get() {
         Wait::Futex(0, _) => t.futexes.borrow().contains(&address),
         Wait::Futex(a, bits) => a == address && bits & mask != 0,
         _ => false,
     };
-    for waiter in crate::thread::table::waiting(count as usize, meets) {
+    for waiter in wake_ups::woken(t, address, count as usize, meets) {
         waiter.woken_by.set(Some(address));
         wake(waiter);
         woken += 1;
@@ -174,8 +188,9 @@ unsafe fn futex(t: &Thread, call: &Call) -> Option<c_int> {
             return Some(result);
         }
         libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => {
+            systematic::intends(t, modelled(call, Intent::FutexWake(call.value)));
             point(release);
-            futex_wake(call.address, call.value, bits(call))
+            futex_wake(t, call.address, call.value, bits(call))
         }
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
             point(release);
@@ -183,7 +198,7 @@ unsafe fn futex(t: &Thread, call: &Call) -> Option<c_int> {
             if command == libc::FUTEX_CMP_REQUEUE && unsafe { word(call.address) }.load(Relaxed) as u32 != call.third {
                 return Some(refuse(t, call.address));
             }
-            futex_wake(call.address, call.value, ALL) + requeue(call.address, call.second, call.fourth as u32)
+            futex_wake(t, call.address, call.value, ALL) + requeue(call.address, call.second, call.fourth as u32)
         }
         libc::FUTEX_WAKE_OP => {
             point(release);
@@ -192,10 +207,10 @@ unsafe fn futex(t: &Thread, call: &Call) -> Option<c_int> {
             atomics::library_store(t.id, call.second, 4);
             // SAFETY: the caller's word.
             let also = unsafe { wake_operation(call.second, call.third) };
-            let first = futex_wake(call.address, call.value, ALL);
+            let first = futex_wake(t, call.address, call.value, ALL);
             first
                 + if also {
-                    futex_wake(call.second, call.fourth as u32, ALL)
+                    futex_wake(t, call.second, call.fourth as u32, ALL)
                 } else {
                     0
                 }
@@ -221,7 +236,7 @@ unsafe fn futex(t: &Thread, call: &Call) -> Option<c_int> {
                 return Some(refuse(t, call.address));
             }
             // Each goes on to wait for the second word by itself.
-            futex_wake(call.address, call.value.saturating_add(call.fourth as u32), ALL)
+            futex_wake(t, call.address, call.value.saturating_add(call.fourth as u32), ALL)
         }
         libc::FUTEX_LOCK_PI | FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI | libc::FUTEX_UNLOCK_PI => {
             // SAFETY: the caller's word and time-out.

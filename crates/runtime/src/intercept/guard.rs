@@ -7,9 +7,11 @@ use crate::detect::{atomics, observe};
 use crate::sched::running::me;
 use crate::sched::state::progress;
 use crate::sched::token::{point, wait};
+use crate::systematic::{self, Intent};
 use crate::thread::NEVER;
 use crate::thread::wait::Wait;
 use core::sync::atomic::{AtomicU8, AtomicUsize, Ordering::*};
+use deadheat_model::execution::{Obstacle, Primitive};
 use deadheat_model::{ObjectKind, Operation};
 use libc::c_int;
 
@@ -55,6 +57,7 @@ pub unsafe extern "C" fn __cxa_guard_acquire(guard: Guard) -> c_int {
     t.frame.set(frame!());
     let a = guard as u64;
     let acquire = Operation::Acquire(ObjectKind::Once, objects::object(a));
+    systematic::intends(t, Intent::Guard(Primitive::OnceBegin));
     point(acquire);
     loop {
         if bytes[0].load(Relaxed) != 0 {
@@ -85,6 +88,9 @@ pub unsafe extern "C" fn __cxa_guard_release(guard: Guard) {
         return unsafe { core::mem::transmute::<usize, unsafe extern "C" fn(Guard)>(found)(guard) };
     }
     if let Some(t) = &t {
+        t.frame.set(frame!());
+        systematic::intends(t, Intent::Guard(Primitive::OnceEnd));
+        point(Operation::Release(ObjectKind::Once, objects::object(guard as u64)));
         progress();
         observe::release_edge(t.id, ObjectKind::Once, guard as u64);
         // Compiled code loads the first byte inline and calls nobody when it is set.
@@ -113,6 +119,7 @@ pub unsafe extern "C" fn __cxa_guard_abort(guard: Guard) {
         return unsafe { core::mem::transmute::<usize, unsafe extern "C" fn(Guard)>(found)(guard) };
     }
     if let Some(t) = me() {
+        systematic::give_up(Obstacle::Unmodelled);
         observe::release_edge(t.id, ObjectKind::Once, guard as u64);
     }
     // SAFETY: the compiler's guard variable.

@@ -72,6 +72,7 @@ mod test_barrier;
 mod thread_state;
 mod timers;
 pub mod unmodelled;
+mod wake_ups;
 
 /// `interpose! { fn name(thread; arguments…) -> type { … } }`: an exported function that stands in front of
 /// the real one of this name; `thread` is the calling thread's record. A block after `recorded` runs before the real function in

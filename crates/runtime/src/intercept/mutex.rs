@@ -13,12 +13,14 @@ use crate::detect::{journal, lock_order, misuse, observe};
 use crate::os::clock;
 use crate::sched::running;
 use crate::sched::token::{self, point, released, wait};
+use crate::systematic::{self, Intent};
 use crate::thread::lock_words::{KIND, OWNER, ROBUST, SHARED, owner_died};
 use crate::thread::wait::{Outcome, Wait, word};
 use crate::thread::{NEVER, Thread, lock_words, table};
 use core::ffi::c_void;
 use core::sync::atomic::AtomicI32;
 use core::sync::atomic::Ordering::{Relaxed, Release};
+use deadheat_model::execution::Primitive;
 use deadheat_model::{LockMode, ObjectKind, Operation, ThreadId};
 use libc::{c_int, timespec};
 
@@ -238,6 +240,7 @@ pub fn abandon(t: &Thread) {
 }
 
 unsafe fn timed(t: &Thread, a: u64, deadline: Option<u64>) -> c_int {
+    systematic::intends(t, Intent::Unmodelled);
     point(acquire(a));
     match deadline {
         // SAFETY: the caller's mutex.
@@ -320,6 +323,7 @@ interpose! {
     }
     fn pthread_mutex_trylock(t; mutex: *mut c_void) -> c_int {
         let a = mutex as u64;
+        systematic::intends(t, Intent::Primitive(Primitive::TryLock));
         point(acquire(a));
         ceiling(a);
         let kind = word(a + KIND).load(Relaxed);
@@ -356,6 +360,7 @@ interpose! {
     fn pthread_mutex_setprioceiling(t; mutex: *mut c_void, new: c_int, old: *mut c_int) -> c_int {
         let a = mutex as u64;
         let Some(ceiling) = ceiling(a).filter(|_| (1..=99).contains(&new)) else { return libc::EINVAL };
+        systematic::intends(t, Intent::Unmodelled);
         point(coming(t, a));
         let status = lock(t, a, NEVER, 1);
         if status != 0 {

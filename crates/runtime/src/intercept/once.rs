@@ -9,6 +9,7 @@ use crate::detect::observe;
 use crate::sched::running::me;
 use crate::sched::state::progress;
 use crate::sched::token::{point, wait};
+use crate::systematic;
 use crate::thread::lock_words::RUNNING;
 use crate::thread::wait::{Wait, word};
 use crate::thread::{NEVER, Thread};
@@ -30,6 +31,7 @@ extern "C" fn initialise() {
         return;
     };
     routine();
+    point(Operation::Release(ObjectKind::Once, objects::object(control)));
     progress();
     observe::release_edge(t.id, ObjectKind::Once, control);
 }
@@ -41,6 +43,8 @@ pub unsafe fn once(t: &Thread, a: u64, routine: extern "C" fn()) -> c_int {
     unsafe {
         if word(a).load(Relaxed) != DONE {
             point(acquire);
+        } else {
+            systematic::passes_once(t, a);
         }
         loop {
             match word(a).load(Relaxed) {

@@ -6,11 +6,13 @@ use crate::base::objects;
 use crate::detect::{lock_order, misuse, observe};
 use crate::os::clock;
 use crate::sched::token::{self, point, released, wait};
+use crate::systematic::{self, Intent};
 use crate::thread::lock_words::{SHARED_AT, WRITER, readable, writable};
 use crate::thread::wait::{Outcome, Wait, word};
 use crate::thread::{NEVER, Thread};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
+use deadheat_model::execution::Primitive;
 use deadheat_model::{LockMode, ObjectKind, Operation};
 use libc::{c_int, timespec};
 
@@ -58,6 +60,7 @@ unsafe fn read_lock(t: &Thread, a: u64, deadline: Option<u64>) -> c_int {
             acquire(a)
         }
     };
+    systematic::intends(t, Intent::until(deadline, Primitive::ReadLock));
     point(next(t));
     // SAFETY: the caller's lock.
     unsafe {
@@ -89,6 +92,7 @@ unsafe fn write_lock(t: &Thread, a: u64, deadline: Option<u64>) -> c_int {
             acquire(a)
         }
     };
+    systematic::intends(t, Intent::until(deadline, Primitive::Lock));
     point(next(t));
     // SAFETY: the caller's lock.
     unsafe {
@@ -127,6 +131,7 @@ interpose! {
         write_lock(t, lock as u64, clock::absolute(until, id))
     }
     fn pthread_rwlock_tryrdlock(t; lock: *mut c_void) -> c_int {
+        systematic::intends(t, Intent::Primitive(Primitive::TryReadLock));
         let a = lock as u64;
         point(acquire(a));
         must_be_live(t, a);
@@ -139,6 +144,7 @@ interpose! {
         0
     }
     fn pthread_rwlock_trywrlock(t; lock: *mut c_void) -> c_int {
+        systematic::intends(t, Intent::Primitive(Primitive::TryLock));
         let a = lock as u64;
         point(acquire(a));
         must_be_live(t, a);

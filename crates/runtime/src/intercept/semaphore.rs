@@ -8,10 +8,12 @@ use crate::os::clock;
 use crate::sched::cancel;
 use crate::sched::state::progress;
 use crate::sched::token::{point, wait};
+use crate::systematic::{self, Intent};
 use crate::thread::wait::{Outcome, Wait, word};
 use crate::thread::{NEVER, Thread};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
+use deadheat_model::execution::Primitive;
 use deadheat_model::{LockMode, ObjectKind, Operation};
 use libc::{c_int, timespec};
 
@@ -60,6 +62,7 @@ unsafe fn wait_for(t: &Thread, a: u64, deadline: Option<u64>) -> c_int {
             acquire(a)
         }
     };
+    systematic::intends(t, Intent::until(deadline, Primitive::Decrement));
     point(next(t));
     cancel::test(t);
     // SAFETY: the caller's semaphore.
@@ -95,6 +98,7 @@ interpose! {
         wait_for(t, sem as u64, clock::absolute(until, id))
     }
     fn sem_trywait(t; sem: *mut c_void) -> c_int {
+        systematic::intends(t, Intent::Primitive(Primitive::TryDecrement));
         point(acquire(sem as u64));
         must_be_initialised(t, sem as u64);
         if take(t, sem as u64) {
@@ -117,6 +121,7 @@ interpose! {
         0
     }
     fn sem_getvalue(t; sem: *mut c_void, value: *mut c_int) -> c_int {
+        systematic::intends(t, Intent::Unmodelled);
         point(acquire(sem as u64));
         *value = word(sem as u64).load(Relaxed);
         // It tells of posts and of waits.

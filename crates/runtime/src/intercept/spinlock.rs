@@ -4,10 +4,12 @@ use super::interpose;
 use crate::base::objects;
 use crate::detect::{lock_order, misuse, observe};
 use crate::sched::token::{self, point, released, wait};
+use crate::systematic::{self, Intent};
 use crate::thread::NEVER;
 use crate::thread::wait::{Wait, word};
 use core::ffi::c_void;
 use core::sync::atomic::Ordering::Relaxed;
+use deadheat_model::execution::Primitive;
 use deadheat_model::{LockMode, ObjectKind, Operation};
 use libc::c_int;
 
@@ -34,6 +36,7 @@ interpose! {
     }
     fn pthread_spin_trylock(t; lock: *mut c_void) -> c_int {
         let a = lock as u64;
+        systematic::intends(t, Intent::Primitive(Primitive::TryLock));
         point(acquire(a));
         if word(a).compare_exchange(0, 1, Relaxed, Relaxed).is_err() {
             super::mutex::failed_try(t);

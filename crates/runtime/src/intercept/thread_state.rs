@@ -91,7 +91,7 @@ interpose! {
     }
     fn mprotect(_t; address: *mut c_void, size: size_t, protection: c_int) -> c_int {
         protects(address, size, protection);
-        crate::detect::weak::barrier();
+        interrupts_others(address, size);
         real!(mprotect: fn(*mut c_void, size_t, c_int) -> c_int)(address, size, protection)
     }
     fn pkey_alloc(_t; flags: c_uint, rights: c_uint) -> c_int {
@@ -100,7 +100,7 @@ interpose! {
     }
     fn pkey_mprotect(_t; address: *mut c_void, size: size_t, protection: c_int, key: c_int) -> c_int {
         protects(address, size, protection);
-        crate::detect::weak::barrier();
+        interrupts_others(address, size);
         real!(pkey_mprotect: fn(*mut c_void, size_t, c_int, c_int) -> c_int)(address, size, protection, key)
     }
     fn sigaltstack(t; new: *const c_void, old: *mut c_void) -> c_int {
@@ -190,5 +190,19 @@ pub fn looks_at(t: &Thread, path: *const c_char) {
     const BEGIN: &[u8; 16] = b"/proc/thread-sel";
     if exchanges() && memory::peek(path as u64, 16) == BEGIN {
         go_home(t);
+    }
+}
+
+/// A change of protection is a barrier for all threads if the kernel must flush their translations of a page. It need not for a page that
+/// was never used, such as the guard page that Rust gives each new thread.
+fn interrupts_others(address: *mut c_void, size: size_t) {
+    if !crate::detect::weak::is_on() {
+        return;
+    }
+    let mut is_resident = 0u8;
+    // SAFETY: the kernel writes one byte for one page.
+    let is_known = size <= 4096 && unsafe { crate::base::sys::sys!(libc::SYS_mincore, address, size, &raw mut is_resident) } == 0;
+    if !is_known || is_resident & 1 != 0 {
+        crate::detect::weak::barrier();
     }
 }

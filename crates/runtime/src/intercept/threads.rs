@@ -14,6 +14,7 @@ use crate::detect::{journal, lock_order, misuse, observe};
 use crate::os::clock;
 use crate::sched::token::{self, point, wait};
 use crate::sched::{cancel, state, stuck, switching};
+use crate::systematic::{self, Intent};
 use crate::thread::wait::{Outcome, Wait};
 use crate::thread::{NEVER, StartRoutine, Thread, table, tls};
 use alloc::vec::Vec;
@@ -286,6 +287,7 @@ pub unsafe fn join(t: &Thread, pthread: pthread_t, result: *mut *mut c_void, dea
         lock_order::waits_for_end(t, child.id);
         point(lock_order::coming(t, Wait::Join(child.id), usual));
     } else {
+        systematic::intends(t, Intent::Unmodelled);
         point(usual);
     }
     cancel::test(t);
@@ -378,6 +380,7 @@ interpose! {
         if refuses_join(t, child) {
             return libc::EINVAL;
         }
+        systematic::intends(t, Intent::Unmodelled);
         point(Operation::Join(child.id));
         if !child.ended.get() {
             mutex::failed_try(t);

@@ -12,7 +12,7 @@ use deadheat_wire::record::{EndKind, Ended, Record};
 pub fn record(how: EndKind, place: Option<Place>) {
     crate::detect::journal::settle_own();
     crate::intercept::mutex::process_ends();
-    if matches!(how, EndKind::Exit(_)) {
+    if matches!(how, EndKind::Exit(_)) && !crate::systematic::was_cut() {
         crate::detect::misuse::process_ends();
         crate::detect::hazards::process_ends();
     }
@@ -31,6 +31,7 @@ pub fn record(how: EndKind, place: Option<Place>) {
     if matches!(how, EndKind::Deadlock | EndKind::Hang) {
         crate::sched::tasks::record();
     }
+    crate::systematic::finish(how);
     observe::finish();
     crate::detect::successions::finish();
     crate::sched::search::finish();

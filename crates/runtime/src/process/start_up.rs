@@ -42,4 +42,5 @@ pub fn end() {
     state::scheduler().trail.record_switches(plan.record_schedule);
     state::scheduler().stalls.restrict(plan.extension.second.stall_limit);
     observe::start_up_ended(plan);
+    plan.extension.second.script.iter().for_each(crate::systematic::start);
 }

@@ -41,6 +41,8 @@ pub struct Scheduler {
     /// Descriptors were looked at since the policy was asked last: whoever waits for one may time out.
     pub(super) polled: Cell<bool>,
     pub(super) policy: Held<Option<AnyPolicy>>,
+    /// Every scheduling point is decided by [`crate::events::pick`].
+    pub is_scripted: Cell<bool>,
     /// Points at which the running thread goes on count towards the next look at descriptors: under policies
     /// that switch at any point, not under fifo and replay.
     pub(super) restless: Cell<bool>,
@@ -81,6 +83,7 @@ static SCHEDULER: Shared<Scheduler> = Shared(Scheduler {
     told: Cell::new(false),
     polled: Cell::new(false),
     policy: Held::new(None),
+    is_scripted: Cell::new(false),
     restless: Cell::new(false),
     standing: Cell::new(0),
     leaving: Cell::new(None),

@@ -14,6 +14,7 @@ mod pick;
 mod preemption;
 mod stall_time;
 
+pub use pick::is_near;
 pub use preemption::without_preemption;
 pub use stall_time::clock_read;
 

@@ -77,7 +77,11 @@ impl Work<'_> {
         } else if let Some(file) = phase.sites.unlisted().next() {
             notices.push(Limit::LinkedFilesUnknown(file.into()).into());
         }
-        notices.extend((progress.groups_left_out > 0).then(|| Limit::GroupsNotTried(progress.groups_left_out).into()));
+        let has_made_all = progress.executions.is_some_and(|executions| executions.is_exhaustive());
+        notices.extend(
+            (progress.groups_left_out > 0 && !has_made_all)
+                .then(|| Limit::GroupsNotTried(progress.groups_left_out).into()),
+        );
         notices.extend(phase.sampled.then_some(Notice::HandOffsSampled));
         let cases = trials.candidates.iter().zip(&trials.cases);
         let proven_only =

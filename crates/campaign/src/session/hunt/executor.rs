@@ -138,7 +138,7 @@ pub(in crate::session) fn hunt_one(
         Store::open(&directory)?
     };
     let Given {
-        journal,
+        mut journal,
         footprints,
         mut suite,
     } = given;
@@ -161,8 +161,10 @@ pub(in crate::session) fn hunt_one(
         .as_ref()
         .map_or((&no_suite.0, &no_suite.1), |suite| (suite.coverage, suite.codes));
     let earlier_functions = suite.as_mut().map(|suite| std::mem::take(&mut suite.earlier_functions));
+    let mut planner = Planner::new(settings(&options, &rules, suite.is_some()));
+    planner.resume(journal.explorer.take());
     let mut executor = Executor {
-        planner: Planner::new(settings(&options, &rules, suite.is_some())),
+        planner,
         bench: Bench {
             options: &options,
             collector,
@@ -226,6 +228,8 @@ fn settings(options: &Options, rules: &Rules, is_in_suite: bool) -> Settings {
         has_fixed_tries: options.runs.is_some() || options.tries.is_some(),
         max_optional_runs: options.runs.into_iter().chain(options.walks).min(),
         memory_model: options.memory_model,
+        max_spurious: options.max_spurious,
+        shard: options.shard,
         probes_length: !is_in_suite,
         starts_with_baseline: options.client.is_some(),
         fails_fast: options.is_enough(Verdict::Real),
@@ -305,7 +309,14 @@ impl Executor<'_> {
 
     /// Does the items, which are all of one kind. Returns the results of those that were done, which are the first ones.
     fn execute(&mut self, batch: &[Item]) -> Result<Vec<Observation>, HuntError> {
-        self.bench.progress.phase(activity(&batch[0]), self.bench.stage.runs());
+        match self
+            .planner
+            .executions()
+            .filter(|_| matches!(batch[0], Item::Execute(_)))
+        {
+            Some(executions) => self.bench.progress.executions(&executions, self.bench.stage.runs()),
+            None => self.bench.progress.phase(activity(&batch[0]), self.bench.stage.runs()),
+        }
         match batch[0] {
             Item::Check(scope) => return Ok(Vec::from_iter(self.check(scope)?)),
             Item::Baseline { is_cheap } => return Ok(vec![self.take_baseline(is_cheap)?]),
@@ -327,6 +338,7 @@ impl Executor<'_> {
             Item::Rank { hand_offs, proven } => work.rank(trials, phase, hand_offs, proven),
             Item::Try { .. } => work.direct(batch, trials, phase),
             Item::Minimise(allowance) => work.minimise(trials, allowance, false, phase),
+            Item::Execute(_) => return Ok(work.run_executions(batch, phase, trials, &mut self.edges)),
             _ => return Ok(work.run_schedules(batch, phase, trials, &mut self.edges)),
         }
         // An item that the budget cut leaves its work in the facts, where the planner would find it again.
@@ -341,7 +353,7 @@ impl Executor<'_> {
         let state = &mut self.bench.state;
         match item {
             Item::Baseline { .. } => {}
-            Item::Check(_) | Item::Detect { .. } => state.detecting += time,
+            Item::Check(_) | Item::Detect { .. } | Item::Execute(_) => state.detecting += time,
             Item::Random(_) => (state.confirming, state.exploring) = (state.confirming + time, state.exploring + time),
             _ => state.confirming += time,
         }
@@ -378,6 +390,9 @@ impl Executor<'_> {
             hunt.trouble.get_or_insert_with(|| Trouble::of(error));
         }
         let was_cut = !progress.is_finished || stats.inconclusive > 0;
+        // After a failure, the next hunt must find it again.
+        let has_failed = progress.executions.is_some_and(|executions| executions.failed > 0);
+        self.edges.journal.explorer = self.planner.take_explorer().filter(|_| !has_failed);
         let code = |location| self.edges.journal.edges.get(location).map(|(code, _)| *code);
         let searched = Searched {
             was_cut,
@@ -395,7 +410,7 @@ impl Executor<'_> {
 /// What the progress line calls an item.
 fn activity(item: &Item) -> &'static str {
     match item {
-        Item::Check(_) | Item::Detect { .. } | Item::FreedUses(..) => "detecting",
+        Item::Check(_) | Item::Detect { .. } | Item::FreedUses(..) | Item::Execute(_) => "detecting",
         Item::Baseline { .. } => "baseline runs",
         Item::Prove { .. } | Item::JudgeFailures | Item::Rank { .. } | Item::Try { .. } => "confirming",
         Item::ShortenStalls(_) | Item::EndStallSearch | Item::Minimise(_) => "minimising",

@@ -59,6 +59,12 @@ impl Work<'_> {
                 .min()
                 .unwrap_or(0),
             has_harmful_race: program.has_harmful_race || trials.cases.iter().any(|case| case.harm.is_some()),
+            has_finding: !state.failures.is_empty()
+                || state.has_seen_misuse
+                || state.weak.bad.is_some()
+                || !state.weak.races.is_empty()
+                || proofs().next().is_some()
+                || phase.candidates.iter().any(|candidate| candidate.precise),
             has_failure: !state.failures.is_empty(),
             stale_failure_on_x86: state.weak.bad.as_ref().map(|bad| weak::is_on_x86(&bad.shown.run)),
             ..program
@@ -73,6 +79,11 @@ impl Work<'_> {
             frees: phase.sites.frees() || phase.sites.has_calls(),
             has_few_statements: searches && phase.sites.plain_accesses(FEW_STATEMENTS).is_some(),
             can_read_stale: self.wants_weak(phase) && self.without_stale_reads(phase).is_empty(),
+            can_vary_wake_ups: (self.options.max_spurious > 0
+                && self.can_differ()
+                && self.without_stale_reads(phase).is_empty())
+            .then(|| phase.sites.has_weak_atomics()),
+            can_enumerate: self.cannot_enumerate(phase).is_none(),
             has_harmful_race: searches && self.has_stored_harmful_race(),
             ..Facts::default()
         }

@@ -251,9 +251,14 @@ impl Work<'_> {
         let usual = &self.judge.rules.plan;
         match item {
             Item::Detect { scope, schedule, .. } => schedule.apply(&scope.apply(phase.plan(usual))),
-            Item::StaleReads { scope, schedule, weak } => {
+            Item::StaleReads {
+                scope,
+                schedule,
+                weak,
+                varies_wake_ups,
+            } => {
                 let mut plan = schedule.apply(&scope.apply(phase.plan(usual)));
-                plan.extension.weak = Some(weak.clone());
+                (plan.extension.weak, plan.extension.second.varies_wake_ups) = (Some(weak.clone()), *varies_wake_ups);
                 // A timing assumption that is known would end most of these runs early.
                 let has_stalls = !self.stage.ends.stalled.all().is_empty();
                 if has_stalls { self.without_stalls(plan) } else { plan }

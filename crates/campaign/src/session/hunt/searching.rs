@@ -69,6 +69,7 @@ impl Work<'_> {
             run,
             cost,
             news: news as u32,
+            expansion: None,
         })
     }
 

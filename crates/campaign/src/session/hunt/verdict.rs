@@ -7,6 +7,7 @@ use crate::predict::phase_one::PhaseOne;
 use crate::program::context::Context;
 use deadheat_confirm::Outcome;
 use deadheat_confirm::candidate::Settled;
+use deadheat_model::Verdict;
 use deadheat_planner::{Effort, Progress};
 use deadheat_report::completeness::{self, Search};
 use deadheat_report::finding::{AtomicityCandidate, Finding, Stats};
@@ -18,6 +19,7 @@ pub(in crate::session) fn reported(effort: Effort) -> completeness::Effort {
         Effort::Quick => completeness::Effort::Quick,
         Effort::Normal => completeness::Effort::Normal,
         Effort::Thorough => completeness::Effort::Thorough,
+        Effort::Exhaustive => completeness::Effort::Exhaustive,
     }
 }
 
@@ -82,6 +84,16 @@ impl Work<'_> {
             let mut remaining = self.remaining(&stats, judged, phase, progress);
             let count = findings.iter().filter(|finding| finding.unproven.is_some()).count() as u32;
             remaining.extend((count > 0).then_some(Remaining::UnprovenRaces { count }));
+            if !self.baseline.has_one_schedule() {
+                let is_proven = findings.iter().any(|finding| finding.verdict >= Verdict::Real);
+                let has_findings = stats.suppressed > 0
+                    || count > 0
+                    || findings.iter().any(|finding| finding.verdict > Verdict::Suspected);
+                let executions = self.executions(progress.executions.as_ref(), phase, has_findings);
+                let is_lacking = self.options.requires_exhaustive && !is_proven && executions.shortfall.is_some();
+                remaining.extend(is_lacking.then_some(Remaining::NotExhaustive { count: 1 }));
+                stats.executions = Some(executions);
+            }
             stats.conclude(remaining);
             stats.effort = Some(reported(self.options.effort));
             stats.disabled = self.disabled_searches(phase);
@@ -100,7 +112,11 @@ impl Work<'_> {
         let untried = (pairs.count() + rings.count() + self.undecided_stalls(judged)) as u32;
         let (quiet, untested) = (progress.is_quiet, progress.untested);
         let is_cut = !progress.is_finished && !self.has_enough() && !self.interrupted() && self.state.trouble.is_none();
+        let is_enumerating =
+            self.options.effort == Effort::Exhaustive && progress.executions.is_some_and(|made| !made.is_finished);
+        let (has_executions_left, is_cut) = (is_cut && is_enumerating, is_cut && !is_enumerating);
         let reasons = [
+            (has_executions_left, Remaining::Executions),
             (untried > 0, Remaining::UntriedCandidates { count: untried }),
             (
                 // An interrupt stops the runs under way too; a higher limit would not help them.

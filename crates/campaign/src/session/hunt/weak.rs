@@ -85,7 +85,11 @@ impl Work<'_> {
             ..run
         };
         Ok(Uneventful {
-            observation: Observation { run, cost, news: 0 },
+            observation: Observation {
+                run,
+                cost,
+                ..Observation::default()
+            },
             suspicions,
         })
     }
@@ -134,9 +138,12 @@ impl Work<'_> {
     }
 
     pub(super) fn wants_weak(&self, phase: &PhaseOne) -> bool {
-        let is_asked = self.options.memory_model != MemoryModel::Sc && self.searches();
-        let can_differ = self.baseline.always_fails().is_none() && !self.baseline.has_one_schedule();
-        is_asked && can_differ && phase.sites.has_weak_atomics()
+        self.options.memory_model != MemoryModel::Sc && self.can_differ() && phase.sites.has_weak_atomics()
+    }
+
+    /// Whether the hunt looks for runs that end otherwise than the baseline runs, which pass.
+    pub(super) fn can_differ(&self) -> bool {
+        self.searches() && self.baseline.always_fails().is_none() && !self.baseline.has_one_schedule()
     }
 
     /// Finds the orderings that would forbid the stale reads of these findings: in the user's code, else in a

@@ -209,6 +209,7 @@ impl Examination {
             } else {
                 options.effort
             },
+            requires_exhaustive: options.requires_exhaustive && first.threaded && !first.is_reused(),
             previous_run: Some(first.summary.clone()),
             isolate: options.isolate && !self.needs_real_system,
             ..options.clone()
@@ -273,6 +274,7 @@ impl Examination {
             Some(_) if has_findings => continuation.forget(),
             Some(clean) => {
                 (stats.search, stats.disabled) = (clean.search.clone(), clean.disabled.clone());
+                self.result.set_executions(clean.executions);
                 (stats.search.schedules_reused, stats.effort) = (0, Some(reported(options.effort)));
                 stats
                     .commands
@@ -286,6 +288,7 @@ impl Examination {
                 // What a suppression has matched must be counted again in each run.
                 let clean = (is_clean && stats.suppressed == 0).then(|| Clean {
                     search: stats.search.clone(),
+                    executions: self.result.executions,
                     disabled: stats.disabled.clone(),
                     tested: self.tested.clone(),
                 });
@@ -314,7 +317,7 @@ impl Examination {
         };
         self.result.timing = ids(Verdict::Timing..=Verdict::Timing);
         let ids = ids(Verdict::Real..=Verdict::Harmful);
-        let remaining = report.stats.remaining.clone();
+        let (remaining, executions) = (report.stats.remaining.clone(), report.stats.executions);
         let status = match (!has_findings, remaining.is_empty()) {
             (false, _) => TestStatus::Findings,
             (true, false) => TestStatus::Incomplete,
@@ -344,6 +347,7 @@ impl Examination {
             (self.result.reason, self.lacks_detection) = (Some(Reason::Text(trouble.to_string())), true);
         }
         self.result.set_findings(ids);
+        self.result.set_executions(executions.filter(|_| first.threaded));
     }
 }
 

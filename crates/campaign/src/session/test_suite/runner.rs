@@ -387,6 +387,7 @@ impl<'a> Runner<'a> {
         let runs_alone = test.serial || !test.locks.is_empty();
         Options {
             effort: settings.effort,
+            requires_exhaustive: settings.requires_exhaustive,
             budget: Some(share.map_or(settings.budget, |share| share.min(settings.budget))),
             limit: settings.limit,
             warnings: settings.warnings.clone(),

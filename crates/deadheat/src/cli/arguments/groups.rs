@@ -13,6 +13,24 @@ pub struct Completeness {
     /// Exit with status 3 if nothing was found and the hunt is incomplete
     #[arg(long)]
     pub require_complete: bool,
+    /// Exit with status 3 if nothing was found and not every execution was tried. It implies --effort exhaustive, within the usual budget
+    #[arg(long)]
+    pub require_exhaustive: bool,
+}
+
+impl Completeness {
+    /// Whether an incomplete hunt fails. One that is required to be exhaustive is incomplete otherwise.
+    pub fn is_required(self) -> bool {
+        self.require_complete || self.require_exhaustive
+    }
+
+    /// Makes a hunt with these options do what is required, unless the user has `named` an effort.
+    pub fn apply(self, options: &mut deadheat_campaign::Options, named: Option<Effort>) {
+        options.requires_exhaustive = self.require_exhaustive;
+        if self.require_exhaustive && named.is_none() {
+            options.effort = Effort::Exhaustive;
+        }
+    }
 }
 
 /// Further conditions under which a run counts as failing.
@@ -117,8 +135,8 @@ fn prune(name: &str) -> Result<deadheat_campaign::explore::Prune, String> {
 /// How the program is run.
 #[derive(Debug, Args)]
 pub struct Runs {
-    /// How far to search: one detection run and its proofs (quick), every edge between threads (normal), or also as many further
-    /// runs as show something new (thorough). The default is normal, or thorough with a budget over a minute
+    /// How far to search: one detection run and its proofs (quick), every edge between threads (normal), also as many further
+    /// runs as show something new (thorough), or every execution (exhaustive, which has no default budget). The default is normal, or thorough with a budget over a minute
     #[arg(long, value_name = "EFFORT", value_parser = effort(), help_heading = "Search")]
     pub effort: Option<Effort>,
     /// Make exactly N runs per candidate and ignore the time, so the result is the same at any -j
@@ -133,6 +151,10 @@ pub struct Runs {
     /// Which old values atomic loads may read: none (sc), those of x86-64 (tso), or all that the language allows (c11)
     #[arg(long, value_name = "MODEL", default_value = "c11", value_parser = memory_model(), help_heading = "Search")]
     pub memory_model: MemoryModel,
+    /// Maximum number of spurious wake-ups, spurious failures and early timeouts in one execution of the exhaustive search.
+    /// With 0, no run has a spurious wake-up
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(..=16), help_heading = "Search")]
+    pub max_spurious: u32,
     /// Stop at the first proven finding. Unless --fail-on is harmful, a race is then not checked for failures
     #[arg(long)]
     pub fail_fast: bool,
@@ -289,10 +311,11 @@ fn verdict(name: &str) -> Result<deadheat_campaign::report::exit::Threshold, Str
 }
 
 /// The efforts by name.
-pub const EFFORTS: [(&str, Effort); 3] = [
+pub const EFFORTS: [(&str, Effort); 4] = [
     ("quick", Effort::Quick),
     ("normal", Effort::Normal),
     ("thorough", Effort::Thorough),
+    ("exhaustive", Effort::Exhaustive),
 ];
 
 fn effort() -> impl clap::builder::TypedValueParser<Value = Effort> {

@@ -10,7 +10,14 @@ use std::time::Duration;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-const SCOPE_KEYS: [&str; 5] = ["budget", "effort", "timeout", "suppressions", "baseline"];
+const SCOPE_KEYS: [&str; 6] = [
+    "budget",
+    "effort",
+    "timeout",
+    "suppressions",
+    "baseline",
+    "require-exhaustive",
+];
 const TOP_KEYS: [&str; 6] = [
     "total-budget",
     "jobs",
@@ -118,9 +125,10 @@ impl Parser<'_> {
             "effort" => {
                 let name = self.string(value, "an effort in quotes, such as \"quick\"")?;
                 let known = EFFORTS.into_iter().find(|(known, _)| *known == name);
-                let unknown = || self.error(value.span(), "the efforts are quick, normal and thorough");
+                let unknown = || self.error(value.span(), "the efforts are quick, normal, thorough and exhaustive");
                 scope.effort = Some(known.ok_or_else(unknown)?.1);
             }
+            "require-exhaustive" => scope.require_exhaustive = Some(self.boolean(value)?),
             "timeout" => scope.timeout = Some(self.duration(value)?),
             "suppressions" => scope.suppressions = Some(file()?),
             "baseline" => scope.baseline = Some(file()?),

@@ -49,6 +49,7 @@ pub(super) fn read(
         output: &output,
         completeness: Completeness {
             require_complete: scan.require_complete,
+            ..Completeness::default()
         },
     };
     let whole = || Whole::of_files(&files.core, &files.others);

@@ -24,6 +24,11 @@ const FAR: u64 = 2_000_000_000;
 /// The same of a sleep, which waits for nobody.
 const FAR_SLEEP: u64 = 5_000_000_000;
 
+/// Whether a wait with this deadline can expire while other threads can run.
+pub fn is_near(deadline: u64) -> bool {
+    deadline.saturating_sub(clock::now()) <= FAR
+}
+
 /// Whether what a thread waits for is, seen from this moment, far.
 fn is_far(t: &Thread, moment: u64) -> bool {
     let far = if t.wait.get() == Wait::Sleep { FAR_SLEEP } else { FAR };
@@ -75,7 +80,10 @@ impl Scheduler {
     #[inline(always)]
     pub(super) fn stays(&self, next: &Operation) -> bool {
         let picks = self.picks.get().wrapping_add(u32::from(self.restless.get()));
-        if self.restless.get() && picks.is_multiple_of(self.poll_every.get()) || self.starved.get().is_some() {
+        if self.restless.get() && picks.is_multiple_of(self.poll_every.get())
+            || self.starved.get().is_some()
+            || self.is_scripted.get()
+        {
             return false;
         }
         let stays = self
@@ -209,7 +217,7 @@ impl Scheduler {
         if due && crowd::WAITING_OUTSIDE.get() > 0 {
             descriptors::retry();
         }
-        let wants = self.policy.borrow().as_ref().is_some_and(AnyPolicy::wants_timeouts);
+        let wants = self.is_scripted.get() || self.policy.borrow().as_ref().is_some_and(AnyPolicy::wants_timeouts);
         signals::collect();
         let needed = || {
             Some(
@@ -242,6 +250,9 @@ impl Scheduler {
             && question.entry(starved).is_some_and(|e| !e.timeout)
         {
             answer.run = starved;
+        }
+        if self.is_scripted.get() {
+            answer.run = events::pick(&question).unwrap_or(answer.run);
         }
         let entry = question.entry(answer.run).copied().unwrap_or(self.enabled.borrow()[0]);
         if answer.diverged {

@@ -1,0 +1,266 @@
+//! Recognises the parts of standard libraries that the exhaustive search takes as one event or as none, by their call stacks.
+//!
+//! An operation that is not recognised is an event as it stands. That is always correct, and only costs executions.
+
+use deadheat_model::SiteKind::{self, AtomicCompareExchange, AtomicLoad, AtomicUpdate, Fence, WeakExchange};
+use deadheat_model::execution::{Primitive, Role};
+use deadheat_report::finding::Frame;
+
+/// Rust's test harness, and the files of its standard library that start, name and end threads.
+const RUST_SCAFFOLDING: [&str; 11] = [
+    "library/test/src/",
+    "/unix/stack_overflow",
+    "std/src/thread/lifecycle.rs",
+    "std/src/thread/scoped.rs",
+    "std/src/thread/spawnhook.rs",
+    "std/src/thread/current.rs",
+    "std/src/thread/id.rs",
+    "std/src/sys/thread_local/key/",
+    "std/src/sys/thread_local/guard/",
+    "std/src/sys/random/",
+    "std/src/sys/weak/",
+];
+/// The functions through which that library calls the program's code.
+const RUST_CALLERS: [&str; 3] = ["do_call", "__rust_begin_short_backtrace", "run"];
+/// Its files whose own atomics only matter to the thread that uses them: an owner that a thread compares with itself, or a cache.
+const RUST_PRIVATE: [&str; 4] = [
+    "std/src/sync/reentrant_lock.rs",
+    "std/src/panicking.rs",
+    "std/src/io/stdio.rs",
+    "std/src/panic.rs",
+];
+/// The reference counts whose last owner only frees memory.
+const RUST_HANDLES: [&str; 4] = [
+    "Arc<std::thread::",
+    "Weak<std::thread::",
+    "Arc<std::sync::mpmc::context::",
+    "Weak<std::sync::mpmc::context::",
+];
+
+/// The thread-local variable in which its test harness captures output.
+const RUST_OUTPUT_CAPTURE: &str =
+    "Cell<core::option::Option<alloc::sync::Arc<std::sync::poison::mutex::Mutex<alloc::vec::Vec<u8";
+
+/// A function's own name, without its path, its generic arguments and its parameters.
+fn name(frame: &Frame) -> String {
+    let mut depth = 0_usize;
+    let outside = frame.function.chars().filter(|c| {
+        let before = depth;
+        depth = match c {
+            '<' | '(' | '[' => depth + 1,
+            '>' | ')' | ']' => depth.saturating_sub(1),
+            _ => depth,
+        };
+        before == 0 && depth == 0
+    });
+    let plain: String = outside.collect();
+    let last = plain
+        .trim_end_matches(" const")
+        .trim_end_matches("::")
+        .rsplit([':', ' '])
+        .next();
+    last.unwrap_or_default().into()
+}
+
+fn is_wrapper(frame: &Frame) -> bool {
+    let files = [
+        "/sync/atomic.rs",
+        "/atomic_base.h",
+        "/atomicity.h",
+        "/unix/futex.rs",
+        "/sys/futex/",
+    ];
+    files.iter().any(|file| frame.file.contains(file)) || name(frame).starts_with("__libcpp_atomic_refcount")
+}
+
+/// The role of an atomic operation, or of another call if it has no `kind`. `frames` begin with the innermost.
+pub fn role(kind: Option<SiteKind>, size: u8, frames: &[Frame]) -> Role {
+    let is_library = |frame: &&Frame| frame.of_system() && !RUST_CALLERS.contains(&name(frame).as_str());
+    let library = &frames[..frames.iter().take_while(is_library).count()];
+    let (wrappers, own) = library.split_at(library.iter().take_while(|frame| is_wrapper(frame)).count());
+    let Some(first) = own.first() else { return Role::Plain };
+    let kind_of_access = kind.map(|kind| {
+        if kind == WeakExchange {
+            AtomicCompareExchange
+        } else {
+            kind
+        }
+    });
+    // The futex call of a wait first loads the word once more.
+    let is_direct = !wrappers.iter().any(|frame| frame.file.contains("futex"));
+    let role = match first.file.ends_with(".rs") {
+        true => (scaffolding(kind, size, own, frames))
+            .or_else(|| rust_primitive(kind_of_access.filter(|_| is_direct), own))
+            .or_else(|| arc(kind, own)),
+        false => shared_pointer(kind, first).or_else(|| waiter_count(kind, first)),
+    };
+    match role {
+        Some(_) if matches!(kind, Some(WeakExchange | Fence)) => Role::Hidden,
+        // Such a compare-exchange is always retried.
+        None if kind == Some(WeakExchange) && first.file.contains("std/src/") => Role::Hidden,
+        role => role.unwrap_or(Role::Plain),
+    }
+}
+
+/// What the innermost drop glue drops.
+fn dropped(frames: &[Frame]) -> &str {
+    let glue = frames
+        .iter()
+        .find(|frame| name(frame).starts_with("drop_in_place") || name(frame) == "drop_glue");
+    glue.map_or("", |frame| &frame.function)
+}
+
+fn scaffolding(kind: Option<SiteKind>, size: u8, own: &[Frame], all: &[Frame]) -> Option<Role> {
+    let is_in = |frame: &Frame, files: &[&str]| files.iter().any(|file| frame.file.contains(file));
+    let has = |function: &str| own.iter().any(|frame| name(frame) == function);
+    let is_scoped = own[0].file.ends_with("thread/scoped.rs");
+    if !own.iter().any(|frame| is_in(frame, &RUST_SCAFFOLDING)) {
+        return is_in(&own[0], &RUST_PRIVATE).then_some(Role::Hidden);
+    }
+    Some(match name(&own[0]).as_str() {
+        "increment_num_running_threads" if is_scoped => Role::ScopeSpawn,
+        "scope" if is_scoped && kind == Some(AtomicLoad) && size == 8 => Role::ScopeWait,
+        _ if has("is_finished") => Role::Unmodelled,
+        _ if has("delete_current_info") => Role::Teardown,
+        // A thread drops its result's packet, and only the library is left on its stack.
+        "drop"
+            if dropped(own).contains("Packet<")
+                && all.iter().all(|frame| frame.of_system() || frame.file.is_empty())
+                && !has("join") =>
+        {
+            Role::Teardown
+        }
+        _ => Role::Hidden,
+    })
+}
+
+fn rust_primitive(kind: Option<SiteKind>, own: &[Frame]) -> Option<Role> {
+    let object = |frame: &Frame| {
+        Some(
+            frame
+                .file
+                .strip_suffix("/futex.rs")?
+                .split_once("std/src/sys/sync/")?
+                .1
+                .to_owned(),
+        )
+    };
+    let is_in_wait = own.get(1).and_then(object).is_some_and(|outer| outer == "condvar");
+    let is_timed = own.iter().any(|frame| name(frame) == "wait_timeout");
+    Some(match (object(&own[0])?.as_str(), name(&own[0]).as_str(), kind) {
+        ("mutex", "lock", Some(_)) => Role::Mutex(Primitive::Lock),
+        ("mutex", "try_lock", Some(_)) => Role::Mutex(Primitive::TryLock),
+        ("mutex", "unlock", Some(_)) if is_in_wait => Role::WaitUnlock,
+        ("mutex", "unlock", Some(_)) => Role::Mutex(Primitive::Unlock),
+        ("condvar", "notify_one", Some(_)) => Role::Notify(Primitive::TryDecrement),
+        ("condvar", "notify_all", Some(_)) => Role::Notify(Primitive::Broadcast),
+        ("condvar", _, Some(AtomicLoad)) => Role::Wait(is_timed),
+        ("rwlock", "read", Some(AtomicLoad)) => Role::Word(Primitive::ReadLock),
+        ("rwlock", "try_read", Some(AtomicLoad)) => Role::Word(Primitive::TryReadLock),
+        ("rwlock", "write", Some(_)) => Role::Word(Primitive::Lock),
+        ("rwlock", "try_write", Some(AtomicLoad)) => Role::Word(Primitive::TryLock),
+        ("rwlock", "read_unlock", Some(_)) => Role::Word(Primitive::Decrement),
+        ("rwlock", "write_unlock", Some(_)) => Role::Word(Primitive::Unlock),
+        ("rwlock", "downgrade", Some(_)) => Role::Word(Primitive::Downgrade),
+        ("thread_parking", "park", Some(AtomicUpdate)) => Role::Word(Primitive::Park),
+        ("thread_parking", "unpark", Some(AtomicUpdate)) => Role::Word(Primitive::Unpark),
+        ("rwlock", "read" | "try_read" | "try_write", Some(_)) | ("condvar", ..) => Role::Hidden,
+        _ => return None,
+    })
+}
+
+fn arc(kind: Option<SiteKind>, own: &[Frame]) -> Option<Role> {
+    if !own[0].file.ends_with("alloc/src/sync.rs") || !matches!(kind, Some(AtomicUpdate | Fence)) {
+        return None;
+    }
+    let is_of_handle =
+        |frame: &Frame| frame.file.ends_with("std/src/thread/thread.rs") || frame.file.ends_with("mpmc/context.rs");
+    let of = dropped(own)
+        .split_once('<')
+        .map_or("", |(_, of)| of.trim_start_matches("alloc::sync::"));
+    let is_dropped = |handle: &&str| of.starts_with(handle);
+    let ends_capture = |frame: &Frame| name(frame) == "destroy" && frame.function.contains(RUST_OUTPUT_CAPTURE);
+    match name(&own[0]).as_str() {
+        "clone" if own.iter().take_while(|frame| name(frame) == "clone").any(is_of_handle) => Some(Role::Hidden),
+        "clone" => Some(Role::Retain),
+        "drop" if RUST_HANDLES.iter().any(is_dropped) || own.iter().any(ends_capture) => Some(Role::Hidden),
+        "drop" | "into_inner" if kind == Some(AtomicUpdate) => Some(Role::Release(1)),
+        _ => None,
+    }
+}
+
+/// libstdc++'s `notify` checks a count of waiters. It relies on the futex call of each waiter to order that, as the runtime does.
+fn waiter_count(kind: Option<SiteKind>, first: &Frame) -> Option<Role> {
+    let is_check = kind == Some(AtomicLoad) && first.file.ends_with("/atomic_wait.h") && name(first) == "_M_waiting";
+    is_check.then_some(Role::Strict)
+}
+
+/// The counts of a `shared_ptr` in libstdc++ and in libc++, where they start at 0.
+fn shared_pointer(kind: Option<SiteKind>, first: &Frame) -> Option<Role> {
+    match (name(first).as_str(), kind?) {
+        _ if !first.file.contains("shared_ptr") && !first.file.contains("shared_count") => None,
+        ("_M_release", AtomicLoad) => Some(Role::ReleaseCheck),
+        ("_M_release" | "_M_release_last_use" | "_M_weak_release", AtomicUpdate) => Some(Role::Release(1)),
+        ("__release_shared", AtomicUpdate) => Some(Role::Release(0)),
+        ("_M_add_ref_copy" | "_M_weak_add_ref" | "__add_shared" | "__add_weak", AtomicUpdate) => Some(Role::Retain),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn frames(all: &[(&str, &str)]) -> Vec<Frame> {
+        let frame = |(function, file): &(&str, &str)| Frame {
+            function: (*function).into(),
+            file: (*file).into(),
+            ..Frame::default()
+        };
+        all.iter().map(frame).collect()
+    }
+
+    const WRAPPER: (&str, &str) = (
+        "core::sync::atomic::atomic_sub::<usize>",
+        "library/core/src/sync/atomic.rs",
+    );
+    const USER: (&str, &str) = ("app::work", "src/main.rs");
+
+    #[test]
+    fn a_library_mutex_is_one_operation_and_a_users_own_is_not() {
+        let lock = |file| frames(&[WRAPPER, ("<Mutex>::lock", file), USER]);
+        let role_in = |file| role(Some(AtomicCompareExchange), 4, &lock(file));
+        assert_eq!(
+            role_in("library/std/src/sys/sync/mutex/futex.rs"),
+            Role::Mutex(Primitive::Lock)
+        );
+        assert_eq!(role_in("src/sys/sync/mutex/futex.rs"), Role::Plain);
+    }
+
+    #[test]
+    fn only_the_harnesss_own_reference_counts_are_hidden() {
+        let drop = (
+            "<alloc::sync::Arc<T> as core::ops::drop::Drop>::drop",
+            "library/alloc/src/sync.rs",
+        );
+        let role_under = |function: &str| {
+            role(
+                Some(AtomicUpdate),
+                8,
+                &frames(&[WRAPPER, drop, (function, "library/core/src/ptr/mod.rs")]),
+            )
+        };
+        assert_eq!(
+            role_under("core::ptr::drop_in_place::<alloc::sync::Arc<app::Queue>>"),
+            Role::Release(1)
+        );
+        assert_eq!(
+            role_under("core::ptr::drop_in_place::<alloc::sync::Arc<std::thread::thread::Inner>>"),
+            Role::Hidden
+        );
+        assert_eq!(
+            role_under(&format!("eager::destroy::<core::cell::{RUST_OUTPUT_CAPTURE}>>>>>>")),
+            Role::Hidden
+        );
+    }
+}

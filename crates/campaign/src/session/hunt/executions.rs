@@ -1,0 +1,228 @@
+//! Makes the runs of the exhaustive search. A run that shows something becomes an ordinary schedule, and is judged like any other.
+
+use super::Work;
+use super::proving::Trials;
+use super::schedules::Edges;
+use crate::findings::describe::Names;
+use crate::predict::detection::{Detection, Examined, Passes};
+use crate::predict::phase_one::PhaseOne;
+use crate::program::context::Context;
+use crate::prove::workers::Workers;
+use crate::search::roles::role;
+use deadheat_confirm::weak::{choices, listed};
+use deadheat_confirm::{Outcome, Run, RunError, Stage};
+use deadheat_dpor::{Expansion, Job, Progress};
+use deadheat_model::execution::{Obstacle, Role};
+use deadheat_model::search::Reversals;
+use deadheat_model::weak::MemoryModel;
+use deadheat_planner::{Effort, Item, Observation};
+use deadheat_report::executions::{Executions, Shortfall};
+use deadheat_wire::plan::{Base, Plan, Policy, Search};
+use deadheat_wire::weak::{Choices, Weak};
+use std::collections::HashMap;
+
+/// The run of a job, with the plan that repeats it without a script.
+fn run(stage: &Stage, usual: &Plan, job: &Job) -> Result<(Detection, Expansion), RunError> {
+    let mut plan = usual.clone();
+    plan.extension.second.script = Some(job.script());
+    let mut detection = Detection::first_run(stage, plan, true)?;
+    let log = detection.first.records.log.as_ref();
+    let expansion = log.map(|log| job.expand(log)).unwrap_or_default();
+    detection.plan = listed(
+        &detection.plan_in(detection.plan.mode.clone()),
+        choices(&detection.first),
+    );
+    detection.plan.extension.second.script = None;
+    detection
+        .plan
+        .extension
+        .weak
+        .take_if(|_| choices(&detection.first).is_empty());
+    if !detection.first.records.ended_early {
+        detection = detection.finish(stage, Passes::ReadsFrom, &Examined::default())?;
+    }
+    Ok((detection, expansion))
+}
+
+impl Work<'_> {
+    /// Returns the results of the items that were done.
+    pub(super) fn run_executions(
+        &mut self,
+        batch: &[Item],
+        phase: &mut PhaseOne,
+        trials: &Trials,
+        edges: &mut Edges<'_>,
+    ) -> Vec<Observation> {
+        let jobs = batch.iter().filter_map(|item| match item {
+            Item::Execute(job) => Some(job),
+            _ => None,
+        });
+        let (usual, stage, limit) = (self.scripted_plan(phase), self.stage, self.leave_reserve());
+        let workers = Workers {
+            stage,
+            count: self.jobs(),
+            stop: &self.stopper(),
+        };
+        let done = workers.map(jobs.collect(), |job| run(stage, &usual, job));
+        drop(limit);
+        let (mut results, mut roles) = (Vec::new(), HashMap::new());
+        for done in done {
+            // A run that the budget stopped is still to be made.
+            if done.as_ref().is_ok_and(|(detection, _)| detection.was_stopped()) && stage.stopped() {
+                break;
+            }
+            let taken = done.and_then(|(detection, mut expansion)| {
+                phase.know(&detection.first);
+                expansion.roles = new_roles(&detection.first, phase, &mut roles);
+                expansion.has_failed = self.take_execution(detection, phase, trials, edges)?;
+                Ok(Observation {
+                    expansion: Some(expansion),
+                    ..Observation::default()
+                })
+            });
+            match taken {
+                Ok(result) => results.push(result),
+                Err(error) => {
+                    self.note_error(error);
+                    break;
+                }
+            }
+        }
+        results
+    }
+
+    /// The search itself keeps to `tso`, whose store buffers in the runtime allow only some orders of each execution.
+    fn scripted_plan(&self, phase: &PhaseOne) -> Plan {
+        let mut plan = phase.plan(&self.judge.rules.plan);
+        // That layer records the time slices.
+        let search = Search {
+            base: Base::Fifo,
+            prefixes: Vec::new(),
+            reversals: Reversals::default(),
+        };
+        (plan.policy, plan.record_schedule) = (Policy::Search(search.into()), true);
+        let model = if self.options.memory_model == MemoryModel::Sc {
+            MemoryModel::Sc
+        } else {
+            MemoryModel::C11
+        };
+        plan.extension.weak = Some(Weak {
+            model,
+            choices: Choices::Scripted,
+            strengthened: Vec::new(),
+        });
+        plan
+    }
+
+    /// Hands a run to the judge if it shows something. Returns whether it failed or had a race.
+    fn take_execution(
+        &mut self,
+        mut detection: Detection,
+        phase: &mut PhaseOne,
+        trials: &Trials,
+        edges: &mut Edges<'_>,
+    ) -> Result<bool, RunError> {
+        let (first, outcome) = (&detection.first, Outcome::of(&detection.first));
+        let has_race = detection
+            .listings
+            .iter()
+            .any(|listing| listing.run.records.pairs.iter().any(|pair| pair.precise));
+        let has_failed = has_race
+            || first
+                .records
+                .misuses
+                .iter()
+                .any(|misuse| !misuse.record.kind.is_hazard())
+            || first.records.freed_twice
+            || outcome.inconclusive()
+            || !first.records.ended_early && self.baseline.harm(&outcome).is_some();
+        if !has_failed {
+            detection.runs().for_each(|run| phase.limits.add(run));
+        } else if detection.plan.extension.weak.is_some() {
+            if self.options.memory_model == MemoryModel::Tso {
+                detection = self.under_tso(detection)?;
+            }
+            self.take_stale_reads(&detection, trials, phase)?;
+        } else {
+            self.take_detection(detection, false, phase, edges)?;
+        }
+        Ok(has_failed)
+    }
+
+    /// The same run under `tso` if the store buffers allow it, so that minimisation keeps to that model.
+    fn under_tso(&self, detection: Detection) -> Result<Detection, RunError> {
+        let mut plan = detection.plan.clone();
+        plan.extension
+            .weak
+            .iter_mut()
+            .for_each(|weak| weak.model = MemoryModel::Tso);
+        let again = Detection::run(self.stage, plan, Passes::ReadsFrom, &Examined::default())?;
+        Ok(if choices(&again.first) == choices(&detection.first) {
+            again
+        } else {
+            detection
+        })
+    }
+
+    /// Why the executions cannot be enumerated, if that is known before any run for it.
+    pub(super) fn cannot_enumerate(&self, phase: &PhaseOne) -> Option<Shortfall> {
+        match () {
+            () if !self.searches() || self.options.functions.is_some() => Some(Shortfall::NotTried),
+            () if self.baseline.always_fails().is_some() => Some(Shortfall::Failure),
+            () if self.baseline.is_bounded() => Some(Shortfall::TooLong),
+            () if self.stage.has_client() || self.baseline.run.records.processes.len() > 1 => Some(Shortfall::External),
+            () if !self.without_stale_reads(phase).is_empty() => Some(Shortfall::UnseenCode),
+            () => None,
+        }
+    }
+
+    /// What the exhaustive search has covered.
+    pub(super) fn executions(&self, progress: Option<&Progress>, phase: &PhaseOne, has_findings: bool) -> Executions {
+        let made = progress.copied().unwrap_or_default();
+        let shortfall = match made.obstacle {
+            _ if has_findings || made.failed > 0 || self.baseline.fails_natively().is_some() => {
+                Some(Shortfall::Failure)
+            }
+            _ if progress.is_none() => Some(self.cannot_enumerate(phase).unwrap_or(Shortfall::NotTried)),
+            Some(Obstacle::TooLong) => Some(Shortfall::TooLong),
+            Some(Obstacle::External) => Some(Shortfall::External),
+            Some(Obstacle::UnseenCode) => Some(Shortfall::UnseenCode),
+            Some(Obstacle::Unmodelled) => Some(Shortfall::Unmodelled),
+            Some(Obstacle::MixedSizes) => Some(Shortfall::MixedSizes),
+            Some(Obstacle::Loop) => Some(Shortfall::Loop),
+            None if phase.limits.hides_order() => Some(Shortfall::UnseenCode),
+            None if made.diverged > 0 => Some(Shortfall::Diverged),
+            None => (!made.is_finished).then_some(Shortfall::Unfinished),
+        };
+        let is_covered = matches!(shortfall, Some(Shortfall::Unfinished | Shortfall::Diverged));
+        Executions {
+            count: made.executions,
+            estimate: made.estimate,
+            memory_model: self.options.memory_model.into(),
+            max_spurious: self.options.max_spurious,
+            spin_loops: made.spin_loops,
+            has_long_timeouts: made.reached.long_timeout,
+            limits_stale_reads: made.reached.stale_rounds,
+            preemptions: made.preemptions.filter(|_| is_covered),
+            diverged: made.diverged,
+            shortfall,
+            was_asked_for: self.options.effort == Effort::Exhaustive || self.options.requires_exhaustive,
+            searches: 1,
+            shards: self.options.shard.map_or(1, |shard| shard.count),
+        }
+    }
+}
+
+/// The roles of the keys that were new to a run. `known` has those of its batch.
+fn new_roles(run: &Run, phase: &PhaseOne, known: &mut HashMap<u32, Role>) -> Vec<(u32, Role)> {
+    let Some(log) = run.records.log.as_ref().filter(|log| !log.new_keys.is_empty()) else {
+        return Vec::new();
+    };
+    let (context, mut names) = (Context::of(&run.records, 0), Names::new(&phase.sites));
+    let mut described = names.of(&context);
+    let roles = log.new_keys.iter().map(|new| {
+        let classify = || role(new.kind, new.size, &described.stack(&new.stack, false));
+        (new.key, *known.entry(new.key).or_insert_with(classify))
+    });
+    roles.collect()
+}

@@ -1,0 +1,161 @@
+//! The total order of sequentially consistent (SC) operations, as far as the execution so far has decided it.
+//!
+//! C++20 ([atomics.order]) constrains that order in two ways: by happens-before, and by coherence. If access A is coherence-ordered before
+//! access B, then A (if it is SC) and the SC fences before A precede B (if it is SC) and the SC fences after B. A stale read is allowed
+//! as long as these constraints have no cycle, even if they then differ from the order of execution.
+//!
+//! The constraints are kept, transitively closed, for one *window* of operations. All operations of a window precede those of later ones.
+
+use crate::vector_clock::{Epoch, VectorClock};
+use alloc::vec::Vec;
+use deadheat_model::ThreadId;
+
+/// A set of operations of the current window.
+pub(crate) type Nodes = u64;
+
+/// A set of operations, which is empty once its window has closed.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Kept {
+    window: u64,
+    nodes: Nodes,
+}
+
+struct Node {
+    thread: ThreadId,
+    epoch: Epoch,
+    /// The operations that must precede it.
+    after: Nodes,
+}
+
+#[derive(Default)]
+pub(crate) struct ScOrder {
+    /// The number of operations in closed windows. It names the current one.
+    closed: u64,
+    nodes: Vec<Node>,
+    /// The fences among them, with their clocks.
+    fences: Vec<(Nodes, VectorClock)>,
+    /// A later fence that an access of this thread and epoch happens before must follow these operations.
+    owed: Vec<(ThreadId, Epoch, Nodes)>,
+    /// An operation of this window precedes one that was executed earlier.
+    is_inverted: bool,
+    /// The end of the last closed window that was so.
+    inverted_until: u64,
+}
+
+impl ScOrder {
+    /// The number of operations in closed windows. Their places are those up to it.
+    pub fn closed(&self) -> u64 {
+        self.closed
+    }
+
+    /// The last place that may precede the operation at this place, which is in a closed window.
+    pub fn latest_before(&self, place: u64) -> u64 {
+        if place == 0 { 0 } else { place.max(self.inverted_until) }
+    }
+
+    /// All operations so far precede all later ones.
+    pub fn close(&mut self) {
+        self.closed += self.nodes.len() as u64;
+        if core::mem::take(&mut self.is_inverted) {
+            self.inverted_until = self.closed;
+        }
+        self.nodes.clear();
+        self.fences.clear();
+        self.owed.clear();
+    }
+
+    /// Makes sure that the next two operations, the parts of one read-modify-write, fit into the window.
+    pub fn reserve(&mut self) {
+        if self.nodes.len() + 2 > Nodes::BITS as usize {
+            self.close();
+        }
+    }
+
+    pub fn get(&self, kept: Kept) -> Nodes {
+        if kept.window == self.closed { kept.nodes } else { 0 }
+    }
+
+    pub fn keep(&self, kept: &mut Kept, more: Nodes) {
+        *kept = Kept {
+            window: self.closed,
+            nodes: self.get(*kept) | more,
+        };
+    }
+
+    /// The operations that happen before a clock.
+    pub fn before(&self, clock: &VectorClock) -> Nodes {
+        let is_before = |node: &Node| clock.get(node.thread) >= node.epoch;
+        self.nodes
+            .iter()
+            .rev()
+            .fold(0, |nodes, node| nodes << 1 | Nodes::from(is_before(node)))
+    }
+
+    /// The fences that happen before a clock.
+    pub fn fences_before(&self, clock: &VectorClock) -> Nodes {
+        self.fences_where(|fence, _| clock.get(fence.thread) >= fence.epoch)
+    }
+
+    /// The fences that one of these accesses happens before.
+    pub fn fences_after(&self, accesses: &[(ThreadId, Epoch)]) -> Nodes {
+        self.fences_where(|_, clock| accesses.iter().any(|(thread, epoch)| clock.get(*thread) >= *epoch))
+    }
+
+    fn fences_where(&self, holds: impl Fn(&Node, &VectorClock) -> bool) -> Nodes {
+        let found = self
+            .fences
+            .iter()
+            .filter(|(bit, clock)| holds(&self.nodes[bit.ilog2() as usize], clock));
+        found.fold(0, |nodes, (bit, _)| nodes | bit)
+    }
+
+    /// These operations and all that must precede one of them.
+    pub fn closure(&self, nodes: Nodes) -> Nodes {
+        let (mut all, mut left) = (nodes, nodes);
+        while let Some(last) = left.checked_ilog2() {
+            let after = self.nodes[last as usize].after;
+            (all, left) = (all | after, left & !after & !(1 << last));
+        }
+        all
+    }
+
+    /// Adds an access that follows `earlier` and what happens before it. Returns it, and its place.
+    pub fn add(&mut self, thread: ThreadId, clock: &VectorClock, earlier: Nodes) -> (Nodes, u64) {
+        let (bit, after) = (1 << self.nodes.len(), self.closure(earlier | self.before(clock)));
+        self.nodes.push(Node {
+            thread,
+            epoch: clock.get(thread),
+            after,
+        });
+        (bit, self.closed + self.nodes.len() as u64)
+    }
+
+    /// Adds a fence, and returns its place.
+    pub fn add_fence(&mut self, thread: ThreadId, clock: &VectorClock) -> u64 {
+        self.reserve();
+        let owed = self.owed.iter().filter(|(of, epoch, _)| clock.get(*of) >= *epoch);
+        let (bit, place) = self.add(thread, clock, owed.fold(0, |all, owed| all | owed.2));
+        self.fences.push((bit, clock.clone()));
+        place
+    }
+
+    /// The future fences that this access happens before must follow these operations.
+    pub fn owe(&mut self, (thread, epoch): (ThreadId, Epoch), nodes: Nodes) {
+        let known = self.owed.iter().filter(|owed| owed.0 == thread && owed.1 <= epoch);
+        let new = nodes & !known.fold(0, |all, owed| all | owed.2);
+        if new != 0 {
+            self.owed.push((thread, epoch, new));
+        }
+    }
+
+    /// The operations `first` must precede the operations `then`.
+    pub fn order(&mut self, first: Nodes, then: Nodes) {
+        let first = self.closure(first);
+        for (at, node) in self.nodes.iter_mut().enumerate() {
+            if (node.after | 1 << at) & then != 0 {
+                node.after |= first;
+                self.is_inverted |= first >> at != 0;
+            }
+        }
+    }
+}

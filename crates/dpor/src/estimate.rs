@@ -1,0 +1,76 @@
+//! Estimates the number of executions by random descents (Knuth, *Estimating the efficiency of backtrack programs*, 1975).
+//!
+//! A descent starts at a random branch of the frontier and goes on with a random child. Its runs belong to the search, so none is wasted,
+//! and they also reach executions with many preemptions early.
+
+use crate::frontier::Frontier;
+use deadheat_schedule::Rng;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Descent {
+    /// The branch that it has reached.
+    number: u64,
+    /// How many branches that one stands for.
+    weight: f64,
+    /// Its estimate so far.
+    total: f64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Estimator {
+    random: u64,
+    descents: Vec<Descent>,
+    /// The sum and the number of the estimates of the descents that have ended.
+    ended: (f64, u32),
+}
+
+impl Estimator {
+    pub fn new(seed: u64) -> Estimator {
+        Estimator {
+            random: seed,
+            ..Estimator::default()
+        }
+    }
+
+    fn below(&mut self, bound: usize) -> usize {
+        self.random = Rng::new(self.random).bits();
+        (self.random % bound.max(1) as u64) as usize
+    }
+
+    /// The branches at which descents stand, after new ones were started until there are `count`.
+    pub fn next(&mut self, frontier: &Frontier, executions: u64, count: usize) -> Vec<u64> {
+        self.descents.retain(|descent| frontier.get(descent.number).is_some());
+        while self.descents.len() < count
+            && let Some(number) = frontier.nth(self.below(frontier.len()))
+        {
+            let (weight, total) = (frontier.len() as f64, executions as f64);
+            self.descents.push(Descent { number, weight, total });
+        }
+        self.descents.iter().map(|descent| descent.number).collect()
+    }
+
+    /// A branch has had its run, which may have been an execution, and has these children.
+    pub fn expanded(&mut self, number: u64, is_execution: bool, children: &[u64]) {
+        for mut descent in Vec::from_iter(self.descents.extract_if(.., |descent| descent.number == number)) {
+            descent.total += if is_execution { descent.weight } else { 0.0 };
+            match children.get(self.below(children.len())) {
+                Some(&number) => {
+                    let weight = descent.weight * children.len() as f64;
+                    self.descents.push(Descent {
+                        number,
+                        weight,
+                        ..descent
+                    });
+                }
+                None => self.ended = (self.ended.0 + descent.total, self.ended.1 + 1),
+            }
+        }
+    }
+
+    /// The mean of all descents. Those under way count with what they have reached.
+    pub fn total(&self) -> u64 {
+        let running: f64 = self.descents.iter().map(|descent| descent.total + descent.weight).sum();
+        ((self.ended.0 + running) / (f64::from(self.ended.1) + self.descents.len() as f64).max(1.0)) as u64
+    }
+}

@@ -1,0 +1,308 @@
+//! The state of a search. It can be stored at any time, since a branch stays in the frontier until its result is applied.
+
+use crate::estimate::Estimator;
+use crate::frontier::{Branch, Frontier};
+use crate::job::{Bounds, Expansion, Job, Knowledge, Reached, Status};
+use deadheat_model::execution::{Aim, Obstacle, Role};
+use serde::{Deserialize, Serialize};
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+/// The jobs of a batch, at least and at most. In between they are an eighth of the runs so far.
+const BATCH: (u64, u64) = (8, 256);
+/// One of this many jobs follows a random descent.
+const JOBS_PER_DESCENT: usize = 4;
+/// Shards search alike until the frontier has this many branches for each of them.
+const BRANCHES_PER_SHARD: usize = 64;
+
+/// Aims are taken from this many first runs.
+const RUNS_WITH_AIMS: u64 = 32;
+
+/// One of several processes that share a search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shard {
+    /// Its number, from 0.
+    pub index: u32,
+    /// How many there are.
+    pub count: u32,
+}
+
+/// How far a search has come.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Progress {
+    /// The different executions so far. A shard counts those that all shards make only if it is the first.
+    pub executions: u64,
+    /// The runs that they took.
+    pub runs: u64,
+    /// The further runs from [`Explorer::aimed_jobs`].
+    pub aimed_runs: u64,
+    /// The estimated number of all executions.
+    pub estimate: u64,
+    /// No job is left.
+    pub is_finished: bool,
+    /// All executions with at most this many preemptions were made.
+    pub preemptions: Option<u32>,
+    /// The runs that did not follow their scripts. The executions below them are missing.
+    pub diverged: u64,
+    /// The runs that failed or had a race.
+    pub failed: u64,
+    /// What ended the search.
+    pub obstacle: Option<Obstacle>,
+    /// The places that are taken as waits.
+    pub spin_loops: u32,
+    /// See [`Reached`].
+    pub reached: Reached,
+}
+
+impl Progress {
+    /// Whether every execution was made, and passed.
+    pub fn is_exhaustive(&self) -> bool {
+        self.is_finished && self.diverged == 0 && self.failed == 0 && self.obstacle.is_none()
+    }
+}
+
+/// See the module.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Explorer {
+    bounds: Bounds,
+    seed: u64,
+    /// None once the frontier is split.
+    shard: Option<Shard>,
+    knowledge: Arc<Knowledge>,
+    frontier: Frontier,
+    /// The branches of the current batch that have no result yet.
+    batch: VecDeque<u64>,
+    /// What was known when that batch began.
+    batch_knowledge: Arc<Knowledge>,
+    estimator: Estimator,
+    counts: Counts,
+    /// The aims that have had their runs, and then those that wait, each with whether its access is a load.
+    aims: Vec<(bool, Aim)>,
+    aimed_runs: usize,
+}
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+struct Counts {
+    executions: u64,
+    runs: u64,
+    diverged: u64,
+    failed: u64,
+    /// The fewest preemptions below a branch that diverged.
+    lost_preemptions: Option<u32>,
+    obstacle: Option<Obstacle>,
+    reached: Reached,
+}
+
+impl Explorer {
+    /// A search that has made no run. The seed changes only the order of the executions.
+    pub fn new(bounds: Bounds, seed: u64, shard: Option<Shard>) -> Explorer {
+        let mut frontier = Frontier::default();
+        frontier.push(Branch::default());
+        Explorer {
+            bounds,
+            seed,
+            shard,
+            knowledge: Arc::default(),
+            frontier,
+            batch: VecDeque::new(),
+            batch_knowledge: Arc::default(),
+            estimator: Estimator::new(seed),
+            counts: Counts::default(),
+            aims: Vec::new(),
+            aimed_runs: 0,
+        }
+    }
+
+    /// The bounds of this search.
+    pub fn bounds(&self) -> Bounds {
+        self.bounds
+    }
+
+    /// The next jobs; none if the search is finished. Their results must be applied in order. Jobs without a result are handed out again.
+    pub fn jobs(&mut self) -> Vec<Job> {
+        self.batch.retain(|number| self.frontier.get(*number).is_some());
+        if self.batch.is_empty() && self.counts.obstacle.is_none() {
+            self.split();
+            let size = (self.counts.runs / 8).clamp(BATCH.0, BATCH.1) as usize;
+            let mut numbers = self
+                .estimator
+                .next(&self.frontier, self.counts.executions, size / JOBS_PER_DESCENT);
+            numbers.extend(self.frontier.first(size - numbers.len().min(size / 2)));
+            numbers.sort_unstable();
+            numbers.dedup();
+            (self.batch, self.batch_knowledge) = (numbers.into(), self.knowledge.clone());
+        }
+        let job = |number: &u64| {
+            Some(Job {
+                number: *number,
+                branch: self.frontier.get(*number)?.clone(),
+                aim: None,
+                seeks_aims: self.counts.runs < RUNS_WITH_AIMS,
+                bounds: self.bounds,
+                knowledge: self.batch_knowledge.clone(),
+            })
+        };
+        self.batch.iter().filter_map(job).collect()
+    }
+
+    /// At most `count` jobs that each let an access see an intermediate value. They find bugs early where the search cannot finish.
+    pub fn aimed_jobs(&self, count: usize) -> Vec<Job> {
+        let job = |(_, aim): &(bool, Aim)| Job {
+            number: 0,
+            branch: Branch::default(),
+            aim: Some(*aim),
+            seeks_aims: false,
+            bounds: self.bounds,
+            knowledge: self.knowledge.clone(),
+        };
+        self.aims[self.aimed_runs..].iter().take(count).map(job).collect()
+    }
+
+    fn add_aims(&mut self, aims: &[(bool, Aim)]) {
+        for new in aims {
+            if !self
+                .aims
+                .iter()
+                .any(|(_, aim)| (aim.write, aim.read) == (new.1.write, new.1.read))
+            {
+                self.aims.push(*new);
+            }
+        }
+        self.aims[self.aimed_runs..].sort_by_key(|(is_load, _)| *is_load);
+    }
+
+    fn split(&mut self) {
+        let is_due = |shard: &mut Shard| self.frontier.len() >= BRANCHES_PER_SHARD * shard.count as usize;
+        if let Some(shard) = self.shard.take_if(is_due) {
+            let mut owners = (0..shard.count).cycle();
+            self.frontier.retain(|_| owners.next() == Some(shard.index));
+            self.estimator = Estimator::new(self.seed);
+            self.counts.executions *= u64::from(shard.index == 0);
+        }
+    }
+
+    /// Takes in the result of a job.
+    pub fn apply(&mut self, job: &Job, expansion: &Expansion) {
+        self.counts.failed += u64::from(expansion.has_failed);
+        if job.aim.is_some() {
+            return self.aimed_runs += 1;
+        }
+        self.counts.runs += 1;
+        self.batch.retain(|number| *number != job.number);
+        for (key, role) in &expansion.roles {
+            if !self.knowledge.roles.contains_key(key) {
+                Arc::make_mut(&mut self.knowledge).roles.insert(*key, *role);
+            }
+        }
+        // The run took a part of a standard library for ordinary events, so it is made again.
+        if expansion.roles.iter().any(|(_, role)| *role != Role::Plain) {
+            return;
+        }
+        let Some(branch) = self.frontier.remove(job.number) else {
+            return;
+        };
+        match &expansion.status {
+            Status::Reclassified(roles) => return self.restart(roles),
+            Status::Obstacle(obstacle) => return self.give_up(*obstacle),
+            Status::Diverged => {
+                let fewest = self.counts.lost_preemptions.unwrap_or(u32::MAX).min(branch.preemptions);
+                (self.counts.diverged, self.counts.lost_preemptions) = (self.counts.diverged + 1, Some(fewest));
+            }
+            Status::Executed => self.counts.executions += 1,
+            Status::Auxiliary => {}
+        }
+        self.counts.reached.long_timeout |= expansion.reached.long_timeout;
+        self.counts.reached.stale_rounds |= expansion.reached.stale_rounds;
+        self.learn(expansion);
+        if job.seeks_aims {
+            self.add_aims(&expansion.aims);
+        }
+        let retried = &self.knowledge.retried;
+        let children = expansion
+            .branches
+            .iter()
+            .filter(|child| child.spurious_at.is_none_or(|key| !retried.contains(&key)));
+        let children: Vec<u64> = children.map(|child| self.frontier.push(child.clone())).collect();
+        self.estimator.expanded(job.number, expansion.is_execution(), &children);
+    }
+
+    fn learn(&mut self, expansion: &Expansion) {
+        for key in &expansion.retried {
+            if !self.knowledge.retried.contains(key) {
+                Arc::make_mut(&mut self.knowledge).retried.insert(*key);
+                self.frontier.retain(|branch| branch.spurious_at != Some(*key));
+            }
+        }
+        if let Some((name, probe)) = expansion
+            .probe
+            .as_ref()
+            .filter(|(name, _)| !self.knowledge.probed.contains(name))
+        {
+            Arc::make_mut(&mut self.knowledge).probed.insert(*name);
+            self.frontier.push(probe.clone());
+        }
+    }
+
+    /// Starts again with other roles. After the frontier was split, the other shards do not know them, so this one searches alone.
+    fn restart(&mut self, roles: &[(u32, Role)]) {
+        let known = &mut Arc::make_mut(&mut self.knowledge).roles;
+        if roles
+            .iter()
+            .filter(|(key, role)| known.insert(*key, *role) != Some(*role))
+            .count()
+            == 0
+        {
+            return self.give_up(Obstacle::Loop);
+        }
+        self.frontier.retain(|_| false);
+        self.frontier.push(Branch::default());
+        self.estimator = Estimator::new(self.seed);
+        self.counts = Counts {
+            runs: self.counts.runs,
+            failed: self.counts.failed,
+            ..Counts::default()
+        };
+    }
+
+    fn give_up(&mut self, obstacle: Obstacle) {
+        self.counts.obstacle = Some(obstacle);
+        self.frontier.retain(|_| false);
+    }
+
+    /// How far the search has come.
+    pub fn progress(&self) -> Progress {
+        let (counts, left) = (&self.counts, self.frontier.len() as u64);
+        let is_repeated = left == 0 && self.shard.is_some_and(|shard| shard.index > 0);
+        let executions = if is_repeated { 0 } else { counts.executions };
+        let fewest_left = self
+            .frontier
+            .fewest_preemptions()
+            .into_iter()
+            .chain(counts.lost_preemptions)
+            .min();
+        Progress {
+            executions,
+            runs: counts.runs,
+            aimed_runs: self.aimed_runs as u64,
+            estimate: if left == 0 {
+                executions
+            } else {
+                self.estimator.total().max(executions + left)
+            },
+            is_finished: left == 0,
+            preemptions: fewest_left
+                .filter(|_| counts.obstacle.is_none() && counts.failed == 0)
+                .and_then(|fewest| fewest.checked_sub(1)),
+            diverged: counts.diverged,
+            failed: counts.failed,
+            obstacle: counts.obstacle,
+            reached: counts.reached,
+            spin_loops: self
+                .knowledge
+                .roles
+                .values()
+                .filter(|role| **role == Role::Spin)
+                .count() as u32,
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! The constraints on the order in which a run executes the nodes of a graph, and topological sorting.
+//!
+//! A *hard* edge must be respected. A *soft* edge leads from an access to a write that is later in modification order. A run that
+//! breaks it makes a stale read or lets a store overtake another. A graph is sequentially consistent if no edge needs to be broken.
+
+use crate::graph::{Id, Kind};
+use crate::index::Index;
+use deadheat_model::weak::MemoryModel;
+
+#[derive(Clone, Copy)]
+pub struct Edge {
+    pub from: Id,
+    pub is_hard: bool,
+}
+
+/// The edges into each node.
+pub struct Edges {
+    starts: Vec<u32>,
+    edges: Vec<Edge>,
+}
+
+impl Edges {
+    /// Builds the edges from a list of targets and edges.
+    pub fn from_list(nodes: usize, mut list: Vec<(Id, Edge)>) -> Edges {
+        list.sort_by_key(|(to, _)| *to);
+        let mut starts = vec![0; nodes + 1];
+        list.iter().for_each(|(to, _)| starts[*to as usize + 1] += 1);
+        (0..nodes).for_each(|id| starts[id + 1] += starts[id]);
+        let edges = list.into_iter().map(|(_, edge)| edge).collect();
+        Edges { starts, edges }
+    }
+
+    /// The edges between threads. Program order is left to the sorting.
+    pub fn of(index: &Index<'_>, model: MemoryModel) -> Edges {
+        let (graph, mut list) = (index.graph, Vec::new());
+        let mut add = |from: Id, to: Id, is_hard: bool| {
+            if graph[from].thread != graph[to].thread || from > to {
+                let to = if graph[from].thread == graph[to].thread {
+                    to
+                } else {
+                    index.leader(to)
+                };
+                list.push((to, Edge { from, is_hard }));
+            }
+        };
+        let is_strict = |id: Id| {
+            model == MemoryModel::Sc
+                || matches!(&graph[id].kind, Kind::Read(read) if read.is_strict)
+                || matches!(&graph[id].kind, Kind::Write(write) if write.is_strict)
+        };
+        for id in graph.ids() {
+            index.causes(id, |cause| add(cause, id, true));
+        }
+        for (location, writes) in (0..).zip(&index.writes) {
+            for (at, &write) in writes.iter().enumerate() {
+                let earlier = writes[..at].iter().rev().copied().map(Some).chain([None]);
+                for (distance, source) in earlier.enumerate() {
+                    for &access in source.iter().chain(index.readers(location, source)) {
+                        if distance == 0 || is_strict(access) {
+                            add(access, write, is_strict(access));
+                        }
+                    }
+                    // That write has the edges from the accesses before it.
+                    if source.is_some_and(is_strict) {
+                        break;
+                    }
+                }
+            }
+        }
+        Edges::from_list(graph.nodes.len(), list)
+    }
+
+    pub fn to(&self, id: Id) -> &[Edge] {
+        &self.edges[self.starts[id as usize] as usize..self.starts[id as usize + 1] as usize]
+    }
+
+    /// Whether all edges into a node, or all hard ones, come from the nodes that are `done`.
+    pub fn is_ready(&self, index: &Index<'_>, done: &[u32], id: Id, only_hard: bool) -> bool {
+        let is_met = |edge: &Edge| only_hard && !edge.is_hard || index.contains(done, edge.from);
+        self.to(id).iter().all(is_met)
+    }
+
+    /// An order of all nodes, and whether it breaks soft edges. None if the hard edges have a cycle.
+    pub fn sort(&self, index: &Index<'_>) -> Option<(Vec<Id>, bool)> {
+        let len = index.positions.len();
+        let (mut done, mut order, mut is_weak) = (vec![0; index.threads.len()], Vec::with_capacity(len), false);
+        while order.len() < len {
+            let before = order.len();
+            for (thread, nodes) in index.threads.iter().enumerate() {
+                while let Some(&id) = nodes.get(done[thread] as usize)
+                    && self.is_ready(index, &done, id, false)
+                {
+                    order.push(id);
+                    done[thread] += 1;
+                }
+            }
+            if order.len() == before {
+                let id = self.breaks_cycle(index, &done)?;
+                order.push(id);
+                done[index.graph[id].thread as usize] += 1;
+                is_weak = true;
+            }
+        }
+        Some((order, is_weak))
+    }
+
+    /// A node that lacks only soft edges. Stale reads are preferred to overtaking stores, and a node on a cycle to others.
+    fn breaks_cycle(&self, index: &Index<'_>, done: &[u32]) -> Option<Id> {
+        let next = |thread: usize| index.threads[thread].get(done[thread] as usize).copied();
+        let missing = |id: Id| self.to(id).iter().filter(|edge| !index.contains(done, edge.from));
+        let awaited = |id: Id| next(index.graph[missing(id).next()?.from].thread as usize);
+        let is_on_cycle = |id: Id| {
+            let chain = std::iter::successors(awaited(id), |other| awaited(*other));
+            chain.take(done.len()).any(|other| other == id)
+        };
+        let overtakes = |id: Id| missing(id).any(|edge| index.graph[edge.from].write().is_some());
+        let heads = (0..done.len()).filter_map(next);
+        let possible = heads.filter(|id| self.is_ready(index, done, *id, true));
+        possible.min_by_key(|id| (!is_on_cycle(*id), overtakes(*id), *id))
+    }
+}

@@ -1,0 +1,246 @@
+//! The graphs that branch off at the nodes that a run has added.
+//!
+//! A read may read an earlier write, and a store may come earlier in modification order (*forward* alternatives). A write may be read by
+//! an earlier read, whose successors are then deleted (a *backward revisit*). That is allowed only if every deleted node is *maximal*: it
+//! is what a run would add by default. So each execution is reached in exactly one way.
+
+use crate::consistency::{Clocks, is_consistent};
+use crate::graph::{Graph, Id, Kind, Outcome, Read};
+use crate::index::Index;
+use crate::job::Bounds;
+use crate::loops;
+use crate::order::Edges;
+use deadheat_model::execution::{ChoiceKind, CountChange};
+use std::collections::BTreeSet;
+
+/// Collects the graphs that need a run.
+pub struct Branches<'a> {
+    pub bounds: Bounds,
+    /// The keys of the spurious events that change nothing.
+    pub retried: &'a BTreeSet<u32>,
+    pub found: Vec<Graph>,
+    /// A branch was left out because its loop would have missed a store too often.
+    pub limits_stale_rounds: bool,
+}
+
+impl Branches<'_> {
+    /// Adds the branches at the nodes from `first` on. Returns false if one of them is not maximal.
+    pub fn of_run(&mut self, index: &Index<'_>, first: Id) -> bool {
+        let graph = index.graph;
+        let Some((order, _)) = Edges::of(index, self.bounds.model).sort(index) else {
+            return false;
+        };
+        let (clocks, nothing) = (Clocks::of(index, &order), vec![0; index.threads.len()]);
+        for id in graph.ids().skip(first as usize) {
+            let is_update = graph[id].write().is_some_and(|write| write.is_update);
+            if !is_update && !is_maximal(index, id, &nothing, id) {
+                return false;
+            }
+            match &graph[id].kind {
+                Kind::Read(read) => {
+                    self.other_sources(index, id, read, oldest_visible(index, &clocks, id, read.location))
+                }
+                Kind::Write(_) if is_update => self.revisits(index, id, 0),
+                Kind::Write(write) => {
+                    let oldest = oldest_visible(index, &clocks, id, write.location);
+                    self.place_store(graph.until(id), oldest, write.rank);
+                    self.revisits(index, id, oldest);
+                }
+                Kind::Choice { kind, count, .. } if self.may_choose(graph, id, *kind) => {
+                    self.other_choices(graph, id, *count)
+                }
+                Kind::Count(location, CountChange::Last) => self.other_last(index, id, *location),
+                _ => {}
+            }
+        }
+        true
+    }
+
+    /// Adds a graph if it is consistent. If a read-modify-write in it conflicts with another, its revisits are added instead.
+    fn add(&mut self, graph: Graph) {
+        let writes = |id: &Id| graph[*id].read().is_some_and(|read| read.outcome == Outcome::Writes);
+        let open: Vec<Id> = graph.incomplete().into_iter().filter(writes).collect();
+        if let [read, ..] = open[..] {
+            let mut completed = graph.clone();
+            let write = completed.complete(read);
+            if !is_consistent(&completed, self.bounds.model) {
+                if is_consistent(&graph, self.bounds.model) {
+                    self.of_conflict(&completed, write);
+                }
+                return;
+            }
+            // A run adds several missing writes in no certain order.
+            if open.len() > 1 {
+                self.of_conflict(&completed, write);
+                return self.add(completed);
+            }
+        } else if !is_consistent(&graph, self.bounds.model) {
+            return;
+        }
+        self.found.push(graph);
+    }
+
+    /// Adds the revisits by the last node of a graph, which is the write part of a read-modify-write.
+    pub fn of_conflict(&mut self, graph: &Graph, write: Id) {
+        self.revisits(&Index::of(graph), write, 0);
+    }
+
+    fn other_sources(&mut self, index: &Index<'_>, id: Id, read: &Read, oldest: u32) {
+        let graph = index.graph;
+        let blocked = index.previous[id as usize].and_then(|previous| graph[previous].read());
+        let blocked = blocked.filter(|blocked| blocked.outcome == Outcome::Blocked);
+        let oldest = oldest.max(blocked.map_or(0, |blocked| graph.rank(blocked.source) + 1));
+        let writes = index.writes[read.location as usize].iter().filter(|write| **write < id);
+        for source in [None].into_iter().chain(writes.copied().map(Some)) {
+            if source == read.source || graph.rank(source) < oldest {
+                continue;
+            }
+            let other = read.reading(source, graph.value(read.location, source));
+            if other.outcome == Outcome::Blocked {
+                continue;
+            }
+            if loops::is_idle(index, id, &other) {
+                self.limits_stale_rounds |= other.repeat.is_some_and(|repeat| !repeat.is_wait);
+            } else {
+                let mut child = graph.until(id);
+                (child[id].kind, child[id].is_fixed) = (Kind::Read(other), true);
+                self.add(child);
+            }
+        }
+    }
+
+    /// Adds the graph with its last node, a store, directly after each write whose rank is at least `oldest` and, with the next, below `end`.
+    fn place_store(&mut self, mut graph: Graph, oldest: u32, end: u32) {
+        let id = graph.ids().end - 1;
+        let location = graph[id].write().map(|write| write.location);
+        let others = graph.nodes[..id as usize].iter().filter_map(|node| node.write());
+        let mut ranks = vec![(0, false)];
+        ranks.extend(
+            others
+                .filter(|write| Some(write.location) == location)
+                .map(|write| (write.rank, write.is_update)),
+        );
+        ranks.sort_unstable();
+        ranks.push((u32::MAX - 1, false));
+        graph[id].is_fixed = true;
+        for pair in ranks.windows(2) {
+            let [(after, _), (next, splits_update)] = [pair[0], pair[1]];
+            if after >= oldest && next < end && !splits_update {
+                let mut child = graph.clone();
+                child.move_write(id, after);
+                self.add(child);
+            }
+        }
+    }
+
+    fn revisits(&mut self, index: &Index<'_>, id: Id, oldest: u32) {
+        let graph = index.graph;
+        let Some(write) = graph[id].write() else { return };
+        let reads = index.reads[write.location as usize].iter().copied();
+        let mut reads: Vec<Id> = reads
+            .filter(|read| *read < id && graph[*read].thread != graph[id].thread)
+            .collect();
+        if reads.is_empty() {
+            return;
+        }
+        let prefix = index.prefix(index.previous[id as usize]);
+        reads.retain(|read| !index.contains(&prefix, *read));
+        let first = first_deletable(index, &prefix, reads.iter().copied().min().unwrap_or(id), id);
+        reads.sort_unstable();
+        for revisited in reads.into_iter().filter(|read| *read >= first) {
+            let mut child = graph.until(id);
+            if let Kind::Read(read) = &mut child[revisited].kind {
+                *read = read.reading(Some(id), write.value);
+            }
+            child[id].is_fixed = true;
+            let kept = |other: Id| other <= revisited || other == id || index.contains(&prefix, other);
+            match restrict(index, child, kept, revisited) {
+                Some(child) if write.is_update => self.add(child),
+                Some(child) => self.place_store(child, oldest, u32::MAX),
+                None => {}
+            }
+        }
+    }
+
+    fn may_choose(&self, graph: &Graph, id: Id, kind: ChoiceKind) -> bool {
+        let taken = graph.nodes[..id as usize]
+            .iter()
+            .filter(|node| matches!(node.kind, Kind::Choice { kind, taken: 1.., .. } if kind != ChoiceKind::Waiter));
+        let is_retried = kind == ChoiceKind::Spurious && self.retried.contains(&graph[id].key);
+        kind == ChoiceKind::Waiter || !is_retried && taken.count() < self.bounds.spurious as usize
+    }
+
+    fn other_choices(&mut self, graph: &Graph, id: Id, count: u8) {
+        for alternative in 1..count {
+            let mut child = graph.until(id);
+            if let Kind::Choice { taken, .. } = &mut child[id].kind {
+                *taken = alternative;
+            }
+            child[id].is_fixed = true;
+            self.add(child);
+        }
+    }
+
+    /// Makes each earlier decrement of a reference count the last one, if the others do not depend on it.
+    fn other_last(&mut self, index: &Index<'_>, id: Id, location: u32) {
+        let graph = index.graph;
+        for earlier in index
+            .decrements(location)
+            .filter(|earlier| graph[*earlier].thread != graph[id].thread)
+        {
+            let others = index.decrements(location).filter(|other| *other != earlier);
+            let prefix = index.prefix(others.chain(index.previous[id as usize]));
+            if index.contains(&prefix, earlier) || first_deletable(index, &prefix, earlier, id) > earlier {
+                continue;
+            }
+            let mut child = graph.until(id);
+            child[earlier].kind = Kind::Count(location, CountChange::Last);
+            (child[id].kind, child[id].is_fixed) = (Kind::Count(location, CountChange::Down), true);
+            let kept = |other: Id| other <= earlier || other == id || index.contains(&prefix, other);
+            if let Some(child) = restrict(index, child, kept, id) {
+                self.add(child);
+            }
+        }
+    }
+}
+
+/// The kept nodes of `child`, unless one of them, other than the `changed` one, has a deleted input.
+fn restrict(index: &Index<'_>, child: Graph, kept: impl Fn(Id) -> bool, changed: Id) -> Option<Graph> {
+    let mut is_closed = true;
+    for id in child.ids().filter(|id| *id != changed && kept(*id)) {
+        index.inputs(id, |input| is_closed &= kept(input));
+    }
+    Some(is_closed.then(|| child.restrict(kept))??.0)
+}
+
+/// The rank of the newest write to a location that happens before a node, or that a read before it has read.
+fn oldest_visible(index: &Index<'_>, clocks: &Clocks, id: Id, location: u32) -> u32 {
+    let Some(previous) = index.previous[id as usize] else {
+        return 0;
+    };
+    let newest = |accesses: &[Id]| {
+        accesses
+            .iter()
+            .rfind(|id| index.contains(clocks.at(previous), **id))
+            .copied()
+    };
+    let seen = [&index.writes, &index.reads].map(|all| newest(&all[location as usize]));
+    let places = seen.into_iter().flatten().filter_map(|id| index.graph.place(id));
+    places.map(|(_, place)| place & !1).max().unwrap_or(0)
+}
+
+/// The first node from `lowest` on after which all nodes before `end` are maximal or in the prefix.
+fn first_deletable(index: &Index<'_>, prefix: &[u32], lowest: Id, end: Id) -> Id {
+    let stays = |id: &Id| !index.contains(prefix, *id) && !is_maximal(index, *id, prefix, end);
+    (lowest..end).rev().find(stays).map_or(lowest, |id| id + 1)
+}
+
+/// Whether a run would add the node like this to the earlier nodes and the `prefix`. Nodes from `end` on do not exist yet.
+fn is_maximal(index: &Index<'_>, id: Id, prefix: &[u32], end: Id) -> bool {
+    let is_there = |other: Id| other < id || other < end && index.contains(prefix, other);
+    let mut has_inputs = true;
+    index.inputs(id, |input| has_inputs &= is_there(input));
+    let is_newest = |(location, place)| !index.writes_after(location, place).iter().any(|write| is_there(*write));
+    let is_usual = !matches!(index.graph[id].kind, Kind::Choice { taken: 1.., .. });
+    has_inputs && is_usual && index.graph.place(id).is_none_or(is_newest)
+}

@@ -1,0 +1,112 @@
+//! How many runs the exhaustive search gets.
+//!
+//! The exhaustive effort gives it all that it needs. The others give it a first share, in which the executions with few preemptions
+//! come first, and then go on only while the estimate says that it will finish. Otherwise an equal share goes to runs that aim at
+//! intermediate values.
+
+use crate::effort::{Allowance, Effort, Settings};
+use crate::item::{Facts, Item, Observation, RunSummary};
+use deadheat_dpor::{Bounds, Explorer, Job, Progress};
+
+/// The other efforts leave a program alone if its first run has more scheduling points or threads than this.
+const MAX_STEPS: u64 = 4096;
+const MAX_THREADS: u64 = 8;
+/// The same if its allowance has fewer runs.
+const MIN_RUNS: u32 = 8;
+/// The first share is 1/N of the allowance.
+const SHARE_DIVISOR: u64 = 2;
+/// The search goes on while its estimate is at most this many allowances, and for at most twice as many.
+const ALLOWANCES: u64 = 8;
+/// The aimed runs of a batch.
+const AIMED_BATCH: u64 = 16;
+/// The thorough effort multiplies both.
+const THOROUGH_FACTOR: u64 = 16;
+/// The search ends after this many runs that failed without becoming a finding of their own, as those with a long stall do.
+const MAX_FAILED: u64 = 16;
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(crate) struct ExhaustiveSearch {
+    pub explorer: Option<Explorer>,
+    /// It has had the runs that the effort gives it.
+    pub is_over: bool,
+}
+
+impl ExhaustiveSearch {
+    /// The next batch, if any is due.
+    pub fn next(
+        &mut self,
+        settings: &Settings,
+        facts: &Facts,
+        first: &RunSummary,
+        allowance: Allowance,
+    ) -> Option<Vec<Item>> {
+        let is_small =
+            first.counts.steps <= MAX_STEPS && first.counts.threads <= MAX_THREADS && allowance.runs() >= MIN_RUNS;
+        self.is_over |= !facts.can_enumerate || facts.has_finding || !is_small && settings.effort != Effort::Exhaustive;
+        if self.is_over {
+            return None;
+        }
+        let bounds = Bounds {
+            model: settings.memory_model,
+            spurious: settings.max_spurious,
+        };
+        // All shards must begin with the same runs.
+        let seed = if settings.shard.is_some() { 0 } else { settings.seed };
+        let explorer = self
+            .explorer
+            .get_or_insert_with(|| Explorer::new(bounds, seed, settings.shard));
+        let progress = explorer.progress();
+        let jobs = if progress.failed < MAX_FAILED {
+            due_jobs(explorer, settings, allowance)
+        } else {
+            Vec::new()
+        };
+        self.is_over = jobs.is_empty();
+        (!self.is_over).then(|| jobs.into_iter().map(Item::Execute).collect())
+    }
+
+    pub fn apply(&mut self, job: &Job, result: &Observation) {
+        if let (Some(explorer), Some(expansion)) = (&mut self.explorer, &result.expansion) {
+            explorer.apply(job, expansion);
+        }
+    }
+
+    pub fn progress(&self) -> Option<Progress> {
+        self.explorer.as_ref().map(Explorer::progress)
+    }
+
+    /// Whether every execution was made.
+    pub fn has_made_all(&self) -> bool {
+        self.progress().is_some_and(|progress| progress.is_exhaustive())
+    }
+}
+
+fn due_jobs(explorer: &mut Explorer, settings: &Settings, allowance: Allowance) -> Vec<Job> {
+    let factor = if settings.effort == Effort::Thorough {
+        THOROUGH_FACTOR
+    } else {
+        1
+    };
+    let (progress, runs) = (explorer.progress(), factor * u64::from(allowance.runs()));
+    let share = runs / SHARE_DIVISOR;
+    let is_promising = progress.diverged == 0 && progress.failed == 0 && progress.estimate <= ALLOWANCES * runs;
+    let goes_on = progress.runs < share || is_promising && progress.runs < 2 * ALLOWANCES * runs;
+    let is_unlimited = settings.effort == Effort::Exhaustive;
+    if !is_unlimited
+        && settings
+            .max_optional_runs
+            .is_some_and(|max| progress.runs + progress.aimed_runs >= max.into())
+    {
+        return Vec::new();
+    }
+    let aimed = match goes_on || progress.is_finished {
+        true => Vec::new(),
+        false => explorer.aimed_jobs(share.saturating_sub(progress.aimed_runs).min(AIMED_BATCH) as usize),
+    };
+    if aimed.is_empty() && (goes_on || is_unlimited) {
+        explorer.jobs()
+    } else {
+        aimed
+    }
+}

@@ -1,0 +1,191 @@
+//! What the exhaustive search has covered, and why that is not everything.
+
+use crate::words::count;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A memory model.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[allow(missing_docs)]
+pub enum MemoryModel {
+    Sc,
+    Tso,
+    C11,
+}
+
+impl From<deadheat_model::weak::MemoryModel> for MemoryModel {
+    fn from(model: deadheat_model::weak::MemoryModel) -> MemoryModel {
+        match model {
+            deadheat_model::weak::MemoryModel::Sc => MemoryModel::Sc,
+            deadheat_model::weak::MemoryModel::Tso => MemoryModel::Tso,
+            deadheat_model::weak::MemoryModel::C11 => MemoryModel::C11,
+        }
+    }
+}
+
+/// Why a search is not exhaustive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Shortfall {
+    /// The effort or the budget did not cover all executions.
+    Unfinished,
+    /// The effort or the budget covered none.
+    NotTried,
+    /// A run failed, had a race, or was stopped.
+    Failure,
+    /// Some runs did not follow their schedules.
+    Diverged,
+    /// A run has more than 10,000 events.
+    TooLong,
+    /// Threads use descriptors, signals or other processes.
+    External,
+    /// Code without instrumentation may synchronise.
+    UnseenCode,
+    /// A kind of synchronisation has no model.
+    Unmodelled,
+    /// Threads access one atomic variable with different sizes.
+    MixedSizes,
+    /// A loop can be neither unrolled nor taken as a wait.
+    Loop,
+}
+
+impl Shortfall {
+    fn words(self) -> &'static str {
+        match self {
+            Shortfall::Unfinished => "executions are left",
+            Shortfall::NotTried => "the search did not begin",
+            Shortfall::Failure => "a run failed, had a race or was stopped",
+            Shortfall::Diverged => "some runs could not follow their schedules",
+            Shortfall::TooLong => "a run has more than 10,000 events",
+            Shortfall::External => "its threads use descriptors, signals or other processes",
+            Shortfall::UnseenCode => "code without instrumentation may synchronise its threads",
+            Shortfall::Unmodelled => {
+                "it uses a kind of synchronisation that has no model: a timed lock, cancellation, or a query of a thread or a semaphore"
+            }
+            Shortfall::MixedSizes => {
+                "its threads access one atomic variable with different sizes, as libstdc++ does with a weak_ptr"
+            }
+            Shortfall::Loop => "a loop can be neither unrolled nor taken as a wait",
+        }
+    }
+}
+
+/// The executions that were enumerated. For several tests or shards, the numbers are sums.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Executions {
+    /// The different executions that were made.
+    pub count: u64,
+    /// The estimated number of all.
+    pub estimate: u64,
+    /// The memory model.
+    pub memory_model: MemoryModel,
+    /// The most spurious wake-ups, spurious failures and early timeouts of one execution.
+    pub max_spurious: u32,
+    /// The places in loops that were taken as waits.
+    pub spin_loops: u32,
+    /// A timeout of more than two seconds was not allowed to expire while other threads could run.
+    pub has_long_timeouts: bool,
+    /// A loop was not allowed to miss a store more than three times in a row.
+    pub limits_stale_reads: bool,
+    /// If executions are left: all with at most this many preemptions and missed stores were made.
+    pub preemptions: Option<u32>,
+    /// The runs that did not follow their schedules.
+    pub diverged: u64,
+    /// Why the search is not exhaustive; none if every execution was made.
+    pub shortfall: Option<Shortfall>,
+    /// The user asked for every execution.
+    pub was_asked_for: bool,
+    /// The searches that are summed up here.
+    pub searches: u32,
+    /// The shards among which one search is split.
+    pub shards: u32,
+}
+
+impl Executions {
+    /// A search that did not begin.
+    pub fn none(memory_model: MemoryModel, max_spurious: u32) -> Executions {
+        Executions {
+            count: 0,
+            estimate: 0,
+            memory_model,
+            max_spurious,
+            spin_loops: 0,
+            has_long_timeouts: false,
+            limits_stale_reads: false,
+            preemptions: None,
+            diverged: 0,
+            shortfall: Some(Shortfall::NotTried),
+            was_asked_for: false,
+            searches: 1,
+            shards: 1,
+        }
+    }
+
+    /// Whether every execution was made, in all shards.
+    pub fn are_all(&self) -> bool {
+        self.shortfall.is_none() && self.searches >= self.shards
+    }
+
+    /// The sum of two searches.
+    pub fn plus(self, other: Executions) -> Executions {
+        let bound = |of: &Executions| of.shortfall.map(|_| of.preemptions);
+        Executions {
+            count: self.count + other.count,
+            estimate: self.estimate.saturating_add(other.estimate),
+            memory_model: self.memory_model.min(other.memory_model),
+            max_spurious: self.max_spurious.min(other.max_spurious),
+            spin_loops: self.spin_loops + other.spin_loops,
+            has_long_timeouts: self.has_long_timeouts || other.has_long_timeouts,
+            limits_stale_reads: self.limits_stale_reads || other.limits_stale_reads,
+            preemptions: bound(&self).into_iter().chain(bound(&other)).min().flatten(),
+            diverged: self.diverged + other.diverged,
+            shortfall: self.shortfall.max(other.shortfall),
+            was_asked_for: self.was_asked_for || other.was_asked_for,
+            searches: self.searches + other.searches,
+            shards: self.shards.max(other.shards),
+        }
+    }
+
+    /// The executions, the memory model and the bounds.
+    pub fn all(&self) -> String {
+        let (executions, model) = (count(self.count, "execution"), crate::schema::name(&self.memory_model));
+        let spurious = match self.max_spurious {
+            0 => "no spurious event".into(),
+            most => format!("at most {} each", count(most.into(), "spurious event")),
+        };
+        let bounds = [
+            (self.spin_loops > 0, ", spin loops taken as waits"),
+            (self.limits_stale_reads, ", at most 3 stale rounds of a loop"),
+            (self.has_long_timeouts, ", no timeout over 2 s expires"),
+        ];
+        let bounds: String = bounds
+            .into_iter()
+            .filter(|(is_reached, _)| *is_reached)
+            .map(|(_, words)| words)
+            .collect();
+        format!("{executions} under {model}, {spurious}{bounds}")
+    }
+
+    /// What was covered by a search that the user asked for, and why that is not everything.
+    pub fn some(&self) -> Option<String> {
+        let made = match self.shortfall.filter(|_| self.was_asked_for) {
+            None if self.was_asked_for && !self.are_all() => {
+                return Some(format!("this shard's {} made", count(self.count, "execution")));
+            }
+            None => return None,
+            Some(Shortfall::Unfinished) => {
+                format!("{} of about {} made", self.count, count(self.estimate, "execution"))
+            }
+            Some(why) => format!("not every execution made, because {}", why.words()),
+        };
+        let bound = self.preemptions.map(|most| match most {
+            0 => " (all without a preemption or a missed store)".into(),
+            _ => format!(
+                " (all with at most {} or missed stores)",
+                count(most.into(), "preemption")
+            ),
+        });
+        Some(made + &bound.unwrap_or_default())
+    }
+}

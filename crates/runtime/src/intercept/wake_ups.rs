@@ -1,0 +1,36 @@
+//! The freedom that condition variables and futexes have: a wait may return spuriously, and a signal may wake any waiter.
+
+use crate::detect::weak;
+use crate::sched::token;
+use crate::systematic;
+use crate::thread::wait::{Outcome, Wait};
+use crate::thread::{Thread, table};
+use alloc::vec::Vec;
+use deadheat_model::Operation;
+
+/// Waits, unless the run chooses a spurious wake-up.
+pub fn wait(t: &Thread, wait: Wait, next: Operation, deadline: u64) -> Option<Outcome> {
+    // A distant deadline does not pass while other threads can run. The nearest thing to that timeout is a spurious wake-up.
+    if systematic::expires(t) && !token::is_near(deadline) {
+        systematic::cannot_expire(t);
+        weak::scripted(t.id).is_spurious = true;
+    }
+    (!weak::wakes_spuriously(t.id, wait.address())).then(|| token::wait(t, wait, next, deadline))
+}
+
+/// The waiters that a thread wakes at this address, at most `count` of those for which `waits` holds.
+pub fn woken(t: &Thread, address: u64, count: usize, waits: impl Fn(&Thread) -> bool) -> Vec<&'static Thread> {
+    let waiters = || {
+        table::threads()
+            .filter(|other| !other.woken.get() && waits(other))
+            .count()
+    };
+    let skipped = if count == 1 {
+        weak::waiter(t.id, address, waiters)
+    } else {
+        0
+    };
+    let mut woken = table::waiting(count.saturating_add(skipped), &waits);
+    woken.drain(..skipped);
+    woken
+}

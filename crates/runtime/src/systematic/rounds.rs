@@ -1,0 +1,111 @@
+//! The reads that a thread has made since it last changed anything, and the rounds of a loop among them.
+
+use super::locations::Target;
+use alloc::vec::Vec;
+use deadheat_model::execution::Repeat;
+
+/// A loop is recognised if a round has at most this many reads.
+const MAX_ROUND: usize = 32;
+
+#[derive(Clone, Copy)]
+pub struct Seen {
+    pub key: u32,
+    pub target: Target,
+    pub found: u64,
+    pub event: u32,
+}
+
+impl Seen {
+    fn is_at(&self, key: u32, target: Target) -> bool {
+        (self.key, self.target.address) == (key, target.address)
+    }
+}
+
+/// The round that is under way.
+#[derive(Clone, Copy)]
+struct Round {
+    /// The next and the last read of the round before it.
+    next: usize,
+    last: usize,
+    /// All its reads have found the same as those.
+    is_equal: bool,
+    is_wait: bool,
+}
+
+#[derive(Default)]
+pub struct Rounds {
+    reads: Vec<Seen>,
+    round: Option<Round>,
+    /// The length of the last round, if it was equal to the one before it.
+    equal_length: usize,
+    /// The reads in a row that found the same as in the round before.
+    pub repeats: u32,
+}
+
+impl Rounds {
+    pub fn clear(&mut self) {
+        self.reads.clear();
+        (self.round, self.equal_length, self.repeats) = (None, 0, 0);
+    }
+
+    /// The last round, if this read would begin it for the third time with the same values.
+    pub fn idle_round(&self, key: u32, target: Target) -> Option<&[Seen]> {
+        let round = &self.reads[self.reads.len() - self.equal_length..];
+        round
+            .first()
+            .is_some_and(|first| first.is_at(key, target))
+            .then_some(round)
+    }
+
+    /// The keys of the reads that repeat.
+    pub fn keys(&self) -> Vec<u32> {
+        let repeated = self.reads.iter().rev().take(self.repeats as usize);
+        let mut keys: Vec<u32> = repeated.map(|read| read.key).collect();
+        keys.sort_unstable();
+        keys.dedup();
+        keys
+    }
+
+    /// Adds a read, whose key may be that of a spin loop.
+    pub fn add(&mut self, read: Seen, is_spin: bool) -> Option<Repeat> {
+        let is_wait = is_spin && self.idle_round(read.key, read.target).is_some();
+        let going_on = self
+            .round
+            .filter(|round| self.reads[round.next].is_at(read.key, read.target));
+        let round = going_on.or_else(|| {
+            let mut recent = self.reads.iter().rev().take(MAX_ROUND);
+            let last = self.reads.len().checked_sub(1)?;
+            let next = last - recent.position(|earlier| earlier.is_at(read.key, read.target))?;
+            Some(Round {
+                next,
+                last,
+                is_equal: true,
+                is_wait,
+            })
+        });
+        self.reads.push(read);
+        let Some(mut round) = round else {
+            (self.round, self.equal_length, self.repeats) = (None, 0, 0);
+            return None;
+        };
+        let previous = self.reads[round.next];
+        let repeat = round.is_equal.then_some(Repeat {
+            previous: previous.event,
+            remaining: (round.last - round.next) as u32,
+            is_wait: round.is_wait,
+        });
+        round.is_equal &= previous.found == read.found;
+        self.repeats = if round.is_equal { self.repeats + 1 } else { 0 };
+        let is_complete = round.next == round.last;
+        self.equal_length = if is_complete && round.is_equal {
+            self.reads.len() - 1 - round.last
+        } else {
+            0
+        };
+        self.round = (!is_complete).then_some(Round {
+            next: round.next + 1,
+            ..round
+        });
+        repeat
+    }
+}
