@@ -1,0 +1,303 @@
+//! The types with which a test lists its operations.
+
+mod operations;
+
+use crate::argument::Argument;
+use crate::definition::{Constructor, Definition, Maker, Object};
+use crate::model::Model;
+use crate::protocol::description::{Description, Kind};
+use crate::protocol::scenario::Scenario;
+use operations::{operations, owned_operations, Scope};
+use std::fmt::Debug;
+use std::future::Future;
+use std::marker::PhantomData;
+use std::panic::Location;
+
+/// The most serial orders of a scenario that a test names.
+const MAX_ORDERS: u64 = 5000;
+
+/// A generated test of a structure. `S` is the object that its threads share, and `P` the pair of handles that come with it.
+#[must_use = "call `run`"]
+pub struct Test<S, P = ()>(Scope, PhantomData<(S, P)>);
+
+/// The operations of a handle, which one thread owns. `drop` is one of them.
+#[must_use]
+pub struct Handle<H>(Scope, PhantomData<H>);
+
+/// The operations of a guard. `drop` is one of them. While a thread has a guard, it calls nothing else.
+#[must_use]
+pub struct Guard<G>(Scope, PhantomData<G>);
+
+#[track_caller]
+fn begin(kinds: &[Kind], construct: Constructor<Vec<Object>>) -> Scope {
+    let location = Location::caller();
+    let mut definition = Definition {
+        description: Description {
+            file: location.file().into(),
+            lines: (location.line(), 0),
+            ..Description::default()
+        },
+        construct,
+        bodies: Vec::new(),
+        makers: Vec::new(),
+        invariants: Vec::new(),
+        model: None,
+    };
+    kinds.iter().for_each(|kind| _ = definition.add_kind(*kind, None));
+    Scope {
+        definition,
+        kind: 0,
+        prefix: String::new(),
+    }
+}
+
+impl<S: Sync + 'static> Test<S> {
+    /// A test of an object that all threads share. Each execution makes a new one.
+    #[track_caller]
+    pub fn new(construct: impl Fn() -> S + Send + Sync + 'static) -> Self {
+        Test(
+            begin(&[Kind::Shared], Box::new(move || vec![Box::new(construct())])),
+            PhantomData,
+        )
+    }
+}
+
+impl<A: Send + 'static, B: Send + 'static> Test<(), (A, B)> {
+    /// A test of two handles, such as the ends of a channel. [`first`](Test::first) and [`second`](Test::second) list their operations.
+    #[track_caller]
+    pub fn pair(construct: impl Fn() -> (A, B) + Send + Sync + 'static) -> Self {
+        let construct = move || -> Vec<Object> {
+            let (first, second) = construct();
+            vec![Box::new(()), Box::new(first), Box::new(second)]
+        };
+        Test(
+            begin(&[Kind::Shared, Kind::Unique, Kind::Unique], Box::new(construct)),
+            PhantomData,
+        )
+    }
+
+    /// Names the first handle, and lists its operations.
+    #[track_caller]
+    pub fn first(self, name: &str, list: impl FnOnce(Handle<A>) -> Handle<A>) -> Self {
+        Test(
+            self.0.within(1, name, |scope| list(Handle(scope, PhantomData)).0),
+            PhantomData,
+        )
+    }
+
+    /// The same for the second.
+    #[track_caller]
+    pub fn second(self, name: &str, list: impl FnOnce(Handle<B>) -> Handle<B>) -> Self {
+        Test(
+            self.0.within(2, name, |scope| list(Handle(scope, PhantomData)).0),
+            PhantomData,
+        )
+    }
+}
+
+impl<S: Sync + 'static, P> Test<S, P> {
+    operations!(&'static S, |holdings, _| holdings.shared());
+
+    /// A handle that is made from the shared object for each thread that uses it. Making another is the operation `NAME.new`.
+    #[track_caller]
+    pub fn handle<H: Send + 'static>(
+        self,
+        name: &str,
+        make: impl Fn(&'static S) -> H + Clone + Send + Sync + 'static,
+        list: impl FnOnce(Handle<H>) -> Handle<H>,
+    ) -> Self {
+        let maker = || -> Maker {
+            let make = make.clone();
+            Box::new(move |holdings| Some(Box::new(make(holdings.shared()?))))
+        };
+        Test(
+            self.0.derived(name, maker, |scope| list(Handle(scope, PhantomData)).0),
+            PhantomData,
+        )
+    }
+
+    /// What must be true of the shared object when the threads have ended.
+    pub fn invariant(mut self, name: &str, holds: impl Fn(&S) -> bool + Send + Sync + 'static) -> Self {
+        let name = name.to_owned();
+        self.0.definition.invariants.push(Box::new(move |holdings| {
+            assert!(
+                holdings.shared().is_some_and(&holds),
+                "the invariant `{name}` does not hold"
+            );
+        }));
+        self
+    }
+
+    /// A sequential model, whose results take the place of those of serial runs. They are compared as `Debug` prints them.
+    ///
+    /// List each operation that changes the structure. The model does not apply to a serial run in which a call blocks.
+    #[track_caller]
+    pub fn model<M: 'static>(
+        mut self,
+        construct: impl Fn() -> M + Send + Sync + 'static,
+        list: impl FnOnce(Model<M>) -> Model<M>,
+    ) -> Self {
+        let (definition, mut bodies) = (&mut self.0.definition, Vec::new());
+        for (name, domains, body) in list(Model {
+            operations: Vec::new(),
+            state: PhantomData,
+        })
+        .operations
+        {
+            let operation = definition.named(&name).pop().expect("the operation itself comes last");
+            assert!(
+                definition.description.operations[operation].arguments == domains,
+                "the model's `{name}` takes other arguments"
+            );
+            bodies.push((operation, body));
+        }
+        definition.model = Some((Box::new(move || Box::new(construct())), bodies));
+        self
+    }
+
+    /// Does not compare the results of this operation, such as a `len` that is only an estimate.
+    #[track_caller]
+    pub fn ignore_result(mut self, name: &str) -> Self {
+        for operation in self.0.definition.named(name) {
+            self.0.definition.description.operations[operation].is_ignored = true;
+        }
+        self
+    }
+
+    /// Does not compare the results of any operation so far, as for a cache that may evict at any time.
+    pub fn ignore_results(mut self) -> Self {
+        self.0
+            .definition
+            .description
+            .operations
+            .iter_mut()
+            .for_each(|operation| operation.is_ignored = true);
+        self
+    }
+
+    /// Lets this operation fail without a reason and without an effect, with a result whose `Debug` text begins with `result`.
+    #[track_caller]
+    pub fn may_fail(mut self, name: &str, result: &str) -> Self {
+        for operation in self.0.definition.named(name) {
+            self.0.definition.description.operations[operation]
+                .failures
+                .push(result.into());
+        }
+        self
+    }
+
+    /// Lets payloads outlive the structure, as with deferred reclamation.
+    pub fn may_leak(mut self) -> Self {
+        self.0.definition.description.may_leak = true;
+        self
+    }
+
+    /// Tries only this scenario, and those of further such calls: `"[push(1)] push(2), pop() | pop() [len()]"`.
+    ///
+    /// `|` separates threads. The calls in brackets run before and after them.
+    #[track_caller]
+    pub fn scenario(mut self, text: &str) -> Self {
+        let test = &mut self.0.definition.description;
+        match Scenario::parse(text, test) {
+            Err(error) => panic!("the scenario cannot be read: {error}"),
+            Ok(scenario) if scenario.orders() > MAX_ORDERS => {
+                panic!("the scenario has more than {MAX_ORDERS} serial orders")
+            }
+            Ok(scenario) if !scenario.is_valid(test) => {
+                panic!("the scenario uses a handle that its thread cannot have, or does not release a guard")
+            }
+            Ok(_) => test.scenarios.push(text.into()),
+        }
+        self
+    }
+
+    /// Runs the test: as deadheat asks, or else as a stress test of about a second.
+    ///
+    /// # Panics
+    /// If the stress test fails.
+    #[track_caller]
+    pub fn run(mut self) {
+        let test = &mut self.0.definition.description;
+        assert!(!test.operations.is_empty(), "the test has no operations");
+        test.lines.1 = Location::caller().line();
+        if let Err(report) = crate::request::serve(self.0.definition) {
+            panic!("{report}");
+        }
+    }
+}
+
+impl<H: Send + 'static> Handle<H> {
+    operations!(&'static mut H, |holdings, kind| holdings.exclusive(kind));
+    owned_operations!(H);
+
+    /// An operation that turns the handle into a future, as awaiting a one-shot receiver does.
+    #[track_caller]
+    pub fn consume_future<F: Future<Output: Debug> + 'static>(
+        self,
+        name: &str,
+        start: impl Fn(H) -> F + Send + Sync + 'static,
+    ) -> Self {
+        Handle(
+            self.0.future(
+                name,
+                true,
+                |holdings, kind| holdings.take(kind),
+                move |handle, ()| start(handle),
+            ),
+            PhantomData,
+        )
+    }
+
+    /// Gives each thread a clone, so that several can use the handle. Replacing it by a clone is the operation `NAME.clone`.
+    #[track_caller]
+    pub fn cloneable(mut self) -> Self
+    where
+        H: Clone,
+    {
+        let kind = self.0.kind;
+        self.0
+            .cloneable(|| Box::new(move |holdings| Some(Box::new(holdings.borrow::<H>(kind)?.clone()))));
+        self
+    }
+
+    /// A handle that is made from this one for each thread that uses it. Making another is the operation `NAME.new`.
+    #[track_caller]
+    pub fn handle<D: Send + 'static>(
+        self,
+        name: &str,
+        make: impl Fn(&H) -> D + Clone + Send + Sync + 'static,
+        list: impl FnOnce(Handle<D>) -> Handle<D>,
+    ) -> Self {
+        let kind = self.0.kind;
+        let maker = || -> Maker {
+            let make = make.clone();
+            Box::new(move |holdings| Some(Box::new(make(holdings.borrow(kind)?))))
+        };
+        Handle(
+            self.0.derived(name, maker, |scope| list(Handle(scope, PhantomData)).0),
+            PhantomData,
+        )
+    }
+}
+
+impl<G: 'static> Guard<G> {
+    owned_operations!(G);
+
+    /// An operation on the guard.
+    #[track_caller]
+    pub fn op<R: Debug>(self, name: &str, body: impl Fn(&'static mut G) -> R + Send + Sync + 'static) -> Self {
+        self.op_with(name, move |guard, ()| body(guard))
+    }
+
+    /// The same with an argument.
+    #[track_caller]
+    pub fn op_with<A: Argument, R: Debug>(
+        mut self,
+        name: &str,
+        body: impl Fn(&'static mut G, A) -> R + Send + Sync + 'static,
+    ) -> Self {
+        self.0
+            .call(name, false, |holdings, kind| holdings.exclusive(kind), body);
+        self
+    }
+}

@@ -1,0 +1,56 @@
+//! Polls futures on the calling thread.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread::{self, Thread};
+
+/// The result of a poll that is not ready.
+pub(crate) const PENDING: &str = "Pending";
+
+struct Task {
+    thread: Thread,
+    is_woken: AtomicBool,
+}
+
+impl Wake for Task {
+    fn wake(self: Arc<Task>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Task>) {
+        self.is_woken.store(true, Ordering::Release);
+        self.thread.unpark();
+    }
+}
+
+/// The waker of a task that is no longer interested.
+struct Forgotten;
+
+impl Wake for Forgotten {
+    fn wake(self: Arc<Forgotten>) {}
+}
+
+/// Polls with a waker that does nothing.
+pub(crate) fn poll_once<F: Future>(future: Pin<&mut F>) -> Poll<F::Output> {
+    future.poll(&mut Context::from_waker(&Waker::from(Arc::new(Forgotten))))
+}
+
+/// Polls at once, and then only after a wake-up. A lost wake-up therefore blocks for ever.
+pub(crate) fn block_on<F: Future>(mut future: Pin<&mut F>) -> F::Output {
+    let task = Arc::new(Task {
+        thread: thread::current(),
+        is_woken: AtomicBool::new(false),
+    });
+    let waker = Waker::from(task.clone());
+    loop {
+        if let Poll::Ready(output) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            return output;
+        }
+        while !task.is_woken.swap(false, Ordering::Acquire) {
+            thread::park();
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! The functions of deadheat's runtime, if the program was built with it. None of them synchronises threads, so they hide no race.
+
+use crate::protocol::history::Note;
+use std::cell::UnsafeCell;
+use std::ffi::{c_char, c_void, CStr};
+use std::sync::atomic::{AtomicI64, Ordering};
+
+#[cfg(target_os = "linux")]
+extern "C" {
+    fn dlsym(handle: *mut c_void, name: *const c_char) -> *mut c_void;
+}
+
+#[cfg(not(target_os = "linux"))]
+unsafe fn dlsym(_: *mut c_void, _: *const c_char) -> *mut c_void {
+    std::ptr::null_mut()
+}
+
+/// The runtime's table, `deadheat_scenario_hooks`.
+#[derive(Debug)]
+#[repr(C)]
+pub(crate) struct Hooks {
+    /// Takes a test's description, and returns its request: null in a native run, and empty if the test has nothing to do.
+    begin: unsafe extern "C" fn(*const u8, usize) -> *const c_char,
+    note: unsafe extern "C" fn(u8, u64, *const u8, usize),
+    /// Adds to a counter, and returns its old value.
+    add: unsafe extern "C" fn(*mut i64, i64) -> i64,
+}
+
+thread_local! {
+    static HOOKS: std::cell::Cell<Option<Option<&'static Hooks>>> = const { std::cell::Cell::new(None) };
+}
+
+impl Hooks {
+    /// Each thread looks them up for itself, since a shared cache would synchronise.
+    pub fn get() -> Option<&'static Hooks> {
+        // SAFETY: a C string, and the runtime's constant of this type.
+        let look_up = || unsafe {
+            dlsym(std::ptr::null_mut(), c"deadheat_scenario_hooks".as_ptr())
+                .cast::<Hooks>()
+                .as_ref()
+        };
+        let hooks = HOOKS.get().unwrap_or_else(look_up);
+        HOOKS.set(Some(hooks));
+        hooks
+    }
+
+    /// The request for this test; none in a native run.
+    pub fn begin(&self, description: &str) -> Option<String> {
+        // SAFETY: a string with its length; the runtime returns null or a C string.
+        unsafe {
+            let request = (self.begin)(description.as_ptr(), description.len());
+            (!request.is_null()).then(|| CStr::from_ptr(request).to_string_lossy().into_owned())
+        }
+    }
+
+    pub fn note(&self, note: Note, number: u64, text: &str) {
+        // SAFETY: a string with its length.
+        unsafe { (self.note)(note as u8, number, text.as_ptr(), text.len()) }
+    }
+}
+
+/// An atomic counter that deadheat does not see.
+#[derive(Debug)]
+pub(crate) struct Counter(UnsafeCell<i64>, Option<&'static Hooks>);
+
+// SAFETY: it is only accessed atomically.
+unsafe impl Sync for Counter {}
+
+impl Counter {
+    pub fn new(value: i64) -> Counter {
+        Counter(value.into(), Hooks::get())
+    }
+
+    /// Returns the old value.
+    pub fn add(&self, amount: i64) -> i64 {
+        // SAFETY: an aligned integer, which both ways access atomically.
+        unsafe {
+            match self.1 {
+                Some(hooks) => (hooks.add)(self.0.get(), amount),
+                None => AtomicI64::from_ptr(self.0.get()).fetch_add(amount, Ordering::Relaxed),
+            }
+        }
+    }
+}

@@ -1,0 +1,18 @@
+//! What a generated test and deadheat have in common. It is no stable interface for users.
+//!
+//! The test sends its [`description`] as text. deadheat answers with a request that has [`scenario`]s, and the test sends a note for each
+//! call and return, from which [`history`] is built. [`check`] compares histories. `deadheat_api.hpp` speaks the same protocol.
+
+pub mod check;
+pub mod description;
+pub mod generate;
+pub mod history;
+pub mod scenario;
+pub mod table;
+
+/// The first line of a request for one concurrent execution. The scenario is the second.
+pub const RUN: &str = "run";
+/// The first line of a request for every serial order of the scenarios on the further lines, and then the first order again.
+pub const SERIAL: &str = "serial";
+/// The same for only the first and the last order.
+pub const PROBE: &str = "probe";

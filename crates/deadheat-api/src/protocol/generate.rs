@@ -1,0 +1,132 @@
+//! Random scenarios, and the smaller ones that shrinking tries.
+//!
+//! Scenarios grow and shrink by *steps*: a call, with the calls on its guard if it makes one.
+
+use super::description::{Description, Domain, Kind};
+use super::scenario::{Call, Scenario};
+
+/// The most calls on a guard before its release.
+const GUARD_CALLS: usize = 2;
+/// The random steps that are tried for one place.
+const ATTEMPTS: usize = 16;
+
+/// A source of scenarios for one test.
+#[derive(Clone, Debug)]
+pub struct Generator<'a> {
+    test: &'a Description,
+    state: u64,
+}
+
+impl<'a> Generator<'a> {
+    /// The same seed gives the same scenarios.
+    pub fn new(test: &'a Description, seed: u64) -> Generator<'a> {
+        Generator { test, state: seed }
+    }
+
+    /// A random number below `bound`, by SplitMix64.
+    pub fn below(&mut self, bound: usize) -> usize {
+        self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.state ^ self.state >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+        ((mixed ^ mixed >> 31) % bound.max(1) as u64) as usize
+    }
+
+    /// A scenario with this many steps in each part. None if none was found, as with more threads than handles.
+    pub fn scenario(&mut self, steps: &[usize]) -> Option<Scenario> {
+        let mut scenario = Scenario::empty(steps.len() - 2);
+        for round in 0..steps.iter().copied().max()? {
+            // The threads choose first, so that the prefix cannot drop what they need.
+            for part in (1..steps.len()).chain([0]).filter(|part| round < steps[*part]) {
+                scenario = self.grown(&scenario, part)?;
+            }
+        }
+        Some(scenario.normalised(self.test))
+    }
+
+    /// The scenario with one more step somewhere in this part.
+    pub fn grown(&mut self, scenario: &Scenario, part: usize) -> Option<Scenario> {
+        (0..ATTEMPTS).find_map(|_| {
+            let test = self.test;
+            let operation = self.choose(|receiver, _| test.kinds[receiver] != Kind::Guard)?;
+            let (step, at) = (self.step(operation), self.below(scenario.parts[part].len() + 1));
+            let mut grown = scenario.clone();
+            grown.parts[part].splice(at..at, step);
+            grown.is_valid(test).then_some(grown)
+        })
+    }
+
+    /// A call of this operation, and what follows it if it makes a guard.
+    pub fn step(&mut self, operation: usize) -> Vec<Call> {
+        let (test, mut calls) = (self.test, vec![self.call(operation)]);
+        let mut guard = test.operations[operation]
+            .produces
+            .filter(|kind| test.kinds[*kind] == Kind::Guard);
+        while let Some(kind) = guard {
+            let must_release = calls.len() > GUARD_CALLS || calls.len() > 1 && self.below(2) == 0;
+            let Some(next) = self.choose(|receiver, consumes| receiver == kind && (consumes || !must_release)) else {
+                break;
+            };
+            calls.push(self.call(next));
+            guard = guard.filter(|_| !test.operations[next].consumes);
+        }
+        calls
+    }
+
+    /// An operation whose receiver and `consumes` fit.
+    fn choose(&mut self, fits: impl Fn(usize, bool) -> bool) -> Option<usize> {
+        let all = self.test.operations.iter().enumerate();
+        let fitting = Vec::from_iter(all.filter(|(_, operation)| fits(operation.receiver, operation.consumes)));
+        Some(fitting.get(self.below(fitting.len()))?.0)
+    }
+
+    fn call(&mut self, operation: usize) -> Call {
+        let test = self.test;
+        let argument = |domain: &Domain| match *domain {
+            Domain::Unique => 0,
+            Domain::Range(first, last) => {
+                // Small numbers are the likeliest, so that threads collide.
+                let count = usize::from(last - first) + 1;
+                first + self.below(count).min(self.below(count)) as u8
+            }
+        };
+        Call {
+            operation,
+            arguments: test.operations[operation].arguments.iter().map(argument).collect(),
+            is_omitted: false,
+        }
+    }
+}
+
+/// The steps of a part.
+pub fn steps<'c>(calls: &'c [Call], test: &Description) -> Vec<&'c [Call]> {
+    calls
+        .chunk_by(|_, next| test.kinds[test.operations[next.operation].receiver] == Kind::Guard)
+        .collect()
+}
+
+/// The valid scenarios with a thread, a step or a call less. Those that remove most come first.
+pub fn smaller(scenario: &Scenario, test: &Description) -> Vec<Scenario> {
+    let mut all = Vec::new();
+    for (part, calls) in scenario.parts.iter().enumerate().rev() {
+        let step_ranges = steps(calls, test).into_iter().scan(0, |start, step| {
+            *start += step.len();
+            Some(*start - step.len()..*start)
+        });
+        for range in [0..calls.len()]
+            .into_iter()
+            .chain(step_ranges)
+            .chain((0..calls.len()).map(|at| at..at + 1))
+        {
+            let mut less = scenario.clone();
+            less.parts[part].drain(range);
+            if less.parts[part].is_empty() && (1..less.suffix()).contains(&part) {
+                less.parts.remove(part);
+            }
+            if less != *scenario && !less.threads().is_empty() && less.is_valid(test) && !all.contains(&less) {
+                all.push(less);
+            }
+        }
+    }
+    all.sort_by_key(|less| less.calls().count());
+    all
+}

@@ -1,0 +1,112 @@
+//! What the calls of one execution returned, and when.
+
+/// The result of a call whose receiver does not exist, or that is omitted.
+pub const SKIPPED: &str = "(not made)";
+
+/// What a test reports while it runs. Each note has a number and a text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Note {
+    /// An execution of the request's scenario with this number begins.
+    Begin,
+    /// The call with this number begins.
+    Call,
+    /// It returns the text.
+    Return,
+    /// It panics with the text.
+    Panic,
+    /// The sequential model gives the text as its result.
+    Expected,
+    /// The structure is dropped, and this many payloads are left.
+    End,
+}
+
+impl Note {
+    /// The note with this discriminant.
+    pub fn from_u8(number: u8) -> Option<Note> {
+        [
+            Note::Begin,
+            Note::Call,
+            Note::Return,
+            Note::Panic,
+            Note::Expected,
+            Note::End,
+        ]
+        .get(usize::from(number))
+        .copied()
+    }
+}
+
+/// How far a call came.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Outcome {
+    /// It was not reached.
+    #[default]
+    NotCalled,
+    /// It did not return.
+    Pending,
+    /// It returned this.
+    Returned(String),
+    /// It panicked with this message.
+    Panicked(String),
+}
+
+/// One call of an execution.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Entry {
+    /// See [`Outcome`].
+    pub outcome: Outcome,
+    /// When it began, by any increasing clock.
+    pub called: Option<u64>,
+    /// When it returned.
+    pub returned: Option<u64>,
+}
+
+/// One execution of a scenario.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct History {
+    /// One for each call of the scenario.
+    pub entries: Vec<Entry>,
+    /// The payloads that were never dropped; none if the execution did not reach its end.
+    pub leaked: Option<u64>,
+}
+
+impl History {
+    /// The history of an execution that has made none of its calls.
+    pub fn new(calls: usize) -> History {
+        History {
+            entries: vec![Entry::default(); calls],
+            leaked: None,
+        }
+    }
+
+    /// Takes in a note that was made at this time.
+    pub fn add(&mut self, note: Note, number: u64, text: &str, time: u64) {
+        match (note, self.entries.get_mut(number as usize)) {
+            (Note::End, _) => self.leaked = Some(number),
+            (Note::Begin, _) | (_, None) => {}
+            (Note::Call, Some(entry)) => (entry.outcome, entry.called) = (Outcome::Pending, Some(time)),
+            (Note::Return, Some(entry)) => {
+                (entry.outcome, entry.returned) = (Outcome::Returned(text.into()), Some(time))
+            }
+            (Note::Panic, Some(entry)) => entry.outcome = Outcome::Panicked(text.into()),
+            (Note::Expected, Some(entry)) => entry.outcome = Outcome::Returned(text.into()),
+        }
+    }
+
+    /// Whether a call did not return.
+    pub fn has_pending(&self) -> bool {
+        self.entries.iter().any(|entry| entry.outcome == Outcome::Pending)
+    }
+
+    /// The number and the message of the first call that panicked.
+    pub fn panic(&self) -> Option<(usize, &str)> {
+        self.entries
+            .iter()
+            .enumerate()
+            .find_map(|(call, entry)| match &entry.outcome {
+                Outcome::Panicked(message) => Some((call, &**message)),
+                _ => None,
+            })
+    }
+}

@@ -1,0 +1,224 @@
+//! A scenario and its text: `[push(1)] push(2), pop() | pop() [len()]`.
+//!
+//! The calls in the first brackets run before the threads, which `|` separates, and those in the last run after them.
+
+use super::description::{Description, Domain, Kind};
+
+/// One call.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Call {
+    /// The number of its operation.
+    pub operation: usize,
+    /// One number for each of that operation's domains.
+    pub arguments: Vec<u8>,
+    /// It is not made, but its thread still gets the handle. The text has `~` in front.
+    pub is_omitted: bool,
+}
+
+/// The prefix, each thread, and the suffix. Calls are numbered in this order.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Scenario {
+    /// At least two.
+    pub parts: Vec<Vec<Call>>,
+}
+
+impl Call {
+    /// Its text.
+    pub fn text(&self, test: &Description) -> String {
+        let arguments: Vec<String> = self.arguments.iter().map(u8::to_string).collect();
+        let mark = if self.is_omitted { "~" } else { "" };
+        format!(
+            "{mark}{}({})",
+            test.operations[self.operation].name,
+            arguments.join(", ")
+        )
+    }
+
+    /// Reads a call without its closing parenthesis.
+    fn parse(text: &str, test: &Description) -> Result<Call, String> {
+        let text = text.trim_start_matches(|c: char| c == ',' || c.is_whitespace());
+        let (name, arguments) = text.split_once('(').ok_or_else(|| format!("`{text}` is no call"))?;
+        let (is_omitted, name) = (name.starts_with('~'), name.trim_start_matches('~').trim());
+        let operation = test
+            .find(name)
+            .ok_or_else(|| format!("the test has no operation `{name}`"))?;
+        let numbers = arguments.split(',').map(str::trim).filter(|number| !number.is_empty());
+        let expected = test.operations[operation].arguments.len();
+        match numbers.map(str::parse).collect::<Result<Vec<u8>, _>>() {
+            Ok(arguments) if arguments.len() == expected => Ok(Call {
+                operation,
+                arguments,
+                is_omitted,
+            }),
+            _ => Err(format!(
+                "`{name}` needs numbers from 0 to 255 as arguments, exactly {expected}"
+            )),
+        }
+    }
+}
+
+impl Scenario {
+    /// A scenario with this many threads and no calls.
+    pub fn empty(threads: usize) -> Scenario {
+        Scenario {
+            parts: vec![Vec::new(); threads + 2],
+        }
+    }
+
+    /// Reads the text, or says what is wrong with it.
+    pub fn parse(text: &str, test: &Description) -> Result<Scenario, String> {
+        let text = text.trim();
+        let (prefix, rest) = text
+            .strip_prefix('[')
+            .and_then(|rest| rest.split_once(']'))
+            .unwrap_or(("", text));
+        let (threads, suffix) = rest
+            .strip_suffix(']')
+            .and_then(|rest| rest.rsplit_once('['))
+            .unwrap_or((rest, ""));
+        let calls = |part: &str| {
+            part.trim()
+                .split_terminator(')')
+                .map(|call| Call::parse(call, test))
+                .collect()
+        };
+        let parts = [prefix].into_iter().chain(threads.split('|')).chain([suffix]);
+        Ok(Scenario {
+            parts: parts.map(calls).collect::<Result<_, String>>()?,
+        })
+    }
+
+    /// Its text.
+    pub fn text(&self, test: &Description) -> String {
+        let list = |calls: &Vec<Call>| calls.iter().map(|call| call.text(test)).collect::<Vec<_>>().join(", ");
+        let serial = |calls: &Vec<Call>| {
+            if calls.is_empty() {
+                String::new()
+            } else {
+                format!("[{}]", list(calls))
+            }
+        };
+        let threads = self.threads().iter().map(list).collect::<Vec<_>>().join(" | ");
+        format!(
+            "{} {threads} {}",
+            serial(&self.parts[0]),
+            serial(&self.parts[self.suffix()])
+        )
+        .trim()
+        .into()
+    }
+
+    /// The calls of each thread.
+    pub fn threads(&self) -> &[Vec<Call>] {
+        &self.parts[1..self.suffix()]
+    }
+
+    /// The number of the last part.
+    pub fn suffix(&self) -> usize {
+        self.parts.len() - 1
+    }
+
+    /// All calls, each with the number of its part.
+    pub fn calls(&self) -> impl Iterator<Item = (usize, &Call)> {
+        self.parts
+            .iter()
+            .enumerate()
+            .flat_map(|(part, calls)| calls.iter().map(move |call| (part, call)))
+    }
+
+    /// The number of a part's first call.
+    pub fn start_of(&self, part: usize) -> usize {
+        self.parts[..part].iter().map(Vec::len).sum()
+    }
+
+    /// How many serial orders its threads have.
+    pub fn orders(&self) -> u64 {
+        let places = self.threads().iter().flat_map(|calls| 1..=calls.len() as u64);
+        places
+            .zip(1..)
+            .fold(1, |orders, (own, all)| orders.saturating_mul(all) / own)
+    }
+
+    /// Whether a part uses an object of this kind before it makes one.
+    pub fn needs(&self, part: usize, kind: usize, test: &Description) -> bool {
+        let mut operations = self.parts[part].iter().map(|call| &test.operations[call.operation]);
+        let first = operations.find(|operation| operation.receiver == kind || operation.produces == Some(kind));
+        first.is_some_and(|operation| operation.receiver == kind)
+    }
+
+    /// Whether every call has its receiver, and every guard is released before its thread does anything else.
+    pub fn is_valid(&self, test: &Description) -> bool {
+        let mut main: Vec<bool> = test
+            .kinds
+            .iter()
+            .map(|kind| !matches!(kind, Kind::Derived(_) | Kind::Guard))
+            .collect();
+        if !self.runs_on_main(0, &mut main, test) {
+            return false;
+        }
+        let kinds = 0..main.len();
+        let mut returned = vec![false; main.len()];
+        let mut is_taken = returned.clone();
+        for part in 1..self.suffix() {
+            let gets = |kind: usize| match test.kinds[kind] {
+                Kind::Shared => true,
+                _ if !self.needs(part, kind, test) => false,
+                Kind::Unique => main[kind] && !is_taken[kind],
+                Kind::Derived(parent) => main[parent],
+                _ => main[kind],
+            };
+            let mut own: Vec<bool> = kinds.clone().map(gets).collect();
+            kinds.clone().for_each(|kind| is_taken[kind] |= own[kind]);
+            if !self.runs_with(part, &mut own, test) {
+                return false;
+            }
+            kinds.clone().for_each(|kind| returned[kind] |= own[kind]);
+        }
+        kinds.for_each(|kind| main[kind] = main[kind] && !is_taken[kind] || returned[kind]);
+        self.runs_on_main(self.suffix(), &mut main, test)
+    }
+
+    fn runs_on_main(&self, part: usize, has: &mut [bool], test: &Description) -> bool {
+        for (number, kind) in test.kinds.iter().enumerate() {
+            if let Kind::Derived(parent) = kind {
+                has[number] |= has[*parent] && self.needs(part, number, test);
+            }
+        }
+        self.runs_with(part, has, test)
+    }
+
+    fn runs_with(&self, part: usize, has: &mut [bool], test: &Description) -> bool {
+        let guard = |has: &[bool]| (0..has.len()).rfind(|kind| has[*kind] && test.kinds[*kind] == Kind::Guard);
+        for operation in self.parts[part].iter().map(|call| &test.operations[call.operation]) {
+            if !has[operation.receiver] || guard(has).is_some_and(|guard| guard != operation.receiver) {
+                return false;
+            }
+            has[operation.receiver] = !operation.consumes;
+            operation.produces.into_iter().for_each(|kind| has[kind] = true);
+        }
+        guard(has).is_none()
+    }
+
+    /// The same scenario with its threads sorted and its unique arguments numbered in order, so that equal scenarios compare equal.
+    pub fn normalised(mut self, test: &Description) -> Scenario {
+        self.number_unique(test, 0);
+        let suffix = self.suffix();
+        self.parts[1..suffix].sort();
+        self.number_unique(test, 1);
+        self
+    }
+
+    fn number_unique(&mut self, test: &Description, step: u8) {
+        let mut last = 0_u8;
+        for call in self.parts.iter_mut().flatten() {
+            let arguments = call
+                .arguments
+                .iter_mut()
+                .zip(&test.operations[call.operation].arguments);
+            for (argument, _) in arguments.filter(|(_, domain)| **domain == Domain::Unique) {
+                last = last.wrapping_add(step);
+                *argument = last;
+            }
+        }
+    }
+}
