@@ -55,8 +55,14 @@ pub fn parts(dist: &Path, more: &[&str]) -> Outcome {
     models(dist, part::MODELS, &[])?;
     models(dist, part::MODELS_WITH_TOUCHES, &["-mllvm", "-deadheat-touches"])?;
     fs::create_dir_all(dist.join(part::INCLUDE))?;
-    for header in [part::HEADER, part::GCC_HEADER] {
-        place(&layout::root().join("crates/runtime").join(header), &dist.join(header))?;
+    let sources = layout::root().join("crates/runtime");
+    for header in [part::HEADER, part::GCC_HEADER, part::API_HEADER] {
+        place(&sources.join(header), &dist.join(header))?;
+    }
+    fs::create_dir_all(dist.join(part::API_HEADERS))?;
+    for entry in fs::read_dir(sources.join(part::API_HEADERS))? {
+        let entry = entry?;
+        place(&entry.path(), &dist.join(part::API_HEADERS).join(entry.file_name()))?;
     }
     runtime(&release, dist)?;
     crate::llvm_sources::install(&release, dist)?;

@@ -48,12 +48,11 @@ pub fn uninstall(arguments: &[String]) -> Outcome {
 /// Returns how many of the installation's parts were there.
 fn remove(prefix: &Path) -> Result<usize, String> {
     let mut removed = 0;
-    for name in [part::TOOL, part::HEADER, part::GCC_HEADER, part::LIB]
-        .iter()
-        .chain(&part::DRIVERS)
-    {
+    let files = [part::TOOL, part::HEADER, part::GCC_HEADER, part::API_HEADER];
+    let directories = [part::LIB, part::API_HEADERS];
+    for name in files.iter().chain(&directories).chain(&part::DRIVERS) {
         let path = prefix.join(name);
-        let result = if *name == part::LIB {
+        let result = if directories.contains(name) {
             fs::remove_dir_all(&path)
         } else {
             fs::remove_file(&path)
@@ -137,13 +136,14 @@ mod tests {
         let prefix = std::env::temp_dir().join(format!("dh-uninstall-{}", std::process::id()));
         let others = ["bin/other", "include/other.h", "lib/libother.so", "share/man/man1/deadheater.1"];
         let page = "share/man/man1/deadheat-hunt.1";
-        for name in [part::TOOL, part::HEADER, part::PASS, page].iter().chain(&others) {
+        let api = "include/deadheat_api/builder.hpp";
+        for name in [part::TOOL, part::HEADER, part::PASS, api, page].iter().chain(&others) {
             let path = prefix.join(name);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, "").unwrap();
         }
         std::os::unix::fs::symlink("deadheat", prefix.join(part::DRIVERS[0])).unwrap();
-        assert_eq!((remove(&prefix), remove(&prefix)), (Ok(4), Ok(0)));
+        assert_eq!((remove(&prefix), remove(&prefix)), (Ok(5), Ok(0)));
         assert!(others.iter().all(|name| prefix.join(name).exists()));
         assert!(!prefix.join(page).exists());
         fs::remove_dir_all(prefix).unwrap();

@@ -66,6 +66,10 @@ pub mod part {
     pub const HEADER: &str = "include/deadheat.h";
     /// What gcc reads first under `--frontend=gcc`.
     pub const GCC_HEADER: &str = "include/deadheat_gcc.h";
+    /// The C++ header for generated tests.
+    pub const API_HEADER: &str = "include/deadheat_api.hpp";
+    /// The directory of the headers that it includes.
+    pub const API_HEADERS: &str = "include/deadheat_api";
     /// The object of each linked module.
     pub const MODULE: &str = "lib/deadheat/deadheat_module.o";
 }
