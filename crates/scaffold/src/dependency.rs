@@ -1,0 +1,149 @@
+//! Copies `deadheat-api` into the workspace, and edits the manifests.
+
+use crate::Error;
+use crate::cargo::Project;
+use crate::changes::Changes;
+use std::fs;
+use std::path::{Path, PathBuf};
+use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, Table, Value, value};
+
+const NAME: &str = "deadheat-api";
+/// The directory in the workspace's root that gets the copy.
+const PARENT: &str = "third-party";
+const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/api_files.rs"));
+/// `cargo fmt --all` visits path dependencies, and would apply the user's style to the copy.
+const RUSTFMT: &str = "disable_all_formatting = true\n";
+const BYTE_ORDER_MARK: &str = "\u{feff}";
+
+pub struct Dependency {
+    /// The name by which the test refers to the crate.
+    pub crate_name: String,
+    pub edited_manifest: Option<PathBuf>,
+    pub copied_api: Option<PathBuf>,
+}
+
+/// Makes `deadheat-api` available to the test `target`, and declares that target if cargo would not discover it.
+pub fn add(project: &Project, target: &str, changes: &mut Changes) -> Result<Dependency, Error> {
+    let package = project.package();
+    edit(&package.manifest_path, changes, |manifest| {
+        declare_test(manifest, target)
+    })?;
+    let mut dependency = Dependency {
+        crate_name: NAME.replace('-', "_"),
+        edited_manifest: None,
+        copied_api: None,
+    };
+    if let Some(present) = project.dependencies().find(|(_, package)| package.name == NAME) {
+        dependency.crate_name = present.0.into();
+        return Ok(dependency);
+    }
+
+    let (root, mut source) = (project.root(), InlineTable::new());
+    let (root_manifest, copy) = (root.join("Cargo.toml"), root.join(PARENT).join(NAME));
+    edit(&root_manifest, changes, |manifest| {
+        let workspace = manifest.get("workspace");
+        if workspace
+            .and_then(|workspace| workspace.get("dependencies")?.get(NAME))
+            .is_some()
+        {
+            source.insert("workspace", true.into());
+            return Some(());
+        }
+        source.insert(
+            "path",
+            relative(package.directory(), &copy).display().to_string().into(),
+        );
+        exclude(manifest, root.join(PARENT).exists())
+    })?;
+    if source.contains_key("path") && !copy.join("Cargo.toml").exists() {
+        for (name, content) in FILES.iter().copied().chain([("rustfmt.toml", RUSTFMT.as_bytes())]) {
+            if !copy.join(name).exists() {
+                changes.write(&copy.join(name), content)?;
+            }
+        }
+        dependency.copied_api = Some(copy);
+    }
+    edit(&package.manifest_path, changes, |manifest| {
+        let table = manifest.entry("dev-dependencies").or_insert(toml_edit::table());
+        if let Item::Table(table) = table {
+            table.set_implicit(false);
+        }
+        table.as_table_like_mut()?.insert(NAME, value(source));
+        Some(())
+    })?;
+    dependency.edited_manifest = Some(package.manifest_path.clone());
+    Ok(dependency)
+}
+
+/// A path dependency inside a workspace becomes a member unless it is excluded.
+fn exclude(manifest: &mut DocumentMut, parent_exists: bool) -> Option<()> {
+    let Some(workspace) = manifest.get_mut("workspace") else {
+        return Some(());
+    };
+    let workspace = workspace.as_table_like_mut()?;
+    let members = workspace.get("members").and_then(Item::as_array);
+    let members: Vec<_> = members.into_iter().flatten().filter_map(Value::as_str).collect();
+    // A pattern such as `*` would take the new parent directory for a package.
+    let path = match !parent_exists
+        && members
+            .iter()
+            .any(|member| member.contains('*') && !member.contains('/'))
+    {
+        true => PARENT.into(),
+        false => format!("{PARENT}/{NAME}"),
+    };
+    let excluded = workspace
+        .entry("exclude")
+        .or_insert(value(Array::new()))
+        .as_array_mut()?;
+    if !excluded
+        .iter()
+        .filter_map(Value::as_str)
+        .any(|other| Path::new(&path).starts_with(other))
+    {
+        let prefix = excluded.iter().last().and_then(|last| last.decor().prefix()?.as_str());
+        match prefix.and_then(|prefix| prefix.rsplit_once('\n')) {
+            Some((_, indent)) => excluded.push_formatted(Value::from(path).decorated(format!("\n{indent}"), "")),
+            None => excluded.push(path),
+        }
+    }
+    Some(())
+}
+
+fn declare_test(manifest: &mut DocumentMut, target: &str) -> Option<()> {
+    if manifest.get("package")?.get("autotests").and_then(Item::as_bool) == Some(false) {
+        let test = Table::from_iter([("name", target)]);
+        match manifest.entry("test").or_insert(ArrayOfTables::new().into()) {
+            Item::ArrayOfTables(tests) => tests.push(test),
+            tests => tests.as_array_mut()?.push(test.into_inline_table()),
+        }
+    }
+    Some(())
+}
+
+/// Applies `change`, which returns `None` if a key has an unexpected type. Line endings and a byte order mark are kept.
+fn edit(path: &Path, changes: &mut Changes, change: impl FnOnce(&mut DocumentMut) -> Option<()>) -> Result<(), Error> {
+    let error = |reason| Error::Manifest {
+        path: path.into(),
+        reason,
+    };
+    let original = fs::read_to_string(path).map_err(Error::file(path))?;
+    let body = original.trim_start_matches(BYTE_ORDER_MARK);
+    let mut manifest = body.parse::<DocumentMut>().map_err(|cause| error(cause.to_string()))?;
+    let before = manifest.to_string();
+    change(&mut manifest).ok_or_else(|| error("a key has an unexpected type".into()))?;
+    let mut text = manifest.to_string();
+    if text == before {
+        return Ok(());
+    }
+    if 2 * body.matches("\r\n").count() > body.matches('\n').count() {
+        text = text.replace("\r\n", "\n").replace('\n', "\r\n");
+    }
+    changes.write(path, [&original[..original.len() - body.len()], &text].concat())
+}
+
+fn relative(from: &Path, to: &Path) -> PathBuf {
+    let shared = from.iter().zip(to).take_while(|(a, b)| a == b).count();
+    let up = from.iter().skip(shared).map(|_| "..".as_ref());
+    up.chain(to.iter().skip(shared)).collect()
+}

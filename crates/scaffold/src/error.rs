@@ -1,0 +1,102 @@
+//! Why no test was written.
+
+use std::io;
+use std::path::PathBuf;
+
+/// Why no test was written. Each message says what to do.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// The argument is no path.
+    #[error("`{0}` is not the name of a type. Write `Queue` or `crate_name::module::Queue`, without generic arguments")]
+    InvalidName(String),
+    /// The manifest has no package. These are the members of its workspace.
+    #[error("the manifest is a workspace without a package. Choose the package for the test with -p: {}", .0.join(", "))]
+    VirtualManifest(Vec<String>),
+    /// The workspace has no member of this name.
+    #[error("the workspace has no package `{name}`. Choose one with -p: {}", .members.join(", "))]
+    UnknownPackage {
+        /// The name that was given.
+        name: String,
+        /// The members of the workspace.
+        members: Vec<String>,
+    },
+    /// No library exports the type.
+    #[error(
+        "no public struct or enum `{name}` was found in the library of `{package}` or in its direct dependencies. \
+         A test can only use what a library exports with the default features. For a re-exported type, begin the path with the crate's name"
+    )]
+    UnknownType {
+        /// The name that was given.
+        name: String,
+        /// The package that was searched.
+        package: String,
+    },
+    /// Several types have the name.
+    #[error("`{name}` is ambiguous. Write one of: {}", .paths.join(", "))]
+    AmbiguousType {
+        /// The name that was given.
+        name: String,
+        /// A public path of each type.
+        paths: Vec<String>,
+    },
+    /// Nothing public makes a value of this type.
+    #[error(
+        "no constructor of `{0}` was found. It needs `Default`, or a safe public function with simple arguments that returns it, \
+         alone or in a pair. If a method of another type returns it, name that type"
+    )]
+    NoConstructor(String),
+    /// The compiler rejected every constructor.
+    #[error("a test of `{expression}` does not compile: {message}. Write this test by hand with `deadheat_api::Test`")]
+    Constructor {
+        /// The first constructor that was tried.
+        expression: String,
+        /// The compiler's message.
+        message: String,
+    },
+    /// No method of this type became an operation.
+    #[error(
+        "`{0}` has no safe public method whose arguments can be filled in. Write this test by hand with `deadheat_api::Test`"
+    )]
+    NoOperations(String),
+    /// Cargo or rustdoc failed.
+    #[error("`{command}` failed:\n{output}")]
+    Command {
+        /// The program and its subcommand.
+        command: String,
+        /// Its messages.
+        output: String,
+    },
+    /// A manifest cannot be edited.
+    #[error("cannot edit {}: {reason}", .path.display())]
+    Manifest {
+        /// The manifest.
+        path: PathBuf,
+        /// What is wrong with it.
+        reason: String,
+    },
+    /// A file cannot be read or written.
+    #[error("cannot access {}: {cause}", .path.display())]
+    File {
+        /// The file.
+        path: PathBuf,
+        /// The system's error.
+        cause: io::Error,
+    },
+}
+
+impl Error {
+    pub(crate) fn file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Error {
+        move |cause| Error::File {
+            path: path.into(),
+            cause,
+        }
+    }
+
+    pub(crate) fn command(command: &str, output: impl ToString) -> Error {
+        Error::Command {
+            command: command.into(),
+            output: output.to_string().trim_end().into(),
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! Writes tests into a temporary workspace whose members are `app` and its dependency `structures`.
+
+use deadheat_scaffold::{Error, NewTest, Options, new_test};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use tempfile::TempDir;
+
+const APP: &str = "\u{feff}[package] # Kept.\r\nname   = \"app\"\r\nversion = \"0.1.0\"\r\nedition = \"2024\"\r\n\r\n\
+                   [dependencies]\r\nstructures = { path = \"../structures\" }\r\n";
+
+struct Workspace(TempDir);
+
+impl Workspace {
+    fn new() -> Workspace {
+        let workspace = Workspace(TempDir::new().unwrap());
+        let structures =
+            "[package]\nname = \"structures\"\nversion = \"0.1.0\"\nedition = \"2021\"\nautotests = false\n";
+        for (name, content) in [
+            (
+                "Cargo.toml",
+                "[workspace]\nresolver = \"2\"\nmembers = [\"*\"]\nexclude = [\"target\"]\n",
+            ),
+            ("app/Cargo.toml", APP),
+            ("app/src/lib.rs", "pub use structures::Lock as Renamed;\n"),
+            ("structures/Cargo.toml", structures),
+            ("structures/src/lib.rs", include_str!("fixtures/structures.rs")),
+        ] {
+            let path = workspace.0.path().join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, content).unwrap();
+        }
+        workspace
+    }
+
+    fn new_test(&self, package: Option<&str>, type_name: &str) -> Result<NewTest, Error> {
+        new_test(&Options {
+            type_name: type_name.into(),
+            package: package.map(String::from),
+            manifest_path: Some(self.0.path().join("Cargo.toml")),
+            offline: true,
+        })
+    }
+
+    fn cargo(&self, arguments: &[&str]) -> String {
+        let output = Command::new(env!("CARGO"))
+            .args(arguments)
+            .current_dir(&self.0)
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap()
+    }
+}
+
+/// The files and directories outside the target directory.
+fn contents(directory: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
+    let mut all = BTreeMap::new();
+    for path in fs::read_dir(directory)
+        .into_iter()
+        .flatten()
+        .map(|entry| entry.unwrap().path())
+    {
+        if !path.ends_with("target") {
+            all.extend(contents(&path));
+            all.insert(path.clone(), fs::read(path).ok());
+        }
+    }
+    all
+}
+
+/// White space and braces depend on whether rustfmt is installed.
+fn assert_has(test: &NewTest, parts: &[&str]) {
+    let dense = |text: &str| text.replace([' ', '\n', '{', '}'], "");
+    let text = fs::read_to_string(&test.file).unwrap();
+    for part in parts {
+        assert!(dense(&text).contains(&dense(part)), "{part} is missing in\n{text}");
+    }
+}
+
+#[test]
+fn methods_become_operations_and_the_workspace_keeps_its_members() {
+    let workspace = Workspace::new();
+    let map = workspace.new_test(Some("app"), "Map").unwrap();
+    assert_eq!(
+        (&*map.type_path, map.operations, map.left_out),
+        ("structures::Map", 4, 2)
+    );
+    assert_has(
+        &map,
+        &[
+            "Test::new(structures::Map::<u8, Payload>::new)",
+            r#".op_with("insert", |map, (key, value): (u8, Payload)| map.insert(key, value))"#,
+            r#".future_with("get", |map, key: u8| async move { map.get(&key).await })"#,
+            r#".op("values", |map| sorted(map.values()))"#,
+            r#".op("size", |map| map.size())"#,
+            r#"// .op("needs_copy", |map| map.needs_copy())"#,
+            "// Left out, as it needs exclusive access: reset",
+        ],
+    );
+    assert_eq!(
+        fs::read_to_string(map.edited_manifest.unwrap()).unwrap(),
+        format!("{APP}\r\n[dev-dependencies]\r\ndeadheat-api = {{ path = \"../third-party/deadheat-api\" }}\r\n")
+    );
+    assert!(map.copied_api.unwrap().join("LICENSE-MIT").exists());
+
+    fs::write(map.file.with_file_name("renamed_concurrent.rs"), "//! Kept.\n").unwrap();
+    let lock = workspace.new_test(Some("app"), "Renamed").unwrap();
+    assert_eq!((&*lock.target, &lock.edited_manifest), ("renamed_concurrent_2", &None));
+    assert_has(
+        &lock,
+        &["app::Renamed::<u8>::new(2)", r#".guard("lock""#, "**guard = value"],
+    );
+
+    let channel = workspace.new_test(Some("structures"), "slot::Sender").unwrap();
+    assert_eq!(channel.copied_api, None);
+    assert_has(
+        &channel,
+        &[
+            "Test::pair(structures::slot::channel::<Payload>)",
+            r#".consume_with("send", |sender, value: Payload| sender.send(value))"#,
+            r#".op("take", |receiver| receiver.take())"#,
+        ],
+    );
+
+    let metadata = workspace.cargo(&["metadata", "--no-deps", "--format-version=1", "--offline"]);
+    let metadata: serde_json::Value = serde_json::from_str(&metadata).unwrap();
+    assert_eq!(metadata["workspace_members"].as_array().unwrap().len(), 2);
+}
+
+#[test]
+fn bad_input_changes_nothing() {
+    let workspace = Workspace::new();
+    let before = contents(workspace.0.path());
+    let error = |package, type_name| {
+        let error = workspace.new_test(package, type_name).unwrap_err();
+        assert_eq!(contents(workspace.0.path()), before, "{error}");
+        error
+    };
+    assert!(matches!(error(None, "Map"), Error::VirtualManifest(members) if members == ["app", "structures"]));
+    assert!(matches!(error(Some("lib"), "Map"), Error::UnknownPackage { .. }));
+    assert!(matches!(error(Some("app"), "Map<u8>"), Error::InvalidName(_)));
+    assert!(matches!(error(Some("app"), "Tree"), Error::UnknownType { .. }));
+    assert!(matches!(error(Some("app"), "Sender"), Error::AmbiguousType { paths, .. } if paths.len() == 2));
+    assert!(matches!(
+        error(Some("app"), "structures::other::Sender"),
+        Error::NoConstructor(_)
+    ));
+    assert!(matches!(error(Some("app"), "Inert"), Error::NoOperations(_)));
+}
