@@ -42,6 +42,8 @@ pub struct Entry {
     reason: Option<String>,
     /// The first form, after it was rejected.
     attempt: Option<String>,
+    /// A line that refers to the operation, and so is left out with it.
+    exemption: Option<String>,
 }
 
 impl Entry {
@@ -51,6 +53,7 @@ impl Entry {
             forms,
             reason: None,
             attempt: None,
+            exemption: None,
         }
     }
 
@@ -72,6 +75,11 @@ impl Entry {
             reason: Some(reason),
             ..Entry::new(name, VecDeque::new())
         }
+    }
+
+    pub fn followed_by(mut self, exemption: String) -> Entry {
+        self.exemption = Some(exemption);
+        self
     }
 
     /// Falls back on the candidates of `other`.
@@ -149,7 +157,7 @@ impl Rendered {
         for (index, entry) in entries.iter().enumerate() {
             let position = [parent, &[index]].concat();
             match entry.forms.front() {
-                None => {}
+                None => continue,
                 Some(Form::Line(line)) => self.push(indent, line, &position),
                 Some(Form::Group {
                     opening,
@@ -161,6 +169,9 @@ impl Rendered {
                     self.push_entries(entries, &position);
                     self.push(indent, "})", &position);
                 }
+            }
+            if let Some(exemption) = &entry.exemption {
+                self.push(indent, exemption, &position);
             }
         }
         if parent.is_empty() {

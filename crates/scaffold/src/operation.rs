@@ -174,11 +174,7 @@ impl Writer<'_> {
         };
 
         let consumes = function.receiver() == Some(Receiver::Owned);
-        let awaited = match function.is_async {
-            true => Some(function.output.clone()),
-            false => future_output(self.catalog, &function.output),
-        };
-        if let Some(output) = awaited {
+        if let Some(output) = self.awaited(function) {
             if consumes && pattern.is_some() {
                 return Err("`consume_future` takes no argument".into());
             }
@@ -201,14 +197,25 @@ impl Writer<'_> {
         };
         if let Some(entries) = self.guard_entries(held) {
             let opening = format!("{}{call}{suffix}, ", opening(kind, receiver));
-            return Ok(Entry::group(name, opening, "guard", entries).or(plain));
+            let mut entry = Entry::group(name, opening, "guard", entries).or(plain);
+            if kind == "try_guard" && owner.role == Role::Shared && self.awaits_guards(owner) {
+                entry = entry.followed_by(format!(
+                    ".may_fail({name:?}, \"None\") // A future locks and unlocks in one call."
+                ));
+            }
+            return Ok(entry);
         }
         if pattern.is_none() && self.is_handle(owner, function) {
+            // The names of handles are global, and both ends of a pair may have this method.
+            let label = match owner.role {
+                Role::Shared => name.clone(),
+                _ => format!("{receiver}_{name}"),
+            };
             let handle = variable(&function.output);
             let entries = self.entries(&handle, &function.output, Role::Derived);
             return Ok(Entry::group(
                 name,
-                format!("{}{call}, ", opening("handle", receiver)),
+                format!(".handle({label:?}, |{receiver}| {call}, "),
                 &handle,
                 entries,
             ));
@@ -217,6 +224,20 @@ impl Writer<'_> {
             true => Err("its result cannot be compared".into()),
             false => Ok(plain),
         }
+    }
+
+    /// What awaiting a call gives, if it returns a future.
+    fn awaited(&self, function: &Function) -> Option<Type> {
+        match function.is_async {
+            true => Some(function.output.clone()),
+            false => future_output(self.catalog, &function.output),
+        }
+    }
+
+    fn awaits_guards(&self, owner: &Owner) -> bool {
+        let mut outputs = owner.methods.iter().filter_map(|method| self.awaited(&method.function));
+        outputs
+            .any(|output| is_guard(&output) || matches!(output.standard(), Some((_, [inner, ..])) if is_guard(inner)))
     }
 
     fn objection(&self, owner: &Owner, function: &Function) -> Option<&'static str> {
@@ -229,6 +250,7 @@ impl Writer<'_> {
             Receiver::Wrapped => "it takes `self` in a `Pin`, `Box` or `Arc`",
             Receiver::Exclusive | Receiver::Owned if owner.role == Role::Shared => "it needs exclusive access",
             _ if function.output == Type::Pointer => "it returns an address",
+            _ if is_contended_lookup(owner, function) => "it fails under contention, which needs `may_fail`",
             _ if is_tuning => "it concerns memory or configuration",
             _ if takes_items && is_iterator() => "its iterator takes items in several steps",
             _ => return None,
@@ -237,7 +259,7 @@ impl Writer<'_> {
 
     /// The operations on a guard, if this is one.
     fn guard_entries(&self, held: &Type) -> Option<Vec<Entry>> {
-        (held.name().ends_with("Guard") || held.name().ends_with("Permit")).then_some(())?;
+        is_guard(held).then_some(())?;
         let (target, is_mutable) = match held.standard() {
             Some((name, arguments)) => (arguments.first().cloned(), !name.contains("Read")),
             None => {
@@ -277,6 +299,23 @@ impl Writer<'_> {
                 has_methods && made.implements("Send") && !is_data && !definition.has_lifetime
             })
     }
+}
+
+/// Whether this is the variant of a map's method that does not wait for a lock, as `try_get` is of `get`.
+fn is_contended_lookup(owner: &Owner, function: &Function) -> bool {
+    let (Some(stem), Type::Named(_, wrapped)) = (function.name.strip_prefix("try_"), &function.output) else {
+        return false;
+    };
+    let mut others = owner.methods.iter().map(|method| &method.function);
+    let waiting = others.find(|other| other.name.trim_end_matches("_sync") == stem);
+    function.arguments().first().is_some_and(|(name, _)| name == "key")
+        && waiting.is_some_and(|waiting| {
+            wrapped.first() == Some(&waiting.output) || function.output.name().starts_with("Try")
+        })
+}
+
+fn is_guard(held: &Type) -> bool {
+    held.name().ends_with("Guard") || held.name().ends_with("Permit")
 }
 
 /// Whether a call probably has no effect.
