@@ -73,7 +73,7 @@ public:
     using Calls<Self, T>::Calls;
 
     /// An operation that returns a future: anything with `get()` and `wait_for(duration)`. Scenarios wait for its
-    /// result, or poll it once and then destroy it.
+    /// result, poll it, or destroy it.
     template <class Start>
     Self future(const std::string& name, Start start) const {
         this->scope_.template add_future<T, false>(name, start);

@@ -129,15 +129,17 @@ struct Definition {
         return nullptr;
     }
 
-    /// The operation with this name, and then its variant if it is a future.
+    /// The operation with this name, and then its variants if it is a future.
     std::vector<Operation*> named(const std::string& name) {
         std::vector<Operation*> found;
         std::vector<std::string> names;
         for (auto& operation : operations) {
-            if (operation.name == name || operation.name == name + ":poll") found.push_back(&operation);
+            for (const char* variant : {"", ".poll", ".await"}) {
+                if (operation.name == name + variant) found.push_back(&operation);
+            }
             names.push_back(operation.name);
         }
-        if (found.empty())
+        if (!find(name))
             throw std::invalid_argument("the test has no operation `" + name + "` so far, only " + joined(names));
         return found;
     }

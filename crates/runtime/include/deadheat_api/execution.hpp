@@ -10,9 +10,6 @@
 
 namespace deadheat::detail {
 
-/// The result of a call whose receiver does not exist, or that is omitted.
-inline constexpr const char* skipped = "(not made)";
-
 /// Its threads run freely, and have no synchronisation but their start and their end. Derived classes pace them.
 class Execution {
 public:

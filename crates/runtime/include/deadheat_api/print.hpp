@@ -19,6 +19,8 @@ namespace deadheat::detail {
 
 /// The result of an operation that has none.
 inline constexpr const char* unit = "()";
+/// The result of a call whose receiver does not exist, or that is omitted.
+inline constexpr const char* skipped = "(not made)";
 
 template <template <class> class Expression, class T, class = void>
 inline constexpr bool supports = false;

@@ -15,9 +15,28 @@ inline constexpr const char* pending = "pending";
 inline bool is_ready(std::future_status status) { return status != std::future_status::timeout; }
 inline bool is_ready(bool has_completed) { return has_completed; }
 
+/// A future whose result is taken at most once.
+template <class Future>
+struct Started {
+    std::string await() {
+        if (std::exchange(is_taken, true)) return skipped;
+        return PrintResult()([&]() -> decltype(auto) { return future.get(); });
+    }
+
+    std::string poll() { return is_taken || is_ready(future.wait_for(std::chrono::seconds(0))) ? await() : pending; }
+
+    Future future;
+    bool is_taken = false;
+};
+
+/// A consumed receiver is moved, unless the function takes it by reference.
+template <class Function, class T, bool consumes>
+using Passed = std::conditional_t<consumes && ArgumentsOf<Function, T>::template accepts<Function, T&&>, T&&, T&>;
+
 /// The type of the object that a function makes from this receiver and its arguments.
-template <class Function, class Receiver>
-using Product = std::decay_t<typename ArgumentsOf<Function, Receiver>::template Result<Function, Receiver&>>;
+template <class Function, class T, bool consumes = false>
+using Product =
+    std::decay_t<typename ArgumentsOf<Function, T>::template Result<Function, Passed<Function, T, consumes>>>;
 
 /// A test under construction, and the kind whose operations are being listed. `T` is always the type of that kind.
 struct Scope {
@@ -25,8 +44,7 @@ struct Scope {
     template <class T, bool consumes, class Function, class Use>
     void add(const std::string& name, std::optional<std::size_t> produces, Function function, Use use) const {
         using Parameters = ArgumentsOf<Function, T>;
-        constexpr bool moves = consumes && Parameters::template accepts<Function, T&&>;
-        using Receiver = std::conditional_t<moves, T&&, T&>;
+        using Receiver = Passed<Function, T, consumes>;
         Body body = [function, use, own = kind](Holdings& holdings, Numbers& numbers) -> std::optional<std::string> {
             T* const receiver = holdings.get<T>(own);
             if (!receiver) return std::nullopt;
@@ -88,24 +106,24 @@ struct Scope {
         within<Builder>(guard, prefix + name, list);
     }
 
-    /// Adds `NAME`, which waits for the result, and `NAME:poll`, which only looks and leaves the future to
-    /// `NAME:poll.drop`.
+    /// Adds `NAME`, which waits for the future, and `NAME.start`, which leaves it to `NAME.poll`, `NAME.await` and
+    /// `NAME.drop`.
     template <class T, bool consumes, class Start>
     void add_future(const std::string& name, Start start) const {
-        add<T, consumes>(name, std::nullopt, start, [](Holdings&, auto call) {
-            auto future = call();
-            return PrintResult()([&]() -> decltype(auto) { return future.get(); });
+        using Future = Started<Product<Start, T, consumes>>;
+        add<T, consumes>(name, std::nullopt, start, [](Holdings&, auto call) { return Future{call()}.await(); });
+        const std::size_t started = test->add_kind({Kind::guard});
+        add<T, consumes>(name + ".start", started, start, [started](Holdings& holdings, auto call) {
+            holdings.own[started] = Object::from([&] { return Future{call()}; });
+            return unit;
         });
-        const std::size_t guard = test->add_kind({Kind::guard});
-        add<T, consumes>(name + ":poll", guard, start, [guard](Holdings& holdings, auto call) -> std::string {
-            const Object& kept = holdings.own[guard] = Object::from(call);
-            auto& future = *kept.get<std::decay_t<decltype(call())>>();
-            if (!is_ready(future.wait_for(std::chrono::seconds(0)))) return pending;
-            return PrintResult()([&]() -> decltype(auto) { return future.get(); });
+        within<Scope>(started, prefix + name, [](const Scope& scope) {
+            const auto text = [](Holdings&, auto call) { return call(); };
+            scope.add<Future, false>("poll", std::nullopt, &Future::poll, text);
+            // Another thread may complete the future later.
+            scope.test->operations.back().failures.push_back(pending);
+            scope.add<Future, true>("await", std::nullopt, &Future::await, text);
         });
-        // Another thread may complete the future later.
-        test->operations.back().failures.push_back(pending);
-        within<Scope>(guard, prefix + name + ":poll", [](const Scope&) {});
     }
 
     std::shared_ptr<Definition> test;
