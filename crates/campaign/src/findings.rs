@@ -6,6 +6,7 @@ pub mod identity;
 pub mod merge;
 pub mod misuse;
 pub(crate) mod output;
+pub mod scenario;
 pub mod story;
 pub(crate) mod stuck;
 mod weak;

@@ -102,6 +102,21 @@ pub struct Options {
     pub replay_setup: Option<String>,
     /// The run that a suite made before this hunt. Its side effects may change what the program does.
     pub previous_run: Option<PreviousRun>,
+    /// The time for the scenarios of each generated test, if that is not `budget`.
+    pub scenario_budget: Option<Duration>,
+    /// The number of a generated test, and a scenario that it gets before any other.
+    pub first_scenario: Option<(u32, String)>,
+    /// The hunt is of one scenario.
+    pub scenario: Option<ScenarioHunt>,
+}
+
+/// The hunt of one scenario of a generated test.
+#[derive(Clone, Debug)]
+pub struct ScenarioHunt {
+    /// The request for it.
+    pub values: deadheat_wire::scenario::Values,
+    /// A run that has shown something. The hunt then proves that, and searches no further.
+    pub lead: Option<deadheat_wire::plan::Plan>,
 }
 
 /// What a run before the baseline runs showed.
@@ -174,6 +189,11 @@ impl Options {
         let rules: Vec<&str> = self.suppressions.rules().collect();
         let warnings: Vec<&str> = self.warnings.iter().map(|warning| &*warning.fingerprint).collect();
         blake3::hash(format!("{:?}", (version, search, running, rules, warnings)).as_bytes()).to_string()
+    }
+
+    /// Whether the hunt only follows the lead of a scenario.
+    pub fn has_lead(&self) -> bool {
+        self.scenario.as_ref().is_some_and(|scenario| scenario.lead.is_some())
     }
 
     /// Whether a finding with this verdict ends the work.

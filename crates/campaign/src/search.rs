@@ -4,6 +4,7 @@ pub mod cache;
 pub mod edge_codes;
 pub mod journal;
 pub mod roles;
+pub mod scripted;
 pub mod summary;
 pub mod watched;
 pub mod weak;

@@ -5,6 +5,7 @@
 
 pub mod collector;
 mod continuation;
+mod generated;
 pub mod hunt;
 mod shares;
 pub mod test_suite;
@@ -216,7 +217,7 @@ impl<'a> Session<'a> {
             footprints: &self.footprints,
             suite: None,
         };
-        let (mut hunt, mut searched) = hunt::hunt_one(program.clone(), options, &self.collector, given)?;
+        let (mut hunt, mut searched) = generated::hunt(program.clone(), options, &self.collector, given)?;
         searched
             .journal
             .take_if(|_| !searched.was_cut || self.collector.has_enough());

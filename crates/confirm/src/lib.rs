@@ -34,5 +34,5 @@ pub use run::output::Output;
 pub use run::per_file::PerFile;
 pub use run::working_copy::Copied;
 pub use run::{client, harness, isolation, oracle, program, records};
-pub use stage::{End, Host, Run, RunError, Stage, StageError, StageOptions, StopReason};
+pub use stage::{End, Executed, GeneratedTest, Host, Run, RunError, Stage, StageError, StageOptions, StopReason};
 pub use verdict::{candidate, deadlock, hang, judge, replay, together, weak};

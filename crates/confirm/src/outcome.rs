@@ -11,6 +11,7 @@ use crate::outcome::freed_use::FreedUsePlace;
 use crate::run::client::ClientEnd;
 use crate::run::harness::Judgement;
 use crate::run::{End, Run, StopReason};
+use deadheat_api::protocol::check::Verdict;
 use deadheat_model::{Harm, HarmKind};
 use deadheat_wire::record::EndKind;
 
@@ -92,6 +93,11 @@ impl Outcome {
             Some(EndKind::Deadlock) => return Outcome::Deadlock,
             Some(EndKind::Hang) => return Outcome::Hang,
             Some(EndKind::Exit(_)) if run.records.ended_early => return Outcome::Exit(0),
+            _ => {}
+        }
+        match run.records.generated.verdict {
+            Some(Verdict::WrongResults) => return Outcome::Assertion("no serial order of the calls gives these results".into()),
+            Some(Verdict::Leak) => return Outcome::Assertion("a payload is never dropped, although serial runs drop all".into()),
             _ => {}
         }
         if run.is_excused() {

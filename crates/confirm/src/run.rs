@@ -18,6 +18,7 @@ pub(crate) mod processes;
 pub mod program;
 pub mod records;
 pub mod restored;
+pub mod scenario;
 pub(crate) mod scratch;
 pub(crate) mod server;
 pub mod tied;

@@ -9,6 +9,7 @@ mod debugger;
 mod host;
 mod judging;
 mod place;
+mod scenarios;
 mod serving;
 mod shared_files;
 mod switching;
@@ -20,6 +21,7 @@ pub use crate::run::{End, Run, RunError, StageError, StopReason};
 use checkpoints::Checkpoints;
 pub use host::Host;
 use place::Prepared;
+pub use scenarios::{Executed, GeneratedTest};
 use serving::Serving;
 use shared_files::SharedFiles;
 
@@ -131,6 +133,7 @@ pub struct Stage {
     pub(crate) hangs: Mutex<Hangs>,
     /// The code, files and variables that the runs used.
     usage: Mutex<usage::Usage>,
+    specifications: scenarios::Specifications,
 }
 
 /// What stages of one program share.
@@ -201,6 +204,7 @@ impl Stage {
             misuses: Mutex::default(),
             hangs: Mutex::default(),
             usage: Mutex::default(),
+            specifications: Default::default(),
         })
     }
 
@@ -245,6 +249,11 @@ impl Stage {
     /// Changes the wall-clock limit of the runs to come.
     pub fn set_limit(&self, limit: Duration) {
         self.limit_ms.store(limit.as_millis() as u64, Ordering::Relaxed);
+    }
+
+    /// When no further run is wanted.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.options.deadline
     }
 
     /// Changes when no further run is wanted.
@@ -333,7 +342,7 @@ impl Stage {
             Begin::FromScratch => None,
             Begin::Anywhere => self.by_checkpoint(given)?,
         };
-        let run = match forked {
+        let mut run = match forked {
             Some(run) => {
                 self.runs.fetch_add(1, Ordering::Relaxed);
                 run
@@ -348,6 +357,7 @@ impl Stage {
             let exchanges = None;
             return self.controlled(plan, &Plan { exchanges, ..given.clone() }, begin);
         }
+        self.judge_scenario(&mut run, &given.values);
         let micros = run.elapsed.as_micros() as u64;
         if !matches!(run.end, End::Stopped(_)) {
             self.longest_micros.fetch_max(micros, Ordering::Relaxed);
@@ -401,7 +411,10 @@ impl Stage {
         if self.program.chosen.values.is_empty() {
             self.start(None)
         } else {
-            self.start(Some(&self.given(&Plan::new(Mode::Schedule, Policy::Fifo))))
+            let plan = self.given(&Plan::new(Mode::Schedule, Policy::Fifo));
+            let mut run = self.start(Some(&plan))?;
+            self.judge_scenario(&mut run, &plan.values);
+            Ok(run)
         }
     }
 

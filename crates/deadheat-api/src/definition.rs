@@ -116,7 +116,7 @@ impl Definition {
             let names: Vec<&str> = test.operations.iter().map(|operation| &*operation.name).collect();
             panic!("the test has no operation `{name}` so far, only {}", names.join(", "));
         };
-        let variants = [":poll", ":repoll"].map(|variant| test.find(&format!("{name}{variant}")));
+        let variants = [".poll", ".await"].map(|variant| test.find(&format!("{name}{variant}")));
         variants.into_iter().flatten().chain([own]).collect()
     }
 }

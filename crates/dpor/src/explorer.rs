@@ -2,7 +2,7 @@
 
 use crate::estimate::Estimator;
 use crate::frontier::{Branch, Frontier};
-use crate::job::{Bounds, Expansion, Job, Knowledge, Reached, Status};
+use crate::job::{Bounds, Expansion, Job, Knowledge, Lessons, Reached, Status};
 use deadheat_model::execution::{Aim, Obstacle, Role};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -111,6 +111,19 @@ impl Explorer {
             aims: Vec::new(),
             aimed_runs: 0,
         }
+    }
+
+    /// The same for a program of which other searches have learned something.
+    pub fn after(lessons: &Lessons, bounds: Bounds, seed: u64) -> Explorer {
+        Explorer {
+            knowledge: lessons.0.clone(),
+            ..Explorer::new(bounds, seed, None)
+        }
+    }
+
+    /// What this search has learned.
+    pub fn lessons(&self) -> Lessons {
+        Lessons(self.knowledge.clone())
     }
 
     /// The bounds of this search.

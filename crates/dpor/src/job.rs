@@ -41,6 +41,19 @@ pub(crate) struct Knowledge {
     pub probed: BTreeSet<(u32, u32)>,
 }
 
+/// What a search has learned that holds for other inputs of the same program.
+#[derive(Clone, Debug, Default)]
+pub struct Lessons(pub(crate) Arc<Knowledge>);
+
+impl Lessons {
+    /// Adds those of a later search.
+    pub fn add(&mut self, later: &Lessons) {
+        let own = Arc::make_mut(&mut self.0);
+        own.roles.extend(&later.0.roles);
+        own.retried.extend(&later.0.retried);
+    }
+}
+
 /// See the module.
 #[derive(Clone, Debug, Serialize)]
 pub struct Job {

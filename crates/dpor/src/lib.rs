@@ -21,4 +21,4 @@ mod revisit;
 mod script;
 
 pub use explorer::{Explorer, Progress, Shard};
-pub use job::{Bounds, Expansion, Job, Reached};
+pub use job::{Bounds, Expansion, Job, Lessons, Reached};

@@ -108,6 +108,8 @@ pub struct Settings {
     pub probes_length: bool,
     /// The baseline runs come first, as a program with a client needs.
     pub starts_with_baseline: bool,
+    /// The hunt only proves and explains what [`crate::Item::Lead`] shows.
+    pub has_lead: bool,
     /// The first proof ends the hunt.
     pub fails_fast: bool,
     /// Schedules without news at the end of the hunts with earlier inputs.

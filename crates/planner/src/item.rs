@@ -109,6 +109,8 @@ pub enum Item {
         /// Whether one more run, and a native one, cost little.
         is_cheap: bool,
     },
+    /// The run in which the search of a scenario has seen something.
+    Lead,
     /// Proves the candidates that are new or have become unordered.
     Prove {
         /// The scope of the runs that showed them.

@@ -20,6 +20,7 @@ mod pass;
 mod planner;
 pub mod policies;
 mod random_search;
+pub mod scenarios;
 mod schedules;
 mod stale_reads;
 pub mod suite;

@@ -76,6 +76,7 @@ pub struct Planner {
     stall_search: Option<RandomSearch>,
     /// The exhaustive search of an earlier hunt, until the pass that continues it begins.
     stored: Option<Explorer>,
+    has_followed_lead: bool,
     has_checked_freed_uses: bool,
     has_final_ranking: bool,
     directed_cost: Cost,
@@ -100,6 +101,7 @@ impl Planner {
             whole: None,
             stall_search: None,
             stored: None,
+            has_followed_lead: false,
             has_checked_freed_uses: false,
             has_final_ranking: false,
             directed_cost: 0,
@@ -152,6 +154,10 @@ impl Planner {
         }
         if self.settings.goal == Goal::Detect || facts.is_endless {
             return None;
+        }
+        if self.settings.has_lead && !self.has_followed_lead {
+            self.has_followed_lead = self.baseline.is_some();
+            return self.baseline_item().or_else(|| one(Item::Lead));
         }
         if facts.has_new_candidates {
             return one(Item::Prove {
@@ -219,7 +225,7 @@ impl Planner {
     }
 
     fn searches(&self) -> bool {
-        self.settings.goal == Goal::Hunt && self.settings.effort != Effort::Quick
+        self.settings.goal == Goal::Hunt && self.settings.effort != Effort::Quick && !self.settings.has_lead
     }
 
     fn next_search(&mut self, facts: &Facts) -> Option<Vec<Item>> {
@@ -424,6 +430,7 @@ impl Planner {
                 .for_each(|pass| pass.exhaustive.apply(job, result)),
             // Their results are in the facts.
             Item::Prove { .. }
+            | Item::Lead
             | Item::JudgeFailures
             | Item::ShortenStalls(_)
             | Item::EndStallSearch

@@ -109,6 +109,11 @@ impl Policies {
         }
     }
 
+    /// The seed of the first run.
+    pub fn seed(&self) -> u64 {
+        self.seed
+    }
+
     fn seed_of(&self, number: u32) -> u64 {
         self.seed.wrapping_add(number.into())
     }

@@ -159,6 +159,20 @@ pub enum Remaining {
     },
     /// The budget ended before the exhaustive search did.
     Executions,
+    /// The budget ended before the scenarios of a generated test did.
+    Scenarios,
+    /// A generated test ends at its first finding.
+    ScenariosAfterFinding,
+    /// Scenarios whose serial runs fail. A notice names the first.
+    FailingScenarios {
+        /// How many.
+        count: u32,
+    },
+    /// Scenarios in which a run showed something that could not be proven.
+    UnprovenScenarios {
+        /// How many.
+        count: u32,
+    },
     /// Tests that are required to be exhaustive, and are not.
     NotExhaustive {
         /// How many.
@@ -189,6 +203,8 @@ impl Remaining {
             | (Some(UnfinishedTests { count }), UnfinishedTests { count: more })
             | (Some(UnrepeatableTests { count }), UnrepeatableTests { count: more })
             | (Some(NotExhaustive { count }), NotExhaustive { count: more })
+            | (Some(FailingScenarios { count }), FailingScenarios { count: more })
+            | (Some(UnprovenScenarios { count }), UnprovenScenarios { count: more })
             | (Some(UnprovenRaces { count }), UnprovenRaces { count: more })
             | (Some(UnexploredBranches { count }), UnexploredBranches { count: more }) => {
                 *count = count.saturating_add(more);

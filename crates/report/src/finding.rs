@@ -117,6 +117,9 @@ pub struct Finding {
     /// Names of the tests that show it, in the report of a suite.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tests: Vec<String>,
+    /// The scenario that shows it, in a generated test.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scenario: Option<crate::scenario::Scenario>,
     /// Runs that were made for it, some of which hold nobody back.
     pub tries: u32,
     /// Those of them that showed it.
@@ -486,6 +489,9 @@ pub struct Stats {
     /// What the exhaustive search has covered. Missing if no hunted program has threads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub executions: Option<crate::executions::Executions>,
+    /// What the search of generated tests has covered. Missing if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scenarios: Option<crate::scenario::Scenarios>,
     /// Why a hunt is incomplete. Empty if it is complete, and for commands that do not hunt.
     #[serde(default)]
     pub remaining: Vec<Remaining>,

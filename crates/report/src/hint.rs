@@ -11,6 +11,11 @@ use std::collections::BTreeSet;
 
 /// The hints of a proven finding. `others` are the further entries with its cause.
 pub fn all(finding: &Finding, others: &[&Finding]) -> Vec<String> {
+    let exemption = finding.scenario.as_ref().filter(|_| finding.accesses.is_empty()).and_then(|scenario| scenario.hint());
+    remedies(finding, others).into_iter().chain(exemption).collect()
+}
+
+fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<String> {
     if let Some(ms) = finding.needs_stall_ms {
         let remedy = "wait for the event instead of a time, or allow more time";
         return vec![format!(

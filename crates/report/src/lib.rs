@@ -13,6 +13,7 @@
 //! - [`verification`]: whether a rebuilt program still has a finding;
 //! - [`interval`]: how probable it is that a run shows a finding;
 //! - [`test_result`]: the result of each test of a suite;
+//! - [`scenario`]: the scenarios of generated tests;
 //! - [`table`]: many programs, a line each;
 //! - [`coverage`]: which ways a program's branches went;
 //! - [`terminal`], [`sarif`], [`junit`], [`html`], [`format`]: the same report for different readers.
@@ -45,6 +46,7 @@ pub mod names;
 pub mod notice;
 pub mod reading;
 pub mod sarif;
+pub mod scenario;
 pub mod schema;
 pub mod selection;
 mod source;

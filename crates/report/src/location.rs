@@ -19,6 +19,8 @@ pub(crate) const DEPENDENCY_DIRECTORIES: [&str; 12] = [
     "/third-party/",
     "/vendor/",
 ];
+/// The crate and the header that execute the scenarios of generated tests.
+const SCENARIO_SOURCES: [&str; 3] = ["deadheat-api/src/", "/deadheat_api.hpp", "/deadheat_api/"];
 /// Containers often have the user's checkout here.
 pub(crate) const CHECKOUTS_IN_USR: [&str; 2] = ["/usr/src/", "/usr/local/src/"];
 /// A function whose name ends in one of these words is taken to lock or wait on behalf of its caller.
@@ -42,6 +44,11 @@ impl Frame {
     /// Whether it has a line outside the system's headers and Rust's standard library.
     fn is_application(&self) -> bool {
         let path = self.path();
+        let drives_scenario = SCENARIO_SOURCES.iter().any(|part| path.to_string_lossy().contains(part));
+        !drives_scenario && self.is_outside_system(&path)
+    }
+
+    fn is_outside_system(&self, path: &Path) -> bool {
         let is_system = self.of_system() || path.starts_with("/usr") || path.to_string_lossy().contains("/rustlib/");
         self.line > 0 && (!is_system || CHECKOUTS_IN_USR.iter().any(|checkout| path.starts_with(checkout)))
     }

@@ -3,6 +3,7 @@
 use crate::completeness::{Remaining, Search};
 use crate::executions::Executions;
 use crate::finding::Stats;
+use crate::scenario::Scenarios;
 
 impl Stats {
     /// Adds the statistics of a hunt that ran after those counted so far. The sum is complete only if both are.
@@ -22,6 +23,7 @@ impl Stats {
             complete,
             exhaustive: _,
             executions,
+            scenarios,
             remaining,
             search,
             effort,
@@ -70,6 +72,7 @@ impl Stats {
         self.suppressions.extend(&suppressions);
         self.complete &= complete;
         self.executions = self.executions.into_iter().chain(executions).reduce(Executions::plus);
+        self.scenarios = self.scenarios.into_iter().chain(scenarios).reduce(Scenarios::plus);
         self.update_exhaustive();
         for reason in remaining {
             reason.add_to(&mut self.remaining);

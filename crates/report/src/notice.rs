@@ -1,11 +1,13 @@
 //! Notices: facts that limit a result or help to read it. JSON has each as a sentence.
 
+mod generated;
 mod inputs;
 mod sanitizer;
 mod shards;
 mod store;
 mod suites;
 
+pub use generated::GeneratedNotice;
 pub use inputs::{AimedWarnings, InputsNotice, Loss};
 pub use sanitizer::SanitizerNotice;
 pub use shards::{Mismatch, ShardNotice, Work};
@@ -39,6 +41,8 @@ pub enum Notice {
     Store(StoreNotice),
     /// About the tests of a suite and their harness.
     Suite(SuiteNotice),
+    /// About a generated test.
+    Generated(GeneratedNotice),
     /// An option that was given has no effect.
     UnusedOption {
         /// Its name, with dashes.
@@ -428,6 +432,7 @@ impl fmt::Display for Notice {
             Notice::Sanitizer(notice) => notice.fmt(f),
             Notice::Store(notice) => notice.fmt(f),
             Notice::Suite(notice) => notice.fmt(f),
+            Notice::Generated(notice) => notice.fmt(f),
             Notice::Counter(text) => write!(f, "{COUNTER}{text}"),
             Notice::Text(text) => f.write_str(text),
         }

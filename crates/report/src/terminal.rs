@@ -9,6 +9,7 @@ mod details;
 mod excerpt;
 mod frames;
 pub(crate) mod marks;
+mod scenario;
 mod style;
 mod summary;
 mod timing;
@@ -64,6 +65,9 @@ pub fn group(group: &Group<'_>, options: &Options, sources: &mut Sources) -> Str
     let _ = write_finding(&mut out, &entries[0], options.verbose, sources);
     out.extend(entries[0].story.iter().map(|trace| story::text(trace, &marked, options.verbose)));
     out += &aliases.legend(&out);
+    if let Some(scenario) = &group.main().scenario {
+        let _ = scenario::write_test(&mut out, scenario);
+    }
     let _ = closing::write(&mut out, &entries, options);
     out
 }
@@ -86,6 +90,7 @@ fn write_finding(out: &mut String, finding: &Finding, verbose: bool, sources: &m
         let is_stuck = matches!(finding.kind, FindingKind::Deadlock | FindingKind::LostWakeup | FindingKind::Hang);
         writeln!(out, "  {}", if is_stuck { harm.detail.clone() } else { words::failure(harm) })?;
     }
+    finding.scenario.iter().try_for_each(|own| scenario::write(out, own))?;
     let mut marks = marks::of(finding);
     marks.truncate(if verbose { usize::MAX } else { MAX_MARKS });
     excerpt::write(out, &marks, sources)?;

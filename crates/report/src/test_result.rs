@@ -37,6 +37,9 @@ pub struct TestResult {
     /// What the exhaustive search has covered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub executions: Option<Executions>,
+    /// What its scenarios have covered, if it is a generated test.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scenarios: Option<crate::scenario::Scenarios>,
     /// Why it is incomplete. Empty if nothing is left to do.
     pub remaining: Vec<Remaining>,
     /// Why it failed, was skipped or could not be hunted.
@@ -318,6 +321,7 @@ impl TestResult {
             self.executions
                 .filter(|_| self.findings.is_empty())
                 .and_then(|made| if self.exhaustive { Some(made.all()) } else { made.some() }),
+            self.scenarios.map(|scenarios| scenarios.words()),
             (!left.is_empty()).then(|| format!("left: {}", verdict::left(&left))),
             self.earlier_build.then(|| "result of an earlier build".into()),
         ];

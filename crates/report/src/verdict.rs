@@ -79,7 +79,11 @@ pub fn of_several(complete: usize, all: usize, unit: &str) -> String {
 
 fn coverage(stats: &Stats, verbose: bool) -> String {
     let search = &stats.search;
-    let mut parts = Vec::new();
+    let mut parts = Vec::from_iter(stats.scenarios.map(|scenarios| scenarios.words()));
+    // Without other tests, the further figures would only be those of the runs that describe the generated ones.
+    if !parts.is_empty() && search.edges == 0 && stats.candidates == 0 {
+        return parts.remove(0);
+    }
     if let Some(inputs) = stats.inputs {
         parts.push(format!(
             "{} of {} hunted",
@@ -179,6 +183,12 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::UnprovenRaces { count: n } => format!("{} not proven", count(n.into(), "unordered race")),
         Remaining::UncontrolledExec => "what the program does after exec".into(),
         Remaining::Executions => "further executions".into(),
+        Remaining::Scenarios => "further scenarios".into(),
+        Remaining::ScenariosAfterFinding => "the scenarios after the finding".into(),
+        Remaining::FailingScenarios { count: n } => format!("{} whose serial runs fail", count(n.into(), "scenario")),
+        Remaining::UnprovenScenarios { count: n } => {
+            format!("{} whose failure or race is not proven", count(n.into(), "scenario"))
+        }
         Remaining::NotExhaustive { count: 1 } => "the executions that require-exhaustive demands".into(),
         Remaining::NotExhaustive { count: n } => format!("the executions that require-exhaustive demands of {n} tests"),
     };
@@ -201,6 +211,9 @@ fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::UnrepeatableTests { .. } => "hunt in those programs by themselves, or skip them in deadheat.toml",
         Remaining::UnprovenRaces { .. } => "build the code that the suspected races name with deadheat, or annotate it",
         Remaining::UncontrolledExec => "build the executed program with deadheat, and pass the environment on to it",
+        Remaining::ScenariosAfterFinding => "fix or exempt the finding, and run the test again",
+        Remaining::FailingScenarios { .. } => "correct the operation that the notes name",
+        Remaining::UnprovenScenarios { .. } => "run the test again with another --seed",
         // Whatever else is left then may well be a consequence.
         _ if has(Remaining::Interrupted) => "run the command again",
         _ if has(Remaining::FailFast) => "hunt without --fail-fast",

@@ -90,6 +90,10 @@ pub fn kind(kind: FindingKind) -> &'static str {
 
 /// What a finding is called: by its kind, but a freed block's use in every schedule need not crash.
 pub fn title(finding: &Finding) -> &'static str {
+    let violation = finding.scenario.as_ref().and_then(|scenario| scenario.violation);
+    if let Some(title) = violation.filter(|_| finding.accesses.is_empty()).and_then(|violation| violation.title()) {
+        return title;
+    }
     match (&finding.harm, &finding.freed) {
         (Some(told), Some(_)) if finding.kind == FindingKind::Crash => harm(told.kind),
         _ => kind(finding.kind),

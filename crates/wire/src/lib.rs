@@ -12,6 +12,7 @@
 //! - [`unseen`]: where uninstrumented code lies in a linked file;
 //! - [`usage`]: the functions, files and variables that a run used;
 //! - [`invocation`]: what the programs that a test command starts record about themselves;
+//! - [`scenario`]: what a generated test and the tool say to each other;
 //! - [`channel`]: the file through which records pass, safe against a process that dies at any point.
 //!
 //! Architecture invariant: no unsafe and no I/O here; `no_std` with `alloc`.
@@ -30,6 +31,7 @@ pub mod object;
 pub mod plan;
 pub mod record;
 pub mod released;
+pub mod scenario;
 pub mod server;
 pub mod sites;
 pub mod trace;

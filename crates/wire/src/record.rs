@@ -111,6 +111,8 @@ pub enum Record {
     Used(crate::usage::Use),
     /// The events of a run that had a script.
     Log(deadheat_model::execution::Log),
+    /// What a generated test reports.
+    Scenario(crate::scenario::Message),
 }
 
 /// A program that a run starts.

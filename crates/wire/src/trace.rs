@@ -150,6 +150,8 @@ pub mod source {
     pub const MARKED: u8 = 12;
     /// What came from the client over the n-th connection that was accepted (low bits), by offset.
     pub const CONNECTION: u8 = 13;
+    /// The request for the n-th generated test (low bits); see [`crate::scenario`].
+    pub const SCENARIO: u8 = 64;
 
     /// A source's number.
     pub const fn number(kind: u8, low: u32) -> u32 {

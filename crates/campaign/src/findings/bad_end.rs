@@ -297,6 +297,7 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
         reasons: Vec::from_iter(needs_reuse(bad).then(|| NEEDS_REUSE.into())),
         confident: false,
         supplementary: false,
+        scenario: None,
         hand_off: None,
         cause: String::new(),
         origin: None,

@@ -70,6 +70,7 @@ impl Names<'_> {
             },
             confident: false,
             supplementary: false,
+            scenario: None,
             hand_off: None,
             cause: String::new(),
             origin: None,

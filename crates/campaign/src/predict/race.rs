@@ -49,6 +49,7 @@ impl Names<'_> {
             reasons: Vec::new(),
             confident: false,
             supplementary: false,
+            scenario: None,
             hand_off: None,
             tests: Vec::new(),
             cause: String::new(),

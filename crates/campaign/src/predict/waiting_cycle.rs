@@ -222,6 +222,7 @@ impl WaitingCycle {
             reasons: vec![],
             confident: false,
             supplementary: false,
+            scenario: None,
             hand_off: None,
             cause: String::new(),
             origin: None,

@@ -185,6 +185,7 @@ impl Words<'_> {
             cause,
             confident: matches!(warning.confidence, Confidence::Confident(_)),
             supplementary: warning.listed_as.is_none(),
+            scenario: None,
             ..blank(FindingKind::DataRace, fingerprint)
         }
     }
@@ -441,6 +442,7 @@ fn blank(kind: FindingKind, fingerprint: String) -> Finding {
         reasons: vec![],
         confident: false,
         supplementary: false,
+        scenario: None,
         hand_off: None,
         cause: String::new(),
         origin: None,

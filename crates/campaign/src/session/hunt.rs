@@ -11,6 +11,7 @@ mod facts;
 mod failures;
 mod first_runs;
 mod freed_blocks;
+mod lead;
 mod minimising;
 mod ordinary;
 mod other_callers;
@@ -150,7 +151,7 @@ impl<'a> Work<'a> {
 
     /// Whether the hunt looks beyond its first run.
     fn searches(&self) -> bool {
-        self.options.extent == Extent::Hunt && self.options.effort != Effort::Quick
+        self.options.extent == Extent::Hunt && self.options.effort != Effort::Quick && !self.options.has_lead()
     }
 
     /// Keeps the first error.

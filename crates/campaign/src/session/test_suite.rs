@@ -39,6 +39,8 @@ use std::time::Duration;
 pub struct Settings {
     /// The budget of the test's search, which follows its first run and the proofs of what that showed.
     pub budget: Duration,
+    /// The same if it is a generated test.
+    pub scenario_budget: Duration,
     /// How far it is searched.
     pub effort: Effort,
     /// It fails unless it is exhaustive.

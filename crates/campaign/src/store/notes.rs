@@ -49,6 +49,7 @@ impl Notes {
                 schedules: stats.schedules,
                 candidates: stats.candidates,
                 search: stats.search.clone(),
+                scenarios: stats.scenarios,
                 remaining: stats.remaining.clone(),
                 disabled: stats.disabled.clone(),
                 ..Stats::default()

@@ -54,6 +54,7 @@ fn finding(fingerprint: &str, verdict: Verdict) -> Finding {
         reasons: vec![],
         confident: false,
         supplementary: false,
+        scenario: None,
         hand_off: None,
         cause: String::new(),
         origin: None,

@@ -114,6 +114,8 @@ pub struct Records {
     pub weak: Option<WeakRun>,
     /// Its events, if the plan had a script.
     pub log: Option<deadheat_model::execution::Log>,
+    /// What its generated tests reported.
+    pub generated: super::scenario::Generated,
     /// The orderings that forbid them, once the tool has found those.
     pub strengthening: Vec<(AtomicOperation, MemoryOrder)>,
     /// See [`Record::EndedEarly`].
@@ -337,6 +339,7 @@ impl Records {
                 .extend(all.into_iter().map(|record| Of { process, record })),
             Record::Snapshot(record) => self.snapshot = Some(Of { process, record }),
             Record::Weak(weak) => self.weak = self.weak.take().or(Some(weak)),
+            Record::Scenario(message) => self.generated.messages.push(message),
             Record::Log(log) => self.log = self.log.take().or(Some(log)),
             Record::SharedFile(file) => self.shared_file = self.shared_file.take().or(Some(file)),
             Record::EndedEarly => self.ended_early = true,

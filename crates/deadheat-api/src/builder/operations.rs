@@ -6,7 +6,7 @@ use crate::future::{block_on, poll_once, PENDING};
 use crate::protocol::description::Kind;
 use std::fmt::Debug;
 use std::future::Future;
-use std::pin::pin;
+use std::pin::{pin, Pin};
 use std::sync::Arc;
 use std::task::Poll;
 
@@ -117,53 +117,42 @@ impl Scope {
         self.within(guard, &name, list)
     }
 
-    /// Adds `NAME`, which awaits the future; `NAME:repoll`, which first polls it with another waker; and `NAME:poll`, which polls it once
-    /// and leaves it to `NAME:poll.drop`.
+    /// Adds `NAME`, which awaits the future, and `NAME.start`, which leaves it to `NAME.poll`, `NAME.await` and `NAME.drop`.
     #[track_caller]
-    pub fn future<T: 'static, A: Argument, F: Future<Output: Debug> + 'static>(
-        mut self,
-        name: &str,
-        consumes: bool,
-        access: Access<T>,
-        start: impl Fn(T, A) -> F + Send + Sync + 'static,
-    ) -> Scope {
+    pub fn future<T: 'static, A: Argument, F: Future<Output: Debug> + 'static>(mut self, name: &str, consumes: bool, access: Access<T>, start: impl Fn(T, A) -> F + Send + Sync + 'static) -> Scope {
         let start = Arc::new(start);
-        let (awaited, repolled) = (start.clone(), start.clone());
-        self.call(name, consumes, access, move |receiver, argument| {
-            block_on(pin!(awaited(receiver, argument)))
-        });
-        self.call(
-            &format!("{name}:repoll"),
-            consumes,
-            access,
-            move |receiver, argument| {
-                let mut future = pin!(repolled(receiver, argument));
-                match poll_once(future.as_mut()) {
-                    Poll::Ready(output) => output,
-                    Poll::Pending => block_on(future),
-                }
-            },
-        );
-        let (kind, pending) = (self.kind, self.definition.add_kind(Kind::Guard, None));
+        let awaited = start.clone();
+        self.call(name, consumes, access, move |receiver, argument| block_on(pin!(awaited(receiver, argument))));
+        let (kind, started) = (self.kind, self.definition.add_kind(Kind::Guard, None));
         let body: Body = Box::new(move |holdings, numbers| {
-            let mut future = Box::pin(start(access(holdings, kind)?, A::from_numbers(numbers)));
-            let (result, future) = match poll_once(future.as_mut()) {
-                Poll::Ready(output) => (text(output), None),
-                Poll::Pending => (PENDING.into(), Some(future)),
-            };
-            holdings.own[pending] = Some(Box::new(future));
-            Some(result)
+            let future = start(access(holdings, kind)?, A::from_numbers(numbers));
+            holdings.own[started] = Some(Box::new(Some(Box::pin(future))));
+            Some(UNIT.into())
         });
-        self.add::<A>(&format!("{name}:poll"), consumes, Some(pending), body);
+        self.add::<A>(&format!("{name}.start"), consumes, Some(started), body);
+        let name = format!("{}{name}", self.prefix);
+        self.within(started, &name, Scope::started::<F>)
+    }
+
+    fn started<F: Future<Output: Debug> + 'static>(mut self) -> Scope {
+        /// None once it has completed.
+        type Started<F> = Option<Pin<Box<F>>>;
+        let kind = self.kind;
+        let poll: Body = Box::new(move |holdings, _| {
+            let future = holdings.exclusive::<Started<F>>(kind)?;
+            let Poll::Ready(output) = poll_once(future.as_mut()?.as_mut()) else {
+                return Some(PENDING.into());
+            };
+            *future = None;
+            Some(text(output))
+        });
+        self.add::<()>("poll", false, None, poll);
         // A future may be pending without a reason, if it wakes its task later.
-        self.definition
-            .description
-            .operations
-            .last_mut()
-            .into_iter()
-            .for_each(|poll| poll.failures.push(PENDING.into()));
-        let name = format!("{}{name}:poll", self.prefix);
-        self.within(pending, &name, |scope| scope)
+        let operations = &mut self.definition.description.operations;
+        operations.last_mut().into_iter().for_each(|poll| poll.failures.push(PENDING.into()));
+        let wait: Body = Box::new(move |holdings, _| Some(text(block_on(holdings.take::<Started<F>>(kind)??.as_mut()))));
+        self.add::<()>("await", true, None, wait);
+        self
     }
 }
 
@@ -195,7 +184,7 @@ macro_rules! operations {
             self
         }
 
-        /// An operation that returns a future. Scenarios await it, poll it with another waker first, or drop it while it is pending.
+        /// An operation that returns a future. Scenarios await it, poll it with other wakers and without a wake-up, or drop it.
         #[track_caller]
         pub fn future<F: Future<Output: Debug> + 'static>(
             self,

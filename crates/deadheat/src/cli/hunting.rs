@@ -384,6 +384,9 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         store_is_locked: false,
         replay_setup: None,
         previous_run: None,
+        scenario_budget: None,
+        first_scenario: None,
+        scenario: None,
     })
 }
 

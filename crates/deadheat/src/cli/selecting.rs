@@ -65,6 +65,9 @@ pub fn select(select: Select) -> ExitCode {
         store_is_locked: false,
         replay_setup: None,
         previous_run: None,
+        scenario_budget: None,
+        first_scenario: None,
+        scenario: None,
     };
     let list = match deadheat_campaign::inputs::read(&select.inputs, &program) {
         Ok(list) => list,

@@ -29,6 +29,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 const DEFAULT_BUDGET: Duration = Duration::from_secs(10);
+/// That of a generated test, which stands for many tests.
+const DEFAULT_SCENARIO_BUDGET: Duration = Duration::from_secs(60);
 
 /// The end of `deadheat test --help`.
 pub const EXAMPLES: &str = "\
@@ -411,7 +413,8 @@ fn settings(test: &test_case::Test, config: &Config, command_line: &Scope, optio
     let own = config.overrides_of(test, command_line);
     let named = command_line.effort.or(own.effort).or(config.defaults.effort);
     let budget = command_line.budget.or(own.budget).or(config.defaults.budget);
-    let budget = budget.unwrap_or(deadheat_campaign::options::default_budget(named, DEFAULT_BUDGET));
+    let or_default = |usual| budget.unwrap_or(deadheat_campaign::options::default_budget(named, usual));
+    let (budget, scenario_budget) = (or_default(DEFAULT_BUDGET), or_default(DEFAULT_SCENARIO_BUDGET));
     let required = command_line
         .require_exhaustive
         .or(own.require_exhaustive)
@@ -421,6 +424,7 @@ fn settings(test: &test_case::Test, config: &Config, command_line: &Scope, optio
     let named = command_line.effort.or(own.effort).or(implied).or(named);
     Settings {
         budget,
+        scenario_budget,
         effort: deadheat_campaign::options::effort(named, Some(budget), options.runs),
         requires_exhaustive,
         limit: own.timeout.or(options.limit),

@@ -94,6 +94,12 @@ impl Origin {
 
     fn of_failure(finding: &Finding, command: &str, sources: &mut Sources) -> Origin {
         let mut origin = Origin::default();
+        // Other scenarios and schedules show the same violation at other statements.
+        if let Some((scenario, violation)) = finding.scenario.as_ref().and_then(|own| Some((own, own.violation?))) {
+            origin.key = hash([command, &schema::name(&violation), &scenario.blamed.join(" ")]);
+            origin.failure = Some(origin.key.clone());
+            return origin;
+        }
         let mut plain = |frame: Option<&Frame>| frame.map(|frame| Site::new(frame, &[], None, sources));
         let class = if let Some(misuse) = &finding.misuse {
             let frame = synchronising_frame(&misuse.stack).or(synchronising_frame(&misuse.taken));

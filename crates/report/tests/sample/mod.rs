@@ -84,6 +84,7 @@ fn finding(id: &str, kind: FindingKind, verdict: Verdict) -> Finding {
         reasons: vec![],
         confident: false,
         supplementary: false,
+        scenario: None,
         hand_off: None,
         cause: String::new(),
         origin: None,

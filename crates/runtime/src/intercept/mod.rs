@@ -59,6 +59,7 @@ pub mod read_write;
 mod rust_allocator;
 mod sanitizer_calls;
 mod sanitizer_queries;
+mod scenarios;
 mod segments;
 pub mod signal_calls;
 mod signal_waits;

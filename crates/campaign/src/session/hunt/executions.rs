@@ -3,46 +3,18 @@
 use super::Work;
 use super::proving::Trials;
 use super::schedules::Edges;
-use crate::findings::describe::Names;
 use crate::predict::detection::{Detection, Examined, Passes};
 use crate::predict::phase_one::PhaseOne;
-use crate::program::context::Context;
 use crate::prove::workers::Workers;
-use crate::search::roles::role;
-use deadheat_confirm::weak::{choices, listed};
-use deadheat_confirm::{Outcome, Run, RunError, Stage};
-use deadheat_dpor::{Expansion, Job, Progress};
-use deadheat_model::execution::{Obstacle, Role};
-use deadheat_model::search::Reversals;
+use crate::search::scripted::{self, new_roles, run};
+use deadheat_confirm::weak::choices;
+use deadheat_confirm::{Outcome, RunError};
+use deadheat_dpor::Progress;
+use deadheat_model::execution::Obstacle;
 use deadheat_model::weak::MemoryModel;
 use deadheat_planner::{Effort, Item, Observation};
 use deadheat_report::executions::{Executions, Shortfall};
-use deadheat_wire::plan::{Base, Plan, Policy, Search};
-use deadheat_wire::weak::{Choices, Weak};
 use std::collections::HashMap;
-
-/// The run of a job, with the plan that repeats it without a script.
-fn run(stage: &Stage, usual: &Plan, job: &Job) -> Result<(Detection, Expansion), RunError> {
-    let mut plan = usual.clone();
-    plan.extension.second.script = Some(job.script());
-    let mut detection = Detection::first_run(stage, plan, true)?;
-    let log = detection.first.records.log.as_ref();
-    let expansion = log.map(|log| job.expand(log)).unwrap_or_default();
-    detection.plan = listed(
-        &detection.plan_in(detection.plan.mode.clone()),
-        choices(&detection.first),
-    );
-    detection.plan.extension.second.script = None;
-    detection
-        .plan
-        .extension
-        .weak
-        .take_if(|_| choices(&detection.first).is_empty());
-    if !detection.first.records.ended_early {
-        detection = detection.finish(stage, Passes::ReadsFrom, &Examined::default())?;
-    }
-    Ok((detection, expansion))
-}
 
 impl Work<'_> {
     /// Returns the results of the items that were done.
@@ -57,7 +29,8 @@ impl Work<'_> {
             Item::Execute(job) => Some(job),
             _ => None,
         });
-        let (usual, stage, limit) = (self.scripted_plan(phase), self.stage, self.leave_reserve());
+        let usual = scripted::plan(phase.plan(&self.judge.rules.plan), self.options.memory_model);
+        let (stage, limit) = (self.stage, self.leave_reserve());
         let workers = Workers {
             stage,
             count: self.jobs(),
@@ -73,7 +46,7 @@ impl Work<'_> {
             }
             let taken = done.and_then(|(detection, mut expansion)| {
                 phase.know(&detection.first);
-                expansion.roles = new_roles(&detection.first, phase, &mut roles);
+                expansion.roles = new_roles(&detection.first, &phase.sites, &mut roles);
                 expansion.has_failed = self.take_execution(detection, phase, trials, edges)?;
                 Ok(Observation {
                     expansion: Some(expansion),
@@ -91,31 +64,8 @@ impl Work<'_> {
         results
     }
 
-    /// The search itself keeps to `tso`, whose store buffers in the runtime allow only some orders of each execution.
-    fn scripted_plan(&self, phase: &PhaseOne) -> Plan {
-        let mut plan = phase.plan(&self.judge.rules.plan);
-        // That layer records the time slices.
-        let search = Search {
-            base: Base::Fifo,
-            prefixes: Vec::new(),
-            reversals: Reversals::default(),
-        };
-        (plan.policy, plan.record_schedule) = (Policy::Search(search.into()), true);
-        let model = if self.options.memory_model == MemoryModel::Sc {
-            MemoryModel::Sc
-        } else {
-            MemoryModel::C11
-        };
-        plan.extension.weak = Some(Weak {
-            model,
-            choices: Choices::Scripted,
-            strengthened: Vec::new(),
-        });
-        plan
-    }
-
     /// Hands a run to the judge if it shows something. Returns whether it failed or had a race.
-    fn take_execution(
+    pub(super) fn take_execution(
         &mut self,
         mut detection: Detection,
         phase: &mut PhaseOne,
@@ -211,18 +161,4 @@ impl Work<'_> {
             shards: self.options.shard.map_or(1, |shard| shard.count),
         }
     }
-}
-
-/// The roles of the keys that were new to a run. `known` has those of its batch.
-fn new_roles(run: &Run, phase: &PhaseOne, known: &mut HashMap<u32, Role>) -> Vec<(u32, Role)> {
-    let Some(log) = run.records.log.as_ref().filter(|log| !log.new_keys.is_empty()) else {
-        return Vec::new();
-    };
-    let (context, mut names) = (Context::of(&run.records, 0), Names::new(&phase.sites));
-    let mut described = names.of(&context);
-    let roles = log.new_keys.iter().map(|new| {
-        let classify = || role(new.kind, new.size, &described.stack(&new.stack, false));
-        (new.key, *known.entry(new.key).or_insert_with(classify))
-    });
-    roles.collect()
 }

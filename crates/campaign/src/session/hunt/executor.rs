@@ -61,6 +61,8 @@ pub(in crate::session) struct Searched {
     pub footprint: Option<Footprint>,
     /// The edges that it tested.
     pub tested: Vec<EdgeCode>,
+    /// The records of its first run, if that has described generated tests.
+    pub generated: Option<deadheat_confirm::Records>,
 }
 
 /// The parts of a hunt that a [`Work`] borrows.
@@ -119,7 +121,7 @@ pub(super) struct Executor<'a> {
 
 /// Hunts in one program with one input.
 pub(in crate::session) fn hunt_one(
-    program: Program,
+    mut program: Program,
     options: &Options,
     collector: &Collector,
     given: Given<'_>,
@@ -142,6 +144,8 @@ pub(in crate::session) fn hunt_one(
         footprints,
         mut suite,
     } = given;
+    // The scenario is no part of the input.
+    program.chosen.values.extend(options.scenario.iter().flat_map(|scenario| scenario.values.clone()));
     let stage = Stage::new(program, stage_options(&options, suite.as_ref()))?;
     let mut state = State::default();
     state.notices.extend(store.warnings.iter().cloned().map(Notice::Text));
@@ -232,6 +236,7 @@ fn settings(options: &Options, rules: &Rules, is_in_suite: bool) -> Settings {
         shard: options.shard,
         probes_length: !is_in_suite,
         starts_with_baseline: options.client.is_some(),
+        has_lead: options.has_lead(),
         fails_fast: options.is_enough(Verdict::Real),
         earlier_quiet: options.earlier.barren,
         earlier_places: options.earlier.places.iter().copied().collect(),
@@ -332,6 +337,7 @@ impl Executor<'_> {
                 directs,
                 ends_early,
             } => work.prove_new(phase, scope, directs, ends_early),
+            Item::Lead => work.follow_lead(phase, trials, &mut self.edges).unwrap_or_else(|error| work.note_error(error)),
             Item::JudgeFailures => work.judge_failures(phase),
             Item::ShortenStalls(allowance) => work.shorten_new_stalls(trials, allowance, phase),
             Item::EndStallSearch => work.end_stall_search(),
@@ -394,6 +400,7 @@ impl Executor<'_> {
         let has_failed = progress.executions.is_some_and(|executions| executions.failed > 0);
         self.edges.journal.explorer = self.planner.take_explorer().filter(|_| !has_failed);
         let code = |location| self.edges.journal.edges.get(location).map(|(code, _)| *code);
+        let first = self.bench.baseline.as_ref().map(|baseline| &baseline.run.records);
         let searched = Searched {
             was_cut,
             is_empty: stage.runs() == 0,
@@ -402,6 +409,7 @@ impl Executor<'_> {
                 .then(|| footprints.of(stage))
                 .flatten(),
             journal: self.edges.journal.finish(),
+            generated: first.filter(|records| !records.generated.messages.is_empty()).cloned(),
         };
         Ok((hunt, searched))
     }
@@ -410,7 +418,7 @@ impl Executor<'_> {
 /// What the progress line calls an item.
 fn activity(item: &Item) -> &'static str {
     match item {
-        Item::Check(_) | Item::Detect { .. } | Item::FreedUses(..) | Item::Execute(_) => "detecting",
+        Item::Check(_) | Item::Detect { .. } | Item::FreedUses(..) | Item::Execute(_) | Item::Lead => "detecting",
         Item::Baseline { .. } => "baseline runs",
         Item::Prove { .. } | Item::JudgeFailures | Item::Rank { .. } | Item::Try { .. } => "confirming",
         Item::ShortenStalls(_) | Item::EndStallSearch | Item::Minimise(_) => "minimising",

@@ -151,6 +151,7 @@ impl Work<'_> {
         self.state.notices
             .extend(hazards.filter_map(|(f, _)| f.misuse.map(|misuse| Notice::Hazard(Box::new(misuse)))));
         bad_end::leave_out_laid(&mut found, |(f, _)| f);
+        self.add_scenarios(&mut found);
         let (command, mut sources) = (identity::command(self.input), Sources::default());
         for (finding, _) in &mut found {
             identity::locate(finding, &command, &mut sources);
@@ -225,10 +226,12 @@ impl Work<'_> {
     }
 
     pub(super) fn execution(&self, shown: &Shown) -> Execution {
+        let mut plan = shown.plan.clone();
+        self.options.scenario.iter().for_each(|scenario| plan.values.clone_from(&scenario.values));
         Execution {
             program: self.input.program,
             input: self.input.hash(),
-            plan: shown.plan.clone(),
+            plan,
             switches: shown.run.records.switches.clone(),
             schedule_hash: shown.hash,
             meeting: shown.meeting,

@@ -6,7 +6,8 @@ use crate::search::cache::Clean;
 use crate::session::cache_notice;
 use crate::session::collector::Collector;
 use crate::session::continuation::Continuation;
-use crate::session::hunt::{Given, InSuite, Searched, hunt_one, reported};
+use crate::session::generated;
+use crate::session::hunt::{Given, InSuite, Searched, reported};
 use crate::suite::discovery::Executed;
 use crate::suite::test_case::Test;
 use deadheat_model::{FindingKind, Verdict};
@@ -225,7 +226,7 @@ impl Examination {
             footprints: common.footprints,
             suite: Some(suite),
         };
-        let result = hunt_one(test.program.clone(), &own, &Collector::new(&own), given);
+        let result = generated::hunt(test.program.clone(), &own, &Collector::new(&own), given);
         self.result.seconds += begun.elapsed().as_secs_f64();
         self.result.runs += result.as_ref().map_or(0, |(hunt, _)| hunt.report.stats.runs);
         match result {
@@ -325,8 +326,9 @@ impl Examination {
             (true, true) => TestStatus::SingleThreaded,
         };
         self.conclude(status, remaining);
+        self.result.scenarios = report.stats.scenarios;
         self.note_executed(first.executed);
-        let is_own = |notice: &mut Notice| matches!(notice, Notice::Baseline(_) | Notice::MinimisationCut);
+        let is_own = |notice: &mut Notice| matches!(notice, Notice::Baseline(_) | Notice::Generated(_) | Notice::MinimisationCut);
         self.result.notices = report.notices.extract_if(.., is_own).filter(is_worth_noting).collect();
         self.result
             .notices

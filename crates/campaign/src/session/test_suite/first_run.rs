@@ -43,6 +43,8 @@ pub(super) enum Next {
 pub(super) struct FirstRun {
     pub next: Next,
     pub threaded: bool,
+    /// It has described a generated test, whose scenarios have threads.
+    pub is_generated: bool,
     /// A test that skips itself or selects no test case is still hunted if it has started a thread.
     pub executed: Executed,
     /// Why the test failed, if it did.
@@ -95,6 +97,9 @@ impl FirstRun {
             run = stage.run(&Baseline::plan().with_ending(Ending::after(0)))?;
             stage.ordinary_ends.learn(&mut run);
         }
+        let is_generated = !run.records.generated.messages.is_empty();
+        // The footprint of this run lacks the code that scenarios execute.
+        continuation.take_if(|_| is_generated);
         if let Some(continuation) = &mut continuation {
             continuation.check_first_run(common.footprints.of(&stage), run.records.schedule_hash().or(Some(0)));
         }
@@ -105,7 +110,8 @@ impl FirstRun {
         let outcome = Outcome::of(&run);
         let mut first = FirstRun {
             next: Next::Hunt,
-            threaded: run.records.started_threads() > usize::from(test.has_harness_thread),
+            threaded: is_generated || run.records.started_threads() > usize::from(test.has_harness_thread),
+            is_generated,
             executed: Executed::Cases,
             failure: None,
             output: String::new(),

@@ -304,7 +304,8 @@ impl<'a> Runner<'a> {
         }
         let Some(first) = &examination.first else { return };
         // Such a hunt only describes the first run, so it need not wait.
-        let needs_no_run = (options.effort == Effort::Quick || first.is_reused()) && !first.is_suspicious();
+        let is_described = options.effort == Effort::Quick || first.is_reused();
+        let needs_no_run = is_described && !first.is_suspicious() && !first.is_generated;
         if pass == Pass::FirstRuns && !needs_no_run {
             return;
         }
@@ -389,6 +390,7 @@ impl<'a> Runner<'a> {
             effort: settings.effort,
             requires_exhaustive: settings.requires_exhaustive,
             budget: Some(share.map_or(settings.budget, |share| share.min(settings.budget))),
+            scenario_budget: Some(share.map_or(settings.scenario_budget, |share| share.min(settings.scenario_budget))),
             limit: settings.limit,
             warnings: settings.warnings.clone(),
             suppressions: settings.suppressions.clone(),

@@ -14,13 +14,18 @@ use deadheat_wire::plan::{Mode, Plan, Scheduling, Targets};
 impl Stage {
     /// Runs the schedule of a plan with every access checked against the freed blocks. The run's `freed_uses` are candidates.
     pub fn list_freed_accesses(&self, plan: &Plan) -> Result<Run, RunError> {
+        self.run(&Stage::freed_access_plan(plan))
+    }
+
+    /// The plan of such a run.
+    pub fn freed_access_plan(plan: &Plan) -> Plan {
         let mut plan = plan.clone();
         plan.mode = Mode::Statements {
             granules: Vec::new(),
             lock_words: Vec::new(),
         };
         plan.extension.second.keeps_freed_blocks = true;
-        self.run(&plan)
+        plan
     }
 }
 

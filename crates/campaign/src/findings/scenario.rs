@@ -1,0 +1,126 @@
+//! The scenario of a finding in a generated test, and the operations to which its violation is attributed.
+
+use deadheat_api::protocol::check::Verdict;
+use deadheat_api::protocol::description::Description;
+use deadheat_api::protocol::history::{self, History};
+use deadheat_confirm::{Executed, Run, Stage};
+use deadheat_report::Finding;
+use deadheat_report::scenario::{Call, Exemption, Outcome, Scenario, Violation, regression_test};
+use std::collections::BTreeSet;
+
+/// The most outcomes of serial runs, and the most exemptions, that a finding keeps.
+const MAX_ALLOWED: usize = 64;
+const MAX_EXEMPTIONS: usize = 2;
+/// How the results begin that usually mean "not now".
+const FAILURES: [&str; 8] = ["None", "false", "Err", "Retry", "Empty", "Full", "nullopt", "null"];
+
+/// What the serial runs have against a run.
+pub fn violation(run: &Run) -> Option<Violation> {
+    match run.records.generated.verdict? {
+        Verdict::WrongResults => Some(Violation::NotLinearizable),
+        Verdict::Blocked => Some(Violation::Blocked),
+        Verdict::Leak => Some(Violation::Leak),
+        Verdict::Allowed | Verdict::Unknown => None,
+    }
+}
+
+fn outcomes(history: &History) -> Vec<Outcome> {
+    let outcome = |entry: &history::Entry| match &entry.outcome {
+        history::Outcome::NotCalled => Outcome::NotCalled,
+        history::Outcome::Pending => Outcome::Pending,
+        history::Outcome::Returned(result) => Outcome::Returned(result.clone()),
+        history::Outcome::Panicked(message) => Outcome::Panicked(message.clone()),
+    };
+    history.entries.iter().map(outcome).collect()
+}
+
+/// The single rules with which wrong results would pass. Those that hide least come first.
+fn exemptions(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
+    let test = &executed.test.description;
+    let passes = |change: &dyn Fn(&mut Description)| {
+        let mut rules = test.clone();
+        change(&mut rules);
+        matches!(executed.verdict(stage, &rules), Verdict::Allowed | Verdict::Leak)
+    };
+    let (mut failing, mut ignored, mut tried) = (Vec::new(), Vec::new(), BTreeSet::new());
+    for ((_, call), entry) in executed.scenario.calls().zip(&executed.history.entries) {
+        let (history::Outcome::Returned(result), own) = (&entry.outcome, call.operation) else { continue };
+        // The rest may be the rejected argument.
+        let result = result.split(|c: char| c.is_ascii_digit()).next().unwrap_or_default().to_owned();
+        // The variants of a future follow its rules.
+        let name = &*test.operations[own].name;
+        let future = name.strip_suffix(".poll").or(name.strip_suffix(".await"));
+        let operation = future.filter(|future| test.find(future).is_some()).unwrap_or(name).to_owned();
+        let is_failure = FAILURES.iter().any(|start| result.starts_with(start));
+        if is_failure && tried.insert((own, Some(result.clone()))) && passes(&|rules| rules.operations[own].failures.push(result.clone())) {
+            failing.push(Exemption::MayFail { operation, result });
+        } else if tried.insert((own, None)) && passes(&|rules| rules.operations[own].is_ignored = true) {
+            ignored.push(Exemption::IgnoreResult { operation });
+        }
+    }
+    failing.extend(ignored);
+    failing.dedup();
+    failing
+}
+
+/// The operations to which a violation is attributed, and the rules that would allow it.
+pub fn blame(stage: &Stage, executed: &Executed, violation: Violation) -> (Vec<String>, Vec<Exemption>) {
+    let calls = || executed.scenario.calls().zip(&executed.history.entries);
+    let name = |operation: usize| executed.test.description.operations[operation].name.clone();
+    let (blamed, mut exemptions): (BTreeSet<String>, _) = match violation {
+        Violation::Leak => (BTreeSet::new(), vec![Exemption::MayLeak]),
+        Violation::Blocked => {
+            let pending = calls().filter(|(_, entry)| entry.outcome == history::Outcome::Pending);
+            (pending.map(|((_, call), _)| name(call.operation)).collect(), Vec::new())
+        }
+        Violation::NotLinearizable => match exemptions(stage, executed) {
+            none if none.is_empty() => {
+                let concurrent = executed.scenario.threads().iter().flatten();
+                (concurrent.map(|call| name(call.operation)).collect(), vec![Exemption::IgnoreResults])
+            }
+            exemptions => {
+                let named = exemptions.iter().filter_map(|exemption| match exemption {
+                    Exemption::MayFail { operation, .. } | Exemption::IgnoreResult { operation } => Some(operation.clone()),
+                    _ => None,
+                });
+                (named.collect(), exemptions)
+            }
+        },
+    };
+    exemptions.truncate(MAX_EXEMPTIONS);
+    (blamed.into_iter().collect(), exemptions)
+}
+
+/// For each serial run with the same results, a pair of calls whose order in real time it does not keep.
+fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
+    let is_before = |a: Option<u64>, b: Option<u64>| a.zip(b).is_some_and(|(a, b)| a < b);
+    let broken = |run: &History| {
+        let mut pairs = (0..run.entries.len()).flat_map(|a| (0..run.entries.len()).map(move |b| (a, b)));
+        pairs.find(|&(a, b)| is_before(history.entries[a].returned, history.entries[b].called) && is_before(run.entries[b].called, run.entries[a].called))
+    };
+    let same = serial.iter().filter(|run| outcomes(run) == outcomes(history));
+    same.filter_map(broken).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// The scenario of a run that shows this finding.
+pub fn of(stage: &Stage, run: &Run, executed: &Executed, finding: &Finding) -> Scenario {
+    let (test, violation) = (&executed.test.description, violation(run));
+    let serial = violation.and_then(|_| stage.serial_runs(&executed.test, &executed.scenario).ok()?).unwrap_or_default();
+    let (blamed, exemptions) = violation.map(|violation| blame(stage, executed, violation)).unwrap_or_default();
+    let calls = executed.scenario.calls().zip(outcomes(&executed.history));
+    let stacks = finding.accesses.iter().map(|access| &access.stack).chain(finding.threads.iter().map(|waiting| &waiting.stack));
+    let stacks = stacks.chain(finding.story.iter().flat_map(|story| &story.swap).map(|swap| &swap.first_stack));
+    let frames = Vec::from_iter(stacks.chain(finding.ended_at.iter().map(|end| &end.stack)).flatten());
+    let text = executed.scenario.text(test);
+    Scenario {
+        calls: calls.map(|((part, call), outcome)| Call { part, call: call.text(test), outcome }).collect(),
+        threads: executed.scenario.threads().len(),
+        violation,
+        blamed,
+        allowed: serial.iter().map(outcomes).collect::<BTreeSet<_>>().into_iter().take(MAX_ALLOWED).collect(),
+        order: broken_order(&executed.history, &serial),
+        exemptions,
+        test: test.scenarios.is_empty().then(|| regression_test(&test.file, test.lines, &text, &frames, &stage.program.directory)).flatten(),
+        text,
+    }
+}

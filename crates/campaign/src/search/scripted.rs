@@ -1,0 +1,76 @@
+//! The runs of the exhaustive search, which follow a script.
+
+use super::roles::role;
+use crate::findings::describe::Names;
+use crate::predict::detection::{Detection, Examined, Passes};
+use crate::program::context::Context;
+use crate::program::site_index::SiteIndex;
+use deadheat_confirm::weak::{choices, listed};
+use deadheat_confirm::{Run, RunError, Stage};
+use deadheat_dpor::{Expansion, Job};
+use deadheat_model::execution::Role;
+use deadheat_model::search::Reversals;
+use deadheat_model::weak::MemoryModel;
+use deadheat_wire::plan::{Base, Plan, Policy, Search};
+use deadheat_wire::weak::{Choices, Weak};
+use std::collections::HashMap;
+
+/// The plan that such runs share. The search itself keeps to `tso`, whose store buffers in the runtime allow only some orders of each
+/// execution.
+pub fn plan(mut plan: Plan, model: MemoryModel) -> Plan {
+        // That layer records the time slices.
+        let search = Search {
+            base: Base::Fifo,
+            prefixes: Vec::new(),
+            reversals: Reversals::default(),
+        };
+        (plan.policy, plan.record_schedule) = (Policy::Search(search.into()), true);
+        let model = if model == MemoryModel::Sc {
+            MemoryModel::Sc
+        } else {
+            MemoryModel::C11
+        };
+        plan.extension.weak = Some(Weak {
+            model,
+            choices: Choices::Scripted,
+            strengthened: Vec::new(),
+        });
+        plan
+    }
+
+/// The run of a job, with the plan that repeats it without a script.
+pub fn run(stage: &Stage, usual: &Plan, job: &Job) -> Result<(Detection, Expansion), RunError> {
+    let mut plan = usual.clone();
+    plan.extension.second.script = Some(job.script());
+    let mut detection = Detection::first_run(stage, plan, true)?;
+    let log = detection.first.records.log.as_ref();
+    let expansion = log.map(|log| job.expand(log)).unwrap_or_default();
+    detection.plan = listed(
+        &detection.plan_in(detection.plan.mode.clone()),
+        choices(&detection.first),
+    );
+    detection.plan.extension.second.script = None;
+    detection
+        .plan
+        .extension
+        .weak
+        .take_if(|_| choices(&detection.first).is_empty());
+    if !detection.first.records.ended_early {
+        detection = detection.finish(stage, Passes::ReadsFrom, &Examined::default())?;
+    }
+    Ok((detection, expansion))
+}
+
+/// The roles of the keys that were new to a run. `known` has those of its batch.
+pub fn new_roles(run: &Run, sites: &SiteIndex, known: &mut HashMap<u32, Role>) -> Vec<(u32, Role)> {
+    let Some(log) = run.records.log.as_ref().filter(|log| !log.new_keys.is_empty()) else {
+        return Vec::new();
+    };
+    let (context, mut names) = (Context::of(&run.records, 0), Names::new(sites));
+    let mut described = names.of(&context);
+    let roles = log.new_keys.iter().map(|new| {
+        let classify = || role(new.kind, new.size, &described.stack(&new.stack, false));
+        (new.key, *known.entry(new.key).or_insert_with(classify))
+    });
+    roles.collect()
+}

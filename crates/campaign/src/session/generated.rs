@@ -1,0 +1,68 @@
+//! Generated tests. In an ordinary run such a test only describes itself; its scenarios are then searched here.
+//!
+//! The search of a scenario is cheap and proves nothing. When a run shows something, the scenario is shrunk, and an ordinary hunt follows
+//! that lead. The scenario is a part of the plan, so findings belong to the test's own input, and replay like any other.
+
+mod driver;
+mod lead;
+mod searcher;
+
+use super::collector::Collector;
+use super::hunt::{Given, Searched, hunt_one};
+use crate::options::{Extent, Hunt, HuntError, Options};
+use crate::program::known_code;
+use deadheat_confirm::{GeneratedTest, Program, Stage, StageOptions};
+use deadheat_report::Remaining;
+use deadheat_report::notice::{BaselineNotice, GeneratedNotice, Notice};
+use driver::Driver;
+use std::time::{Duration, Instant};
+
+/// The limit of one run of a scenario, unless the user gives one.
+const RUN_LIMIT: Duration = Duration::from_secs(20);
+
+/// Hunts in one program with one input, and then in the scenarios of its generated tests.
+pub(super) fn hunt(program: Program, options: &Options, collector: &Collector, given: Given<'_>) -> Result<(Hunt, Searched), HuntError> {
+    let (footprints, suite) = (given.footprints, given.suite.as_ref());
+    let (host, total_deadline) = suite.map(|suite| (suite.host.clone(), suite.deadline)).unwrap_or_default();
+    let (mut hunt, mut searched) = hunt_one(program.clone(), options, collector, given)?;
+    let Some(records) = searched.generated.take().filter(|_| options.extent == Extent::Hunt) else {
+        return Ok((hunt, searched));
+    };
+    hunt.report.notices.retain(|notice| *notice != Notice::Baseline(BaselineNotice::SingleThreaded));
+    // The cache would know only the code that describes the tests.
+    (searched.journal, searched.footprint) = (None, None);
+    let stats = &mut hunt.report.stats;
+    (stats.executions, stats.scenarios) = (None, Some(Default::default()));
+    let stage_options = StageOptions {
+        isolate: options.isolate,
+        setup: options.setup.clone(),
+        follow: options.follow,
+        limit: options.limit.unwrap_or(RUN_LIMIT),
+        interrupted: options.interrupted.clone(),
+        host: Some(host),
+        ..StageOptions::default()
+    };
+    let mut stage = Stage::new(program, stage_options)?;
+    stage.know_modules(&records.modules);
+    stage.leave_network(&records);
+    known_code::exchange_threads(&mut stage, &records);
+    for (number, description) in (0..).zip(records.generated.tests()) {
+        let Some(description) = description else {
+            hunt.report.notices.push(GeneratedNotice::OtherVersion.into());
+            Remaining::Error.add_to(&mut hunt.report.stats.remaining);
+            continue;
+        };
+        let (begun, budget) = (Instant::now(), options.scenario_budget.or(options.budget).filter(|_| options.runs.is_none()));
+        let deadline = budget.and_then(|budget| begun.checked_add(budget)).into_iter().chain(total_deadline).min();
+        stage.set_deadline(deadline);
+        let test = GeneratedTest { number, description };
+        Driver::new(&mut stage, &test, options, collector, footprints, &mut hunt).run()?;
+        hunt.report.stats.seconds += begun.elapsed().as_secs_f64();
+    }
+    let stats = &mut hunt.report.stats;
+    stats.runs += stage.runs();
+    stats.conclude(stats.remaining.clone());
+    hunt.interrupted |= stage.interrupted();
+    hunt.report.sort();
+    Ok((hunt, searched))
+}

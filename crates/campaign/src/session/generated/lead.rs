@@ -1,0 +1,76 @@
+//! What a run of a scenario has shown that a hunt may prove.
+
+use crate::findings::scenario::{blame, violation};
+use crate::predict::detection::Detection;
+use deadheat_api::protocol::scenario::Scenario;
+use deadheat_confirm::{BadEnd, Executed, Outcome, Run, Stage};
+use deadheat_model::{MisuseKind, SiteId};
+use deadheat_report::scenario::Violation;
+use deadheat_wire::plan::Plan;
+use std::mem::discriminant;
+
+/// What a run has shown, in terms that are the same in other scenarios.
+#[derive(Clone, Debug)]
+pub(super) enum Sign {
+    /// Unordered accesses at these statements.
+    Race([SiteId; 2]),
+    /// A violation, and the operations to which it is attributed.
+    Violation(Violation, Vec<String>),
+    Failure(BadEnd),
+    Misuse(MisuseKind),
+    /// An access to a freed block, at this address of the code.
+    FreedUse(u64),
+}
+
+/// A run that has shown something.
+#[derive(Clone, Debug)]
+pub(super) struct Lead {
+    pub scenario: Scenario,
+    /// It repeats the run. None for the default schedule, with which every hunt begins.
+    pub plan: Option<Plan>,
+    pub sign: Sign,
+}
+
+impl Sign {
+    /// Those of the runs under one schedule. A race comes before the failure that it may have caused.
+    pub fn of(stage: &Stage, detection: &Detection) -> Vec<Sign> {
+        let (run, records) = (&detection.first, &detection.first.records);
+        let pairs = detection.listings.iter().flat_map(|listing| &listing.run.records.pairs);
+        let mut signs = Vec::from_iter(pairs.filter(|pair| pair.precise).map(|pair| {
+            let sites = [pair.first.access.site, pair.second.access.site];
+            Sign::Race([sites[0].min(sites[1]), sites[0].max(sites[1])])
+        }));
+        let misuses = records.misuses.iter().map(|misuse| misuse.record.kind);
+        signs.extend(misuses.filter(|kind| !kind.is_hazard()).map(Sign::Misuse));
+        match violation(run).and_then(|violation| Some((violation, Executed::of(run, &detection.plan.values)?))) {
+            Some((violation, executed)) => signs.push(Sign::Violation(violation, blame(stage, &executed, violation).0)),
+            None if records.freed_twice || !records.ended_early && Outcome::of(run).as_harm().is_some() => signs.push(Sign::Failure(BadEnd::of(run))),
+            None => {}
+        }
+        signs
+    }
+
+    /// Those of a run that has listed the accesses to freed blocks.
+    pub fn of_listing(run: &Run) -> Vec<Sign> {
+        run.records.freed_uses.iter().filter_map(|used| Some(Sign::FreedUse(*used.stack.first()?))).collect()
+    }
+
+    pub fn is_same(&self, other: &Sign) -> bool {
+        match (self, other) {
+            (Sign::Race(a), Sign::Race(b)) => a == b,
+            (Sign::Violation(a, own), Sign::Violation(b, others)) => (a, own) == (b, others),
+            (Sign::Failure(a), Sign::Failure(b)) => a.same(b),
+            (Sign::Misuse(a), Sign::Misuse(b)) => a == b,
+            (Sign::FreedUse(a), Sign::FreedUse(b)) => a == b,
+            _ => false,
+        }
+    }
+
+    /// Whether a smaller scenario with the other sign can stand for the one with this.
+    pub fn is_like(&self, other: &Sign) -> bool {
+        match (self, other) {
+            (Sign::Violation(a, _), Sign::Violation(b, _)) => a == b,
+            _ => discriminant(self) == discriminant(other),
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! What the generated tests of a run have reported.
+
+use deadheat_api::protocol::check::Verdict;
+use deadheat_api::protocol::description::Description;
+use deadheat_api::protocol::history::{History, Note};
+use deadheat_api::protocol::scenario::Scenario;
+use deadheat_wire::scenario::Message;
+
+/// One execution of a scenario, with the scheduling points of each call.
+pub type Execution = (History, Vec<u64>);
+
+/// See the module.
+#[derive(Clone, Debug, Default)]
+pub struct Generated {
+    /// The records, in order.
+    pub messages: Vec<Message>,
+    /// What the serial runs say of the execution, if the run was one of a scenario.
+    pub verdict: Option<Verdict>,
+}
+
+impl Generated {
+    /// The description of each test, or none where it cannot be read.
+    pub fn tests(&self) -> impl Iterator<Item = Option<Description>> {
+        self.messages.iter().filter_map(|message| match message {
+            Message::Description(text) => Some(Description::parse(text)),
+            Message::Note { .. } => None,
+        })
+    }
+
+    /// The executions of each of the scenarios that the run was asked for.
+    pub fn executions(&self, scenarios: &[Scenario]) -> Vec<Vec<Execution>> {
+        let mut all: Vec<Vec<Execution>> = vec![Vec::new(); scenarios.len()];
+        let mut current = scenarios.len();
+        for (time, message) in (0..).zip(&self.messages) {
+            let Message::Note { kind, number, text, points } = message else { continue };
+            let (Some(note), at) = (Note::from_u8(*kind), *number as usize) else { continue };
+            if let (Note::Begin, Some(scenario)) = (note, scenarios.get(at)) {
+                let calls = scenario.calls().count();
+                all[at].push((History::new(calls), vec![0; calls]));
+                current = at;
+            }
+            let Some((history, paths)) = all.get_mut(current).and_then(|executions| executions.last_mut()) else { continue };
+            history.add(note, *number, text, time);
+            if let (Note::Call | Note::Return, Some(path)) = (note, paths.get_mut(at)) {
+                *path = points.saturating_sub(*path);
+            }
+        }
+        all
+    }
+}

@@ -1,0 +1,131 @@
+//! Judges the execution of a scenario by serial runs of the same program.
+//!
+//! The stage makes those runs when it first needs them. So a replay, a bundle and a rebuilt program are judged by their own code, and
+//! no expected result is stored.
+
+use super::{End, Run, RunError, Stage};
+use crate::outcome::Outcome;
+use deadheat_api::protocol::check::{Check, SerialRuns, Verdict};
+use deadheat_api::protocol::description::Description;
+use deadheat_api::protocol::history::History;
+use deadheat_api::protocol::scenario::Scenario;
+use deadheat_api::protocol::{RUN, SERIAL};
+use deadheat_wire::extension::Ending;
+use deadheat_wire::plan::{Mode, Plan, Policy};
+use deadheat_wire::record::EndKind;
+use deadheat_wire::scenario::{self, Values};
+use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
+
+/// The scenarios whose serial runs are kept.
+const CAPACITY: usize = 256;
+
+/// The serial runs of scenarios, by their request; none if they crash.
+#[derive(Debug, Default)]
+pub(super) struct Specifications(Mutex<HashMap<Values, Option<SerialRuns>>>);
+
+/// One generated test of a program.
+#[derive(Clone, Debug)]
+pub struct GeneratedTest {
+    /// How many begin before it.
+    pub number: u32,
+    /// Its operations.
+    pub description: Description,
+}
+
+impl GeneratedTest {
+    /// The values of a plan that asks the test for these scenarios.
+    pub fn request(&self, mode: &str, scenarios: &[Scenario]) -> Values {
+        let texts = scenarios.iter().map(|scenario| scenario.text(&self.description));
+        scenario::values(self.number, &Vec::from_iter([mode.to_owned()].into_iter().chain(texts)).join("\n"))
+    }
+}
+
+/// The scenario that a run has executed.
+#[derive(Clone, Debug)]
+pub struct Executed {
+    /// Its test.
+    pub test: GeneratedTest,
+    /// Its calls.
+    pub scenario: Scenario,
+    /// What they returned.
+    pub history: History,
+    /// See [`Check::is_real_time`].
+    pub is_real_time: bool,
+}
+
+impl Executed {
+    /// None if a plan with these values asks for no scenario, or if the run did not come to it.
+    pub fn of(run: &Run, values: &Values) -> Option<Executed> {
+        let (number, request) = scenario::request(values)?;
+        let description = run.records.generated.tests().next()??;
+        let scenario = Scenario::parse(request.strip_prefix(RUN)?, &description).ok()?;
+        let (history, _) = run.records.generated.executions(std::slice::from_ref(&scenario)).pop()?.pop()?;
+        let is_real_time = run.records.weak.as_ref().is_none_or(|weak| weak.choices.is_empty());
+        Some(Executed { test: GeneratedTest { number, description }, scenario, history, is_real_time })
+    }
+
+    /// The verdict on it, with the exemptions of `rules`.
+    pub fn verdict(&self, stage: &Stage, rules: &Description) -> Verdict {
+        let check = Check { test: rules, scenario: &self.scenario, history: &self.history, is_real_time: self.is_real_time };
+        check.verdict(&mut |scenario| stage.serial_runs(&self.test, scenario).ok().flatten())
+    }
+}
+
+impl Stage {
+    /// A run under the default schedule with these values, which is not judged.
+    pub fn run_serially(&self, values: Values) -> Result<Run, RunError> {
+        let plan = Plan { values, ..Plan::new(Mode::Schedule, Policy::Fifo) };
+        self.start(Some(&self.given(&plan.with_ending(Ending::after(0)))))
+    }
+
+    /// The serial runs of a scenario; none if they crash or are stopped.
+    pub fn serial_runs(&self, test: &GeneratedTest, scenario: &Scenario) -> Result<Option<SerialRuns>, RunError> {
+        let known = || self.specifications.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (scenarios, request) = (std::slice::from_ref(scenario), test.request(SERIAL, std::slice::from_ref(scenario)));
+        if let Some(runs) = known().get(&request) {
+            return Ok(runs.clone());
+        }
+        let run = self.run_serially(request.clone())?;
+        // Workers may make them twice, so they do not count.
+        self.runs.fetch_sub(1, std::sync::atomic::Ordering::Relaxed);
+        let histories = run.records.generated.executions(scenarios).into_iter().flatten().map(|(history, _)| history);
+        let runs = Some(SerialRuns::from_iter(histories)).filter(|runs| runs.len() as u64 == scenario.orders() + 1);
+        let runs = runs.filter(|_| matches!(run.end, End::Exit(_)) && run.records.lost == 0);
+        if !Outcome::of(&run).inconclusive() {
+            let mut known = known();
+            if known.len() == CAPACITY {
+                known.clear();
+            }
+            known.insert(request, runs.clone());
+        }
+        Ok(runs)
+    }
+
+    /// Records the verdict on a run's scenario. A run that is stuck where a serial run is too has passed.
+    pub(super) fn judge_scenario(&self, run: &mut Run, values: &Values) {
+        let how = run.records.ended.as_ref().map(|ended| ended.how);
+        let is_stuck = matches!(how, Some(EndKind::Deadlock | EndKind::Hang));
+        let Some(executed) = Executed::of(run, values).filter(|_| !run.records.ended_early) else {
+            return;
+        };
+        // Either it has failed in another way, or it is stuck outside of the scenario.
+        if is_stuck == executed.history.leaked.is_some() {
+            return;
+        }
+        let serial_ends = || {
+            let runs = self.serial_runs(&executed.test, &executed.scenario).ok().flatten();
+            runs.is_some_and(|runs| runs.iter().all(|run| run.leaked.is_some() || run.has_pending()))
+        };
+        let verdict = match executed.verdict(self, &executed.test.description) {
+            // A destructor is stuck.
+            Verdict::Allowed if is_stuck && !executed.history.has_pending() && serial_ends() => Verdict::Blocked,
+            verdict => verdict,
+        };
+        run.records.generated.verdict = Some(verdict);
+        if is_stuck && verdict != Verdict::Blocked {
+            (run.records.deadlock, run.records.hang, run.end, run.judgement) = (None, None, End::Exit(0), None);
+            run.records.ended.iter_mut().for_each(|ended| ended.record.how = EndKind::Exit(0));
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! The pairs of calls that a scenario would run concurrently.
+//!
+//! A call's *path* is its operation, its number of scheduling points, and its result without numbers. That separates an insertion from
+//! a replacement, or a push into an empty queue from one into a full queue, and needs no coverage of the code.
+
+use deadheat_api::protocol::description::{Description, Domain};
+use deadheat_api::protocol::history::{History, Outcome};
+use deadheat_api::protocol::scenario::{Call, Scenario};
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+/// The weights of a new pair of operations, of a new pair of paths, and of a new combination with a third call.
+const OPERATIONS: u32 = 16;
+const PATHS: u32 = 4;
+const TRIPLE: u32 = 2;
+
+/// The scheduling points of each call of an execution.
+pub type Paths = Vec<u64>;
+
+/// Serial runs of a candidate.
+#[derive(Clone, Debug)]
+pub struct Probe {
+    /// The candidate.
+    pub scenario: Scenario,
+    /// One with its threads in order, and one with them in reverse.
+    pub runs: Vec<(History, Paths)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Pair {
+    pub key: u64,
+    pub weight: u32,
+}
+
+pub(super) fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// The path of each call.
+pub(super) fn paths(scenario: &Scenario, history: &History, points: &Paths) -> Vec<u64> {
+    let path = |(((_, call), entry), points): (((usize, &Call), &deadheat_api::protocol::history::Entry), &u64)| match &entry.outcome {
+        Outcome::Returned(result) => hash((call.operation, points, result.replace(|c: char| c.is_ascii_digit(), ""))),
+        outcome => hash((call.operation, outcome)),
+    };
+    scenario.calls().zip(&history.entries).zip(points).map(path).collect()
+}
+
+/// One call of a thread.
+struct Concurrent {
+    thread: usize,
+    operation: usize,
+    /// The first argument that other calls can have too.
+    key: Option<u8>,
+    /// Its path in each run, ascending.
+    paths: Vec<u64>,
+}
+
+pub(super) fn of(probe: &Probe, test: &Description) -> Vec<Pair> {
+    let scenario = &probe.scenario;
+    let runs = Vec::from_iter(probe.runs.iter().map(|(history, points)| paths(scenario, history, points)));
+    let describe = |(number, (thread, call)): (usize, (usize, &Call))| {
+        let mut arguments = call.arguments.iter().zip(&test.operations[call.operation].arguments);
+        let mut paths = Vec::from_iter(runs.iter().map(|run| run[number]));
+        paths.sort_unstable();
+        Concurrent { thread, operation: call.operation, key: arguments.find(|(_, domain)| **domain != Domain::Unique).map(|(key, _)| *key), paths }
+    };
+    let calls = Vec::from_iter(scenario.calls().enumerate().filter(|(_, (part, _))| *part > 0).map(describe));
+    let collide = |a: &Concurrent, b: &Concurrent| a.key.zip(b.key).is_none_or(|(a, b)| a == b);
+    let mut pairs = Vec::new();
+    let mut add = |weight: u32, mut parts: Vec<u64>, shape: (u8, bool)| {
+        parts.sort_unstable();
+        // Calls with different keys rarely meet.
+        pairs.push(Pair { key: hash((weight, parts, shape)), weight: if shape.1 { weight } else { weight / 2 } });
+    };
+    for (at, a) in calls.iter().enumerate() {
+        for (other, b) in calls.iter().enumerate().filter(|(_, b)| b.thread != a.thread) {
+            add(OPERATIONS, vec![a.operation as u64, b.operation as u64], (0, collide(a, b)));
+            add(PATHS, vec![hash(&a.paths), hash(&b.paths)], (0, collide(a, b)));
+            if let Some(next) = calls.get(at + 1).filter(|next| next.thread == a.thread) {
+                add(TRIPLE, vec![hash((a.operation, next.operation, b.operation))], (1, collide(a, b) && collide(next, b)));
+            }
+            for c in calls[other..].iter().filter(|c| a.thread < b.thread && b.thread < c.thread) {
+                add(2 * TRIPLE, [a, b, c].map(|call| call.operation as u64).into(), (2, collide(a, b) && collide(b, c) && collide(a, c)));
+            }
+        }
+    }
+    pairs.sort_unstable();
+    pairs.dedup();
+    pairs
+}

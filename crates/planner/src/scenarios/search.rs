@@ -1,0 +1,148 @@
+//! The runs of one scenario.
+//!
+//! It gets executions of the exhaustive search, those with few preemptions first. If these will not finish, every second run is an aimed
+//! or a random one. The search goes on while it shows edges or paths that are new to the test.
+
+use super::pairs::{self, Paths};
+use crate::cost::Cost;
+use crate::policies::Policies;
+use deadheat_api::protocol::history::History;
+use deadheat_api::protocol::scenario::Scenario;
+use deadheat_dpor::{Bounds, Expansion, Explorer, Job, Lessons};
+use deadheat_model::execution::{Action, Log};
+use deadheat_wire::plan::Policy;
+use std::collections::HashSet;
+
+/// A search may have this many times its patience if the estimate says that it will then finish.
+const FINISHING_FACTOR: u64 = 3;
+/// And this many times while it shows news.
+const MAX_FACTOR: u64 = 12;
+
+/// What the searches of a test's scenarios have shown.
+#[derive(Clone, Debug, Default)]
+pub struct Known {
+    lessons: Lessons,
+    /// Hashes of edges and of paths.
+    seen: HashSet<u64>,
+}
+
+/// The result of one search.
+#[derive(Clone, Debug, Default)]
+pub struct Searched {
+    /// The cost of its runs.
+    pub cost: Cost,
+    /// Every execution was made, and passed.
+    pub is_exhaustive: bool,
+    news: Known,
+}
+
+impl Known {
+    /// Takes in a search. Returns whether it has shown anything new.
+    pub fn add(&mut self, searched: &Searched) -> bool {
+        let before = self.seen.len();
+        self.lessons.add(&searched.news.lessons);
+        self.seen.extend(&searched.news.seen);
+        self.seen.len() > before
+    }
+}
+
+/// One run with detection.
+#[derive(Clone, Debug)]
+pub enum ScenarioRun {
+    /// It follows a script.
+    Execute(Job),
+    /// It has a random schedule.
+    Random(Policy),
+}
+
+/// See the module.
+#[derive(Debug)]
+pub struct ScenarioSearch<'a> {
+    scenario: &'a Scenario,
+    known: &'a Known,
+    explorer: Explorer,
+    policies: Policies,
+    /// The runs without news after which it ends.
+    patience: u64,
+    runs: u64,
+    last_news: u64,
+    random_runs: u32,
+    result: Searched,
+}
+
+impl<'a> ScenarioSearch<'a> {
+    /// A search that has made no run. `policies` have the scheduling points of the scenario's threads.
+    pub fn new(scenario: &'a Scenario, known: &'a Known, bounds: Bounds, policies: Policies, patience: u64) -> ScenarioSearch<'a> {
+        let explorer = Explorer::after(&known.lessons, bounds, policies.seed());
+        ScenarioSearch { scenario, known, explorer, policies, patience, runs: 0, last_news: 0, random_runs: 0, result: Searched::default() }
+    }
+
+    /// The next run; none if the search is over.
+    pub fn next_run(&mut self) -> Option<ScenarioRun> {
+        let progress = self.explorer.progress();
+        let finishing = self.patience.saturating_mul(FINISHING_FACTOR);
+        let will_finish = !progress.is_finished && progress.estimate <= finishing && progress.runs < finishing;
+        let has_patience = self.runs - self.last_news < self.patience && self.runs / MAX_FACTOR < self.patience;
+        let has_all = progress.is_finished && progress.diverged == 0 && progress.obstacle.is_none();
+        if has_all || !will_finish && !has_patience {
+            return None;
+        }
+        let scripted = match self.runs % 4 {
+            _ if progress.is_finished => None,
+            _ if will_finish => self.explorer.jobs().into_iter().next(),
+            1 => self.explorer.aimed_jobs(1).pop(),
+            3 => None,
+            _ => self.explorer.jobs().into_iter().next(),
+        };
+        Some(scripted.map(ScenarioRun::Execute).unwrap_or_else(|| {
+            self.random_runs += 1;
+            ScenarioRun::Random(self.policies.undirected(self.random_runs))
+        }))
+    }
+
+    /// Takes in the result of a scripted run. [`ScenarioSearch::apply`] must follow.
+    pub fn expand(&mut self, job: &Job, expansion: &Expansion, log: Option<&Log>) {
+        self.explorer.apply(job, expansion);
+        let events = log.map_or(&[][..], |log| &log.events);
+        for event in events {
+            if let Action::Access(access) = &event.action
+                && let Some(source) = access.source.and_then(|source| events.get(source as usize))
+                && source.thread != event.thread
+            {
+                self.see(pairs::hash((source.key, event.key)));
+            }
+        }
+    }
+
+    /// Takes in the result of any run. Returns whether it has shown news.
+    pub fn apply(&mut self, execution: Option<&(History, Paths)>, cost: Cost) -> bool {
+        for path in execution.into_iter().flat_map(|(history, points)| pairs::paths(self.scenario, history, points)) {
+            self.see(path);
+        }
+        (self.runs, self.result.cost) = (self.runs + 1, self.result.cost + cost);
+        self.last_news == self.runs
+    }
+
+    /// Counts the cost of further runs.
+    pub fn charge(&mut self, cost: Cost) {
+        self.result.cost += cost;
+    }
+
+    /// The runs whose results were applied.
+    pub fn runs(&self) -> u64 {
+        self.runs
+    }
+
+    fn see(&mut self, hash: u64) {
+        if !self.known.seen.contains(&hash) && self.result.news.seen.insert(hash) {
+            self.last_news = self.runs + 1;
+        }
+    }
+
+    /// Ends the search.
+    pub fn finish(mut self) -> Searched {
+        self.result.is_exhaustive = self.explorer.progress().is_exhaustive();
+        self.result.news.lessons = self.explorer.lessons();
+        self.result
+    }
+}

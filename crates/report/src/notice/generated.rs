@@ -1,0 +1,50 @@
+//! Notices about generated tests.
+
+use super::Notice;
+use crate::words::count;
+use std::fmt;
+
+/// A notice about a generated test.
+#[derive(Clone, Debug, PartialEq)]
+pub enum GeneratedNotice {
+    /// Its description cannot be read.
+    OtherVersion,
+    /// Scenarios were skipped because they fail without concurrency.
+    SerialFailure {
+        /// How many.
+        count: u32,
+        /// The first of them.
+        scenario: String,
+        /// How that fails.
+        failure: String,
+    },
+    /// The results of these operations differ between two serial runs of the same order.
+    VaryingResults(Vec<String>),
+    /// No two threads can use its handles.
+    NoScenario,
+}
+
+impl fmt::Display for GeneratedNotice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            GeneratedNotice::OtherVersion => f.write_str("a generated test uses another version of deadheat-api; update it to the one that comes with this deadheat"),
+            GeneratedNotice::SerialFailure { count: skipped, scenario, failure } => write!(
+                f,
+                "{} skipped, because serial runs fail; the first is `{scenario}`: {failure}",
+                count((*skipped).into(), "scenario")
+            ),
+            GeneratedNotice::VaryingResults(operations) => write!(
+                f,
+                "the results of `{}` differ between equal serial runs, and were then not compared; keep addresses, times and hash orders out of results",
+                operations.join("`, `")
+            ),
+            GeneratedNotice::NoScenario => f.write_str("a generated test has no scenario with two threads; list operations for both handles, or make one cloneable"),
+        }
+    }
+}
+
+impl From<GeneratedNotice> for Notice {
+    fn from(notice: GeneratedNotice) -> Notice {
+        Notice::Generated(notice)
+    }
+}

@@ -1,0 +1,48 @@
+//! A test with one scenario, made from the source of the generated test.
+
+use crate::finding::Frame;
+use crate::source::Sources;
+use std::path::{Path, PathBuf};
+
+/// The most lines of a generated test that are copied.
+const MAX_LINES: u32 = 200;
+const INDENT: &str = "    ";
+
+/// The statement between these `lines` of `file`, with the scenario before its `run`. A relative file is sought in the directories of
+/// `frames`, then in `directory` and above it, since cargo names files from the workspace and runs tests in their package.
+pub fn regression_test(file: &str, lines: (u32, u32), scenario: &str, frames: &[&Frame], directory: &Path) -> Option<String> {
+    let compiled = frames.iter().map(|frame| frame.path()).filter(|path| path.ends_with(file));
+    let mut places = compiled.chain(directory.ancestors().map(|directory| directory.join(file)));
+    let path: PathBuf = places.find(|path| path.is_file())?;
+    let mut sources = Sources::default();
+    let range = lines.0.checked_sub(1).filter(|first| lines.1.wrapping_sub(*first) <= MAX_LINES)? as usize..lines.1 as usize;
+    with_scenario(sources.lines("", path.to_str()?)?.get(range)?, scenario, file.ends_with(".rs"))
+}
+
+fn with_scenario(lines: &[String], scenario: &str, is_rust: bool) -> Option<String> {
+    let margin = |line: &String| line.len() - line.trim_start_matches([' ', '\t']).len();
+    let (common, indent) = (margin(lines.first()?), if is_rust { INDENT } else { "" });
+    let mut lines = Vec::from_iter(lines.iter().map(|line| format!("{indent}{}", line[margin(line).min(common)..].trim_end())));
+    let last = lines.pop()?;
+    let (before, _) = last.rsplit_once(".run(")?;
+    let separator = if before.trim().is_empty() { format!("\n{before}") } else { String::new() };
+    lines.push(format!("{before}.scenario({scenario:?}){separator}.run();"));
+    let statement = lines.join("\n");
+    Some(if is_rust { format!("#[test]\nfn regression() {{\n{statement}\n}}") } else { statement })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_scenario_comes_before_run() {
+        let lines = |text: &str| Vec::from_iter(text.lines().map(String::from));
+        assert_eq!(
+            with_scenario(&lines("\t\tTest::new(f)\n\t\t\t.op(\"a\", g)\n\t\t\t.run()"), "a() | a()", true).unwrap(),
+            "#[test]\nfn regression() {\n    Test::new(f)\n    \t.op(\"a\", g)\n    \t.scenario(\"a() | a()\")\n    \t.run();\n}"
+        );
+        assert_eq!(with_scenario(&lines("  test(f).run();"), "a()", false).unwrap(), "test(f).scenario(\"a()\").run();");
+        assert_eq!(with_scenario(&lines("edited since"), "a()", true), None);
+    }
+}

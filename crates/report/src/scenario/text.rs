@@ -1,0 +1,95 @@
+//! The scenario of a finding in words, for the terminal and the HTML page.
+
+use super::{Call, Exemption, Outcome, Scenario, Violation};
+use deadheat_api::protocol::{history, table};
+use std::collections::BTreeSet;
+
+/// The serial outcomes that are listed.
+const MAX_ALLOWED: usize = 6;
+/// A longer prefix shows only half as many calls at each end.
+const MAX_PREFIX: usize = 6;
+/// The characters that are shown of a result.
+const MAX_RESULT: usize = 60;
+
+fn cell(call: &Call, outcome: &Outcome) -> String {
+    let outcome = match outcome {
+        Outcome::NotCalled => history::Outcome::NotCalled,
+        Outcome::Pending => history::Outcome::Pending,
+        Outcome::Panicked(_) => history::Outcome::Panicked(String::new()),
+        Outcome::Returned(result) => history::Outcome::Returned(match result.char_indices().nth(MAX_RESULT) {
+            Some((end, _)) => format!("{}...", &result[..end]),
+            None => result.clone(),
+        }),
+    };
+    table::cell(&call.call, &outcome)
+}
+
+impl Violation {
+    /// What a finding with it is called, unless its kind says it.
+    pub(crate) fn title(self) -> Option<&'static str> {
+        match self {
+            Violation::NotLinearizable => Some("linearizability violation"),
+            Violation::Leak => Some("leak"),
+            Violation::Blocked => None,
+        }
+    }
+}
+
+impl Scenario {
+    /// The calls and their results, with one column for each thread.
+    pub(crate) fn table(&self) -> Vec<String> {
+        let mut parts = vec![Vec::new(); self.threads.min(self.calls.len()) + 2];
+        for call in &self.calls {
+            parts.get_mut(call.part).into_iter().for_each(|cells| cells.push(cell(call, &call.outcome)));
+        }
+        if let Some(more) = parts[0].len().checked_sub(MAX_PREFIX).filter(|more| *more > 1) {
+            parts[0].splice(MAX_PREFIX / 2..MAX_PREFIX / 2 + more, [format!("({more} more calls)")]);
+        }
+        table::lines(&parts)
+    }
+
+    fn whose(&self, call: &Call) -> String {
+        match call.part {
+            0 => "before".into(),
+            part if part > self.threads => "after".into(),
+            thread => format!("thread {thread}"),
+        }
+    }
+
+    /// What serial runs give for the calls on which they do not all agree with the execution. Empty without a violation.
+    pub(crate) fn serial_results(&self) -> Vec<String> {
+        let differs = |at: &usize| self.allowed.iter().any(|run| run.get(*at) != Some(&self.calls[*at].outcome));
+        let shown = Vec::from_iter((0..self.calls.len()).filter(differs));
+        let line = |run: &Vec<Outcome>| {
+            let describe = |at: &usize| {
+                let (call, outcome) = (&self.calls[*at], run.get(*at)?);
+                let returns = if *outcome == Outcome::Returned("()".into()) { " returns" } else { "" };
+                Some(format!("{}: {}{returns}", self.whose(call), cell(call, outcome)))
+            };
+            Vec::from_iter(shown.iter().filter_map(describe)).join("; ")
+        };
+        let lines: BTreeSet<String> = self.allowed.iter().map(line).filter(|line| !line.is_empty()).collect();
+        let more = lines.len().checked_sub(MAX_ALLOWED).filter(|more| *more > 0).map(|more| format!("and {more} more"));
+        lines.into_iter().take(MAX_ALLOWED).chain(more).collect()
+    }
+
+    /// Why a serial run with the same results does not count.
+    pub(crate) fn real_time(&self) -> Option<String> {
+        let name = |at: &usize| self.calls.get(*at).map(|call| format!("`{}` ({})", call.call, self.whose(call)));
+        let pairs = self.order.iter().filter_map(|(a, b)| Some(format!("{} returned before {} began", name(a)?, name(b)?)));
+        let pairs = Vec::from_iter(pairs);
+        (!pairs.is_empty()).then(|| format!("serial runs with these results have another order: here, {}", pairs.join(", and ")))
+    }
+
+    /// The advice for a structure that is meant to behave so.
+    pub(crate) fn hint(&self) -> Option<String> {
+        let line = |exemption: &Exemption| match exemption {
+            Exemption::MayFail { operation, result } => format!("`.may_fail({operation:?}, {result:?})`"),
+            Exemption::IgnoreResult { operation } => format!("`.ignore_result({operation:?})`"),
+            Exemption::IgnoreResults => "`.ignore_results()`".into(),
+            Exemption::MayLeak => "`.may_leak()`".into(),
+        };
+        let lines = Vec::from_iter(self.exemptions.iter().map(line));
+        (!lines.is_empty()).then(|| format!("if the structure is meant to allow this, add {} before `.run()`", lines.join(" or ")))
+    }
+}

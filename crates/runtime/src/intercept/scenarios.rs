@@ -1,0 +1,71 @@
+//! The functions that a generated test finds with `dlsym`. They have no scheduling point and order nothing.
+
+use crate::base::held::Shared;
+use crate::base::sys::sys;
+use crate::base::{report, settings};
+use crate::sched::{running, state};
+use alloc::string::String;
+use core::cell::Cell;
+use core::ffi::c_char;
+use core::sync::atomic::{AtomicI64, Ordering::Relaxed};
+use deadheat_wire::record::Record;
+use deadheat_wire::scenario::{self, Message};
+
+/// The layout that `deadheat-api` and `deadheat_api.hpp` expect. Only append to it.
+#[repr(C)]
+pub struct Hooks {
+    begin: unsafe extern "C" fn(*const u8, usize) -> *const c_char,
+    note: unsafe extern "C" fn(u8, u64, *const u8, usize),
+    add: unsafe extern "C" fn(*mut i64, i64) -> i64,
+}
+
+#[unsafe(no_mangle)]
+#[allow(non_upper_case_globals)]
+static deadheat_scenario_hooks: Hooks = Hooks { begin, note, add };
+
+/// The generated tests that have begun.
+static TESTS: Shared<Cell<u32>> = Shared::cell(0);
+
+unsafe fn text(bytes: *const u8, len: usize) -> String {
+    // SAFETY: the caller's string.
+    String::from_utf8_lossy(unsafe { core::slice::from_raw_parts(bytes, len) }).into_owned()
+}
+
+/// Returns the test's request: null in a native run, and empty if the plan has none for it.
+unsafe extern "C" fn begin(description: *const u8, len: usize) -> *const c_char {
+    let Some(plan) = settings::plan().filter(|_| running::running()) else {
+        return core::ptr::null();
+    };
+    let number = TESTS.replace(TESTS.get() + 1);
+    let (test, request) = scenario::request(&plan.values).unwrap_or((number, String::new()));
+    if test != number {
+        return c"".as_ptr();
+    }
+    // SAFETY: the caller's string.
+    report::write(&Record::Scenario(Message::Description(unsafe { text(description, len) })));
+    // The program reads it, and the runtime's own memory has no shadow.
+    let (protection, flags) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
+    // SAFETY: a new mapping of zeroes with room for the request and its NUL.
+    unsafe {
+        let copy = sys!(libc::SYS_mmap, 0usize, request.len() + 1, protection, flags, -1i32, 0usize);
+        if copy < 0 {
+            crate::base::sys::exit_group(settings::REFUSED);
+        }
+        core::ptr::copy_nonoverlapping(request.as_ptr(), copy as *mut u8, request.len());
+        copy as *const c_char
+    }
+}
+
+unsafe extern "C" fn note(kind: u8, number: u64, bytes: *const u8, len: usize) {
+    let Some(t) = running::me() else { return };
+    let points = t.points.get() + state::scheduler().step.get().saturating_sub(t.since.get());
+    // SAFETY: the caller's string.
+    let text = unsafe { text(bytes, len) };
+    report::write(&Record::Scenario(Message::Note { kind, number, text, points }));
+}
+
+/// Adds to a counter, and returns its old value.
+unsafe extern "C" fn add(counter: *mut i64, amount: i64) -> i64 {
+    // SAFETY: the caller's aligned counter.
+    unsafe { AtomicI64::from_ptr(counter) }.fetch_add(amount, Relaxed)
+}
