@@ -104,8 +104,8 @@ pub struct Options {
     pub previous_run: Option<PreviousRun>,
     /// The time for the scenarios of each generated test, if that is not `budget`.
     pub scenario_budget: Option<Duration>,
-    /// The number of a generated test, and a scenario that it gets before any other.
-    pub first_scenario: Option<(u32, String)>,
+    /// The request for a scenario that its generated test gets before any other.
+    pub first_scenario: Option<deadheat_wire::scenario::Values>,
     /// The hunt is of one scenario.
     pub scenario: Option<ScenarioHunt>,
 }

@@ -98,12 +98,6 @@ impl Target {
         }))
     }
 
-    /// The number of the generated test that showed it, and its scenario.
-    fn scenario(&self) -> Option<(u32, String)> {
-        let (test, _) = deadheat_wire::scenario::request(&self.execution.as_ref()?.plan.values)?;
-        Some((test, self.entries[0].scenario.as_ref()?.text.clone()))
-    }
-
     /// Whether the recorded run still shows the finding. With an unchanged executable, the fix may be in a library.
     fn still_repeats(&self, program: &Program, options: &Options) -> bool {
         let is_same_file = hash_file(&program.file).ok() == Some(self.input.program);
@@ -230,7 +224,7 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
             .tries
             .or((by_failure_only && options.runs.is_none()).then(|| Rules::new(options.seed).tries)),
         announce: false,
-        first_scenario: target.scenario(),
+        first_scenario: finding.scenario.as_ref().and(target.execution.as_ref()).map(|execution| execution.plan.values.clone()),
         ..options.clone()
     };
     if target.still_repeats(&program, &options) {

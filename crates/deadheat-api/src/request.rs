@@ -66,6 +66,10 @@ pub(crate) fn serve(definition: Definition) -> Result<(), String> {
             .into_iter()
             .for_each(|order| _ = serial::run(&definition, &scenario, order, begin(), PATIENCE));
     }
+    if mode.is_some() {
+        // The rest of the process would only add to the cost of each run.
+        std::process::exit(0);
+    }
     Ok(())
 }
 

@@ -124,7 +124,12 @@ impl<'a> ScenarioPlanner<'a> {
                 pairs.retain(|pair| !self.covered.contains(&pair.key));
                 !pairs.is_empty()
             });
-            let gain = |at: &usize| self.waiting[*at].1.iter().map(|pair| pair.weight).sum::<u32>();
+            // The pairs of a scenario grow with the square of its calls, and its executions faster still.
+            let gain = |at: &usize| {
+                let (scenario, pairs) = &self.waiting[*at];
+                let calls = scenario.threads().iter().flatten().count() as u32;
+                1024 * pairs.iter().map(|pair| pair.weight).sum::<u32>() / calls.pow(2)
+            };
             let Some(best) = (0..self.waiting.len()).rev().max_by_key(gain) else {
                 break;
             };

@@ -248,6 +248,9 @@ pub struct Frame {
     pub column: u32,
     /// Whether it was inlined into the next one.
     pub inlined: bool,
+    /// Whether it is in a dependency that a generated test exercises. It then counts as the user's code.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub under_test: bool,
     /// The loaded file that holds the code; empty if unknown.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub module: String,

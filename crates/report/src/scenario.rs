@@ -1,8 +1,10 @@
 //! Generated tests in a report: the scenario of a finding, and how many scenarios a test had.
 
+mod library;
 mod source;
 pub(crate) mod text;
 
+pub use library::mark_library;
 pub use source::regression_test;
 
 use crate::words::count;

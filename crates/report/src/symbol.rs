@@ -105,6 +105,7 @@ impl Symboliser {
                 line: 0,
                 column: 0,
                 inlined: false,
+                under_test: false,
                 module: String::new(),
                 directory: String::new(),
             });
@@ -175,6 +176,7 @@ impl Module {
                     line: 0,
                     column: 0,
                     inlined: false,
+                    under_test: false,
                     module: String::new(),
                     directory: String::new(),
                 }),
@@ -209,6 +211,7 @@ fn frames(loader: &Loader, probe: u64) -> Vec<Frame> {
                 line: place.as_ref().and_then(|p| p.line).unwrap_or(0),
                 column: place.as_ref().and_then(|p| p.column).unwrap_or(0),
                 inlined: true,
+                under_test: false,
                 module: String::new(),
                 directory: String::new(),
             });

@@ -88,7 +88,8 @@ fn write_finding(out: &mut String, finding: &Finding, verbose: bool, sources: &m
     if let Some(harm) = &finding.harm {
         // The title of a finding that is stuck says so already.
         let is_stuck = matches!(finding.kind, FindingKind::Deadlock | FindingKind::LostWakeup | FindingKind::Hang);
-        writeln!(out, "  {}", if is_stuck { harm.detail.clone() } else { words::failure(harm) })?;
+        let is_violation = finding.scenario.as_ref().is_some_and(|own| own.violation.is_some());
+        writeln!(out, "  {}", if is_stuck || is_violation { harm.detail.clone() } else { words::failure(harm) })?;
     }
     finding.scenario.iter().try_for_each(|own| scenario::write(out, own))?;
     let mut marks = marks::of(finding);

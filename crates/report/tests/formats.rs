@@ -247,6 +247,7 @@ fn a_suspected_pair_shows_its_hand_off() {
         line,
         column: 0,
         inlined: false,
+        under_test: false,
         module: String::new(),
         directory: String::new(),
     };

@@ -77,6 +77,8 @@ macro_rules! interface {
 interface! {
     /// The thread is about to create another.
     fn before_thread(t: &Thread);
+    /// The thread is about to read the part of the plan that a generated test depends on.
+    fn before_request(t: &Thread);
     /// The running thread is about to create a process.
     fn before_process();
     /// A new thread has the token for the first time.

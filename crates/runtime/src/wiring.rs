@@ -18,6 +18,10 @@ impl Observer for Runtime {
         start_up::before_thread(t);
     }
 
+    fn before_request(t: &Thread) {
+        start_up::before_request(t);
+    }
+
     fn before_process() {
         start_up::end();
     }

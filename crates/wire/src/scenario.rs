@@ -42,3 +42,15 @@ pub fn request(values: &[(u32, Vec<Option<u8>>)]) -> Option<(u32, String)> {
     let text = String::from_utf8(bytes.iter().copied().flatten().collect()).ok()?;
     Some((source::split(*number).1, text))
 }
+
+/// The same values for a test of Rust's harness. That runs a test on the main thread if it cannot create another, so the runtime refuses
+/// the first thread. Runs can then be forked where the test begins, which saves most of their cost.
+pub fn without_harness_thread(mut values: Values) -> Values {
+    values.push((source::number(source::NO_HARNESS_THREAD, 0), Vec::new()));
+    values
+}
+
+/// Whether the values are from [`without_harness_thread`].
+pub fn refuses_first_thread(values: &[(u32, Vec<Option<u8>>)]) -> bool {
+    values.iter().any(|(number, _)| source::split(*number).0 == source::NO_HARNESS_THREAD)
+}

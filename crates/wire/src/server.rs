@@ -107,7 +107,10 @@ pub fn start_up_plan(plan: &Plan) -> Option<Plan> {
     if let Some(weak) = &mut extension.weak {
         (weak.choices, weak.strengthened) = (crate::weak::Choices::Listed(Vec::new()), Vec::new());
     }
+    let mut values = plan.values.clone();
+    values.retain(|(number, _)| crate::trace::source::split(*number).0 != crate::trace::source::SCENARIO);
     plan.symbolic.is_none().then(|| Plan {
+        values,
         mode,
         extension,
         policy: Policy::Fifo,

@@ -152,6 +152,8 @@ pub mod source {
     pub const CONNECTION: u8 = 13;
     /// The request for the n-th generated test (low bits); see [`crate::scenario`].
     pub const SCENARIO: u8 = 64;
+    /// No bytes; see [`crate::scenario::without_harness_thread`].
+    pub const NO_HARNESS_THREAD: u8 = 65;
 
     /// A source's number.
     pub const fn number(kind: u8, low: u32) -> u32 {

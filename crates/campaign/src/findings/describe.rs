@@ -183,6 +183,7 @@ impl Described<'_> {
             frame.directory = directory.trim_end_matches('/').into();
             frame.file = relative;
         }
+        deadheat_report::scenario::mark_library(&mut frames);
         frames
     }
 

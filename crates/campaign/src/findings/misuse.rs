@@ -190,6 +190,7 @@ mod tests {
             line,
             column: 0,
             inlined: false,
+            under_test: false,
             module: String::new(),
             directory: String::new(),
         }

@@ -340,6 +340,7 @@ impl Words<'_> {
             line: l.line,
             column: l.column,
             inlined: l.inlined_at.is_some(),
+            under_test: false,
             module: String::new(),
             directory: String::new(),
         };

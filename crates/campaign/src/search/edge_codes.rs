@@ -220,6 +220,7 @@ mod tests {
             line: 1,
             column: 1,
             inlined: false,
+            under_test: false,
             module: String::new(),
             directory: String::new(),
         };

@@ -14,6 +14,7 @@ use crate::program::known_code;
 use deadheat_confirm::{GeneratedTest, Program, Stage, StageOptions};
 use deadheat_report::Remaining;
 use deadheat_report::notice::{BaselineNotice, GeneratedNotice, Notice};
+use deadheat_wire::scenario::{self, Values};
 use driver::Driver;
 use std::time::{Duration, Instant};
 
@@ -46,6 +47,10 @@ pub(super) fn hunt(program: Program, options: &Options, collector: &Collector, g
     stage.know_modules(&records.modules);
     stage.leave_network(&records);
     known_code::exchange_threads(&mut stage, &records);
+    stage.serve_scenarios(&records);
+    let was_refused = |values: &Values| scenario::refuses_first_thread(values);
+    let is_in_harness = options.previous_run.as_ref().is_some_and(|first| first.harness_threads > 0);
+    let has_harness_thread = records.started_threads() > 0 && (is_in_harness || options.first_scenario.as_ref().is_some_and(was_refused));
     for (number, description) in (0..).zip(records.generated.tests()) {
         let Some(description) = description else {
             hunt.report.notices.push(GeneratedNotice::OtherVersion.into());
@@ -55,7 +60,7 @@ pub(super) fn hunt(program: Program, options: &Options, collector: &Collector, g
         let (begun, budget) = (Instant::now(), options.scenario_budget.or(options.budget).filter(|_| options.runs.is_none()));
         let deadline = budget.and_then(|budget| begun.checked_add(budget)).into_iter().chain(total_deadline).min();
         stage.set_deadline(deadline);
-        let test = GeneratedTest { number, description };
+        let test = GeneratedTest { number, has_harness_thread, description };
         Driver::new(&mut stage, &test, options, collector, footprints, &mut hunt).run()?;
         hunt.report.stats.seconds += begun.elapsed().as_secs_f64();
     }

@@ -5,6 +5,7 @@
 
 use super::{End, Run, RunError, Stage};
 use crate::outcome::Outcome;
+use crate::run::records::Records;
 use deadheat_api::protocol::check::{Check, SerialRuns, Verdict};
 use deadheat_api::protocol::description::Description;
 use deadheat_api::protocol::history::History;
@@ -15,6 +16,7 @@ use deadheat_wire::plan::{Mode, Plan, Policy};
 use deadheat_wire::record::EndKind;
 use deadheat_wire::scenario::{self, Values};
 use std::collections::HashMap;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Mutex, PoisonError};
 
 /// The scenarios whose serial runs are kept.
@@ -29,6 +31,8 @@ pub(super) struct Specifications(Mutex<HashMap<Values, Option<SerialRuns>>>);
 pub struct GeneratedTest {
     /// How many begin before it.
     pub number: u32,
+    /// Rust's test harness would start a thread for it.
+    pub has_harness_thread: bool,
     /// Its operations.
     pub description: Description,
 }
@@ -37,7 +41,8 @@ impl GeneratedTest {
     /// The values of a plan that asks the test for these scenarios.
     pub fn request(&self, mode: &str, scenarios: &[Scenario]) -> Values {
         let texts = scenarios.iter().map(|scenario| scenario.text(&self.description));
-        scenario::values(self.number, &Vec::from_iter([mode.to_owned()].into_iter().chain(texts)).join("\n"))
+        let values = scenario::values(self.number, &Vec::from_iter([mode.to_owned()].into_iter().chain(texts)).join("\n"));
+        if self.has_harness_thread { scenario::without_harness_thread(values) } else { values }
     }
 }
 
@@ -62,7 +67,7 @@ impl Executed {
         let scenario = Scenario::parse(request.strip_prefix(RUN)?, &description).ok()?;
         let (history, _) = run.records.generated.executions(std::slice::from_ref(&scenario)).pop()?.pop()?;
         let is_real_time = run.records.weak.as_ref().is_none_or(|weak| weak.choices.is_empty());
-        Some(Executed { test: GeneratedTest { number, description }, scenario, history, is_real_time })
+        Some(Executed { test: GeneratedTest { number, has_harness_thread: scenario::refuses_first_thread(values), description }, scenario, history, is_real_time })
     }
 
     /// The verdict on it, with the exemptions of `rules`.
@@ -76,7 +81,22 @@ impl Stage {
     /// A run under the default schedule with these values, which is not judged.
     pub fn run_serially(&self, values: Values) -> Result<Run, RunError> {
         let plan = Plan { values, ..Plan::new(Mode::Schedule, Policy::Fifo) };
-        self.start(Some(&self.given(&plan.with_ending(Ending::after(0)))))
+        let plan = self.given(&plan.with_ending(Ending::after(0)));
+        match self.by_checkpoint(&plan)? {
+            Some(run) => {
+                self.runs.fetch_add(1, Relaxed);
+                Ok(run)
+            }
+            None => self.start(Some(&plan)),
+        }
+    }
+
+    /// Has further runs forked where a generated test begins, if a run that only described it has shown that they can be served.
+    pub fn serve_scenarios(&self, described: &Records) {
+        self.serve(described);
+        if self.serves() && described.processes.len() == 1 && described.shared_file.is_none() {
+            self.checkpoints.open();
+        }
     }
 
     /// The serial runs of a scenario; none if they crash or are stopped.
@@ -88,7 +108,7 @@ impl Stage {
         }
         let run = self.run_serially(request.clone())?;
         // Workers may make them twice, so they do not count.
-        self.runs.fetch_sub(1, std::sync::atomic::Ordering::Relaxed);
+        self.runs.fetch_sub(1, Relaxed);
         let histories = run.records.generated.executions(scenarios).into_iter().flatten().map(|(history, _)| history);
         let runs = Some(SerialRuns::from_iter(histories)).filter(|runs| runs.len() as u64 == scenario.orders() + 1);
         let runs = runs.filter(|_| matches!(run.end, End::Exit(_)) && run.records.lost == 0);
@@ -122,9 +142,10 @@ impl Stage {
             Verdict::Allowed if is_stuck && !executed.history.has_pending() && serial_ends() => Verdict::Blocked,
             verdict => verdict,
         };
-        run.records.generated.verdict = Some(verdict);
+        // The test may have ended the process before its harness could print anything.
+        (run.records.generated.verdict, run.judgement) = (Some(verdict), None);
         if is_stuck && verdict != Verdict::Blocked {
-            (run.records.deadlock, run.records.hang, run.end, run.judgement) = (None, None, End::Exit(0), None);
+            (run.records.deadlock, run.records.hang, run.end) = (None, None, End::Exit(0));
             run.records.ended.iter_mut().for_each(|ended| ended.record.how = EndKind::Exit(0));
         }
     }

@@ -23,6 +23,8 @@ Usage: cargo deadheat COMMAND [HUNT OPTIONS] [CARGO OPTIONS] [-- ARGUMENTS]
 
   test    Hunt in each test, and write one report
   nextest Run cargo nextest, and hunt in each test that it starts
+  new-test
+          Write a generated test from the public methods of a type
   hunt    Hunt in the program that cargo run would start
   build   Build with instrumentation
   run     Build with instrumentation, and run natively
@@ -37,6 +39,7 @@ Examples:
   cargo deadheat hunt --bin server -- --threads 4
   cargo deadheat test                          all tests
   cargo deadheat test --budget 30s -p queue -- push
+  cargo deadheat new-test Queue
   cargo deadheat select --lib
   cargo deadheat replay F1
   cargo deadheat replay --gdb F1
@@ -67,6 +70,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         "hunt" => hunt(rest),
         "test" | "t" => return test(rest),
         "nextest" => nextest(rest),
+        "new-test" => return super::new_test::run(rest),
         "select" => select(rest),
         "report" | "replay" | "bundle" | "verify" => stored(command, rest),
         cargo_shim::SUBCOMMAND => cargo_shim::run(rest),
@@ -77,7 +81,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         }
         other => {
             return super::misused(&format!(
-                "cargo deadheat has no command `{other}`; the commands are test, nextest, hunt, build, run, select, report, replay, bundle and verify"
+                "cargo deadheat has no command `{other}`; the commands are test, nextest, new-test, hunt, build, run, select, report, replay, bundle and verify"
             ));
         }
     };

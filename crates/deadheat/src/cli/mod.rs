@@ -13,6 +13,7 @@ mod exploring;
 mod hunting;
 pub mod manual;
 mod merge;
+mod new_test;
 mod output;
 mod replay;
 mod report;

@@ -16,7 +16,7 @@ use std::collections::HashSet;
 /// A search may have this many times its patience if the estimate says that it will then finish.
 const FINISHING_FACTOR: u64 = 3;
 /// And this many times while it shows news.
-const MAX_FACTOR: u64 = 12;
+const MAX_FACTOR: u64 = 8;
 
 /// What the searches of a test's scenarios have shown.
 #[derive(Clone, Debug, Default)]

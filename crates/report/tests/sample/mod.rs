@@ -11,6 +11,7 @@ pub fn frame(function: &str, line: u32) -> Frame {
         line,
         column: 5,
         inlined: false,
+        under_test: false,
         module: String::new(),
         directory: String::new(),
     }

@@ -26,6 +26,14 @@ static deadheat_scenario_hooks: Hooks = Hooks { begin, note, add };
 /// The generated tests that have begun.
 static TESTS: Shared<Cell<u32>> = Shared::cell(0);
 
+/// The thread of Rust's test harness was refused.
+static HAS_REFUSED: Shared<Cell<bool>> = Shared::cell(false);
+
+/// Whether this attempt to create a thread is to fail; see [`scenario::without_harness_thread`].
+pub fn refuses_thread() -> bool {
+    settings::in_start_up() && settings::plan().is_some_and(|plan| scenario::refuses_first_thread(&plan.values)) && !HAS_REFUSED.replace(true)
+}
+
 unsafe fn text(bytes: *const u8, len: usize) -> String {
     // SAFETY: the caller's string.
     String::from_utf8_lossy(unsafe { core::slice::from_raw_parts(bytes, len) }).into_owned()
@@ -33,7 +41,7 @@ unsafe fn text(bytes: *const u8, len: usize) -> String {
 
 /// Returns the test's request: null in a native run, and empty if the plan has none for it.
 unsafe extern "C" fn begin(description: *const u8, len: usize) -> *const c_char {
-    let Some(plan) = settings::plan().filter(|_| running::running()) else {
+    let Some(plan) = running::me().map(crate::events::before_request).and_then(|()| settings::plan()) else {
         return core::ptr::null();
     };
     let number = TESTS.replace(TESTS.get() + 1);

@@ -203,6 +203,9 @@ pub unsafe fn create(
     start: StartRoutine,
     argument: *mut c_void,
 ) -> c_int {
+    if super::scenarios::refuses_thread() {
+        return libc::EAGAIN;
+    }
     crate::events::before_thread(t);
     crate::concolic::sharing::thread_starts();
     point(Operation::Create);

@@ -12,7 +12,7 @@
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
-use crate::memory::stacks;
+use crate::memory::{shared_rules, stacks};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::ffi::c_void;
@@ -45,6 +45,28 @@ enum Rule {
         /// From there to the caller's frame pointer; none if the register still holds it.
         saved: Option<i32>,
     },
+}
+
+impl Rule {
+    /// A known rule with small distances as a number that is not 0.
+    fn pack(self) -> Option<u64> {
+        let Rule::Known { by_frame, canonical, back, saved } = self else {
+            return None;
+        };
+        let field = |distance: i32| Some(u64::from(i16::try_from(distance).ok()? as u16));
+        let flags = 4 | u64::from(saved.is_some()) << 1 | u64::from(by_frame);
+        Some(flags << 48 | field(canonical)? << 32 | field(back)? << 16 | field(saved.unwrap_or(0))?)
+    }
+
+    fn unpack(packed: u64) -> Rule {
+        let field = |shift: u32| i32::from((packed >> shift) as i16);
+        Rule::Known {
+            by_frame: field(48) & 1 != 0,
+            canonical: field(32),
+            back: field(16),
+            saved: (field(48) & 2 != 0).then_some(field(0)),
+        }
+    }
 }
 
 /// A module's code and its table.
@@ -102,6 +124,7 @@ pub fn modules_changed() {
     unwinder.long_functions.clear();
     unwinder.recent.clear();
     unwinder.misses = 0;
+    shared_rules::leave();
     stacks::rules_changed();
 }
 
@@ -191,7 +214,11 @@ impl Unwinder {
         let rule = match self.rules.get(&code) {
             Some(rule) => *rule,
             None => {
-                let rule = self.look_up(code);
+                let rule = shared_rules::get(code).map(Rule::unpack).unwrap_or_else(|| {
+                    let rule = self.look_up(code);
+                    rule.pack().into_iter().for_each(|packed| shared_rules::put(code, packed));
+                    rule
+                });
                 if self.rules.len() == MOST {
                     self.rules.clear();
                 }

@@ -28,6 +28,13 @@ pub fn before_thread(t: &Thread) {
     }
 }
 
+/// A generated test is about to read its request, in which the runs of a checkpoint differ.
+pub fn before_request(t: &Thread) {
+    if settings::in_start_up() {
+        checkpoint::serve(t);
+    }
+}
+
 /// Ends the start-up, if it is still running: the whole plan applies from here on.
 pub fn end() {
     let Some(plan) = settings::plan().filter(|_| settings::leave_start_up()) else {

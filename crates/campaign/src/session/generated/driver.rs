@@ -24,8 +24,8 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 /// The runs without news that end the search of a generated scenario, of a smaller one while shrinking, and of one that was named.
-const PATIENCE: u64 = 24;
-const SHRINKING_PATIENCE: u64 = 48;
+const PATIENCE: u64 = 12;
+const SHRINKING_PATIENCE: u64 = 40;
 const NAMED_PATIENCE: u64 = 256;
 /// Shrinking and the hunt of a lead may each take this long, whatever is left of the budget.
 const PROOF_TIME: Duration = Duration::from_secs(30);
@@ -69,8 +69,10 @@ impl<'a> Driver<'a> {
 
     pub fn run(mut self) -> Result<(), HuntError> {
         let (test, progress) = (self.test, Progress::new(self.options.quiet));
-        let first = self.options.first_scenario.iter().filter(|(number, _)| *number == test.number).map(|(_, text)| text);
-        let named = first.chain(&test.description.scenarios).filter_map(|text| Scenario::parse(text, &test.description).ok());
+        let request = self.options.first_scenario.as_deref().and_then(deadheat_wire::scenario::request);
+        let first = request.iter().filter(|(number, _)| *number == test.number).filter_map(|(_, text)| text.strip_prefix(RUN));
+        let named = first.chain(test.description.scenarios.iter().map(String::as_str));
+        let named = named.filter_map(|text| Scenario::parse(text, &test.description).ok());
         let mut is_finished = true;
         for scenario in named {
             is_finished &= !self.must_stop();

@@ -69,6 +69,7 @@ pub fn serve(main: &Thread) {
     if connection.socket < 0 || connection.note < 0 {
         exit_group(settings::REFUSED);
     }
+    crate::memory::shared_rules::create();
     let (server, pinned) = (crate::base::sys::getpid(), processor::unpin());
     super::on_own_stack(&mut connection);
     // SAFETY: plain calls on descriptors that are open.
