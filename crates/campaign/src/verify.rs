@@ -224,7 +224,11 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
             .tries
             .or((by_failure_only && options.runs.is_none()).then(|| Rules::new(options.seed).tries)),
         announce: false,
-        first_scenario: finding.scenario.as_ref().and(target.execution.as_ref()).map(|execution| execution.plan.values.clone()),
+        first_scenario: finding
+            .scenario
+            .as_ref()
+            .and(target.execution.as_ref())
+            .map(|execution| execution.plan.values.clone()),
         ..options.clone()
     };
     if target.still_repeats(&program, &options) {

@@ -7,7 +7,7 @@ use crate::definition::{Constructor, Definition, Maker, Object};
 use crate::model::Model;
 use crate::protocol::description::{Description, Kind};
 use crate::protocol::scenario::Scenario;
-use operations::{operations, owned_operations, Scope};
+use operations::{Scope, operations, owned_operations};
 use std::fmt::Debug;
 use std::future::Future;
 use std::marker::PhantomData;

@@ -11,7 +11,7 @@ use crate::protocol::description::Kind;
 use crate::protocol::history::{Note, SKIPPED};
 use crate::protocol::scenario::Scenario;
 use std::any::Any;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Decides when the calls of an execution begin.
 pub(crate) trait Pace: Sync {

@@ -2,7 +2,7 @@
 
 use crate::protocol::history::Note;
 use std::cell::UnsafeCell;
-use std::ffi::{c_char, c_void, CStr};
+use std::ffi::{CStr, c_char, c_void};
 use std::sync::atomic::{AtomicI64, Ordering};
 
 #[cfg(target_os = "linux")]

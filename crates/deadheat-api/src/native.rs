@@ -1,7 +1,7 @@
 //! The stress test that runs without deadheat: random scenarios on real threads, checked against serial runs.
 
 use crate::definition::Definition;
-use crate::execution::{message, Execution, Pace};
+use crate::execution::{Execution, Pace, message};
 use crate::log::Log;
 use crate::protocol::check::{Check, SerialRuns, Verdict};
 use crate::protocol::description::Description;
@@ -12,7 +12,7 @@ use crate::protocol::table;
 use crate::serial;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 const DURATION: Duration = Duration::from_secs(1);
@@ -129,7 +129,9 @@ pub(crate) fn stress(definition: &Arc<Definition>) -> Result<(), String> {
         }
     }
     if executions == 0 {
-        eprintln!("deadheat-api: no scenario was run, because serial runs block or panic; `cargo deadheat test` can run those that block");
+        eprintln!(
+            "deadheat-api: no scenario was run, because serial runs block or panic; `cargo deadheat test` can run those that block"
+        );
     }
     Ok(())
 }

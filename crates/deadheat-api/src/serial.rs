@@ -5,12 +5,12 @@
 
 use crate::argument::Numbers;
 use crate::definition::Definition;
-use crate::execution::{message, Execution, Pace};
+use crate::execution::{Execution, Pace, message};
 use crate::hooks::Counter;
-use crate::log::{lock, Log};
+use crate::log::{Log, lock};
 use crate::protocol::history::{History, Note};
 use crate::protocol::scenario::Scenario;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 

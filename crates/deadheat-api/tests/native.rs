@@ -2,7 +2,7 @@
 
 use deadheat_api::{Payload, Test};
 use std::collections::VecDeque;
-use std::sync::{mpsc, Mutex, RwLock};
+use std::sync::{Mutex, RwLock, mpsc};
 
 fn queue() -> Test<Mutex<VecDeque<Payload>>> {
     Test::new(|| Mutex::new(VecDeque::new()))

@@ -19,11 +19,11 @@ use deadheat_api::protocol::scenario::Scenario;
 use std::collections::HashSet;
 
 /// The sizes, in steps before the suffix, each with its share of the effort.
-const SIZES: [(usize, u64); 6] = [(2, 15), (3, 35), (4, 25), (5, 10), (6, 10), (8, 5)];
+const SIZES: [(usize, u64); 6] = [(2, 15), (3, 45), (4, 25), (5, 7), (6, 5), (8, 3)];
 /// The candidates of one probe.
 const PROBE_BATCH: usize = 64;
 /// The best 1/N of those are searched before the next probe, if they have new pairs.
-const SEARCHED_DIVISOR: usize = 4;
+const SEARCHED_DIVISOR: usize = 8;
 /// A size is finished after this many probes in a row without a new pair.
 const QUIET_PROBES: u32 = 2;
 /// The most searches of a batch. They do not learn from each other, so the first batches are smaller.
@@ -42,8 +42,8 @@ pub enum ScenarioItem {
 fn allowance(effort: Effort) -> Cost {
     match effort {
         Effort::Quick => 400_000,
-        Effort::Normal => 16_000_000,
-        Effort::Thorough | Effort::Exhaustive => 160_000_000,
+        Effort::Normal => 20_000_000,
+        Effort::Thorough | Effort::Exhaustive => 200_000_000,
     }
 }
 
@@ -89,7 +89,9 @@ impl<'a> ScenarioPlanner<'a> {
     /// What smaller sizes have left is shared among this one and the larger ones.
     fn begin_size(&mut self, index: usize) {
         let shares: u64 = SIZES.iter().skip(index).map(|(_, share)| share).sum();
-        let own = SIZES.get(index).map_or(0, |(_, share)| self.allowance.saturating_sub(self.spent) * share / shares);
+        let own = SIZES.get(index).map_or(0, |(_, share)| {
+            self.allowance.saturating_sub(self.spent) * share / shares
+        });
         (self.size, self.quiet_probes, self.due) = ((index, self.spent + own), 0, 0);
         self.waiting.clear();
     }
@@ -101,7 +103,8 @@ impl<'a> ScenarioPlanner<'a> {
             if self.spent < self.size.1 {
                 let batch = self.best(self.due.min(SEARCH_BATCH).min(self.searches + 1));
                 if !batch.is_empty() {
-                    (self.due, self.searches, self.quiet_probes) = (self.due - batch.len(), self.searches + batch.len(), 0);
+                    (self.due, self.searches, self.quiet_probes) =
+                        (self.due - batch.len(), self.searches + batch.len(), 0);
                     return Some(ScenarioItem::Search(batch));
                 }
                 if self.quiet_probes < QUIET_PROBES {

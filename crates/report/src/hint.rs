@@ -11,7 +11,11 @@ use std::collections::BTreeSet;
 
 /// The hints of a proven finding. `others` are the further entries with its cause.
 pub fn all(finding: &Finding, others: &[&Finding]) -> Vec<String> {
-    let exemption = finding.scenario.as_ref().filter(|_| finding.accesses.is_empty()).and_then(|scenario| scenario.hint());
+    let exemption = finding
+        .scenario
+        .as_ref()
+        .filter(|_| finding.accesses.is_empty())
+        .and_then(|scenario| scenario.hint());
     remedies(finding, others).into_iter().chain(exemption).collect()
 }
 

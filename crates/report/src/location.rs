@@ -38,19 +38,25 @@ impl Frame {
     pub fn of_user(&self) -> bool {
         let path = Path::new("/").join(self.path());
         let path = path.to_string_lossy();
-        self.is_application() && (self.under_test || !DEPENDENCY_DIRECTORIES.iter().any(|directory| path.contains(directory)))
+        self.is_application()
+            && (self.under_test || !DEPENDENCY_DIRECTORIES.iter().any(|directory| path.contains(directory)))
     }
 
     /// Whether it is in the crate or header that executes the scenarios of generated tests.
     pub(crate) fn drives_scenario(&self) -> bool {
         let path = self.path();
-        SCENARIO_SOURCES.iter().any(|part| path.to_string_lossy().contains(part))
+        SCENARIO_SOURCES
+            .iter()
+            .any(|part| path.to_string_lossy().contains(part))
     }
 
     /// Whether it has a line outside the system's headers and Rust's standard library.
     pub(crate) fn is_application(&self) -> bool {
         let path = self.path();
-        let is_system = self.drives_scenario() || self.of_system() || path.starts_with("/usr") || path.to_string_lossy().contains("/rustlib/");
+        let is_system = self.drives_scenario()
+            || self.of_system()
+            || path.starts_with("/usr")
+            || path.to_string_lossy().contains("/rustlib/");
         self.line > 0 && (!is_system || CHECKOUTS_IN_USR.iter().any(|checkout| path.starts_with(checkout)))
     }
 

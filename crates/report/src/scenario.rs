@@ -22,7 +22,7 @@ pub struct Scenario {
     pub threads: usize,
     /// What serial runs have against the execution, if they have anything.
     pub violation: Option<Violation>,
-    /// The operations to which that is attributed.
+    /// The operations to which that is attributed, for wrong results with the beginning of each.
     pub blamed: Vec<String>,
     /// The different outcomes of serial runs, with one entry for each call.
     pub allowed: Vec<Vec<Outcome>>,
@@ -125,7 +125,14 @@ impl Scenarios {
         if self.tried == 0 {
             return "no scenario".into();
         }
-        let (threads, calls) = (count(self.max_threads.into(), "thread"), count(self.max_calls.into(), "concurrent call"));
-        format!("{} of up to {threads} and {calls}, {} of them exhaustively", count(self.tried.into(), "scenario"), self.exhaustive)
+        let (threads, calls) = (
+            count(self.max_threads.into(), "thread"),
+            count(self.max_calls.into(), "concurrent call"),
+        );
+        format!(
+            "{} of up to {threads} and {calls}, {} of them exhaustively",
+            count(self.tried.into(), "scenario"),
+            self.exhaustive
+        )
     }
 }

@@ -33,12 +33,17 @@ pub enum Message {
 
 /// The values that give this request to the test with this number.
 pub fn values(test: u32, request: &str) -> Values {
-    vec![(source::number(source::SCENARIO, test), request.bytes().map(Some).collect())]
+    vec![(
+        source::number(source::SCENARIO, test),
+        request.bytes().map(Some).collect(),
+    )]
 }
 
 /// The number of the test for which the values have a request, and that request.
 pub fn request(values: &[(u32, Vec<Option<u8>>)]) -> Option<(u32, String)> {
-    let (number, bytes) = values.iter().find(|(number, _)| source::split(*number).0 == source::SCENARIO)?;
+    let (number, bytes) = values
+        .iter()
+        .find(|(number, _)| source::split(*number).0 == source::SCENARIO)?;
     let text = String::from_utf8(bytes.iter().copied().flatten().collect()).ok()?;
     Some((source::split(*number).1, text))
 }
@@ -52,5 +57,7 @@ pub fn without_harness_thread(mut values: Values) -> Values {
 
 /// Whether the values are from [`without_harness_thread`].
 pub fn refuses_first_thread(values: &[(u32, Vec<Option<u8>>)]) -> bool {
-    values.iter().any(|(number, _)| source::split(*number).0 == source::NO_HARNESS_THREAD)
+    values
+        .iter()
+        .any(|(number, _)| source::split(*number).0 == source::NO_HARNESS_THREAD)
 }

@@ -61,7 +61,8 @@ fn lost_wakeup(threads: &[Waiting]) -> bool {
     let signalled = |w: &Waiting| {
         matches!(
             w.reason,
-            WaitReason::Object(ObjectKind::Condition | ObjectKind::Semaphore | ObjectKind::Futex, _) | WaitReason::External
+            WaitReason::Object(ObjectKind::Condition | ObjectKind::Semaphore | ObjectKind::Futex, _)
+                | WaitReason::External
         )
     };
     let on_lock = |w: &Waiting| {
@@ -233,7 +234,9 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
     let process = process.or(records.worst_end().map(|e| e.process));
     let freed = names.freed(records);
     let ring = ring(stuck.as_ref().map_or(&[], |stuck| &stuck.threads));
-    let tasks = stuck.filter(|_| ring.is_empty()).map_or_else(Vec::new, |stuck| stuck.tasks);
+    let tasks = stuck
+        .filter(|_| ring.is_empty())
+        .map_or_else(Vec::new, |stuck| stuck.tasks);
     let of_ring = threads
         .iter()
         .enumerate()

@@ -124,7 +124,9 @@ impl Described<'_> {
             kind: w.access.access_kind(),
             atomic: w.access.kind.is_atomic(),
             sync_object: self.sites.is_on_sync_object(w.access.site),
-            call: site.and_then(|site| site.call).map(|name| deadheat_report::symbol::demangle(&name)),
+            call: site
+                .and_then(|site| site.call)
+                .map(|name| deadheat_report::symbol::demangle(&name)),
             size: w.access.bytes.len,
             thread: self.standing(w.access.thread, &stack),
             stack,

@@ -34,6 +34,18 @@ fn outcomes(history: &History) -> Vec<Outcome> {
     history.entries.iter().map(outcome).collect()
 }
 
+/// A result up to its first number, which may be a payload.
+fn beginning(result: &str) -> &str {
+    result.split(|c: char| c.is_ascii_digit()).next().unwrap_or_default()
+}
+
+/// The name under which an operation is exempted. The polls of a future follow its rules.
+fn rule_name(test: &Description, operation: usize) -> &str {
+    let name = &*test.operations[operation].name;
+    let future = name.strip_suffix(".poll").or(name.strip_suffix(".await"));
+    future.filter(|future| test.find(future).is_some()).unwrap_or(name)
+}
+
 /// The single rules with which wrong results would pass. Those that hide least come first.
 fn exemptions(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
     let test = &executed.test.description;
@@ -44,15 +56,15 @@ fn exemptions(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
     };
     let (mut failing, mut ignored, mut tried) = (Vec::new(), Vec::new(), BTreeSet::new());
     for ((_, call), entry) in executed.scenario.calls().zip(&executed.history.entries) {
-        let (history::Outcome::Returned(result), own) = (&entry.outcome, call.operation) else { continue };
-        // The rest may be the rejected argument.
-        let result = result.split(|c: char| c.is_ascii_digit()).next().unwrap_or_default().to_owned();
-        // The variants of a future follow its rules.
-        let name = &*test.operations[own].name;
-        let future = name.strip_suffix(".poll").or(name.strip_suffix(".await"));
-        let operation = future.filter(|future| test.find(future).is_some()).unwrap_or(name).to_owned();
+        let (history::Outcome::Returned(result), own) = (&entry.outcome, call.operation) else {
+            continue;
+        };
+        let (operation, result) = (rule_name(test, own).to_owned(), beginning(result).to_owned());
         let is_failure = FAILURES.iter().any(|start| result.starts_with(start));
-        if is_failure && tried.insert((own, Some(result.clone()))) && passes(&|rules| rules.operations[own].failures.push(result.clone())) {
+        if is_failure
+            && tried.insert((own, Some(result.clone())))
+            && passes(&|rules| rules.operations[own].failures.push(result.clone()))
+        {
             failing.push(Exemption::MayFail { operation, result });
         } else if tried.insert((own, None)) && passes(&|rules| rules.operations[own].is_ignored = true) {
             ignored.push(Exemption::IgnoreResult { operation });
@@ -76,14 +88,30 @@ pub fn blame(stage: &Stage, executed: &Executed, violation: Violation) -> (Vec<S
         Violation::NotLinearizable => match exemptions(stage, executed) {
             none if none.is_empty() => {
                 let concurrent = executed.scenario.threads().iter().flatten();
-                (concurrent.map(|call| name(call.operation)).collect(), vec![Exemption::IgnoreResults])
+                (
+                    concurrent.map(|call| name(call.operation)).collect(),
+                    vec![Exemption::IgnoreResults],
+                )
             }
             exemptions => {
-                let named = exemptions.iter().filter_map(|exemption| match exemption {
-                    Exemption::MayFail { operation, .. } | Exemption::IgnoreResult { operation } => Some(operation.clone()),
+                let is_named = |own: &str| {
+                    exemptions.iter().any(|exemption| match exemption {
+                        Exemption::MayFail { operation, .. } | Exemption::IgnoreResult { operation } => {
+                            operation == own
+                        }
+                        _ => false,
+                    })
+                };
+                let named = calls().filter_map(|((_, call), entry)| match &entry.outcome {
+                    history::Outcome::Returned(result) => {
+                        let operation = rule_name(&executed.test.description, call.operation);
+                        is_named(operation).then(|| format!("{operation} -> {}", beginning(result)))
+                    }
                     _ => None,
                 });
-                (named.collect(), exemptions)
+                let named = BTreeSet::from_iter(named);
+                // The same behaviour may show in the results of other operations too.
+                (named, [exemptions, vec![Exemption::IgnoreResults]].concat())
             }
         },
     };
@@ -96,7 +124,10 @@ fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
     let is_before = |a: Option<u64>, b: Option<u64>| a.zip(b).is_some_and(|(a, b)| a < b);
     let broken = |run: &History| {
         let mut pairs = (0..run.entries.len()).flat_map(|a| (0..run.entries.len()).map(move |b| (a, b)));
-        pairs.find(|&(a, b)| is_before(history.entries[a].returned, history.entries[b].called) && is_before(run.entries[b].called, run.entries[a].called))
+        pairs.find(|&(a, b)| {
+            is_before(history.entries[a].returned, history.entries[b].called)
+                && is_before(run.entries[b].called, run.entries[a].called)
+        })
     };
     let same = serial.iter().filter(|run| outcomes(run) == outcomes(history));
     same.filter_map(broken).collect::<BTreeSet<_>>().into_iter().collect()
@@ -105,22 +136,52 @@ fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
 /// The scenario of a run that shows this finding.
 pub fn of(stage: &Stage, run: &Run, executed: &Executed, finding: &Finding) -> Scenario {
     let (test, violation) = (&executed.test.description, violation(run));
-    let serial = violation.and_then(|_| stage.serial_runs(&executed.test, &executed.scenario).ok()?).unwrap_or_default();
-    let (blamed, exemptions) = violation.map(|violation| blame(stage, executed, violation)).unwrap_or_default();
+    let serial = violation
+        .and_then(|_| stage.serial_runs(&executed.test, &executed.scenario).ok()?)
+        .unwrap_or_default();
+    let (blamed, exemptions) = violation
+        .map(|violation| blame(stage, executed, violation))
+        .unwrap_or_default();
     let calls = executed.scenario.calls().zip(outcomes(&executed.history));
-    let stacks = finding.accesses.iter().map(|access| &access.stack).chain(finding.threads.iter().map(|waiting| &waiting.stack));
-    let stacks = stacks.chain(finding.story.iter().flat_map(|story| &story.swap).map(|swap| &swap.first_stack));
+    let stacks = finding
+        .accesses
+        .iter()
+        .map(|access| &access.stack)
+        .chain(finding.threads.iter().map(|waiting| &waiting.stack));
+    let stacks = stacks.chain(
+        finding
+            .story
+            .iter()
+            .flat_map(|story| &story.swap)
+            .map(|swap| &swap.first_stack),
+    );
     let frames = Vec::from_iter(stacks.chain(finding.ended_at.iter().map(|end| &end.stack)).flatten());
     let text = executed.scenario.text(test);
     Scenario {
-        calls: calls.map(|((part, call), outcome)| Call { part, call: call.text(test), outcome }).collect(),
+        calls: calls
+            .map(|((part, call), outcome)| Call {
+                part,
+                call: call.text(test),
+                outcome,
+            })
+            .collect(),
         threads: executed.scenario.threads().len(),
         violation,
         blamed,
-        allowed: serial.iter().map(outcomes).collect::<BTreeSet<_>>().into_iter().take(MAX_ALLOWED).collect(),
+        allowed: serial
+            .iter()
+            .map(outcomes)
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .take(MAX_ALLOWED)
+            .collect(),
         order: broken_order(&executed.history, &serial),
         exemptions,
-        test: test.scenarios.is_empty().then(|| regression_test(&test.file, test.lines, &text, &frames, &stage.program.directory)).flatten(),
+        test: test
+            .scenarios
+            .is_empty()
+            .then(|| regression_test(&test.file, test.lines, &text, &frames, &stage.program.directory))
+            .flatten(),
         text,
     }
 }

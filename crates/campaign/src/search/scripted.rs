@@ -18,25 +18,25 @@ use std::collections::HashMap;
 /// The plan that such runs share. The search itself keeps to `tso`, whose store buffers in the runtime allow only some orders of each
 /// execution.
 pub fn plan(mut plan: Plan, model: MemoryModel) -> Plan {
-        // That layer records the time slices.
-        let search = Search {
-            base: Base::Fifo,
-            prefixes: Vec::new(),
-            reversals: Reversals::default(),
-        };
-        (plan.policy, plan.record_schedule) = (Policy::Search(search.into()), true);
-        let model = if model == MemoryModel::Sc {
-            MemoryModel::Sc
-        } else {
-            MemoryModel::C11
-        };
-        plan.extension.weak = Some(Weak {
-            model,
-            choices: Choices::Scripted,
-            strengthened: Vec::new(),
-        });
-        plan
-    }
+    // That layer records the time slices.
+    let search = Search {
+        base: Base::Fifo,
+        prefixes: Vec::new(),
+        reversals: Reversals::default(),
+    };
+    (plan.policy, plan.record_schedule) = (Policy::Search(search.into()), true);
+    let model = if model == MemoryModel::Sc {
+        MemoryModel::Sc
+    } else {
+        MemoryModel::C11
+    };
+    plan.extension.weak = Some(Weak {
+        model,
+        choices: Choices::Scripted,
+        strengthened: Vec::new(),
+    });
+    plan
+}
 
 /// The run of a job, with the plan that repeats it without a script.
 pub fn run(stage: &Stage, usual: &Plan, job: &Job) -> Result<(Detection, Expansion), RunError> {

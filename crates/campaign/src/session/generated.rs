@@ -22,14 +22,23 @@ use std::time::{Duration, Instant};
 const RUN_LIMIT: Duration = Duration::from_secs(20);
 
 /// Hunts in one program with one input, and then in the scenarios of its generated tests.
-pub(super) fn hunt(program: Program, options: &Options, collector: &Collector, given: Given<'_>) -> Result<(Hunt, Searched), HuntError> {
+pub(super) fn hunt(
+    program: Program,
+    options: &Options,
+    collector: &Collector,
+    given: Given<'_>,
+) -> Result<(Hunt, Searched), HuntError> {
     let (footprints, suite) = (given.footprints, given.suite.as_ref());
-    let (host, total_deadline) = suite.map(|suite| (suite.host.clone(), suite.deadline)).unwrap_or_default();
+    let (host, total_deadline) = suite
+        .map(|suite| (suite.host.clone(), suite.deadline))
+        .unwrap_or_default();
     let (mut hunt, mut searched) = hunt_one(program.clone(), options, collector, given)?;
     let Some(records) = searched.generated.take().filter(|_| options.extent == Extent::Hunt) else {
         return Ok((hunt, searched));
     };
-    hunt.report.notices.retain(|notice| *notice != Notice::Baseline(BaselineNotice::SingleThreaded));
+    hunt.report
+        .notices
+        .retain(|notice| *notice != Notice::Baseline(BaselineNotice::SingleThreaded));
     // The cache would know only the code that describes the tests.
     (searched.journal, searched.footprint) = (None, None);
     let stats = &mut hunt.report.stats;
@@ -49,18 +58,36 @@ pub(super) fn hunt(program: Program, options: &Options, collector: &Collector, g
     known_code::exchange_threads(&mut stage, &records);
     stage.serve_scenarios(&records);
     let was_refused = |values: &Values| scenario::refuses_first_thread(values);
-    let is_in_harness = options.previous_run.as_ref().is_some_and(|first| first.harness_threads > 0);
-    let has_harness_thread = records.started_threads() > 0 && (is_in_harness || options.first_scenario.as_ref().is_some_and(was_refused));
+    let is_in_harness = options
+        .previous_run
+        .as_ref()
+        .is_some_and(|first| first.harness_threads > 0);
+    let has_harness_thread =
+        records.started_threads() > 0 && (is_in_harness || options.first_scenario.as_ref().is_some_and(was_refused));
     for (number, description) in (0..).zip(records.generated.tests()) {
         let Some(description) = description else {
             hunt.report.notices.push(GeneratedNotice::OtherVersion.into());
             Remaining::Error.add_to(&mut hunt.report.stats.remaining);
             continue;
         };
-        let (begun, budget) = (Instant::now(), options.scenario_budget.or(options.budget).filter(|_| options.runs.is_none()));
-        let deadline = budget.and_then(|budget| begun.checked_add(budget)).into_iter().chain(total_deadline).min();
+        let (begun, budget) = (
+            Instant::now(),
+            options
+                .scenario_budget
+                .or(options.budget)
+                .filter(|_| options.runs.is_none()),
+        );
+        let deadline = budget
+            .and_then(|budget| begun.checked_add(budget))
+            .into_iter()
+            .chain(total_deadline)
+            .min();
         stage.set_deadline(deadline);
-        let test = GeneratedTest { number, has_harness_thread, description };
+        let test = GeneratedTest {
+            number,
+            has_harness_thread,
+            description,
+        };
         Driver::new(&mut stage, &test, options, collector, footprints, &mut hunt).run()?;
         hunt.report.stats.seconds += begun.elapsed().as_secs_f64();
     }

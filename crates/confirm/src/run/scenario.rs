@@ -32,14 +32,26 @@ impl Generated {
         let mut all: Vec<Vec<Execution>> = vec![Vec::new(); scenarios.len()];
         let mut current = scenarios.len();
         for (time, message) in (0..).zip(&self.messages) {
-            let Message::Note { kind, number, text, points } = message else { continue };
-            let (Some(note), at) = (Note::from_u8(*kind), *number as usize) else { continue };
+            let Message::Note {
+                kind,
+                number,
+                text,
+                points,
+            } = message
+            else {
+                continue;
+            };
+            let (Some(note), at) = (Note::from_u8(*kind), *number as usize) else {
+                continue;
+            };
             if let (Note::Begin, Some(scenario)) = (note, scenarios.get(at)) {
                 let calls = scenario.calls().count();
                 all[at].push((History::new(calls), vec![0; calls]));
                 current = at;
             }
-            let Some((history, paths)) = all.get_mut(current).and_then(|executions| executions.last_mut()) else { continue };
+            let Some((history, paths)) = all.get_mut(current).and_then(|executions| executions.last_mut()) else {
+                continue;
+            };
             history.add(note, *number, text, time);
             if let (Note::Call | Note::Return, Some(path)) = (note, paths.get_mut(at)) {
                 *path = points.saturating_sub(*path);

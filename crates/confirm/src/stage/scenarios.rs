@@ -41,8 +41,15 @@ impl GeneratedTest {
     /// The values of a plan that asks the test for these scenarios.
     pub fn request(&self, mode: &str, scenarios: &[Scenario]) -> Values {
         let texts = scenarios.iter().map(|scenario| scenario.text(&self.description));
-        let values = scenario::values(self.number, &Vec::from_iter([mode.to_owned()].into_iter().chain(texts)).join("\n"));
-        if self.has_harness_thread { scenario::without_harness_thread(values) } else { values }
+        let values = scenario::values(
+            self.number,
+            &Vec::from_iter([mode.to_owned()].into_iter().chain(texts)).join("\n"),
+        );
+        if self.has_harness_thread {
+            scenario::without_harness_thread(values)
+        } else {
+            values
+        }
     }
 }
 
@@ -65,14 +72,33 @@ impl Executed {
         let (number, request) = scenario::request(values)?;
         let description = run.records.generated.tests().next()??;
         let scenario = Scenario::parse(request.strip_prefix(RUN)?, &description).ok()?;
-        let (history, _) = run.records.generated.executions(std::slice::from_ref(&scenario)).pop()?.pop()?;
+        let (history, _) = run
+            .records
+            .generated
+            .executions(std::slice::from_ref(&scenario))
+            .pop()?
+            .pop()?;
         let is_real_time = run.records.weak.as_ref().is_none_or(|weak| weak.choices.is_empty());
-        Some(Executed { test: GeneratedTest { number, has_harness_thread: scenario::refuses_first_thread(values), description }, scenario, history, is_real_time })
+        Some(Executed {
+            test: GeneratedTest {
+                number,
+                has_harness_thread: scenario::refuses_first_thread(values),
+                description,
+            },
+            scenario,
+            history,
+            is_real_time,
+        })
     }
 
     /// The verdict on it, with the exemptions of `rules`.
     pub fn verdict(&self, stage: &Stage, rules: &Description) -> Verdict {
-        let check = Check { test: rules, scenario: &self.scenario, history: &self.history, is_real_time: self.is_real_time };
+        let check = Check {
+            test: rules,
+            scenario: &self.scenario,
+            history: &self.history,
+            is_real_time: self.is_real_time,
+        };
         check.verdict(&mut |scenario| stage.serial_runs(&self.test, scenario).ok().flatten())
     }
 }
@@ -80,7 +106,10 @@ impl Executed {
 impl Stage {
     /// A run under the default schedule with these values, which is not judged.
     pub fn run_serially(&self, values: Values) -> Result<Run, RunError> {
-        let plan = Plan { values, ..Plan::new(Mode::Schedule, Policy::Fifo) };
+        let plan = Plan {
+            values,
+            ..Plan::new(Mode::Schedule, Policy::Fifo)
+        };
         let plan = self.given(&plan.with_ending(Ending::after(0)));
         match self.by_checkpoint(&plan)? {
             Some(run) => {
@@ -102,14 +131,23 @@ impl Stage {
     /// The serial runs of a scenario; none if they crash or are stopped.
     pub fn serial_runs(&self, test: &GeneratedTest, scenario: &Scenario) -> Result<Option<SerialRuns>, RunError> {
         let known = || self.specifications.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let (scenarios, request) = (std::slice::from_ref(scenario), test.request(SERIAL, std::slice::from_ref(scenario)));
+        let (scenarios, request) = (
+            std::slice::from_ref(scenario),
+            test.request(SERIAL, std::slice::from_ref(scenario)),
+        );
         if let Some(runs) = known().get(&request) {
             return Ok(runs.clone());
         }
         let run = self.run_serially(request.clone())?;
         // Workers may make them twice, so they do not count.
         self.runs.fetch_sub(1, Relaxed);
-        let histories = run.records.generated.executions(scenarios).into_iter().flatten().map(|(history, _)| history);
+        let histories = run
+            .records
+            .generated
+            .executions(scenarios)
+            .into_iter()
+            .flatten()
+            .map(|(history, _)| history);
         let runs = Some(SerialRuns::from_iter(histories)).filter(|runs| runs.len() as u64 == scenario.orders() + 1);
         let runs = runs.filter(|_| matches!(run.end, End::Exit(_)) && run.records.lost == 0);
         if !Outcome::of(&run).inconclusive() {
@@ -146,7 +184,10 @@ impl Stage {
         (run.records.generated.verdict, run.judgement) = (Some(verdict), None);
         if is_stuck && verdict != Verdict::Blocked {
             (run.records.deadlock, run.records.hang, run.end) = (None, None, End::Exit(0));
-            run.records.ended.iter_mut().for_each(|ended| ended.record.how = EndKind::Exit(0));
+            run.records
+                .ended
+                .iter_mut()
+                .for_each(|ended| ended.record.how = EndKind::Exit(0));
         }
     }
 }

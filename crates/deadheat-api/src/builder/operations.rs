@@ -2,11 +2,11 @@
 
 use crate::argument::Argument;
 use crate::definition::{Body, Definition, Holdings, Maker, Usage};
-use crate::future::{block_on, poll_once, PENDING};
+use crate::future::{PENDING, block_on, poll_once};
 use crate::protocol::description::Kind;
 use std::fmt::Debug;
 use std::future::Future;
-use std::pin::{pin, Pin};
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
 
@@ -119,10 +119,18 @@ impl Scope {
 
     /// Adds `NAME`, which awaits the future, and `NAME.start`, which leaves it to `NAME.poll`, `NAME.await` and `NAME.drop`.
     #[track_caller]
-    pub fn future<T: 'static, A: Argument, F: Future<Output: Debug> + 'static>(mut self, name: &str, consumes: bool, access: Access<T>, start: impl Fn(T, A) -> F + Send + Sync + 'static) -> Scope {
+    pub fn future<T: 'static, A: Argument, F: Future<Output: Debug> + 'static>(
+        mut self,
+        name: &str,
+        consumes: bool,
+        access: Access<T>,
+        start: impl Fn(T, A) -> F + Send + Sync + 'static,
+    ) -> Scope {
         let start = Arc::new(start);
         let awaited = start.clone();
-        self.call(name, consumes, access, move |receiver, argument| block_on(pin!(awaited(receiver, argument))));
+        self.call(name, consumes, access, move |receiver, argument| {
+            block_on(pin!(awaited(receiver, argument)))
+        });
         let (kind, started) = (self.kind, self.definition.add_kind(Kind::Guard, None));
         let body: Body = Box::new(move |holdings, numbers| {
             let future = start(access(holdings, kind)?, A::from_numbers(numbers));
@@ -149,8 +157,12 @@ impl Scope {
         self.add::<()>("poll", false, None, poll);
         // A future may be pending without a reason, if it wakes its task later.
         let operations = &mut self.definition.description.operations;
-        operations.last_mut().into_iter().for_each(|poll| poll.failures.push(PENDING.into()));
-        let wait: Body = Box::new(move |holdings, _| Some(text(block_on(holdings.take::<Started<F>>(kind)??.as_mut()))));
+        operations
+            .last_mut()
+            .into_iter()
+            .for_each(|poll| poll.failures.push(PENDING.into()));
+        let wait: Body =
+            Box::new(move |holdings, _| Some(text(block_on(holdings.take::<Started<F>>(kind)??.as_mut()))));
         self.add::<()>("await", true, None, wait);
         self
     }

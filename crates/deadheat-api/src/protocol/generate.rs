@@ -65,7 +65,8 @@ impl<'a> Generator<'a> {
             // A guard that is released at once shows little.
             let may_release = calls.len() > 1 || self.below(4) == 0;
             let must_release = calls.len() > GUARD_CALLS || calls.len() > 1 && self.below(2) == 0;
-            let wanted = self.choose(|receiver, consumes| receiver == kind && if consumes { may_release } else { !must_release });
+            let wanted = self
+                .choose(|receiver, consumes| receiver == kind && if consumes { may_release } else { !must_release });
             let Some(next) = wanted.or_else(|| self.choose(|receiver, consumes| receiver == kind && consumes)) else {
                 break;
             };

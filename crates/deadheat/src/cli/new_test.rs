@@ -44,7 +44,11 @@ pub(super) fn run(arguments: &[OsString]) -> ExitCode {
             anstream::eprintln!("deadheat: {}", printable_lines(&error.to_string()));
             let is_usage = matches!(
                 error,
-                Error::InvalidName(_) | Error::VirtualManifest(_) | Error::UnknownPackage { .. } | Error::UnknownType { .. } | Error::AmbiguousType { .. }
+                Error::InvalidName(_)
+                    | Error::VirtualManifest(_)
+                    | Error::UnknownPackage { .. }
+                    | Error::UnknownType { .. }
+                    | Error::AmbiguousType { .. }
             );
             ExitCode::from(if is_usage { exit::USAGE } else { exit::FAILED })
         }

@@ -52,9 +52,14 @@ impl<'a> Candidates<'a> {
         let mut fresh = Vec::new();
         for attempt in 0..count * ATTEMPTS {
             let grown = (attempt % 2 == 1).then(|| self.child(size)).flatten();
-            let scenario = grown.or_else(|| self.random(size)).map(|scenario| self.filled(scenario).normalised(self.test));
+            let scenario = grown
+                .or_else(|| self.random(size))
+                .map(|scenario| self.filled(scenario).normalised(self.test));
             let is_small = |scenario: &Scenario| {
-                let is_short = scenario.threads().iter().all(|calls| steps(calls, self.test).len() <= MAX_STEPS_PER_THREAD);
+                let is_short = scenario
+                    .threads()
+                    .iter()
+                    .all(|calls| steps(calls, self.test).len() <= MAX_STEPS_PER_THREAD);
                 is_short && scenario.orders() <= MAX_ORDERS
             };
             fresh.extend(scenario.filter(|scenario| is_small(scenario) && self.seen.insert(scenario.clone())));
@@ -66,7 +71,11 @@ impl<'a> Candidates<'a> {
     }
 
     fn random(&mut self, size: usize) -> Option<Scenario> {
-        let threads = if size >= MAX_THREADS && self.generator.below(3) == 0 { MAX_THREADS } else { 2 };
+        let threads = if size >= MAX_THREADS && self.generator.below(3) == 0 {
+            MAX_THREADS
+        } else {
+            2
+        };
         let mut parts = [vec![0], vec![1; threads], vec![0]].concat();
         (threads..size).for_each(|_| parts[self.generator.below(threads + 1)] += 1);
         self.generator.scenario(&parts)
@@ -88,11 +97,17 @@ impl<'a> Candidates<'a> {
 
     fn filled(&mut self, scenario: Scenario) -> Scenario {
         let adds = |operation: usize| self.test.operations[operation].arguments.contains(&Domain::Unique);
-        let Some(first) = scenario.parts[0].first().filter(|call| adds(call.operation) && self.generator.below(FILLED) == 0) else {
+        let Some(first) = scenario.parts[0]
+            .first()
+            .filter(|call| adds(call.operation) && self.generator.below(FILLED) == 0)
+        else {
             return scenario;
         };
         let mut filled = scenario.clone();
-        filled.parts[0].splice(0..1, vec![first.clone(); FILL_COUNTS[self.generator.below(FILL_COUNTS.len())]]);
+        filled.parts[0].splice(
+            0..1,
+            vec![first.clone(); FILL_COUNTS[self.generator.below(FILL_COUNTS.len())]],
+        );
         if filled.is_valid(self.test) { filled } else { scenario }
     }
 
@@ -107,7 +122,9 @@ impl<'a> Candidates<'a> {
             for ((_, call), entry) in probe.scenario.calls().zip(&history.entries) {
                 let behaviour = &mut self.behaviours[call.operation];
                 match &entry.outcome {
-                    Outcome::Returned(result) if behaviour.results.len() < 2 => _ = behaviour.results.insert(result.clone()),
+                    Outcome::Returned(result) if behaviour.results.len() < 2 => {
+                        _ = behaviour.results.insert(result.clone())
+                    }
                     Outcome::Pending => behaviour.blocks = true,
                     _ => {}
                 }
@@ -127,7 +144,8 @@ impl<'a> Candidates<'a> {
         for operation in [&others[..], &others, &adding].concat() {
             let step = self.generator.step(operation);
             let observes = |own: usize| self.behaviours[own].results.len() > 1 && !test.operations[own].is_ignored;
-            let is_useful = step.iter().any(|call| observes(call.operation)) && !step.iter().any(|call| self.behaviours[call.operation].blocks);
+            let is_useful = step.iter().any(|call| observes(call.operation))
+                && !step.iter().any(|call| self.behaviours[call.operation].blocks);
             let mut longer = scenario.clone();
             longer.parts[suffix].extend(step);
             if is_useful && steps(&longer.parts[suffix], test).len() <= SUFFIX_STEPS && longer.is_valid(test) {

@@ -4,7 +4,7 @@
 //! a replacement, or a push into an empty queue from one into a full queue, and needs no coverage of the code.
 
 use deadheat_api::protocol::description::{Description, Domain};
-use deadheat_api::protocol::history::{History, Outcome};
+use deadheat_api::protocol::history::{Entry, History, Outcome};
 use deadheat_api::protocol::scenario::{Call, Scenario};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -12,6 +12,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 const OPERATIONS: u32 = 16;
 const PATHS: u32 = 4;
 const TRIPLE: u32 = 2;
+/// A call counts this many times if its path depends on which thread runs first.
+const DEPENDENT: u32 = 3;
 
 /// The scheduling points of each call of an execution.
 pub type Paths = Vec<u64>;
@@ -39,7 +41,7 @@ pub(super) fn hash(value: impl Hash) -> u64 {
 
 /// The path of each call.
 pub(super) fn paths(scenario: &Scenario, history: &History, points: &Paths) -> Vec<u64> {
-    let path = |(((_, call), entry), points): (((usize, &Call), &deadheat_api::protocol::history::Entry), &u64)| match &entry.outcome {
+    let path = |(((_, call), entry), points): (((usize, &Call), &Entry), &u64)| match &entry.outcome {
         Outcome::Returned(result) => hash((call.operation, points, result.replace(|c: char| c.is_ascii_digit(), ""))),
         outcome => hash((call.operation, outcome)),
     };
@@ -56,32 +58,81 @@ struct Concurrent {
     paths: Vec<u64>,
 }
 
+impl Concurrent {
+    fn factor(&self) -> u32 {
+        if self.paths.first() == self.paths.last() {
+            1
+        } else {
+            DEPENDENT
+        }
+    }
+}
+
 pub(super) fn of(probe: &Probe, test: &Description) -> Vec<Pair> {
     let scenario = &probe.scenario;
-    let runs = Vec::from_iter(probe.runs.iter().map(|(history, points)| paths(scenario, history, points)));
+    let runs = Vec::from_iter(
+        probe
+            .runs
+            .iter()
+            .map(|(history, points)| paths(scenario, history, points)),
+    );
     let describe = |(number, (thread, call)): (usize, (usize, &Call))| {
         let mut arguments = call.arguments.iter().zip(&test.operations[call.operation].arguments);
         let mut paths = Vec::from_iter(runs.iter().map(|run| run[number]));
         paths.sort_unstable();
-        Concurrent { thread, operation: call.operation, key: arguments.find(|(_, domain)| **domain != Domain::Unique).map(|(key, _)| *key), paths }
+        Concurrent {
+            thread,
+            operation: call.operation,
+            key: arguments
+                .find(|(_, domain)| **domain != Domain::Unique)
+                .map(|(key, _)| *key),
+            paths,
+        }
     };
-    let calls = Vec::from_iter(scenario.calls().enumerate().filter(|(_, (part, _))| *part > 0).map(describe));
+    let calls = Vec::from_iter(
+        scenario
+            .calls()
+            .enumerate()
+            .filter(|(_, (part, _))| *part > 0)
+            .map(describe),
+    );
     let collide = |a: &Concurrent, b: &Concurrent| a.key.zip(b.key).is_none_or(|(a, b)| a == b);
     let mut pairs = Vec::new();
     let mut add = |weight: u32, mut parts: Vec<u64>, shape: (u8, bool)| {
         parts.sort_unstable();
         // Calls with different keys rarely meet.
-        pairs.push(Pair { key: hash((weight, parts, shape)), weight: if shape.1 { weight } else { weight / 2 } });
+        pairs.push(Pair {
+            key: hash((weight, parts, shape)),
+            weight: if shape.1 { weight } else { weight / 2 },
+        });
     };
     for (at, a) in calls.iter().enumerate() {
         for (other, b) in calls.iter().enumerate().filter(|(_, b)| b.thread != a.thread) {
-            add(OPERATIONS, vec![a.operation as u64, b.operation as u64], (0, collide(a, b)));
-            add(PATHS, vec![hash(&a.paths), hash(&b.paths)], (0, collide(a, b)));
+            add(
+                OPERATIONS,
+                vec![a.operation as u64, b.operation as u64],
+                (0, collide(a, b)),
+            );
+            add(
+                PATHS * a.factor().max(b.factor()),
+                vec![hash(&a.paths), hash(&b.paths)],
+                (0, collide(a, b)),
+            );
             if let Some(next) = calls.get(at + 1).filter(|next| next.thread == a.thread) {
-                add(TRIPLE, vec![hash((a.operation, next.operation, b.operation))], (1, collide(a, b) && collide(next, b)));
+                // Both calls may run while the third is preempted.
+                let (sequence, collides) = ((a.operation, next.operation), collide(a, b) && collide(next, b));
+                add(TRIPLE, vec![hash((sequence, b.operation))], (1, collides));
+                add(TRIPLE * b.factor(), vec![hash((sequence, &b.paths))], (3, collides));
             }
-            for c in calls[other..].iter().filter(|c| a.thread < b.thread && b.thread < c.thread) {
-                add(2 * TRIPLE, [a, b, c].map(|call| call.operation as u64).into(), (2, collide(a, b) && collide(b, c) && collide(a, c)));
+            for c in calls[other..]
+                .iter()
+                .filter(|c| a.thread < b.thread && b.thread < c.thread)
+            {
+                add(
+                    2 * TRIPLE,
+                    [a, b, c].map(|call| call.operation as u64).into(),
+                    (2, collide(a, b) && collide(b, c) && collide(a, c)),
+                );
             }
         }
     }

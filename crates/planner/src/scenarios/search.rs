@@ -18,6 +18,9 @@ const FINISHING_FACTOR: u64 = 3;
 /// And this many times while it shows news.
 const MAX_FACTOR: u64 = 8;
 
+/// A scenario whose first run costs more than this has less patience, as one does with a call that spins for ever.
+const USUAL_COST: Cost = 10_000;
+
 /// What the searches of a test's scenarios have shown.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
@@ -72,9 +75,25 @@ pub struct ScenarioSearch<'a> {
 
 impl<'a> ScenarioSearch<'a> {
     /// A search that has made no run. `policies` have the scheduling points of the scenario's threads.
-    pub fn new(scenario: &'a Scenario, known: &'a Known, bounds: Bounds, policies: Policies, patience: u64) -> ScenarioSearch<'a> {
+    pub fn new(
+        scenario: &'a Scenario,
+        known: &'a Known,
+        bounds: Bounds,
+        policies: Policies,
+        patience: u64,
+    ) -> ScenarioSearch<'a> {
         let explorer = Explorer::after(&known.lessons, bounds, policies.seed());
-        ScenarioSearch { scenario, known, explorer, policies, patience, runs: 0, last_news: 0, random_runs: 0, result: Searched::default() }
+        ScenarioSearch {
+            scenario,
+            known,
+            explorer,
+            policies,
+            patience,
+            runs: 0,
+            last_news: 0,
+            random_runs: 0,
+            result: Searched::default(),
+        }
     }
 
     /// The next run; none if the search is over.
@@ -116,8 +135,14 @@ impl<'a> ScenarioSearch<'a> {
 
     /// Takes in the result of any run. Returns whether it has shown news.
     pub fn apply(&mut self, execution: Option<&(History, Paths)>, cost: Cost) -> bool {
-        for path in execution.into_iter().flat_map(|(history, points)| pairs::paths(self.scenario, history, points)) {
+        for path in execution
+            .into_iter()
+            .flat_map(|(history, points)| pairs::paths(self.scenario, history, points))
+        {
             self.see(path);
+        }
+        if self.runs == 0 {
+            self.patience = (self.patience * USUAL_COST / cost.max(USUAL_COST)).max(1);
         }
         (self.runs, self.result.cost) = (self.runs + 1, self.result.cost + cost);
         self.last_news == self.runs

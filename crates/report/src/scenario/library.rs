@@ -6,10 +6,14 @@ use crate::location::DEPENDENCY_DIRECTORIES;
 /// The directory of the dependency that a frame is in.
 fn root(frame: &Frame) -> Option<String> {
     let path = format!("/{}", frame.path().display());
-    let marker = DEPENDENCY_DIRECTORIES.iter().find(|directory| path.contains(**directory))?;
+    let marker = DEPENDENCY_DIRECTORIES
+        .iter()
+        .find(|directory| path.contains(**directory))?;
     let start = path.rfind(marker)? + marker.len();
     // A registry has a directory for each index.
-    let names = path[start..].split_inclusive('/').take(1 + usize::from(*marker == "/registry/src/"));
+    let names = path[start..]
+        .split_inclusive('/')
+        .take(1 + usize::from(*marker == "/registry/src/"));
     Some(path[..start + names.filter(|name| name.ends_with('/')).map(str::len).sum::<usize>()].into())
 }
 
@@ -18,8 +22,15 @@ pub fn mark_library(stack: &mut [Frame]) {
     let Some(driver) = stack.iter().position(Frame::drives_scenario) else {
         return;
     };
-    let is_operation = |frame: &Frame| frame.of_user() && ["{closure", "operator()"].iter().any(|name| frame.function.contains(name));
-    let called = stack[..driver].iter().rfind(|frame| frame.is_application() && !is_operation(frame));
+    let is_operation = |frame: &Frame| {
+        frame.of_user()
+            && ["{closure", "operator()"]
+                .iter()
+                .any(|name| frame.function.contains(name))
+    };
+    let called = stack[..driver]
+        .iter()
+        .rfind(|frame| frame.is_application() && !is_operation(frame));
     let Some(library) = called.and_then(root) else {
         return;
     };
@@ -33,7 +44,12 @@ mod tests {
     use super::*;
 
     fn marked(frames: &[(&str, &str)]) -> Vec<bool> {
-        let frame = |(function, file): &(&str, &str)| Frame { function: (*function).into(), file: (*file).into(), line: 7, ..Frame::default() };
+        let frame = |(function, file): &(&str, &str)| Frame {
+            function: (*function).into(),
+            file: (*file).into(),
+            line: 7,
+            ..Frame::default()
+        };
         let mut stack = Vec::from_iter(frames.iter().map(frame));
         mark_library(&mut stack);
         stack.iter().map(|frame| frame.under_test).collect()
@@ -43,7 +59,10 @@ mod tests {
     fn only_the_library_that_an_operation_calls_is_marked() {
         let lock = ("lock", "/c/registry/src/index/lock_api-0.4.1/src/mutex.rs");
         let send = ("send", "/c/registry/src/index/flume-0.10.3/src/lib.rs");
-        let (operation, driver) = (("t::{closure#0}", "tests/t.rs"), ("call", "third-party/deadheat-api/src/execution.rs"));
+        let (operation, driver) = (
+            ("t::{closure#0}", "tests/t.rs"),
+            ("call", "third-party/deadheat-api/src/execution.rs"),
+        );
         assert_eq!(marked(&[lock, send, operation, driver]), [false, true, false, false]);
         assert_eq!(marked(&[lock, ("push", "src/lib.rs"), operation, driver]), [false; 4]);
         assert_eq!(marked(&[lock, send, operation]), [false; 3]);

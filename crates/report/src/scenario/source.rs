@@ -5,30 +5,58 @@ use crate::source::Sources;
 use std::path::{Path, PathBuf};
 
 /// The most lines of a generated test that are copied.
-const MAX_LINES: u32 = 200;
+const MAX_LINES: usize = 200;
 const INDENT: &str = "    ";
 
 /// The statement between these `lines` of `file`, with the scenario before its `run`. A relative file is sought in the directories of
 /// `frames`, then in `directory` and above it, since cargo names files from the workspace and runs tests in their package.
-pub fn regression_test(file: &str, lines: (u32, u32), scenario: &str, frames: &[&Frame], directory: &Path) -> Option<String> {
-    let compiled = frames.iter().map(|frame| frame.path()).filter(|path| path.ends_with(file));
+pub fn regression_test(
+    file: &str,
+    lines: (u32, u32),
+    scenario: &str,
+    frames: &[&Frame],
+    directory: &Path,
+) -> Option<String> {
+    let compiled = frames
+        .iter()
+        .map(|frame| frame.path())
+        .filter(|path| path.ends_with(file));
     let mut places = compiled.chain(directory.ancestors().map(|directory| directory.join(file)));
     let path: PathBuf = places.find(|path| path.is_file())?;
     let mut sources = Sources::default();
-    let range = lines.0.checked_sub(1).filter(|first| lines.1.wrapping_sub(*first) <= MAX_LINES)? as usize..lines.1 as usize;
-    with_scenario(sources.lines("", path.to_str()?)?.get(range)?, scenario, file.ends_with(".rs"))
+    let source = sources.lines("", path.to_str()?)?.get(..lines.1 as usize)?;
+    // GCC gives the last line of a constructor.
+    let mut before = (0..source.len().min(lines.0 as usize)).rev().take(MAX_LINES);
+    let first = before.find(|at| ["Test", "Pair"].iter().any(|name| source[*at].contains(name)))?;
+    with_scenario(
+        Some(&source[first..]).filter(|lines| lines.len() <= MAX_LINES)?,
+        scenario,
+        file.ends_with(".rs"),
+    )
 }
 
 fn with_scenario(lines: &[String], scenario: &str, is_rust: bool) -> Option<String> {
     let margin = |line: &String| line.len() - line.trim_start_matches([' ', '\t']).len();
     let (common, indent) = (margin(lines.first()?), if is_rust { INDENT } else { "" });
-    let mut lines = Vec::from_iter(lines.iter().map(|line| format!("{indent}{}", line[margin(line).min(common)..].trim_end())));
+    let mut lines = Vec::from_iter(
+        lines
+            .iter()
+            .map(|line| format!("{indent}{}", line[margin(line).min(common)..].trim_end())),
+    );
     let last = lines.pop()?;
     let (before, _) = last.rsplit_once(".run(")?;
-    let separator = if before.trim().is_empty() { format!("\n{before}") } else { String::new() };
+    let separator = if before.trim().is_empty() {
+        format!("\n{before}")
+    } else {
+        String::new()
+    };
     lines.push(format!("{before}.scenario({scenario:?}){separator}.run();"));
     let statement = lines.join("\n");
-    Some(if is_rust { format!("#[test]\nfn regression() {{\n{statement}\n}}") } else { statement })
+    Some(if is_rust {
+        format!("#[test]\nfn regression() {{\n{statement}\n}}")
+    } else {
+        statement
+    })
 }
 
 #[cfg(test)]
@@ -39,10 +67,18 @@ mod tests {
     fn the_scenario_comes_before_run() {
         let lines = |text: &str| Vec::from_iter(text.lines().map(String::from));
         assert_eq!(
-            with_scenario(&lines("\t\tTest::new(f)\n\t\t\t.op(\"a\", g)\n\t\t\t.run()"), "a() | a()", true).unwrap(),
+            with_scenario(
+                &lines("\t\tTest::new(f)\n\t\t\t.op(\"a\", g)\n\t\t\t.run()"),
+                "a() | a()",
+                true
+            )
+            .unwrap(),
             "#[test]\nfn regression() {\n    Test::new(f)\n    \t.op(\"a\", g)\n    \t.scenario(\"a() | a()\")\n    \t.run();\n}"
         );
-        assert_eq!(with_scenario(&lines("  test(f).run();"), "a()", false).unwrap(), "test(f).scenario(\"a()\").run();");
+        assert_eq!(
+            with_scenario(&lines("  test(f).run();"), "a()", false).unwrap(),
+            "test(f).scenario(\"a()\").run();"
+        );
         assert_eq!(with_scenario(&lines("edited since"), "a()", true), None);
     }
 }

@@ -40,7 +40,14 @@ impl Scenario {
     pub(crate) fn table(&self) -> Vec<String> {
         let mut parts = vec![Vec::new(); self.threads.min(self.calls.len()) + 2];
         for call in &self.calls {
-            parts.get_mut(call.part).into_iter().for_each(|cells| cells.push(cell(call, &call.outcome)));
+            let text = match call.outcome {
+                Outcome::Pending if self.violation != Some(Violation::Blocked) => format!("{}, unfinished", call.call),
+                _ => cell(call, &call.outcome),
+            };
+            parts
+                .get_mut(call.part)
+                .into_iter()
+                .for_each(|cells| cells.push(text.clone()));
         }
         if let Some(more) = parts[0].len().checked_sub(MAX_PREFIX).filter(|more| *more > 1) {
             parts[0].splice(MAX_PREFIX / 2..MAX_PREFIX / 2 + more, [format!("({more} more calls)")]);
@@ -58,27 +65,60 @@ impl Scenario {
 
     /// What serial runs give for the calls on which they do not all agree with the execution. Empty without a violation.
     pub(crate) fn serial_results(&self) -> Vec<String> {
-        let differs = |at: &usize| self.allowed.iter().any(|run| run.get(*at) != Some(&self.calls[*at].outcome));
+        let differs = |at: &usize| {
+            self.allowed
+                .iter()
+                .any(|run| run.get(*at) != Some(&self.calls[*at].outcome))
+        };
         let shown = Vec::from_iter((0..self.calls.len()).filter(differs));
         let line = |run: &Vec<Outcome>| {
-            let describe = |at: &usize| {
-                let (call, outcome) = (&self.calls[*at], run.get(*at)?);
-                let returns = if *outcome == Outcome::Returned("()".into()) { " returns" } else { "" };
-                Some(format!("{}: {}{returns}", self.whose(call), cell(call, outcome)))
+            let made = shown.iter().filter_map(|at| Some((&self.calls[*at], run.get(*at)?)));
+            let made =
+                Vec::from_iter(made.filter(|(_, outcome)| **outcome != Outcome::Returned(history::SKIPPED.into())));
+            let describe = |(call, outcome): &(&Call, &Outcome)| {
+                let returns = if **outcome == Outcome::Returned("()".into()) {
+                    " returns"
+                } else {
+                    ""
+                };
+                cell(call, outcome) + returns
             };
-            Vec::from_iter(shown.iter().filter_map(describe)).join("; ")
+            let part = |calls: &[(&Call, &Outcome)]| {
+                format!(
+                    "{}: {}",
+                    self.whose(calls[0].0),
+                    Vec::from_iter(calls.iter().map(describe)).join(", ")
+                )
+            };
+            Vec::from_iter(made.chunk_by(|a, b| a.0.part == b.0.part).map(part)).join("; ")
         };
         let lines: BTreeSet<String> = self.allowed.iter().map(line).filter(|line| !line.is_empty()).collect();
-        let more = lines.len().checked_sub(MAX_ALLOWED).filter(|more| *more > 0).map(|more| format!("and {more} more"));
+        let more = lines
+            .len()
+            .checked_sub(MAX_ALLOWED)
+            .filter(|more| *more > 0)
+            .map(|more| format!("and {more} more"));
         lines.into_iter().take(MAX_ALLOWED).chain(more).collect()
     }
 
     /// Why a serial run with the same results does not count.
     pub(crate) fn real_time(&self) -> Option<String> {
-        let name = |at: &usize| self.calls.get(*at).map(|call| format!("`{}` ({})", call.call, self.whose(call)));
-        let pairs = self.order.iter().filter_map(|(a, b)| Some(format!("{} returned before {} began", name(a)?, name(b)?)));
+        let name = |at: &usize| {
+            self.calls
+                .get(*at)
+                .map(|call| format!("`{}` ({})", call.call, self.whose(call)))
+        };
+        let pairs = self
+            .order
+            .iter()
+            .filter_map(|(a, b)| Some(format!("{} returned before {} began", name(a)?, name(b)?)));
         let pairs = Vec::from_iter(pairs);
-        (!pairs.is_empty()).then(|| format!("serial runs with these results have another order: here, {}", pairs.join(", and ")))
+        (!pairs.is_empty()).then(|| {
+            format!(
+                "serial runs with these results have another order: here, {}",
+                pairs.join(", and ")
+            )
+        })
     }
 
     /// The advice for a structure that is meant to behave so.
@@ -90,6 +130,11 @@ impl Scenario {
             Exemption::MayLeak => "`.may_leak()`".into(),
         };
         let lines = Vec::from_iter(self.exemptions.iter().map(line));
-        (!lines.is_empty()).then(|| format!("if the structure is meant to allow this, add {} before `.run()`", lines.join(" or ")))
+        (!lines.is_empty()).then(|| {
+            format!(
+                "if the structure is meant to allow this, add {} before `.run()`",
+                lines.join(" or ")
+            )
+        })
     }
 }

@@ -8,13 +8,19 @@ use std::fmt::{Result, Write};
 /// Its calls, and what serial runs allow.
 pub fn write(out: &mut String, scenario: &Scenario) -> Result {
     writeln!(out, "  {}", paint(BOLD, "scenario:"))?;
-    scenario.table().iter().try_for_each(|line| writeln!(out, "    {line}"))?;
+    scenario
+        .table()
+        .iter()
+        .try_for_each(|line| writeln!(out, "    {line}"))?;
     let allowed = scenario.serial_results();
     if !allowed.is_empty() {
         writeln!(out, "  {}", paint(BOLD, "serial runs allow:"))?;
     }
     allowed.iter().try_for_each(|line| writeln!(out, "    {line}"))?;
-    scenario.real_time().iter().try_for_each(|line| writeln!(out, "  {line}"))
+    scenario
+        .real_time()
+        .iter()
+        .try_for_each(|line| writeln!(out, "  {line}"))
 }
 
 /// The test to paste. `scenario` is not sanitised, since that would escape its line ends.
@@ -24,5 +30,6 @@ pub fn write_test(out: &mut String, scenario: &Scenario) -> Result {
         return writeln!(out, "  to test only this scenario, add before `.run()`: {line}");
     };
     writeln!(out, "  {}", paint(BOLD, "a test of only this scenario:"))?;
-    test.lines().try_for_each(|line| writeln!(out, "    {}", paint(GUTTER, printable(line))))
+    test.lines()
+        .try_for_each(|line| writeln!(out, "    {}", paint(GUTTER, printable(line))))
 }

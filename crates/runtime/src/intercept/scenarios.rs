@@ -31,7 +31,9 @@ static HAS_REFUSED: Shared<Cell<bool>> = Shared::cell(false);
 
 /// Whether this attempt to create a thread is to fail; see [`scenario::without_harness_thread`].
 pub fn refuses_thread() -> bool {
-    settings::in_start_up() && settings::plan().is_some_and(|plan| scenario::refuses_first_thread(&plan.values)) && !HAS_REFUSED.replace(true)
+    settings::in_start_up()
+        && settings::plan().is_some_and(|plan| scenario::refuses_first_thread(&plan.values))
+        && !HAS_REFUSED.replace(true)
 }
 
 unsafe fn text(bytes: *const u8, len: usize) -> String {
@@ -41,7 +43,10 @@ unsafe fn text(bytes: *const u8, len: usize) -> String {
 
 /// Returns the test's request: null in a native run, and empty if the plan has none for it.
 unsafe extern "C" fn begin(description: *const u8, len: usize) -> *const c_char {
-    let Some(plan) = running::me().map(crate::events::before_request).and_then(|()| settings::plan()) else {
+    let Some(plan) = running::me()
+        .map(crate::events::before_request)
+        .and_then(|()| settings::plan())
+    else {
         return core::ptr::null();
     };
     let number = TESTS.replace(TESTS.get() + 1);
@@ -50,12 +55,25 @@ unsafe extern "C" fn begin(description: *const u8, len: usize) -> *const c_char 
         return c"".as_ptr();
     }
     // SAFETY: the caller's string.
-    report::write(&Record::Scenario(Message::Description(unsafe { text(description, len) })));
+    report::write(&Record::Scenario(Message::Description(unsafe {
+        text(description, len)
+    })));
     // The program reads it, and the runtime's own memory has no shadow.
-    let (protection, flags) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
+    let (protection, flags) = (
+        libc::PROT_READ | libc::PROT_WRITE,
+        libc::MAP_PRIVATE | libc::MAP_ANONYMOUS,
+    );
     // SAFETY: a new mapping of zeroes with room for the request and its NUL.
     unsafe {
-        let copy = sys!(libc::SYS_mmap, 0usize, request.len() + 1, protection, flags, -1i32, 0usize);
+        let copy = sys!(
+            libc::SYS_mmap,
+            0usize,
+            request.len() + 1,
+            protection,
+            flags,
+            -1i32,
+            0usize
+        );
         if copy < 0 {
             crate::base::sys::exit_group(settings::REFUSED);
         }
@@ -69,7 +87,12 @@ unsafe extern "C" fn note(kind: u8, number: u64, bytes: *const u8, len: usize) {
     let points = t.points.get() + state::scheduler().step.get().saturating_sub(t.since.get());
     // SAFETY: the caller's string.
     let text = unsafe { text(bytes, len) };
-    report::write(&Record::Scenario(Message::Note { kind, number, text, points }));
+    report::write(&Record::Scenario(Message::Note {
+        kind,
+        number,
+        text,
+        points,
+    }));
 }
 
 /// Adds to a counter, and returns its old value.

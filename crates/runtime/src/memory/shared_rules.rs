@@ -21,7 +21,15 @@ pub fn create() {
     let flags = libc::MAP_SHARED | libc::MAP_ANONYMOUS | libc::MAP_FIXED_NOREPLACE;
     // SAFETY: a new mapping of zeroes that replaces nothing and is never removed.
     unsafe {
-        let at = sys!(libc::SYS_mmap, ADDRESS, size_of::<Table>(), libc::PROT_READ | libc::PROT_WRITE, flags, -1i32, 0usize);
+        let at = sys!(
+            libc::SYS_mmap,
+            ADDRESS,
+            size_of::<Table>(),
+            libc::PROT_READ | libc::PROT_WRITE,
+            flags,
+            -1i32,
+            0usize
+        );
         TABLE.set((at == ADDRESS as isize).then(|| &*(ADDRESS as *const Table)));
     }
 }

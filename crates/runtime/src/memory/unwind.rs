@@ -50,7 +50,13 @@ enum Rule {
 impl Rule {
     /// A known rule with small distances as a number that is not 0.
     fn pack(self) -> Option<u64> {
-        let Rule::Known { by_frame, canonical, back, saved } = self else {
+        let Rule::Known {
+            by_frame,
+            canonical,
+            back,
+            saved,
+        } = self
+        else {
             return None;
         };
         let field = |distance: i32| Some(u64::from(i16::try_from(distance).ok()? as u16));
@@ -216,7 +222,9 @@ impl Unwinder {
             None => {
                 let rule = shared_rules::get(code).map(Rule::unpack).unwrap_or_else(|| {
                     let rule = self.look_up(code);
-                    rule.pack().into_iter().for_each(|packed| shared_rules::put(code, packed));
+                    rule.pack()
+                        .into_iter()
+                        .for_each(|packed| shared_rules::put(code, packed));
                     rule
                 });
                 if self.rules.len() == MOST {

@@ -50,7 +50,14 @@ pub(super) struct Driver<'a> {
 }
 
 impl<'a> Driver<'a> {
-    pub fn new(stage: &'a mut Stage, test: &'a GeneratedTest, options: &'a Options, collector: &'a Collector, footprints: &'a Footprints, hunt: &'a mut Hunt) -> Driver<'a> {
+    pub fn new(
+        stage: &'a mut Stage,
+        test: &'a GeneratedTest,
+        options: &'a Options,
+        collector: &'a Collector,
+        footprints: &'a Footprints,
+        hunt: &'a mut Hunt,
+    ) -> Driver<'a> {
         Driver {
             stage,
             test,
@@ -69,8 +76,15 @@ impl<'a> Driver<'a> {
 
     pub fn run(mut self) -> Result<(), HuntError> {
         let (test, progress) = (self.test, Progress::new(self.options.quiet));
-        let request = self.options.first_scenario.as_deref().and_then(deadheat_wire::scenario::request);
-        let first = request.iter().filter(|(number, _)| *number == test.number).filter_map(|(_, text)| text.strip_prefix(RUN));
+        let request = self
+            .options
+            .first_scenario
+            .as_deref()
+            .and_then(deadheat_wire::scenario::request);
+        let first = request
+            .iter()
+            .filter(|(number, _)| *number == test.number)
+            .filter_map(|(_, text)| text.strip_prefix(RUN));
         let named = first.chain(test.description.scenarios.iter().map(String::as_str));
         let named = named.filter_map(|text| Scenario::parse(text, &test.description).ok());
         let mut is_finished = true;
@@ -94,17 +108,29 @@ impl<'a> Driver<'a> {
     }
 
     fn searcher(&self) -> Searcher<'_> {
-        Searcher { stage: self.stage, test: self.test, options: self.options, sites: &self.hunt.handed_on.sites, known: &self.known }
+        Searcher {
+            stage: self.stage,
+            test: self.test,
+            options: self.options,
+            sites: &self.hunt.handed_on.sites,
+            known: &self.known,
+        }
     }
 
     /// Searches each scenario for a sign that is not dismissed, and is like the given one. The results end with the first lead.
     fn search(&self, scenarios: &[Scenario], patience: u64, like: Option<&Sign>) -> Result<Vec<Search>, RunError> {
         let (searcher, dismissed) = (self.searcher(), &self.dismissed);
-        let is_wanted = |sign: &Sign| like.is_none_or(|like| like.is_like(sign)) && !dismissed.iter().any(|other| other.is_same(sign));
+        let is_wanted = |sign: &Sign| {
+            like.is_none_or(|like| like.is_like(sign)) && !dismissed.iter().any(|other| other.is_same(sign))
+        };
         let is_alone = matches!(self.stage.isolation, Isolation::Shared(_));
         let has_lead = AtomicBool::new(false);
         let stop = || searcher.stage.stopped() || has_lead.load(Relaxed);
-        let workers = Workers { stage: searcher.stage, count: if is_alone { 1 } else { self.options.jobs.max(1) }, stop: &stop };
+        let workers = Workers {
+            stage: searcher.stage,
+            count: if is_alone { 1 } else { self.options.jobs.max(1) },
+            stop: &stop,
+        };
         let results = workers.map(scenarios.iter().collect(), |scenario| {
             let search = searcher.search(scenario, patience, &is_wanted)?;
             has_lead.fetch_or(search.lead.is_some(), Relaxed);
@@ -112,7 +138,12 @@ impl<'a> Driver<'a> {
         });
         let mut results = results.into_iter().collect::<Result<Vec<Search>, RunError>>()?;
         // How many later ones were started depends on the workers.
-        results.truncate(results.iter().position(|search| search.lead.is_some()).map_or(usize::MAX, |at| at + 1));
+        results.truncate(
+            results
+                .iter()
+                .position(|search| search.lead.is_some())
+                .map_or(usize::MAX, |at| at + 1),
+        );
         Ok(results)
     }
 
@@ -133,7 +164,9 @@ impl<'a> Driver<'a> {
         }
         if search.inconclusive > 0 {
             self.hunt.report.stats.inconclusive += search.inconclusive;
-            self.leave(Remaining::StoppedRuns { count: search.inconclusive });
+            self.leave(Remaining::StoppedRuns {
+                count: search.inconclusive,
+            });
         }
         self.varying.extend(&search.varying);
         self.known.add(&search.searched)
@@ -141,7 +174,11 @@ impl<'a> Driver<'a> {
 
     /// A named scenario also gets a whole hunt.
     fn search_named(&mut self, scenario: &Scenario) -> Result<(), HuntError> {
-        let patience = if self.options.effort == Effort::Quick { PATIENCE } else { NAMED_PATIENCE };
+        let patience = if self.options.effort == Effort::Quick {
+            PATIENCE
+        } else {
+            NAMED_PATIENCE
+        };
         let Some(search) = self.search(std::slice::from_ref(scenario), patience, None)?.pop() else {
             return Ok(());
         };
@@ -195,7 +232,8 @@ impl<'a> Driver<'a> {
             let candidates = smaller(&lead.scenario, &self.test.description).into_iter();
             let candidates = candidates.map(|scenario| scenario.normalised(&self.test.description));
             // Shrinking keeps a second thread, so that there is a schedule to compare with.
-            let mut candidates = Vec::from_iter(candidates.filter(|scenario| scenario.threads().len() > 1 && !tried.contains(scenario)));
+            let mut candidates =
+                Vec::from_iter(candidates.filter(|scenario| scenario.threads().len() > 1 && !tried.contains(scenario)));
             candidates.dedup();
             let searches = self.search(&candidates, SHRINKING_PATIENCE, Some(&lead.sign))?;
             tried.extend(candidates.into_iter().take(searches.len()));
@@ -213,34 +251,65 @@ impl<'a> Driver<'a> {
     /// An ordinary hunt of one scenario. With a lead, it only proves and explains that.
     fn hunt_scenario(&mut self, scenario: &Scenario, lead: Option<Lead>) -> Result<(), HuntError> {
         let (was_seen, lead) = (lead.is_some(), lead.and_then(|lead| lead.plan));
-        let (values, is_named) = (self.test.request(RUN, std::slice::from_ref(scenario)), !self.test.description.scenarios.is_empty());
+        let (values, is_named) = (
+            self.test.request(RUN, std::slice::from_ref(scenario)),
+            !self.test.description.scenarios.is_empty(),
+        );
         let options = Options {
-            effort: if is_named && lead.is_none() { self.options.effort } else { Effort::Normal },
+            effort: if is_named && lead.is_none() {
+                self.options.effort
+            } else {
+                Effort::Normal
+            },
             requires_exhaustive: self.options.requires_exhaustive && is_named,
             budget: self.options.budget.map(|budget| budget.max(PROOF_TIME)),
-            earlier: Earlier { sites: self.hunt.handed_on.sites.clone(), ..Earlier::default() }.into(),
+            earlier: Earlier {
+                sites: self.hunt.handed_on.sites.clone(),
+                ..Earlier::default()
+            }
+            .into(),
             previous_run: None,
             scenario: Some(ScenarioHunt { values, lead }),
             ..self.options.clone()
         };
-        let given = Given { journal: Default::default(), footprints: self.footprints, suite: None };
+        let given = Given {
+            journal: Default::default(),
+            footprints: self.footprints,
+            suite: None,
+        };
         let mut own = match hunt_one(self.stage.program.clone(), &options, self.collector, given) {
             Err(HuntError::Interrupted) => return Ok(()),
             hunt => hunt?.0,
         };
         let report = &mut self.hunt.report;
-        let new = options.baseline.as_ref().map_or_else(|| own.report.findings.iter().collect(), |baseline| baseline.new_entries(&own.report.findings));
+        let new = options.baseline.as_ref().map_or_else(
+            || own.report.findings.iter().collect(),
+            |baseline| baseline.new_entries(&own.report.findings),
+        );
         self.has_finding |= new.iter().any(|finding| finding.verdict >= Verdict::Real);
         let is_unexplained = was_seen && own.report.stats.suppressed == 0 && own.report.count(Verdict::Timing) == 0;
-        own.report.stats.remaining.extend(is_unexplained.then_some(Remaining::UnprovenScenarios { count: 1 }));
-        own.report.stats.executions.take_if(|_| !is_named);
+        own.report
+            .stats
+            .remaining
+            .extend(is_unexplained.then_some(Remaining::UnprovenScenarios { count: 1 }));
+        if !is_named {
+            let stats = &mut own.report.stats;
+            (stats.executions, stats.search, stats.candidates, stats.settled) = Default::default();
+        }
         own.report.stats.commands.clear();
         own.report.stats.seconds = 0.0;
         report.stats.take_in(own.report.stats);
         // Each hunt has the earlier findings of the input from the store.
-        report.findings.retain(|known| !own.report.findings.iter().any(|finding| finding.fingerprint == known.fingerprint));
+        report.findings.retain(|known| {
+            !own.report
+                .findings
+                .iter()
+                .any(|finding| finding.fingerprint == known.fingerprint)
+        });
         report.findings.append(&mut own.report.findings);
-        own.report.notices.retain(|notice| !matches!(notice, Notice::Baseline(_)) && !report.notices.contains(notice));
+        own.report
+            .notices
+            .retain(|notice| !matches!(notice, Notice::Baseline(_)) && !report.notices.contains(notice));
         report.notices.append(&mut own.report.notices);
         self.hunt.trouble = self.hunt.trouble.take().or(own.trouble);
         Ok(())
@@ -255,13 +324,21 @@ impl<'a> Driver<'a> {
         let mut notices = Vec::new();
         if let Some((scenario, failure)) = self.serial_failures.first() {
             let count = self.serial_failures.len() as u32;
-            notices.push(GeneratedNotice::SerialFailure { count, scenario: scenario.text(test), failure: failure.clone() });
+            notices.push(GeneratedNotice::SerialFailure {
+                count,
+                scenario: scenario.text(test),
+                failure: failure.clone(),
+            });
             self.leave(Remaining::FailingScenarios { count });
         } else if is_finished && self.counts.tried == 0 {
             notices.push(GeneratedNotice::NoScenario);
             self.leave(Remaining::Error);
         }
-        let varying = self.varying.iter().map(|operation| &test.operations[*operation]).filter(|operation| !operation.is_ignored);
+        let varying = self
+            .varying
+            .iter()
+            .map(|operation| &test.operations[*operation])
+            .filter(|operation| !operation.is_ignored);
         let varying = Vec::from_iter(varying.map(|operation| operation.name.clone()));
         notices.extend((!varying.is_empty()).then_some(GeneratedNotice::VaryingResults(varying)));
         if self.stage.interrupted() {
@@ -279,6 +356,10 @@ impl<'a> Driver<'a> {
         report.notices.extend(notices.into_iter().map(Notice::from));
         report.stats.scenarios = Some(self.counts.plus(report.stats.scenarios.unwrap_or_default()));
         let is_complete = report.stats.remaining.is_empty();
-        report.stats.commands.iter_mut().for_each(|(_, complete)| *complete &= is_complete);
+        report
+            .stats
+            .commands
+            .iter_mut()
+            .for_each(|(_, complete)| *complete &= is_complete);
     }
 }

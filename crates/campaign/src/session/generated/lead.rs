@@ -44,7 +44,9 @@ impl Sign {
         signs.extend(misuses.filter(|kind| !kind.is_hazard()).map(Sign::Misuse));
         match violation(run).and_then(|violation| Some((violation, Executed::of(run, &detection.plan.values)?))) {
             Some((violation, executed)) => signs.push(Sign::Violation(violation, blame(stage, &executed, violation).0)),
-            None if records.freed_twice || !records.ended_early && Outcome::of(run).as_harm().is_some() => signs.push(Sign::Failure(BadEnd::of(run))),
+            None if records.freed_twice || !records.ended_early && Outcome::of(run).as_harm().is_some() => {
+                signs.push(Sign::Failure(BadEnd::of(run)))
+            }
             None => {}
         }
         signs
@@ -52,7 +54,11 @@ impl Sign {
 
     /// Those of a run that has listed the accesses to freed blocks.
     pub fn of_listing(run: &Run) -> Vec<Sign> {
-        run.records.freed_uses.iter().filter_map(|used| Some(Sign::FreedUse(*used.stack.first()?))).collect()
+        run.records
+            .freed_uses
+            .iter()
+            .filter_map(|used| Some(Sign::FreedUse(*used.stack.first()?)))
+            .collect()
     }
 
     pub fn is_same(&self, other: &Sign) -> bool {

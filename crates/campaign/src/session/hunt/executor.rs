@@ -145,7 +145,10 @@ pub(in crate::session) fn hunt_one(
         mut suite,
     } = given;
     // The scenario is no part of the input.
-    program.chosen.values.extend(options.scenario.iter().flat_map(|scenario| scenario.values.clone()));
+    program
+        .chosen
+        .values
+        .extend(options.scenario.iter().flat_map(|scenario| scenario.values.clone()));
     let stage = Stage::new(program, stage_options(&options, suite.as_ref()))?;
     let mut state = State::default();
     state.notices.extend(store.warnings.iter().cloned().map(Notice::Text));
@@ -337,7 +340,9 @@ impl Executor<'_> {
                 directs,
                 ends_early,
             } => work.prove_new(phase, scope, directs, ends_early),
-            Item::Lead => work.follow_lead(phase, trials, &mut self.edges).unwrap_or_else(|error| work.note_error(error)),
+            Item::Lead => work
+                .follow_lead(phase, trials, &mut self.edges)
+                .unwrap_or_else(|error| work.note_error(error)),
             Item::JudgeFailures => work.judge_failures(phase),
             Item::ShortenStalls(allowance) => work.shorten_new_stalls(trials, allowance, phase),
             Item::EndStallSearch => work.end_stall_search(),

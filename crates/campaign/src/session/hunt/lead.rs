@@ -11,8 +11,18 @@ use deadheat_confirm::{Executed, RunError};
 
 impl Work<'_> {
     /// Repeats the run in which the search of scenarios saw something, and hands it to the judge.
-    pub(super) fn follow_lead(&mut self, phase: &mut PhaseOne, trials: &Trials, edges: &mut Edges<'_>) -> Result<(), RunError> {
-        let Some(plan) = self.options.scenario.as_ref().and_then(|scenario| scenario.lead.as_ref()) else {
+    pub(super) fn follow_lead(
+        &mut self,
+        phase: &mut PhaseOne,
+        trials: &Trials,
+        edges: &mut Edges<'_>,
+    ) -> Result<(), RunError> {
+        let Some(plan) = self
+            .options
+            .scenario
+            .as_ref()
+            .and_then(|scenario| scenario.lead.as_ref())
+        else {
             return Ok(());
         };
         if plan.extension.second.keeps_freed_blocks {
@@ -26,9 +36,14 @@ impl Work<'_> {
     /// Gives each proven finding its scenario, with the results of its own run.
     pub(super) fn add_scenarios(&mut self, found: &mut [Found]) {
         for (finding, execution) in found.iter_mut().filter(|_| self.options.scenario.is_some()) {
-            let Some(plan) = execution.as_ref().map(|execution| &execution.plan) else { continue };
+            let Some(plan) = execution.as_ref().map(|execution| &execution.plan) else {
+                continue;
+            };
             match self.stage.run(plan) {
-                Ok(run) => finding.scenario = Executed::of(&run, &plan.values).map(|executed| scenario::of(self.stage, &run, &executed, finding)),
+                Ok(run) => {
+                    finding.scenario = Executed::of(&run, &plan.values)
+                        .map(|executed| scenario::of(self.stage, &run, &executed, finding))
+                }
                 Err(error) => self.note_error(error),
             }
         }

@@ -15,10 +15,10 @@ use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{BadEnd, Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use deadheat_planner::{Allowance, Progress};
+use deadheat_report::Notice;
 use deadheat_report::cause::{self, Sources};
 use deadheat_report::finding::{self, Finding, Report};
 use deadheat_report::notice::{BaselineNotice, Limit};
-use deadheat_report::Notice;
 use deadheat_wire::record::FreedUseKind;
 use std::collections::HashSet;
 
@@ -45,10 +45,15 @@ pub(super) struct Judged {
 /// The failures that are findings of their own, or are attributed to a race.
 pub(super) fn proven_ends(bad: &[BadRun], cases: &[Case], rings: &[CycleCase]) -> Vec<BadEnd> {
     let of_cases = cases.iter().flat_map(|case| &case.bad);
-    let bad = bad.iter().chain(of_cases).chain(rings.iter().flat_map(|ring| &ring.bad));
+    let bad = bad
+        .iter()
+        .chain(of_cases)
+        .chain(rings.iter().flat_map(|ring| &ring.bad));
     let harmful = cases.iter().filter(|case| case.harm.is_some());
     let attributed = harmful.filter_map(|case| case.shown.as_ref());
-    bad.map(BadRun::end).chain(attributed.map(|shown| BadEnd::of(&shown.run))).collect()
+    bad.map(BadRun::end)
+        .chain(attributed.map(|shown| BadEnd::of(&shown.run)))
+        .collect()
 }
 
 impl Judged {
@@ -78,7 +83,13 @@ fn in_every_run<'a>(crash: Option<&'a BadRun>, uses: &'a [Option<BadRun>]) -> im
 }
 
 impl Work<'_> {
-    pub(super) fn report(mut self, judged: Judged, phase: &PhaseOne, progress: &Progress, allowance: Allowance) -> Hunt {
+    pub(super) fn report(
+        mut self,
+        judged: Judged,
+        phase: &PhaseOne,
+        progress: &Progress,
+        allowance: Allowance,
+    ) -> Hunt {
         let Judged {
             candidates,
             cases,
@@ -148,7 +159,8 @@ impl Work<'_> {
         self.add_other_callers(candidates, &mut found, &mut names, allowance);
         self.suppress_found(&mut found, &mut names, phase);
         let hazards = found.extract_if(.., |(f, _)| f.misuse.as_ref().is_some_and(|m| m.kind.is_hazard()));
-        self.state.notices
+        self.state
+            .notices
             .extend(hazards.filter_map(|(f, _)| f.misuse.map(|misuse| Notice::Hazard(Box::new(misuse)))));
         bad_end::leave_out_laid(&mut found, |(f, _)| f);
         self.add_scenarios(&mut found);
@@ -163,14 +175,20 @@ impl Work<'_> {
         self.collector
             .proven(found.iter().map(|(finding, _)| finding), self.progress);
         let findings = self.joined(found);
-        self.state.notices.extend(self.stage.freed_uses.told().iter().map(|seen| {
-            let context = Context::of(&seen.context, seen.freed_use.process);
-            BaselineNotice::FreedUse(Box::new(names.of(&context).freed_use(&seen.freed_use))).into()
-        }));
+        self.state
+            .notices
+            .extend(self.stage.freed_uses.told().iter().map(|seen| {
+                let context = Context::of(&seen.context, seen.freed_use.process);
+                BaselineNotice::FreedUse(Box::new(names.of(&context).freed_use(&seen.freed_use))).into()
+            }));
         let shared = self.unreset_file().map(|file| Notice::SharedFile(file.into()));
         self.state.notices.extend(shared);
         let mut stats = self.stats(&judged, &findings, phase, progress);
-        if let Some(records) = self.stage.first_stopped.get().filter(|_| stats.inconclusive > 0 || !stats.remaining.is_empty())
+        if let Some(records) = self
+            .stage
+            .first_stopped
+            .get()
+            .filter(|_| stats.inconclusive > 0 || !stats.remaining.is_empty())
             && let Some(snapshot) = &records.snapshot
         {
             let context = Context::of(records, snapshot.process);
@@ -182,7 +200,9 @@ impl Work<'_> {
         stats.suppressions.extend(&self.options.suppressions);
         self.state.notices.extend(self.state.suppressed.told());
         if self.searches() {
-            self.state.notices.extend(self.store.report_fixed(self.input, &findings));
+            self.state
+                .notices
+                .extend(self.store.report_fixed(self.input, &findings));
         }
         let mut report = Report {
             version: finding::VERSION,
@@ -227,7 +247,10 @@ impl Work<'_> {
 
     pub(super) fn execution(&self, shown: &Shown) -> Execution {
         let mut plan = shown.plan.clone();
-        self.options.scenario.iter().for_each(|scenario| plan.values.clone_from(&scenario.values));
+        self.options
+            .scenario
+            .iter()
+            .for_each(|scenario| plan.values.clone_from(&scenario.values));
         Execution {
             program: self.input.program,
             input: self.input.hash(),

@@ -321,6 +321,13 @@ impl Examination {
         let (remaining, executions) = (report.stats.remaining.clone(), report.stats.executions);
         let status = match (!has_findings, remaining.is_empty()) {
             (false, _) => TestStatus::Findings,
+            (true, false)
+                if remaining
+                    .iter()
+                    .any(|left| matches!(left, Remaining::FailingScenarios { .. })) =>
+            {
+                TestStatus::FailedByItself
+            }
             (true, false) => TestStatus::Incomplete,
             (true, true) if first.threaded => TestStatus::Clean,
             (true, true) => TestStatus::SingleThreaded,
@@ -328,7 +335,12 @@ impl Examination {
         self.conclude(status, remaining);
         self.result.scenarios = report.stats.scenarios;
         self.note_executed(first.executed);
-        let is_own = |notice: &mut Notice| matches!(notice, Notice::Baseline(_) | Notice::Generated(_) | Notice::MinimisationCut);
+        let is_own = |notice: &mut Notice| {
+            matches!(
+                notice,
+                Notice::Baseline(_) | Notice::Generated(_) | Notice::MinimisationCut
+            )
+        };
         self.result.notices = report.notices.extract_if(.., is_own).filter(is_worth_noting).collect();
         self.result
             .notices

@@ -1,0 +1,160 @@
+//! Generated tests of correct structures, and of structures with one bug each.
+
+use deadheat_api::{Payload, Test};
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicU8, Ordering::SeqCst};
+use std::sync::{Mutex, OnceLock, RwLock, mpsc};
+use std::task::{Poll, Waker};
+
+#[test]
+fn correct_queue() {
+    Test::new(|| Mutex::new(VecDeque::new()))
+        .op_with("push", |queue, item: Payload| queue.lock().unwrap().push_back(item))
+        .op("pop", |queue| queue.lock().unwrap().pop_front())
+        .op("len", |queue| queue.lock().unwrap().len())
+        .model(VecDeque::new, |model| {
+            model
+                .op_with("push", |queue, item: Payload| queue.push_back(item))
+                .op("pop", VecDeque::pop_front)
+        })
+        .run();
+}
+
+#[test]
+fn correct_channel() {
+    Test::pair(mpsc::channel)
+        .first("tx", |tx| {
+            tx.cloneable()
+                .op_with("send", |tx, item: Payload| tx.send(item).is_ok())
+        })
+        .second("rx", |rx| {
+            rx.op("recv", |rx| rx.recv()).op("try_recv", |rx| rx.try_recv())
+        })
+        .run();
+}
+
+#[test]
+fn correct_rendezvous() {
+    Test::pair(|| mpsc::sync_channel(0))
+        .first("tx", |tx| {
+            tx.cloneable()
+                .op_with("send", |tx, item: Payload| tx.send(item).is_ok())
+        })
+        .second("rx", |rx| rx.op("recv", |rx| rx.recv()))
+        .run();
+}
+
+#[test]
+fn correct_lock() {
+    Test::new(|| RwLock::new(Payload::new(0)))
+        .guard(
+            "read",
+            |lock| lock.read().unwrap(),
+            |guard| guard.op("get", |guard| guard.get()),
+        )
+        .try_guard(
+            "try_read",
+            |lock| lock.try_read().ok(),
+            |guard| guard.op("get", |guard| guard.get()),
+        )
+        .guard(
+            "write",
+            |lock| lock.write().unwrap(),
+            |guard| guard.op_with("set", |guard, value: Payload| **guard = value),
+        )
+        .run();
+}
+
+#[test]
+fn correct_once() {
+    Test::new(OnceLock::new)
+        .op_with("set", |cell, value: Payload| cell.set(value))
+        .op_with("get_or_init", |cell, value: Payload| cell.get_or_init(|| value))
+        .op("get", |cell| cell.get())
+        .op("wait", |cell| cell.wait())
+        .run();
+}
+
+fn increment(counter: &AtomicU8) {
+    let old = counter.load(SeqCst);
+    counter.store(old + 1, SeqCst);
+}
+
+#[test]
+fn lost_update() {
+    Test::new(AtomicU8::default)
+        .op("increment", increment)
+        .op("get", |counter| counter.load(SeqCst))
+        .run();
+}
+
+fn try_increment(counter: &Mutex<u8>) -> bool {
+    counter.try_lock().map(|mut value| *value += 1).is_ok()
+}
+
+#[test]
+fn contended() {
+    Test::new(Mutex::default).op("try_increment", try_increment).run();
+}
+
+#[test]
+fn correct_with_an_exemption() {
+    Test::new(Mutex::default)
+        .op("try_increment", try_increment)
+        .op("get", |counter| *counter.lock().unwrap())
+        .may_fail("try_increment", "false")
+        .run();
+}
+
+/// Its future does not check the flag again after it has stored its waker.
+#[derive(Default)]
+struct Event(AtomicBool, Mutex<Option<Waker>>);
+
+#[test]
+fn lost_wake_up() {
+    Test::new(Event::default)
+        .op("set", |event| {
+            event.0.store(true, SeqCst);
+            event.1.lock().unwrap().take().map(Waker::wake);
+        })
+        .future("wait", |event| {
+            poll_fn(|context| {
+                if event.0.load(SeqCst) {
+                    return Poll::Ready(());
+                }
+                *event.1.lock().unwrap() = Some(context.waker().clone());
+                Poll::Pending
+            })
+        })
+        .run();
+}
+
+#[derive(Default)]
+struct Slot(AtomicPtr<Payload>);
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        if !self.0.get_mut().is_null() {
+            drop(unsafe { Box::from_raw(*self.0.get_mut()) });
+        }
+    }
+}
+
+#[test]
+fn leak() {
+    Test::new(Slot::default)
+        .op_with("fill", |slot, value: Payload| {
+            if slot.0.load(SeqCst).is_null() {
+                slot.0.store(Box::into_raw(Box::new(value)), SeqCst);
+            }
+        })
+        .run();
+}
+
+#[test]
+fn serial_panic() {
+    Test::new(|| Mutex::new(vec![1]))
+        .op("pop", |stack| stack.lock().unwrap().pop().expect("it is empty"))
+        .run();
+}
