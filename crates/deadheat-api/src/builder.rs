@@ -130,7 +130,7 @@ impl<S: Sync + 'static, P> Test<S, P> {
 
     /// A sequential model, whose results take the place of those of serial runs. They are compared as `Debug` prints them.
     ///
-    /// List each operation that changes the structure. The model does not apply to a serial run in which a call blocks.
+    /// List each operation that changes the structure. The model does not apply to a serial run with a blocked call or a future.
     #[track_caller]
     pub fn model<M: 'static>(
         mut self,
@@ -144,7 +144,11 @@ impl<S: Sync + 'static, P> Test<S, P> {
         })
         .operations
         {
-            let operation = definition.named(&name).pop().expect("the operation itself comes last");
+            let operation = definition.named(&name)[0];
+            assert!(
+                definition.description.operations[operation].name == name,
+                "a model cannot list the future `{name}`"
+            );
             assert!(
                 definition.description.operations[operation].arguments == domains,
                 "the model's `{name}` takes other arguments"

@@ -108,15 +108,17 @@ impl Definition {
         self.bodies.push(body);
     }
 
-    /// The numbers of the operation with this name and of its variants, if it is a future.
+    /// The number of the operation with this name, or those of the polls of the future with it.
     #[track_caller]
     pub fn named(&self, name: &str) -> Vec<usize> {
         let test = &self.description;
-        let Some(own) = test.find(name) else {
-            let names: Vec<&str> = test.operations.iter().map(|operation| &*operation.name).collect();
-            panic!("the test has no operation `{name}` so far, only {}", names.join(", "));
-        };
-        let variants = [".poll", ".await"].map(|variant| test.find(&format!("{name}{variant}")));
-        variants.into_iter().flatten().chain([own]).collect()
+        let own = ["", ".poll", ".await"].map(|variant| test.find(&format!("{name}{variant}")));
+        let names: Vec<&str> = test.operations.iter().map(|operation| &*operation.name).collect();
+        assert!(
+            own.iter().any(Option::is_some),
+            "the test has no operation `{name}` so far, only {}",
+            names.join(", ")
+        );
+        own.into_iter().flatten().collect()
     }
 }

@@ -52,6 +52,8 @@ struct Specification<'a> {
     definition: &'a Arc<Definition>,
     patience: Duration,
     known: HashMap<Scenario, Option<SerialRuns>>,
+    /// The report of a serial run that has panicked.
+    panic: Option<String>,
 }
 
 impl Specification<'_> {
@@ -65,6 +67,10 @@ impl Specification<'_> {
                 Log::new(None, scenario.calls().count()),
                 self.patience,
             );
+            if let Some((_, message)) = history.panic() {
+                let failure = format!("a serial run panics: {message}");
+                self.panic = Some(report(&failure, &self.definition.description, scenario, &history));
+            }
             (history.leaked.is_some() && history.panic().is_none()).then_some(history)
         };
         self.known
@@ -98,11 +104,13 @@ pub(crate) fn stress(definition: &Arc<Definition>) -> Result<(), String> {
         definition,
         patience,
         known: HashMap::new(),
+        panic: None,
     });
     let (scenarios, mut executions) = (scenarios(test), 0);
     let is_late = |executions: usize| executions > 0 && begun.elapsed() > DURATION;
     for scenario in &scenarios {
         if is_late(executions) || specifications[0].runs(scenario).is_none() {
+            specifications[0].panic.take().map_or(Ok(()), Err)?;
             continue;
         }
         for _ in 0..EXECUTIONS.div_ceil(scenarios.len()) {
@@ -120,7 +128,7 @@ pub(crate) fn stress(definition: &Arc<Definition>) -> Result<(), String> {
                 failures.collect::<Option<Vec<_>>>()?.pop().map(String::from)
             });
             if let Some(failure) = failure {
-                return Err(report(&failure, &check));
+                return Err(report(&failure, test, scenario, &history));
             }
             executions += 1;
             if is_late(executions) {
@@ -130,7 +138,7 @@ pub(crate) fn stress(definition: &Arc<Definition>) -> Result<(), String> {
     }
     if executions == 0 {
         eprintln!(
-            "deadheat-api: no scenario was run, because serial runs block or panic; `cargo deadheat test` can run those that block"
+            "deadheat-api: no scenario was run, because serial runs block; `cargo deadheat test` can run those that block"
         );
     }
     Ok(())
@@ -180,14 +188,14 @@ fn execute(definition: &Arc<Definition>, scenario: &Scenario) -> (History, Optio
     )
 }
 
-fn report(failure: &str, check: &Check<'_>) -> String {
-    let mut cells = vec![Vec::new(); check.scenario.parts.len()];
-    for ((part, call), entry) in check.scenario.calls().zip(&check.history.entries) {
-        cells[part].push(table::cell(&call.text(check.test), &entry.outcome));
+fn report(failure: &str, test: &Description, scenario: &Scenario, history: &History) -> String {
+    let mut cells = vec![Vec::new(); scenario.parts.len()];
+    for ((part, call), entry) in scenario.calls().zip(&history.entries) {
+        cells[part].push(table::cell(&call.text(test), &entry.outcome));
     }
     format!(
         "{failure}\n\n{}\n\nTo try only this scenario, add: .scenario({:?})\n`cargo deadheat test` shrinks it and shows the schedule.",
         table::lines(&cells).join("\n"),
-        check.scenario.text(check.test)
+        scenario.text(test)
     )
 }

@@ -150,6 +150,13 @@ fn apply_model(definition: &Definition, scenario: &Scenario, made: &[usize], log
     };
     let (mut model, ledger) = (construct(), &*Box::leak(Box::new(Counter::new(0))));
     let calls = Vec::from_iter(scenario.calls().map(|(_, call)| call));
+    if calls.iter().any(|call| {
+        definition.description.operations[call.operation]
+            .name
+            .ends_with(".start")
+    }) {
+        return;
+    }
     for (number, call) in made
         .iter()
         .map(|number| (*number, calls[*number]))

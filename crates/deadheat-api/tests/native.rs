@@ -89,3 +89,12 @@ fn a_payload_notices_its_second_drop() {
     // SAFETY: a payload's memory is never freed.
     drop(unsafe { std::ptr::read(&payload) });
 }
+
+#[test]
+#[should_panic(expected = "a serial run panics: it is empty")]
+fn a_panic_in_a_serial_run_fails_the_test() {
+    queue()
+        .op("take", |queue| queue.lock().unwrap().pop_front().expect("it is empty"))
+        .scenario("take() | push(1)")
+        .run();
+}

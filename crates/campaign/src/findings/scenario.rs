@@ -1,6 +1,6 @@
 //! The scenario of a finding in a generated test, and the operations to which its violation is attributed.
 
-use deadheat_api::protocol::check::Verdict;
+use deadheat_api::protocol::check::{Verdict, is_failure};
 use deadheat_api::protocol::description::Description;
 use deadheat_api::protocol::history::{self, History};
 use deadheat_confirm::{Executed, Run, Stage};
@@ -11,8 +11,6 @@ use std::collections::BTreeSet;
 /// The most outcomes of serial runs, and the most exemptions, that a finding keeps.
 const MAX_ALLOWED: usize = 64;
 const MAX_EXEMPTIONS: usize = 2;
-/// How the results begin that usually mean "not now".
-const FAILURES: [&str; 8] = ["None", "false", "Err", "Retry", "Empty", "Full", "nullopt", "null"];
 
 /// What the serial runs have against a run.
 pub fn violation(run: &Run) -> Option<Violation> {
@@ -43,7 +41,9 @@ fn beginning(result: &str) -> &str {
 fn rule_name(test: &Description, operation: usize) -> &str {
     let name = &*test.operations[operation].name;
     let future = name.strip_suffix(".poll").or(name.strip_suffix(".await"));
-    future.filter(|future| test.find(future).is_some()).unwrap_or(name)
+    future
+        .filter(|future| test.find(&format!("{future}.start")).is_some())
+        .unwrap_or(name)
 }
 
 /// The single rules with which wrong results would pass. Those that hide least come first.
@@ -60,8 +60,7 @@ fn exemptions(stage: &Stage, executed: &Executed) -> Vec<Exemption> {
             continue;
         };
         let (operation, result) = (rule_name(test, own).to_owned(), beginning(result).to_owned());
-        let is_failure = FAILURES.iter().any(|start| result.starts_with(start));
-        if is_failure
+        if is_failure(&result)
             && tried.insert((own, Some(result.clone())))
             && passes(&|rules| rules.operations[own].failures.push(result.clone()))
         {
@@ -119,18 +118,27 @@ pub fn blame(stage: &Stage, executed: &Executed, violation: Violation) -> (Vec<S
     (blamed.into_iter().collect(), exemptions)
 }
 
-/// For each serial run with the same results, a pair of calls whose order in real time it does not keep.
+/// Pairs of calls in their order in real time, of which each serial run with the same results reverses one.
 fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
     let is_before = |a: Option<u64>, b: Option<u64>| a.zip(b).is_some_and(|(a, b)| a < b);
-    let broken = |run: &History| {
-        let mut pairs = (0..run.entries.len()).flat_map(|a| (0..run.entries.len()).map(move |b| (a, b)));
-        pairs.find(|&(a, b)| {
-            is_before(history.entries[a].returned, history.entries[b].called)
-                && is_before(run.entries[b].called, run.entries[a].called)
-        })
-    };
-    let same = serial.iter().filter(|run| outcomes(run) == outcomes(history));
-    same.filter_map(broken).collect::<BTreeSet<_>>().into_iter().collect()
+    let reverses = |run: &History, &(a, b): &(usize, usize)| is_before(run.entries[b].called, run.entries[a].called);
+    let calls = 0..history.entries.len();
+    let mut pairs = Vec::from_iter(calls.clone().flat_map(|a| calls.clone().map(move |b| (a, b))));
+    pairs.retain(|&(a, b)| is_before(history.entries[a].returned, history.entries[b].called));
+    let (mut left, mut chosen) = (
+        Vec::from_iter(serial.iter().filter(|run| outcomes(run) == outcomes(history))),
+        Vec::new(),
+    );
+    loop {
+        let counted = pairs
+            .iter()
+            .map(|pair| (left.iter().filter(|run| reverses(run, pair)).count(), *pair));
+        let Some((1.., pair)) = counted.max() else {
+            return chosen;
+        };
+        left.retain(|run| !reverses(run, &pair));
+        chosen.push(pair);
+    }
 }
 
 /// The scenario of a run that shows this finding.

@@ -53,6 +53,9 @@ impl Generated {
                 continue;
             };
             history.add(note, *number, text, time);
+            if let (Note::Panic, Some(entry)) = (note, history.entries.get_mut(at)) {
+                entry.returned = Some(time);
+            }
             if let (Note::Call | Note::Return, Some(path)) = (note, paths.get_mut(at)) {
                 *path = points.saturating_sub(*path);
             }

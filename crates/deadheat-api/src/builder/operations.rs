@@ -6,8 +6,7 @@ use crate::future::{PENDING, block_on, poll_once};
 use crate::protocol::description::Kind;
 use std::fmt::Debug;
 use std::future::Future;
-use std::pin::{Pin, pin};
-use std::sync::Arc;
+use std::pin::Pin;
 use std::task::Poll;
 
 /// Gets the receiver of this kind from a thread's holdings.
@@ -117,7 +116,8 @@ impl Scope {
         self.within(guard, &name, list)
     }
 
-    /// Adds `NAME`, which awaits the future, and `NAME.start`, which leaves it to `NAME.poll`, `NAME.await` and `NAME.drop`.
+    /// Adds `NAME.start`, which leaves the future to `NAME.poll`, `NAME.await` and `NAME.drop`. It is a call of its own, because making a
+    /// future can have an effect.
     #[track_caller]
     pub fn future<T: 'static, A: Argument, F: Future<Output: Debug> + 'static>(
         mut self,
@@ -126,11 +126,6 @@ impl Scope {
         access: Access<T>,
         start: impl Fn(T, A) -> F + Send + Sync + 'static,
     ) -> Scope {
-        let start = Arc::new(start);
-        let awaited = start.clone();
-        self.call(name, consumes, access, move |receiver, argument| {
-            block_on(pin!(awaited(receiver, argument)))
-        });
         let (kind, started) = (self.kind, self.definition.add_kind(Kind::Guard, None));
         let body: Body = Box::new(move |holdings, numbers| {
             let future = start(access(holdings, kind)?, A::from_numbers(numbers));

@@ -40,6 +40,7 @@ pub struct Check<'a> {
     /// What happened.
     pub history: &'a History,
     /// Whether a call must see what returned before it began in another thread. A stale read may not, unless the program orders the two.
+    /// If not, a concurrent call may also fail because it has missed an effect.
     pub is_real_time: bool,
 }
 
@@ -80,12 +81,16 @@ impl Check<'_> {
     /// The calls with a result that lets them count as not made.
     fn failed_calls(&self) -> Vec<usize> {
         let entries = self.scenario.calls().zip(&self.history.entries).enumerate();
-        let failed = entries.filter(|(_, ((_, call), entry))| match &entry.outcome {
-            Outcome::Returned(result) => self.test.operations[call.operation]
-                .failures
-                .iter()
-                .any(|start| result.starts_with(start)),
-            _ => false,
+        let failed = entries.filter(|(_, ((part, call), entry))| {
+            let Outcome::Returned(result) = &entry.outcome else {
+                return false;
+            };
+            let may_be_stale = !self.is_real_time && (1..self.scenario.suffix()).contains(part);
+            may_be_stale && is_failure(result)
+                || self.test.operations[call.operation]
+                    .failures
+                    .iter()
+                    .any(|start| result.starts_with(start))
         });
         failed.map(|(number, _)| number).collect()
     }
@@ -131,6 +136,13 @@ impl Check<'_> {
         };
         has_same_results && (!self.is_real_time || keeps_order())
     }
+}
+
+/// Whether a result usually means "not now".
+pub fn is_failure(result: &str) -> bool {
+    ["None", "false", "Err", "Retry", "Empty", "Full", "nullopt", "nullptr"]
+        .iter()
+        .any(|start| result.starts_with(start))
 }
 
 /// The operations whose results differ between two serial runs of the same order, as addresses and hash orders do.

@@ -63,7 +63,7 @@ impl<'a> Generator<'a> {
             .filter(|kind| test.kinds[*kind] == Kind::Guard);
         while let Some(kind) = guard {
             // A guard that is released at once shows little.
-            let may_release = calls.len() > 1 || self.below(4) == 0;
+            let may_release = calls.len() > 1 || self.below(2) == 0;
             let must_release = calls.len() > GUARD_CALLS || calls.len() > 1 && self.below(2) == 0;
             let wanted = self
                 .choose(|receiver, consumes| receiver == kind && if consumes { may_release } else { !must_release });

@@ -6,7 +6,7 @@ use crate::predict::detection::{self, Detection, Examined, Passes};
 use crate::program::site_index::SiteIndex;
 use crate::search::{scripted, summary};
 use deadheat_api::protocol::check::{Verdict, varying_operations};
-use deadheat_api::protocol::history::History;
+use deadheat_api::protocol::history::{self, History};
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_api::protocol::{PROBE, RUN};
 use deadheat_confirm::{GeneratedTest, Outcome, RunError, Stage};
@@ -58,10 +58,16 @@ pub(super) struct Probes {
     pub failures: Vec<(Scenario, String)>,
 }
 
-/// Whether a call began before an earlier one had ended, or ended only after a later one began.
+/// Whether two calls overlap, up to the first that panics.
 fn has_overlap(run: &History) -> bool {
     let mut calls = Vec::from_iter(run.entries.iter().filter(|entry| entry.called.is_some()));
     calls.sort_by_key(|entry| entry.called);
+    let end = calls
+        .iter()
+        .filter(|entry| matches!(entry.outcome, history::Outcome::Panicked(_)))
+        .filter_map(|entry| entry.returned)
+        .min();
+    calls.retain(|entry| end.is_none() || entry.called < end);
     calls
         .windows(2)
         .any(|pair| pair[0].returned.is_none() || pair[0].returned > pair[1].called)
