@@ -5,6 +5,7 @@
 
 pub mod collector;
 mod continuation;
+pub mod flaky;
 mod generated;
 pub mod hunt;
 mod shares;

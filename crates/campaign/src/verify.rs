@@ -16,6 +16,7 @@ use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::{Outcome, Program, Stage, StageOptions};
 use deadheat_model::{AccessKind, HarmKind, SiteKind, Verdict};
 use deadheat_report::finding::Access;
+use deadheat_report::names;
 use deadheat_report::verification::{Answer, Verification, needs_failure_search};
 use deadheat_report::{Finding, Notice, Trouble, cause};
 use deadheat_wire::record::Module;
@@ -180,13 +181,18 @@ fn moved(access: &Access, sites: &SiteIndex) -> Option<Access> {
         AccessKind::Read => !kind.writes() || kind == SiteKind::ReadWrite,
         AccessKind::Write | AccessKind::ReadWrite => kind.writes() && kind != SiteKind::Free,
     };
+    // Stored names are demangled, or not if an earlier version stored them.
+    let function = names::demangled(&access.function);
+    let is_in_function = |new: &Statement| {
+        let rest = function.strip_prefix(&*names::demangled(&new.function));
+        rest.is_some_and(|rest| !rest.starts_with(|c: char| c.is_alphanumeric() || c == '_'))
+    };
     let fits = |new: &&Statement| {
         new.line > 0
             && has_kind(new.kind)
             && new.kind.is_atomic() == access.atomic
-            && access.function.starts_with(&new.function)
-            && !access.function[new.function.len()..].starts_with(|c: char| c.is_alphanumeric() || c == '_')
             && name(&new.file) == name(&access.file)
+            && is_in_function(new)
     };
     let distance = |new: &&Statement| (new.column != access.column, new.line.abs_diff(access.line));
     let new = sites.all().filter(fits).min_by_key(distance)?;

@@ -14,6 +14,7 @@
 mod attempts;
 mod stall;
 mod story;
+mod window;
 
 pub use crate::outcome::shown::{Story, Swap};
 pub use story::averted;
@@ -437,6 +438,9 @@ impl Minimiser<'_> {
             let process = traced.records.processes.iter().position(|p| p.name == needed.process);
             let mut story = Story::of(traced, process.unwrap_or(minimal.story.process), minimal.story.runs);
             story.swap = of_switch(&story, needed, outcome);
+            if story.is_unserialisable() {
+                story.window = self.window(&attempts.plan, kept, n, &story)?;
+            }
             if minimal.story.swap.is_none() || story.is_unserialisable() {
                 minimal.story = story;
                 passing = Some((without, other.records.schedule_hash()));

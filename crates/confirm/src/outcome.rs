@@ -5,6 +5,7 @@ pub mod ends;
 pub mod freed_use;
 pub mod misuse;
 pub(crate) mod ordinary_ends;
+pub mod panic;
 pub mod shown;
 
 use crate::outcome::freed_use::FreedUsePlace;
@@ -116,8 +117,8 @@ impl Outcome {
         };
         match end {
             // Of a failed test the harness prints what it kept of the standard error.
-            End::Exit(PANICKED) => panic(&stderr)
-                .or_else(|| panic(&run.stdout.text()))
+            End::Exit(PANICKED) => panic::cause(&stderr)
+                .or_else(|| panic::cause(&run.stdout.text()))
                 .map_or(Outcome::Exit(PANICKED), Outcome::Panic),
             End::Exit(status) => match run.client.as_ref().and_then(failure) {
                 Some(told) if status == 0 => Outcome::Client(told),
@@ -127,7 +128,7 @@ impl Outcome {
                 },
             },
             End::Signal(libc::SIGABRT) => {
-                if let Some(told) = panic(&stderr) {
+                if let Some(told) = panic::cause(&stderr) {
                     return Outcome::Panic(told);
                 }
                 let asserted = ended.and_then(|e| e.assertion.clone());
@@ -239,24 +240,6 @@ fn uncaught(stderr: &str) -> Option<String> {
         .and_then(|l| l.trim().strip_prefix("what():"))
         .map(|w| format!(": {}", w.trim()));
     Some(format!("{first}{}", what.unwrap_or_default()))
-}
-
-/// Place and message of the last Rust panic: `thread 'NAME' (ID) panicked at FILE:LINE:COLUMN:`, and the next line.
-fn panic(text: &str) -> Option<String> {
-    let mut lines = text.lines().rev();
-    let mut message = None;
-    loop {
-        let line = lines.next()?.trim();
-        let place = line
-            .strip_prefix("thread '")
-            .and_then(|rest| rest.split_once(" panicked at "));
-        if let Some((_, place)) = place {
-            let place = place.trim_end_matches(':');
-            let message = message.filter(|m: &&str| !m.is_empty() && !m.starts_with("note: run with"));
-            return Some(message.map_or(place.into(), |m| format!("{place}: {m}")));
-        }
-        message = Some(line);
-    }
 }
 
 /// The name of a signal.

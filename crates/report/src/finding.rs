@@ -196,6 +196,7 @@ pub struct Access {
     /// Column, from 1; 0 unknown.
     pub column: u32,
     /// Function, demangled.
+    #[serde(serialize_with = "crate::names::serialize")]
     pub function: String,
     /// What the statement does.
     #[schemars(schema_with = "schema::access_kind")]
@@ -228,6 +229,7 @@ pub struct Thread {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// Function that it started in, or the outermost one known.
+    #[serde(serialize_with = "crate::names::serialize_optional")]
     pub start: Option<String>,
     /// Number of its creator.
     pub parent: Option<u32>,
@@ -239,6 +241,7 @@ pub struct Thread {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Frame {
     /// Function, demangled; or the address if nothing is known.
+    #[serde(serialize_with = "crate::names::serialize")]
     pub function: String,
     /// Source file; empty if unknown.
     pub file: String,
@@ -385,6 +388,18 @@ pub struct Swap {
     /// Number of the second event in `passing`.
     #[serde(default, skip_serializing_if = "none")]
     pub second_in_passing: u32,
+    /// Where the window for the preemption opens, if that is at another object than these two events use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub window: Option<Box<Window>>,
+}
+
+/// The run passes if a thread is preempted before one event, and fails if it is preempted after it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Window {
+    /// That event.
+    pub opens: Event,
+    /// The other thread's next event at the same object.
+    pub observes: Event,
 }
 
 fn none(count: &u32) -> bool {

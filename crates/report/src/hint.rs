@@ -5,7 +5,7 @@ use crate::evidence::without_description;
 use crate::finding::{Access, Event, Finding, Frame, Lock, Waiting};
 use crate::location::user_frame;
 use crate::story::who;
-use crate::words;
+use crate::{reading, words};
 use deadheat_model::{AccessKind, Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
 use std::collections::BTreeSet;
 
@@ -28,6 +28,23 @@ fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<String> {
     }
     if let Some(weak) = &finding.weak_memory {
         return weak.remedies();
+    }
+    if let Some(window) = finding.window_in_dependency() {
+        let (function, before, after) = (
+            window.function(),
+            reading::place(window.before),
+            reading::place(window.after),
+        );
+        return vec![format!(
+            "another thread runs inside {function}, between {before} and {after}; if the call is meant to be atomic, the bug is in that library"
+        )];
+    }
+    if let Some(events) = finding.window_events() {
+        let (thread, other) = (who(events[0].thread), who(events[1].thread));
+        let [opens, observes, late] = events.map(|event| event.at.as_ref().map(Frame::place).unwrap_or_default());
+        return vec![format!(
+            "{other} continues at {observes} as soon as {thread} has passed {opens}, but it needs {thread} to have passed {late}"
+        )];
     }
     let hint = match (finding.kind, &finding.accesses[..], &finding.misuse) {
         _ if finding.verdict == Verdict::Suspected => None,

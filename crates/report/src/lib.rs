@@ -14,6 +14,7 @@
 //! - [`interval`]: how probable it is that a run shows a finding;
 //! - [`test_result`]: the result of each test of a suite;
 //! - [`scenario`]: the scenarios of generated tests;
+//! - [`flaky`]: what the failure of a flaky test depends on;
 //! - [`table`]: many programs, a line each;
 //! - [`coverage`]: which ways a program's branches went;
 //! - [`terminal`], [`sarif`], [`junit`], [`html`], [`format`]: the same report for different readers.
@@ -29,10 +30,12 @@ pub mod completeness;
 pub mod confidence;
 pub mod coverage;
 pub mod debugger;
+mod dependency;
 mod evidence;
 pub mod executions;
 pub mod exit;
 pub mod finding;
+pub mod flaky;
 pub mod format;
 pub mod freed_block;
 mod hint;

@@ -16,6 +16,8 @@ const DEFAULT_ARGUMENTS: [&str; 8] = [
 
 /// How deeply a `requires` clause may be nested in names and template arguments.
 const MAX_OPEN_LISTS: usize = 4;
+/// The places at which such a clause is tried to end.
+const MAX_CLAUSE_ENDS: usize = 32;
 
 /// A function's qualified name, without return type, parameters and template arguments.
 pub fn function(name: &str) -> String {
@@ -133,7 +135,7 @@ fn unbracketed(text: &str) -> impl Iterator<Item = (usize, char)> {
 /// cpp_demangle does not know constrained template parameters (`Tk`). Read as non-type parameters (`Tn`) they give the right
 /// name, but may shift the references in the parameter list, which is therefore left out. It does not know
 /// `requires` clauses (`Q`) either, so the symbol is cut there and its open lists are closed.
-pub(crate) fn demangled(name: &str) -> Cow<'_, str> {
+pub fn demangled(name: &str) -> Cow<'_, str> {
     if !name.starts_with("_Z") {
         return name.into();
     }
@@ -153,14 +155,49 @@ pub(crate) fn demangled(name: &str) -> Cow<'_, str> {
         rest = &rest[piece.len()..];
     }
     let options = cpp_demangle::DemangleOptions::new().no_params().no_return_type();
+    if let Some(whole) = rest.strip_prefix('Q').and_then(|clause| with_clause(&symbol, clause)) {
+        return function(&whole).into();
+    }
+    // What is local to a function comes after the clause.
+    symbol.replace_range(2..2 + symbol[2..].bytes().take_while(|byte| *byte == b'Z').count(), "");
     let closed = (0..=MAX_OPEN_LISTS).map(|open| format!("{symbol}{}vv", "E".repeat(open)));
-    let mut candidates = std::iter::once(symbol.clone()).chain(closed);
+    // Failing that, the name ends before one of its template argument lists.
+    let lists = symbol.rmatch_indices('I').take(MAX_CLAUSE_ENDS);
+    let heads = lists.flat_map(|(at, _)| ["Ev", "v"].map(|end| format!("{}{end}", &symbol[..at])));
+    let mut candidates = std::iter::once(symbol.clone()).chain(closed).chain(heads);
     let parsed = candidates.find_map(|symbol| cpp_demangle::Symbol::new(symbol).ok());
     let text = parsed.and_then(|symbol| symbol.demangle_with_options(&options).ok());
     text.map_or(name.into(), |text| match text.find('<') {
         Some(_) => format!("{}<…>", outside_brackets(&text)).into(),
         None => text.into(),
     })
+}
+
+/// Demangles a name that goes on after its `requires` clause, as that of a lambda does. The clause is read as a template argument,
+/// and may end at any `E`.
+fn with_clause(before: &str, clause: &str) -> Option<String> {
+    let options = cpp_demangle::DemangleOptions::new().no_params().no_return_type();
+    let mut ends = clause
+        .match_indices('E')
+        .take(MAX_CLAUSE_ENDS)
+        .filter(|_| before[2..].contains('Z'));
+    ends.find_map(|(end, _)| {
+        let symbol = cpp_demangle::Symbol::new(format!("{before}X{}E{}", &clause[..end], &clause[end..])).ok()?;
+        symbol.demangle_with_options(&options).ok()
+    })
+}
+
+/// Writes a function's name into JSON, demangled.
+pub(crate) fn serialize<S: serde::Serializer>(name: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&demangled(name))
+}
+
+/// The same for a name that may be missing.
+pub(crate) fn serialize_optional<S: serde::Serializer>(
+    name: &Option<String>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serde::Serialize::serialize(&name.as_deref().map(demangled), serializer)
 }
 
 /// A library's type, from its outermost namespace and its name in DWARF: `std::vector<int>`, `Mutex<i64>`.

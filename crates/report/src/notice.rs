@@ -50,6 +50,8 @@ pub enum Notice {
         /// The command or option that makes it so.
         with: String,
     },
+    /// The program reads random numbers.
+    FixedRandomness,
     /// The program has no debug information.
     NoDebugInformation,
     /// `confirm` found nothing to confirm.
@@ -333,6 +335,9 @@ impl fmt::Display for Notice {
                 f,
                 "proven races that were not run in both orders to look for a failure, because the runs are long: \
                  {races}; a budget over a minute runs all of them"
+            ),
+            Notice::FixedRandomness => f.write_str(
+                "the program reads random numbers, which were the same in every run; `deadheat flaky` varies them",
             ),
             Notice::HandOffsSampled => f.write_str(
                 "pairs that a hand-off orders are listed for the beginning of the runs only; `deadheat detect` lists \

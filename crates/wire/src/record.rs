@@ -591,6 +591,8 @@ pub enum Notice {
         /// The file or call that is the cause.
         place: String,
     },
+    /// The program has read random numbers, which the plan has fixed.
+    ReadsRandomness,
 }
 
 /// Code whose synchronisation the runtime cannot see.

@@ -6,7 +6,7 @@ use crate::program::context::Context;
 use crate::program::hash::Fnv;
 use deadheat_confirm::candidate::BadRun;
 use deadheat_confirm::ends::stalled::{is_stalled_failure, stall_ms};
-use deadheat_confirm::outcome::Outcome;
+use deadheat_confirm::outcome::{Outcome, panic};
 use deadheat_model::{Evidence, FindingKind, Harm, HarmKind, ObjectKind, Verdict, WaitReason};
 use deadheat_report::finding::{self, Finding, Frame};
 use deadheat_report::task::Task;
@@ -256,7 +256,7 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
             .collect(),
     };
     // The name does not depend on whether the execution was minimised.
-    let fingerprint = fingerprint(named_kind, &stacks, Some(&text_of(&bad.harm, &bad.outcome)));
+    let fingerprint = fingerprint(named_kind, &stacks, Some(&text_of(bad)));
     let (threads, threads_left_out) = bounded(threads, &ring);
     let story = crate::findings::story::of(names, &bad.shown);
     Finding {
@@ -309,9 +309,17 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
 }
 
 /// What of a harm is the same in every run: no address.
-fn text_of(harm: &Harm, outcome: &Outcome) -> String {
-    match outcome {
+fn text_of(bad: &BadRun) -> String {
+    let run = &bad.shown.run;
+    // Earlier releases reported the last panic, and fingerprints must not change.
+    let last_panic = || {
+        panic::all(&run.stderr.text())
+            .pop()
+            .or_else(|| panic::all(&run.stdout.text()).pop())
+    };
+    match &bad.outcome {
         Outcome::Signal { signal, .. } => format!("signal {signal}"),
-        _ => harm.detail.clone(),
+        Outcome::Panic(_) => last_panic().unwrap_or_default(),
+        _ => bad.harm.detail.clone(),
     }
 }

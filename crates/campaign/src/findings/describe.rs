@@ -411,6 +411,7 @@ pub fn notice(notice: &Notice) -> Option<deadheat_report::Notice> {
         Notice::Excused { count } => Limit::Exempted(count),
         Notice::Unwatched { library, why } => Limit::UnusableLibrary { library, why },
         Notice::Text(text) => return Some(deadheat_report::Notice::Text(text)),
+        Notice::ReadsRandomness => return Some(deadheat_report::Notice::FixedRandomness),
         // A finding or the last line names these.
         Notice::EnteredUnseen(_) | Notice::OrderUnknown { .. } => return None,
     };

@@ -20,16 +20,12 @@ pub fn of_failure(run: &Run) -> Vec<String> {
     let (stdout, stderr) = (lines(&stdout), lines(&stderr));
     let both = || stdout.iter().chain(&stderr).cloned();
     match Outcome::of(run) {
-        Outcome::Panic(_) => {
-            let is_panic = |line: &String| line.contains(" panicked at ");
-            let mut first = both().skip_while(|line| !is_panic(line));
-            let mut lines: Vec<String> = first.by_ref().take(2).collect();
-            // The failure's text is that of the last panic, which is often only the join of a thread that panicked.
-            if both().filter(is_panic).count() == 1 {
-                lines.clear();
-            }
-            lines.extend(first.take_while(|line| line.starts_with(' ')).take(LINES));
-            lines
+        Outcome::Panic(text) => {
+            let place = text.split_once(": ").map_or(&*text, |(place, _)| place);
+            let is_it = |line: &String| line.ends_with(&format!(" panicked at {place}:"));
+            // The failure's text has the place and the first line of the message.
+            let rest = both().skip_while(|line| !is_it(line)).skip(2);
+            rest.take_while(|line| line.starts_with(' ')).take(LINES).collect()
         }
         Outcome::Exit(1..) | Outcome::Abort | Outcome::Check(_) => {
             let is_check = |line: &String| FAILED_CHECK.iter().any(|start| line.contains(start));

@@ -38,6 +38,9 @@ impl Matter {
             matter.add(&story.steps[swap.first]);
             matter.add(&story.steps[swap.second]);
         }
+        if let Some(window) = story.window {
+            matter.add(&story.steps[window.opens]);
+        }
         for waiting in deadlock.iter().flat_map(|d| &d.threads) {
             match waiting.reason {
                 WaitReason::Object(kind, object) => {
@@ -112,7 +115,9 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
         folds_wrappers: deadheat_confirm::weak::choices(&shown.run).is_empty(),
     };
     let decisive: Vec<usize> = story.swap.iter().flat_map(|swap| [swap.first, swap.second]).collect();
-    teller.fold(&mut plot, &story.steps, &decisive);
+    let window = story.window.map(|window| [window.opens, window.observes]);
+    let kept = Vec::from_iter(decisive.iter().chain(window.iter().flatten()).copied());
+    teller.fold(&mut plot, &story.steps, &kept);
     let numbers = |swap: &Swap| Some((plot.number(swap.first)?, plot.number(swap.second)?));
     if plot.events.is_empty() {
         return None;
@@ -123,6 +128,16 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
     let events: Vec<Event> = events.collect();
     let threads = decisive.iter().map(|step| teller.thread(&story.steps[*step])).collect();
     let (passing, second_in_passing) = passing(&mut teller, story, &matter).unwrap_or_default();
+    let window = window.and_then(|steps| {
+        let [opens, observes] = steps.map(|step| {
+            plot.number(step)
+                .map(|n| teller.event(n, &plot.events[n], &story.steps))
+        });
+        Some(Box::new(finding::Window {
+            opens: opens?,
+            observes: observes?,
+        }))
+    });
     let swap = story
         .swap
         .as_ref()
@@ -139,6 +154,7 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
             previous_stack: previous_use(&story.steps, swap.second).map_or_else(Vec::new, |step| teller.stack(step)),
             passing,
             second_in_passing,
+            window,
         });
     Some(finding::Story {
         preemptions: story.preemptions(),

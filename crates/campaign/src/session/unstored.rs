@@ -70,7 +70,7 @@ impl Unstored {
 }
 
 /// The shell command that replays a token with this input. Only the name of a file with its standard input is unknown.
-fn command(token: &str, input: &Input) -> String {
+pub(super) fn command(token: &str, input: &Input) -> String {
     let mut words: Vec<Vec<u8>> = Vec::new();
     if std::env::current_dir().is_ok_and(|here| here.as_os_str().as_bytes() != input.directory) {
         words.extend([b"-C".into(), input.directory.clone()]);

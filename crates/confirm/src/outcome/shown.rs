@@ -38,6 +38,8 @@ pub struct Story {
     pub switches: Vec<Switch>,
     /// The two events whose swap makes the finding go away.
     pub swap: Option<Swap>,
+    /// Where the window of the preemption opens, if that is at another object.
+    pub window: Option<Window>,
     /// The run in which they are swapped, if it was traced.
     pub passing: Option<Box<Story>>,
     /// Runs that the minimisation took.
@@ -57,6 +59,7 @@ impl Story {
                 .unwrap_or_default(),
             switches: records.switches_of(records.name(process)).copied().collect(),
             swap: None,
+            window: None,
             passing: None,
             runs,
         }
@@ -91,6 +94,15 @@ pub struct Swap {
     pub second: usize,
     /// How the run ends if the second comes first.
     pub outcome: Outcome,
+}
+
+/// Two steps by their indices: the run passes if a thread is preempted before the first, and fails if it is preempted after it.
+#[derive(Clone, Copy, Debug)]
+pub struct Window {
+    /// The preempted thread's step.
+    pub opens: usize,
+    /// The other thread's next step at the same object.
+    pub observes: usize,
 }
 
 pub(crate) fn at_one_object(a: &Step, b: &Step) -> bool {

@@ -30,6 +30,9 @@ pub enum Command {
     /// Hunt in every test of a suite: CMake, Meson, cargo, a test executable, or any test command
     #[command(after_help = super::test::EXAMPLES)]
     Test(super::test::Test),
+    /// Find out what the failure of a flaky test depends on, and reproduce it
+    #[command(after_help = super::test::flaky::EXAMPLES)]
+    Flaky(super::test::flaky::Flaky),
     /// Run one test for a harness such as Bazel, Automake or nextest, and hunt in it
     #[command(after_help = super::test::launch::EXAMPLES)]
     #[command(override_usage = "deadheat launch [OPTIONS] PROGRAM [ARGS]...")]

@@ -25,6 +25,7 @@ Usage: cargo deadheat COMMAND [HUNT OPTIONS] [CARGO OPTIONS] [-- ARGUMENTS]
   nextest Run cargo nextest, and hunt in each test that it starts
   new-test
           Write a generated test from the public methods of a type
+  flaky   Find out what the failure of one test depends on
   hunt    Hunt in the program that cargo run would start
   build   Build with instrumentation
   run     Build with instrumentation, and run natively
@@ -70,6 +71,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         "hunt" => hunt(rest),
         "test" | "t" => return test(rest),
         "nextest" => nextest(rest),
+        "flaky" => flaky(rest),
         "new-test" => return super::new_test::run(rest),
         "select" => select(rest),
         "report" | "replay" | "bundle" | "verify" => stored(command, rest),
@@ -81,7 +83,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         }
         other => {
             return super::misused(&format!(
-                "cargo deadheat has no command `{other}`; the commands are test, nextest, new-test, hunt, build, run, select, report, replay, bundle and verify"
+                "cargo deadheat has no command `{other}`; the commands are test, nextest, new-test, flaky, hunt, build, run, select, report, replay, bundle and verify"
             ));
         }
     };
@@ -101,6 +103,20 @@ fn hunt(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
     words.append(&mut split.hunt);
     words.push("--".into());
     finished(cargo.command("run", &split.cargo, Some(&words))?)
+}
+
+/// `deadheat flaky` on the current workspace.
+fn flaky(arguments: &[OsString]) -> Result<ExitCode, DriverError> {
+    let cargo = Cargo::find(&[])?;
+    let mut deadheat = Command::new(runner("deadheat")?);
+    let here = std::env::current_dir().unwrap_or_default();
+    let package = here.ancestors().find(|directory| directory.join("Cargo.toml").is_file());
+    deadheat.arg("flaky").arg(package.unwrap_or(&here));
+    if !names(before_dashes(arguments), "--store") {
+        deadheat.arg("--store").arg(cargo.store());
+    }
+    deadheat.args(arguments);
+    finished(deadheat)
 }
 
 /// `cargo nextest run` with `deadheat launch` as its runner.

@@ -59,6 +59,7 @@ pub fn main() -> ExitCode {
             hunting::hunt(hunt, has_budget, notices)
         }
         Command::Test(test) => test::test(test, notices),
+        Command::Flaky(flaky) => test::flaky::flaky(flaky),
         Command::Launch(launch) => test::launch::launch(launch, notices),
         Command::Explore(explore) => hunting::explore(explore, notices),
         Command::Detect(detect) => hunting::detect(detect, notices),

@@ -4,6 +4,7 @@ mod cargo_runner;
 pub(super) mod cargo_shim;
 pub mod cargo_targets;
 mod command;
+pub mod flaky;
 pub mod launch;
 
 use super::arguments::{Completeness, Output, Runs};

@@ -1,6 +1,7 @@
 //! One bug is one finding and two bugs are two; baselines and suppressions accept findings.
 
 mod baseline;
+mod blame;
 mod grouping;
 #[path = "../programs/mod.rs"]
 mod programs;

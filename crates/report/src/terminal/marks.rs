@@ -38,14 +38,26 @@ pub fn of(finding: &Finding) -> Vec<Mark> {
         let at = user_frame(&end.stack).filter(|frame| is_statement(frame) || marks.0.is_empty());
         marks.aside(at, format!("{} fails here", end.thread.short_label()));
     }
-    if marks.0.iter().all(|mark| !is_statement(&mark.frame)) {
-        marks.add(first_panic(finding).as_ref(), "a thread panics here".into());
+    if finding.ended_at.is_none() || marks.0.iter().all(|mark| !is_statement(&mark.frame)) {
+        marks.aside(first_panic(finding).as_ref(), "a thread panics here".into());
+        marks.aside(failed_check(finding).as_ref(), "this check fails".into());
     }
     if marks.0.iter().any(|mark| is_statement(&mark.frame)) {
         // A race keeps both accesses, wherever they are.
         marks
             .0
             .retain(|mark| is_statement(&mark.frame) || !finding.accesses.is_empty());
+    }
+    if let Some(window) = finding.window_in_dependency() {
+        let (thread, mut first) = (who(window.thread), Marks::default());
+        first.add(
+            Some(window.after),
+            format!("{thread} is preempted before this, in {}", window.function()),
+        );
+        first.add(Some(window.before), format!("{thread} has run up to here"));
+        first.add(Some(&window.call), format!("{thread} is inside this call"));
+        marks.0.retain(|mark| !is_same_place(&mark.frame, &window.call));
+        marks.0.splice(0..0, first.0);
     }
     if marks.0.is_empty() {
         marks.add(finding.location().as_ref(), "the trace starts here".into());
@@ -114,6 +126,16 @@ impl Marks {
     }
 
     fn atomicity(&mut self, finding: &Finding) {
+        if let Some([opens, observes, late]) = finding.window_events() {
+            let (thread, other) = (who(opens.thread), who(observes.thread));
+            self.add(
+                observes.at.as_ref(),
+                format!("second: {other} sees that, and continues"),
+            );
+            self.add(opens.at.as_ref(), format!("first: {thread} {}", opens.does));
+            self.aside(late.at.as_ref(), format!("third: {thread} arrives here too late"));
+            return;
+        }
         let (Some((before, after)), Some([between, resumed])) = (finding.split_steps(), finding.decisive_events())
         else {
             return;
@@ -207,17 +229,33 @@ fn first_panic(finding: &Finding) -> Option<Frame> {
     let earlier = finding.output.iter().find_map(|line| line.split_once(" panicked at "));
     let mut parts = earlier.map_or(harm.detail.as_str(), |(_, place)| place).split(':');
     let (file, line, column) = (parts.next()?, parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+    Some(printed_place(finding, file, line, column))
+}
+
+/// Where GoogleTest, Catch2 or doctest says that a check has failed.
+fn failed_check(finding: &Finding) -> Option<Frame> {
+    let (file, rest) = finding.output.first()?.split_once(':')?;
+    let (line, _) = rest.split_once(": ").filter(|(_, what)| {
+        ["Failure", "FAILED", "ERROR"]
+            .iter()
+            .any(|start| what.starts_with(start))
+    })?;
+    Some(printed_place(finding, file, line.parse().ok()?, 0))
+}
+
+/// A place that the program has printed.
+fn printed_place(finding: &Finding, file: &str, line: u32, column: u32) -> Frame {
     let threads = finding.story.iter().flat_map(|story| &story.threads);
     let known = threads
         .flat_map(|thread| &thread.created)
         .find(|frame| frame.file == file);
-    Some(Frame {
+    Frame {
         file: file.into(),
         directory: known.map(|frame| frame.directory.clone()).unwrap_or_default(),
         line,
         column,
         ..Frame::default()
-    })
+    }
 }
 
 /// The statement that waits. Only a wait for a lock is placed in the caller of the user's own wrapper, since the wrapper of

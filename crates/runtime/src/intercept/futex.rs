@@ -400,7 +400,7 @@ pub unsafe extern "C" fn syscall(number: usize, a: usize, b: usize, c: usize, d:
             }
             libc::SYS_getrandom => {
                 // SAFETY: the caller's buffer.
-                unsafe { super::random::fill(a as *mut c_void, b) };
+                unsafe { super::random::fill_as(a as *mut c_void, b, c as u32) };
                 return b as isize;
             }
             number => {

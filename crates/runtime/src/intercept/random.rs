@@ -4,6 +4,7 @@ use super::interpose;
 use crate::base::held::Shared;
 use core::cell::Cell;
 use core::ffi::c_void;
+use deadheat_wire::record::{Notice, Record};
 use libc::{c_int, c_uint};
 
 static STATE: Shared<Cell<u64>> = Shared::cell(1);
@@ -13,8 +14,21 @@ pub fn start(seed: u64) {
     STATE.set(seed);
 }
 
-/// SplitMix64.
+/// Records once that the program's behaviour may depend on the seed.
+fn note() {
+    static IS_NOTED: Shared<Cell<bool>> = Shared::cell(false);
+    if !IS_NOTED.replace(true) {
+        crate::base::report::write(&Record::Notice(Notice::ReadsRandomness));
+    }
+}
+
 fn next() -> u64 {
+    note();
+    draw()
+}
+
+/// SplitMix64.
+fn draw() -> u64 {
     STATE.update(|state| state.wrapping_add(0x9E37_79B9_7F4A_7C15));
     let mut z = STATE.get();
     z = (z ^ z >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -27,9 +41,22 @@ fn next() -> u64 {
 /// # Safety
 /// `len` writable bytes.
 pub unsafe fn fill(buffer: *mut c_void, len: usize) {
+    // SAFETY: the caller's promise.
+    unsafe { fill_as(buffer, len, 0) }
+}
+
+/// The same with the flags of `getrandom`. Rust asks for insecure bytes as the keys of hash maps, in nearly every program, so those get
+/// no notice.
+///
+/// # Safety
+/// `len` writable bytes.
+pub unsafe fn fill_as(buffer: *mut c_void, len: usize, flags: c_uint) {
+    if flags & libc::GRND_INSECURE == 0 && len > 0 {
+        note();
+    }
     let bytes = buffer as *mut u8;
     for at in (0..len).step_by(8) {
-        let word = next().to_le_bytes();
+        let word = draw().to_le_bytes();
         // SAFETY: the caller's buffer, up to its end.
         unsafe { core::ptr::copy_nonoverlapping(word.as_ptr(), bytes.add(at), 8.min(len - at)) };
     }
@@ -38,8 +65,8 @@ pub unsafe fn fill(buffer: *mut c_void, len: usize) {
 }
 
 interpose! {
-    fn getrandom(_t; buffer: *mut c_void, len: usize, _flags: c_uint) -> isize {
-        fill(buffer, len);
+    fn getrandom(_t; buffer: *mut c_void, len: usize, flags: c_uint) -> isize {
+        fill_as(buffer, len, flags);
         len as isize
     }
     fn getentropy(_t; buffer: *mut c_void, len: usize) -> c_int {

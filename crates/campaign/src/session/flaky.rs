@@ -1,0 +1,265 @@
+//! Finds out what the failure of a flaky test depends on, by varying one thing at a time.
+//!
+//! Random numbers and the time of day are varied under the default schedule. Schedules and stalls are those of an ordinary hunt, which
+//! keeps the other two fixed.
+
+mod times;
+
+use super::Session;
+use super::test_suite::TestSuite;
+use super::unstored;
+use crate::findings::output;
+use crate::options::{Hunt, HuntError, Options};
+use crate::program::input::Input;
+use crate::prove::workers::Workers;
+use crate::store::token::Token;
+use deadheat_confirm::{BadEnd, Baseline, Isolation, Outcome, Run, RunError, Stage, StageOptions};
+use deadheat_model::{Harm, HarmKind, Verdict};
+use deadheat_planner::policies::Policies;
+use deadheat_report::flaky::{Experiment, Factor, Failure, Flakiness, Native, Replay};
+use deadheat_wire::extension::Ending;
+use deadheat_wire::plan::Plan;
+use regex_lite::Regex;
+use std::time::{Duration, Instant};
+
+/// The runs of each experiment. They show a failure of one run in 300 with a probability of over 99 %.
+const RUNS: u32 = 1500;
+const BATCH: u32 = 32;
+/// The native runs and each experiment may take 1/N of the budget. The hunt gets the rest.
+const BUDGET_DIVISOR: u32 = 8;
+/// The different failures after which an experiment ends, if none matches the user's message.
+const MAX_FAILURES: usize = 3;
+
+/// What the user asks.
+#[derive(Clone, Debug)]
+pub struct Question {
+    /// A pattern for the output of the failure that the user has seen.
+    pub message: Option<Regex>,
+    /// The most runs without deadheat's scheduler.
+    pub native_runs: u32,
+    /// The time for everything.
+    pub budget: Duration,
+}
+
+struct Lab<'a> {
+    options: &'a Options,
+    question: &'a Question,
+    stage: Stage,
+    input: Input,
+    result: Flakiness,
+    /// The ends of the failures that experiments have found.
+    ends: Vec<BadEnd>,
+}
+
+/// Examines the test of a suite that has only one.
+pub fn examine(mut suite: TestSuite, options: &Options, question: &Question) -> Result<(Hunt, Flakiness), HuntError> {
+    let (begun, test) = (Instant::now(), &suite.tests[0]);
+    test.program.check()?;
+    let usual = StageOptions::default();
+    let stage_options = StageOptions {
+        isolate: options.isolate,
+        limit: options.limit.or(test.timeout).unwrap_or(usual.limit),
+        interrupted: options.interrupted.clone(),
+        host: Some(Default::default()),
+        ..usual
+    };
+    let mut lab = Lab {
+        options,
+        question,
+        stage: Stage::new(test.program.clone(), stage_options)?,
+        input: options.input(&test.program)?,
+        result: Flakiness {
+            test: test.name.clone(),
+            native: Native::default(),
+            experiments: Vec::new(),
+            failures: Vec::new(),
+        },
+        ends: Vec::new(),
+    };
+    lab.run_natively()?;
+    let usual = Baseline::plan().with_ending(Ending::after(0));
+    let with_numbers = |run: u32| Plan {
+        input_seed: (options.seed << 32).wrapping_add(run.into()),
+        ..usual.clone()
+    };
+    lab.vary(Factor::Nothing, 1, &|_| usual.clone())?;
+    // Other runs would only repeat that failure.
+    let passes = lab.result.failures.is_empty();
+    if passes {
+        lab.result.experiments.clear();
+        lab.vary(Factor::Randomness, RUNS, &with_numbers)?;
+        lab.vary(Factor::Time, RUNS, &|run| Plan {
+            epoch_ns: times::start_ns(options.seed, run),
+            ..usual.clone()
+        })?;
+    }
+    let left = question
+        .budget
+        .saturating_sub(begun.elapsed() + question.budget / BUDGET_DIVISOR);
+    suite
+        .settings
+        .iter_mut()
+        .flatten()
+        .for_each(|settings| (settings.budget, settings.scenario_budget) = (left, left));
+    let hunt = Session::start(options).run_tests(suite, &|_| {})?;
+    lab.take_in(&hunt)?;
+    if lab.result.failures.is_empty() {
+        let policies = Policies::new(options.seed, options.switch, &[]);
+        let plan = |run| Plan {
+            policy: policies.random(run, options.switch),
+            epoch_ns: times::start_ns(options.seed, run),
+            ..with_numbers(run)
+        };
+        lab.vary(Factor::Several, RUNS, &plan)?;
+    }
+    Ok((hunt, lab.result))
+}
+
+impl Lab<'_> {
+    fn matches(&self, run: &Run) -> Option<bool> {
+        let detail = Outcome::of(run).as_harm().map(|harm| harm.detail).unwrap_or_default();
+        let texts = [&*run.stdout.text(), &*run.stderr.text(), &detail].map(String::from);
+        Some(self.question.message.as_ref()?).map(|message| texts.iter().any(|text| message.is_match(text)))
+    }
+
+    /// How a run fails. One that its own limit has stopped hangs.
+    fn failure(&self, run: &Run) -> Option<Harm> {
+        let outcome = Outcome::of(run);
+        let hang = || Harm {
+            kind: HarmKind::Hang,
+            detail: "the run does not end".into(),
+        };
+        outcome
+            .as_harm()
+            .or_else(|| (outcome.inconclusive() && !self.stage.stopped()).then(hang))
+    }
+
+    /// Gives the next runs their share of the budget.
+    fn begin_share(&mut self) {
+        self.stage
+            .set_deadline(Instant::now().checked_add(self.question.budget / BUDGET_DIVISOR));
+    }
+
+    /// The next runs of a series. Those that the budget has cut are left out.
+    fn batch(
+        &self,
+        first: u32,
+        all: u32,
+        make: &(dyn Fn(u32) -> Result<Run, RunError> + Sync),
+    ) -> Result<Vec<(u32, Run)>, RunError> {
+        let (stage, is_alone) = (&self.stage, matches!(self.stage.isolation, Isolation::Shared(_)));
+        let workers = Workers {
+            stage,
+            count: if is_alone { 1 } else { self.options.jobs.max(1) },
+            stop: &|| stage.stopped(),
+        };
+        let runs = workers.map((first..all.min(first.saturating_add(BATCH))).collect(), |number| {
+            Ok((number, make(number)?))
+        });
+        let mut runs = runs.into_iter().collect::<Result<Vec<(u32, Run)>, RunError>>()?;
+        runs.retain(|(_, run)| !(stage.stopped() && Outcome::of(run).inconclusive()));
+        Ok(runs)
+    }
+
+    fn run_natively(&mut self) -> Result<(), RunError> {
+        self.begin_share();
+        let mut native = Native {
+            matching: self.question.message.as_ref().map(|_| 0),
+            ..Native::default()
+        };
+        while native.runs < self.question.native_runs && !self.stage.stopped() {
+            for (_, run) in self.batch(native.runs, self.question.native_runs, &|_| self.stage.run_natively())? {
+                let fails = self.failure(&run).is_some();
+                (native.runs, native.failures) = (native.runs + 1, native.failures + u32::from(fails));
+                native.matching = native
+                    .matching
+                    .map(|count| count + u32::from(fails && self.matches(&run) == Some(true)));
+            }
+        }
+        self.result.native = native;
+        Ok(())
+    }
+
+    /// Makes runs with these plans until one fails twice, with the user's message if there is one.
+    fn vary(&mut self, factor: Factor, all: u32, plan: &(dyn Fn(u32) -> Plan + Sync)) -> Result<(), RunError> {
+        self.begin_share();
+        if factor == Factor::Nothing {
+            self.stage.set_deadline(None);
+        }
+        let (mut runs, mut found, mut is_answered) = (0, 0, false);
+        while runs < all && !is_answered && !self.stage.stopped() {
+            for (number, run) in self.batch(runs, all, &|number| self.stage.run(&plan(number)))? {
+                runs += 1;
+                let end = BadEnd::of(&run);
+                let (Some(harm), Some(hash)) = (Outcome::of(&run).as_harm(), run.records.schedule_hash()) else {
+                    continue;
+                };
+                let matches = self.matches(&run);
+                if matches != Some(true) && (found == MAX_FAILURES || self.ends.iter().any(|known| known.same(&end))) {
+                    continue;
+                }
+                let again = self.stage.repeat(&plan(number))?;
+                if again.records.schedule_hash() == Some(hash) && BadEnd::of(&again).same(&end) {
+                    let token = Token::new(self.input.program, self.input.hash(), &plan(number), hash).encode();
+                    let replay = Replay::Command(unstored::command(&token, &self.input));
+                    self.result.failures.push(Failure {
+                        factor,
+                        harm,
+                        output: output::of_failure(&run),
+                        matches,
+                        replay,
+                    });
+                    self.ends.push(end);
+                    (found, is_answered) = (found + 1, matches != Some(false));
+                    if is_answered {
+                        break;
+                    }
+                }
+            }
+        }
+        self.result.experiments.push(Experiment {
+            factor,
+            runs: runs.into(),
+            was_cut: runs < all && !is_answered,
+        });
+        Ok(())
+    }
+
+    /// Adds the failures of the hunt. A race that has made no run fail is none.
+    fn take_in(&mut self, hunt: &Hunt) -> Result<(), RunError> {
+        self.stage.set_deadline(None);
+        for finding in hunt.report.groups().iter().map(|group| group.main()) {
+            let plan = finding
+                .replay
+                .as_deref()
+                .and_then(|token| Token::decode(token).ok()?.plan().ok());
+            let (Some(harm), Some(plan)) = (finding.harm.clone(), plan) else {
+                continue;
+            };
+            let matches = match self.question.message {
+                Some(_) => self.matches(&self.stage.repeat(&plan)?),
+                None => None,
+            };
+            let factor = if finding.verdict == Verdict::Timing {
+                Factor::Stall
+            } else {
+                Factor::Schedule
+            };
+            self.result.failures.push(Failure {
+                factor,
+                harm,
+                output: finding.output.clone(),
+                matches,
+                replay: Replay::Finding(finding.id.clone()),
+            });
+        }
+        let stats = &hunt.report.stats;
+        let experiments = [Factor::Schedule, Factor::Stall].map(|factor| Experiment {
+            factor,
+            runs: stats.runs,
+            was_cut: stats.stopped.is_some(),
+        });
+        self.result.experiments.splice(0..0, experiments);
+        Ok(())
+    }
+}

@@ -1,0 +1,187 @@
+//! `deadheat flaky`: what the failure of one test depends on.
+
+use super::{Place, Test, cargo_targets, places};
+use crate::cli::hunting::Refusal;
+use crate::cli::{duration, output};
+use clap::{Args, FromArgMatches};
+use deadheat_campaign::HuntError;
+use deadheat_campaign::confirm::Program;
+use deadheat_campaign::report::{Format, exit, format};
+use deadheat_campaign::session::flaky::{self, Question};
+use deadheat_campaign::suite::discovery::Discovery;
+use deadheat_campaign::suite::test_case;
+use regex_lite::Regex;
+use std::ffi::OsString;
+use std::io::Write;
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+/// The end of the help.
+pub const EXAMPLES: &str = "\
+Examples:
+
+  deadheat flaky build --filter 'Worker.RunsEveryJob'   one test, as deadheat test selects it
+  deadheat flaky build --filter Retry --message 'expected 5, got [0-4]'
+  deadheat flaky -- ./server_test --port 0              without PATH: a command
+  cargo deadheat flaky --filter drains_the_queue
+
+It measures how often the test fails natively, and then varies the schedule, stalls, random
+numbers and the time of day. It says which of them the failure depends on, and how to replay it.
+
+Exit status: 0 not reproduced, 1 a failure was reproduced (with --message: one that matches),
+2 wrong usage, 3 the test could not be run.";
+
+/// The tests that an error lists.
+const MAX_NAMES: usize = 5;
+
+/// Arguments of `deadheat flaky`.
+#[derive(Debug, Args)]
+pub struct Flaky {
+    /// A CMake or Meson build directory, a cargo workspace or a test executable
+    #[arg(value_name = "PATH")]
+    path: Option<PathBuf>,
+    /// Select the test whose name matches
+    #[arg(long, value_name = "REGEX", value_parser = Regex::new)]
+    filter: Option<Regex>,
+    /// A pattern for the output of the failure that you have seen, for example in CI
+    #[arg(long, value_name = "REGEX", value_parser = Regex::new)]
+    message: Option<Regex>,
+    /// Maximum number of runs without deadheat's scheduler
+    #[arg(long, value_name = "N", default_value_t = 1000)]
+    native_runs: u32,
+    /// Maximum time, without building
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, default_value = "60s")]
+    budget: Duration,
+    /// Wall-clock limit of a run
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
+    timeout: Option<Duration>,
+    /// Number of parallel runs; one per core by default
+    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    jobs: Option<u32>,
+    /// Seed of the schedules, random numbers and times
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    seed: u64,
+    /// Run on the real file system
+    #[arg(long)]
+    no_isolation: bool,
+    /// Directory that keeps findings and schedules
+    #[arg(long, value_name = "DIR")]
+    store: Option<PathBuf>,
+    #[command(flatten)]
+    cargo: cargo_targets::Selection,
+    /// With PATH, arguments for the test executable or for cargo's tests; without it, the command
+    #[arg(last = true, value_name = "ARGS")]
+    arguments: Vec<OsString>,
+}
+
+/// `deadheat flaky`.
+pub fn flaky(arguments: Flaky) -> ExitCode {
+    run(arguments).unwrap_or_else(|refusal| refusal.exit())
+}
+
+/// The `deadheat test` that selects the same test.
+fn as_test(arguments: Flaky) -> Result<Test, Refusal> {
+    let nothing_given = Test::augment_args(clap::Command::new("flaky")).get_matches_from(["flaky"]);
+    let mut test = Test::from_arg_matches(&nothing_given).map_err(|error| Refusal::Failed(error.to_string()))?;
+    (test.paths, test.cargo, test.arguments) = (Vec::from_iter(arguments.path), arguments.cargo, arguments.arguments);
+    (test.options.budget, test.options.filter) = (Some(arguments.budget), Vec::from_iter(arguments.filter));
+    let runs = &mut test.options.runs;
+    (runs.timeout, runs.jobs, runs.seed) = (arguments.timeout, arguments.jobs, arguments.seed);
+    (runs.no_isolation, runs.store, runs.no_reuse) = (arguments.no_isolation, arguments.store, true);
+    Ok(test)
+}
+
+fn the_only(mut selected: Vec<test_case::Test>, filter: Option<&Regex>) -> Result<test_case::Test, Refusal> {
+    let is_exact = |test: &test_case::Test| {
+        filter.is_some_and(|filter| {
+            filter
+                .find(&test.name)
+                .is_some_and(|found| found.len() == test.name.len())
+        })
+    };
+    if selected.iter().any(is_exact) {
+        selected.retain(is_exact);
+    }
+    if selected.len() > 1 {
+        let names = Vec::from_iter(selected.iter().take(MAX_NAMES).map(|test| &*test.name)).join(", ");
+        let more = if selected.len() > MAX_NAMES { ", ..." } else { "" };
+        return Err(Refusal::Usage(format!(
+            "{} tests are selected ({names}{more}); choose one with --filter",
+            selected.len()
+        )));
+    }
+    let test = selected
+        .pop()
+        .ok_or_else(|| Refusal::Usage("no test is selected; check PATH and --filter".into()))?;
+    match &test.obstacle {
+        Some(reason) => Err(Refusal::Failed(format!("`{}` cannot be run: {reason}", test.name))),
+        None if !test.relations.requires.is_empty() => Err(Refusal::Failed(format!(
+            "`{}` needs a fixture; set that up, and name the test's command: deadheat flaky -- PROGRAM ARGS",
+            test.name
+        ))),
+        None => Ok(test),
+    }
+}
+
+fn run(arguments: Flaky) -> Result<ExitCode, Refusal> {
+    let question = Question {
+        message: arguments.message.clone(),
+        native_runs: arguments.native_runs,
+        budget: arguments.budget,
+    };
+    let mut test = as_test(arguments)?;
+    let command = match test.arguments.split_first().filter(|_| test.paths.is_empty()) {
+        Some((name, rest)) => Some(Program::find(name, rest.to_vec()).map_err(HuntError::from)?),
+        None => None,
+    };
+    let place = match &command {
+        Some(program) => Place::Executable(program.clone()),
+        None => places(&test)?.remove(0),
+    };
+    let given = &mut test.options;
+    let prepared = given.prepare(&place.homes())?;
+    let mut discovery = Discovery::default();
+    let default_store = match &command {
+        Some(program) => prepared.options.store_directory(program),
+        None => match given.discover(&place, &mut discovery, &prepared.options)? {
+            ControlFlow::Continue(store) => store,
+            ControlFlow::Break(status) => return Ok(status),
+        },
+    };
+    let mut found = discovery.finish();
+    found
+        .tests
+        .extend(command.map(|program| test_case::Test::new(test_case::file_name(&program), program)));
+    found.tests.retain(|test| given.selects(test));
+    found.tests = vec![the_only(std::mem::take(&mut found.tests), given.filter.first())?];
+    let store = given.runs.store.clone().unwrap_or(default_store);
+    let mut suite = given.suite(place.name(), store.clone(), found, &prepared);
+    suite.is_narrowed = true;
+
+    let (mut hunt, flakiness) = flaky::examine(suite, &prepared.options, &question)?;
+    let options = format::Options {
+        store: output::hint(&store),
+        ..format::Options::default()
+    };
+    // The summary says what other random numbers do.
+    hunt.report
+        .notices
+        .retain(|notice| *notice != deadheat_campaign::report::Notice::FixedRandomness);
+    let findings = Some(&hunt.report)
+        .filter(|report| !report.findings.is_empty())
+        .map(|report| format::write(report, Format::Human, &options) + "\n");
+    // A closed pipe does not change the result.
+    let _ = write!(
+        anstream::stdout(),
+        "{}{}",
+        findings.unwrap_or_default(),
+        flakiness.text(&options.store)
+    );
+    Ok(match (flakiness.status(), hunt.trouble) {
+        (exit::NOTHING, Some(trouble)) => return Err(Refusal::Failed(trouble.to_string())),
+        (exit::NOTHING, None) if hunt.interrupted => exit::FAILED.into(),
+        (status, _) => status.into(),
+    })
+}

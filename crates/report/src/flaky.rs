@@ -1,0 +1,206 @@
+//! The result of `deadheat flaky`: what a test's failure depends on.
+
+use crate::exit;
+use crate::interval::Interval;
+use crate::reading::printable;
+use crate::words::{self, count};
+use deadheat_model::Harm;
+use std::fmt::{self, Write};
+
+/// What was varied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Factor {
+    /// Nothing: the default schedule, with the usual random numbers and time.
+    Nothing,
+    /// The order of the threads.
+    Schedule,
+    /// How long a runnable thread is kept waiting.
+    Stall,
+    /// The random numbers that the program reads.
+    Randomness,
+    /// The time of day at its start.
+    Time,
+    /// The schedule, the random numbers and the time at once.
+    Several,
+}
+
+/// How a failure is repeated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Replay {
+    /// By the id of a stored finding.
+    Finding(String),
+    /// By this command.
+    Command(String),
+}
+
+/// A failure that was reproduced twice.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Failure {
+    /// What it depends on.
+    pub factor: Factor,
+    /// How the run fails.
+    pub harm: Harm,
+    /// What the test printed about that.
+    pub output: Vec<String>,
+    /// Whether the run's output matches the user's pattern; none without a pattern.
+    pub matches: Option<bool>,
+    /// See [`Replay`].
+    pub replay: Replay,
+}
+
+/// The runs in which one factor was varied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Experiment {
+    /// See [`Factor`].
+    pub factor: Factor,
+    /// How many there were.
+    pub runs: u64,
+    /// The budget or an interrupt has ended it.
+    pub was_cut: bool,
+}
+
+/// The runs without deadheat's scheduler.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Native {
+    /// How many there were.
+    pub runs: u32,
+    /// Those that failed.
+    pub failures: u32,
+    /// Those of them whose output matches the user's pattern; none without a pattern.
+    pub matching: Option<u32>,
+}
+
+/// See the module.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Flakiness {
+    /// The test's name.
+    pub test: String,
+    /// See [`Native`].
+    pub native: Native,
+    /// In the order in which they are listed.
+    pub experiments: Vec<Experiment>,
+    /// The different failures.
+    pub failures: Vec<Failure>,
+}
+
+impl Factor {
+    fn label(self) -> &'static str {
+        match self {
+            Factor::Nothing => "default run",
+            Factor::Schedule => "schedule",
+            Factor::Stall => "stalls",
+            Factor::Randomness => "random numbers",
+            Factor::Time => "time of day",
+            Factor::Several => "all at once",
+        }
+    }
+
+    fn cause(self) -> &'static str {
+        match self {
+            Factor::Nothing => "occurs in deadheat's default run, before anything is varied",
+            Factor::Schedule => "depends on the schedule",
+            Factor::Stall => "depends on a long stall of a thread, as on a busy machine",
+            Factor::Randomness => "depends on random numbers, not on the schedule",
+            Factor::Time => "depends on the time of day, not on the schedule",
+            Factor::Several => "depends on the schedule together with random numbers or the time of day",
+        }
+    }
+}
+
+impl Flakiness {
+    /// The failures that may be the user's.
+    fn wanted(&self) -> impl Iterator<Item = &Failure> {
+        self.failures.iter().filter(|failure| failure.matches != Some(false))
+    }
+
+    /// The exit status: [`exit::FOUND`] if such a failure was reproduced.
+    pub fn status(&self) -> u8 {
+        if self.wanted().next().is_some() {
+            exit::FOUND
+        } else {
+            exit::NOTHING
+        }
+    }
+
+    /// The report. `store` has the options that `replay` needs to find the store, with a trailing space.
+    pub fn text(&self, store: &str) -> String {
+        let mut out = String::new();
+        let _ = self.write(&mut out, store);
+        out
+    }
+
+    fn write(&self, out: &mut String, store: &str) -> fmt::Result {
+        writeln!(out, "flakiness of {}:", printable(&self.test))?;
+        let Native {
+            runs,
+            failures,
+            matching,
+        } = self.native;
+        let interval =
+            Interval::wilson(failures, runs).map(|interval| format!(" ({}, 95 % confidence)", interval.percent()));
+        let matching = matching
+            .filter(|_| failures > 0)
+            .map(|matching| format!("; {matching} with your message"));
+        writeln!(
+            out,
+            "  {:16}{failures} of {} failed{}{}",
+            "native runs",
+            count(runs.into(), "run"),
+            interval.unwrap_or_default(),
+            matching.unwrap_or_default()
+        )?;
+        for Experiment { factor, runs, was_cut } in &self.experiments {
+            let mut own = self
+                .failures
+                .iter()
+                .filter(|failure| failure.factor == *factor)
+                .peekable();
+            if own.peek().is_none() {
+                let cut = if *was_cut { ", until the budget ended" } else { "" };
+                writeln!(out, "  {:16}no failure in {}{cut}", factor.label(), count(*runs, "run"))?;
+            }
+            own.try_for_each(|failure| failure.write(out, store))?;
+        }
+        let mut causes = Vec::from_iter(self.wanted().map(|failure| failure.factor.cause()));
+        causes.dedup();
+        match (&causes[..], self.failures.is_empty()) {
+            ([], false) => writeln!(
+                out,
+                "not reproduced: the test fails in other ways, but not with your message"
+            ),
+            ([], true) if failures > 0 => writeln!(
+                out,
+                "not reproduced: the test fails natively, so it may depend on other processes, addresses or the network; or raise --budget"
+            ),
+            ([], true) => writeln!(out, "not reproduced"),
+            (causes, _) => writeln!(out, "reproduced: the failure {}", causes.join("; another ")),
+        }
+    }
+}
+
+impl Failure {
+    fn write(&self, out: &mut String, store: &str) -> fmt::Result {
+        writeln!(
+            out,
+            "  {:16}{}",
+            self.factor.label(),
+            printable(&words::failure(&self.harm))
+        )?;
+        let matches = self.matches.map(|matches| {
+            if matches {
+                "it matches your message"
+            } else {
+                "it does not match your message"
+            }
+        });
+        let replay = match &self.replay {
+            Replay::Finding(id) => format!("again: deadheat replay {store}{id}"),
+            Replay::Command(command) => format!("again: {command}"),
+        };
+        let output = self.output.iter().map(|line| format!("| {line}"));
+        output
+            .chain(matches.map(String::from))
+            .chain([replay])
+            .try_for_each(|line| writeln!(out, "  {:16}{}", "", printable(&line)))
+    }
+}
