@@ -14,7 +14,7 @@ fn a_window_inside_a_dependency_is_shown_there() {
         .lines()
         .find(|line| line.contains("another thread runs inside `take_ticket`"));
     assert!(
-        help.is_some_and(|help| help.contains("tickets.h:7 and ") && help.contains("tickets.h:8")),
+        help.is_some_and(|help| help.contains("tickets.h:7:") && help.contains("tickets.h:8:")),
         "{report}"
     );
 }

@@ -41,7 +41,7 @@ fn the_guide_leads_to_a_verified_fix() {
         &[
             "it matches your message",
             "reproduced: the failure depends on the schedule\nexit status 1",
-            "main continues at jobs_test.cpp:34 as soon as T1 has passed jobs_test.cpp:26",
+            "main continues at jobs_test.cpp:34:37 as soon as T1 has passed jobs_test.cpp:26:18",
         ],
     );
 }
@@ -57,8 +57,10 @@ fn a_failure_that_depends_on_random_numbers_is_reproduced_and_replayed() {
     let (status, report) = flaky(&place, "./random_key", "key was lost");
     assert_eq!(status, 1, "{report}");
     assert_has(&report, &["depends on random numbers, not on the schedule"]);
-    let command = report.lines().find_map(|line| line.split_once("again: deadheat "));
-    let (_, replayed) = place.run(&Vec::from_iter(command.unwrap().1.split(' ')));
+    let command = report.lines().find_map(|line| line.split_once(" deadheat replay "));
+    let (_, replayed) = place.run(&Vec::from_iter(
+        ["replay"].into_iter().chain(command.unwrap().1.split(' ')),
+    ));
     assert_has(&replayed, &["the key was lost"]);
 }
 

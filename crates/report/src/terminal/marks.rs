@@ -132,7 +132,7 @@ impl Marks {
                 observes.at.as_ref(),
                 format!("second: {other} sees that, and continues"),
             );
-            self.add(opens.at.as_ref(), format!("first: {thread} {}", opens.does));
+            self.add(opens.at.as_ref(), format!("first: {thread} passes this point"));
             self.aside(late.at.as_ref(), format!("third: {thread} arrives here too late"));
             return;
         }
