@@ -49,7 +49,8 @@ macro_rules! argument {
 }
 
 argument! {
-    u8, u16, u32, u64, u128, usize, i16, i32, i64, i128, isize, f32, f64: Domain::Range(1, 3), |number| Self::from(number);
+    u8: Domain::Range(1, 3), |number| number;
+    u16, u32, u64, u128, usize, i16, i32, i64, i128, isize, f32, f64: Domain::Range(1, 3), |number| Self::from(number);
     i8: Domain::Range(1, 3), |number| number as i8;
     bool: Domain::Range(0, 1), |number| number != 0;
     String: Domain::Range(1, 3), |number| number.to_string();

@@ -13,6 +13,8 @@ pub(crate) type Maker = Box<dyn Fn(&Holdings) -> Option<Object> + Send + Sync>;
 /// The code of an operation of the model.
 pub(crate) type ModelBody = Box<dyn Fn(&mut dyn Any, &mut Numbers<'_>) -> String + Send + Sync>;
 pub(crate) type Constructor<T> = Box<dyn Fn() -> T + Send + Sync>;
+/// A model's constructor, and its code for the operations with these numbers.
+pub(crate) type Model = (Constructor<Object>, Vec<(usize, ModelBody)>);
 pub(crate) type Invariant = Box<dyn Fn(&Holdings) + Send + Sync>;
 
 /// What one thread can use.
@@ -56,8 +58,7 @@ pub(crate) struct Definition {
     /// For each kind.
     pub makers: Vec<Option<Maker>>,
     pub invariants: Vec<Invariant>,
-    /// The model's constructor, and its code for the operations with these numbers.
-    pub model: Option<(Constructor<Object>, Vec<(usize, ModelBody)>)>,
+    pub model: Option<Model>,
 }
 
 /// The signature of an operation, without its arguments.

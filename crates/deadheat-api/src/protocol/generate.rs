@@ -116,8 +116,7 @@ pub fn smaller(scenario: &Scenario, test: &Description) -> Vec<Scenario> {
             *start += step.len();
             Some(*start - step.len()..*start)
         });
-        for range in [0..calls.len()]
-            .into_iter()
+        for range in std::iter::once(0..calls.len())
             .chain(step_ranges)
             .chain((0..calls.len()).map(|at| at..at + 1))
         {
