@@ -14,7 +14,7 @@ pub(crate) type Maker = Box<dyn Fn(&Holdings) -> Option<Object> + Send + Sync>;
 pub(crate) type ModelBody = Box<dyn Fn(&mut dyn Any, &mut Numbers<'_>) -> String + Send + Sync>;
 pub(crate) type Constructor<T> = Box<dyn Fn() -> T + Send + Sync>;
 /// A model's constructor, and its code for the operations with these numbers.
-pub(crate) type Model = (Constructor<Object>, Vec<(usize, ModelBody)>);
+pub(crate) type ModelParts = (Constructor<Object>, Vec<(usize, ModelBody)>);
 pub(crate) type Invariant = Box<dyn Fn(&Holdings) + Send + Sync>;
 
 /// What one thread can use.
@@ -58,7 +58,7 @@ pub(crate) struct Definition {
     /// For each kind.
     pub makers: Vec<Option<Maker>>,
     pub invariants: Vec<Invariant>,
-    pub model: Option<Model>,
+    pub model: Option<ModelParts>,
 }
 
 /// The signature of an operation, without its arguments.
