@@ -1,5 +1,7 @@
 //! The stress test that runs without deadheat: random scenarios on real threads, checked against serial runs.
 
+mod panics;
+
 use crate::definition::Definition;
 use crate::execution::{Execution, Pace, message};
 use crate::log::Log;
@@ -30,6 +32,8 @@ const SHAPES: [&[usize]; 5] = [
 const MAX_ORDERS: u64 = 40;
 /// A serial call counts as blocked after the first time. A busy machine can cause that, so a failure must hold with the second too.
 const PATIENCE: [Duration; 2] = [Duration::from_millis(5), Duration::from_millis(250)];
+/// The scenarios that get the second patience if none runs with the first.
+const RETRIES: usize = 4;
 /// A concurrent execution counts as stuck after this time.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -59,14 +63,15 @@ struct Specification<'a> {
 impl Specification<'_> {
     /// None if one of them ends with a blocked call or panics. Without deadheat's clock, such a scenario is not worth its waits.
     fn runs(&mut self, scenario: &Scenario) -> Option<SerialRuns> {
-        let run = |order| {
-            let history = serial::run(
-                self.definition,
-                scenario,
-                order,
-                Log::new(None, scenario.calls().count()),
-                self.patience,
-            );
+        let run = |order: Vec<usize>| {
+            let attempt = |patience| {
+                let log = Log::new(None, scenario.calls().count());
+                serial::run(self.definition, scenario, order.clone(), log, patience)
+            };
+            let (earlier_panics, mut history) = (panics::count(), attempt(self.patience));
+            if history.leaked.is_none() && panics::count() > earlier_panics {
+                history = attempt(PATIENCE[1]);
+            }
             if let Some((_, message)) = history.panic() {
                 let failure = format!("a serial run panics: {message}");
                 self.panic = Some(report(&failure, &self.definition.description, scenario, &history));
@@ -108,9 +113,14 @@ pub(crate) fn stress(definition: &Arc<Definition>) -> Result<(), String> {
     });
     let (scenarios, mut executions) = (scenarios(test), 0);
     let is_late = |executions: usize| executions > 0 && begun.elapsed() > DURATION;
-    for scenario in &scenarios {
-        if is_late(executions) || specifications[0].runs(scenario).is_none() {
-            specifications[0].panic.take().map_or(Ok(()), Err)?;
+    // If every scenario seems to block, a busy machine may be the cause.
+    let retries = scenarios.iter().take(RETRIES).map(|scenario| (1, scenario));
+    for (patience, scenario) in scenarios.iter().map(|scenario| (0, scenario)).chain(retries) {
+        if patience > 0 && executions > 0 {
+            break;
+        }
+        if is_late(executions) || specifications[patience].runs(scenario).is_none() {
+            specifications[patience].panic.take().map_or(Ok(()), Err)?;
             continue;
         }
         for _ in 0..EXECUTIONS.div_ceil(scenarios.len()) {
