@@ -11,7 +11,7 @@ use regex_lite::Regex;
 use crate::layers::rust_files;
 use crate::layout;
 
-const CRATES: [&str; 1] = ["runtime"];
+const CRATES: [&str; 2] = ["report", "runtime"];
 const MAX_FILES: usize = 8;
 
 type Module = Vec<String>;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use crate::layout;
 
-const LAYERED_CRATES: [&str; 4] = ["campaign", "confirm", "relay", "runtime"];
+const LAYERED_CRATES: [&str; 5] = ["campaign", "confirm", "relay", "report", "runtime"];
 
 /// The layers that the comment of a `lib.rs` lists.
 fn layers(lib: &str) -> Vec<Vec<&str>> {
@@ -31,7 +31,7 @@ pub fn rust_files(directory: &Path) -> Vec<PathBuf> {
 }
 
 /// The first segment of each path that starts at the crate root, in a file `depth` modules below the root.
-/// The segment is empty for a grouped import such as `crate::{a, b}`.
+/// It is empty for a group of imports that spans lines.
 fn imports(source: &str, depth: usize) -> Vec<&str> {
     let mut found = Vec::new();
     let mut to_root = "super::".repeat(depth);
@@ -46,6 +46,12 @@ fn imports(source: &str, depth: usize) -> Vec<&str> {
         }
         for root in ["crate::", &to_root] {
             let paths = line.split(root).skip(1);
+            let paths = paths.flat_map(
+                |path| match path.strip_prefix('{').and_then(|group| group.split_once('}')) {
+                    Some((group, _)) => group.split(", ").collect(),
+                    None => vec![path],
+                },
+            );
             found.extend(paths.filter_map(|path| path.split(|c: char| !c.is_alphanumeric() && c != '_').next()));
         }
     }

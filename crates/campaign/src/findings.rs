@@ -1,6 +1,7 @@
 //! From the records of a run to typed findings: stacks, fingerprints, traces.
 
 pub mod bad_end;
+pub(crate) mod concurrency;
 pub mod describe;
 pub mod identity;
 pub mod merge;
@@ -9,4 +10,5 @@ pub(crate) mod output;
 pub mod scenario;
 pub mod story;
 pub(crate) mod stuck;
+mod tasks;
 mod weak;

@@ -78,6 +78,8 @@ pub struct Options {
     pub follow: bool,
     /// Wall-clock limit of a run.
     pub limit: Option<Duration>,
+    /// One more run measures concurrency coverage.
+    pub measures_concurrency: bool,
     /// No progress line.
     pub quiet: bool,
     /// Print the first proof on standard error when it is found.

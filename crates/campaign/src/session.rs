@@ -26,7 +26,9 @@ use collector::Collector;
 use continuation::Continuation;
 use deadheat_confirm::Program;
 use deadheat_report::completeness::InputCoverage;
-use deadheat_report::finding::{self, Finding, Report};
+use deadheat_report::document;
+use deadheat_report::document::Report;
+use deadheat_report::finding::Finding;
 use deadheat_report::notice::InputsNotice;
 use deadheat_report::{Notice, Remaining, Stop, Trouble, Verdict};
 use shares::Shares;
@@ -135,7 +137,7 @@ impl<'a> Session<'a> {
         if failed > 0 && hunted == 0 && totals.findings.is_empty() {
             totals.trouble = Some(Trouble::NoInputHunted);
         }
-        Ok(self.conclude(finding::Program {
+        Ok(self.conclude(document::Program {
             file: given.file.to_string_lossy().into_owned(),
             args: given
                 .args
@@ -251,7 +253,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    fn conclude(self, program: finding::Program) -> Hunt {
+    fn conclude(self, program: document::Program) -> Hunt {
         let mut totals = self.totals;
         let interrupted = self.budget.is_interrupted();
         if interrupted {
@@ -279,7 +281,7 @@ impl<'a> Session<'a> {
             .and_then(|directory| Store::join(directory).ok());
         let unstored = self.unstored.resolve(&mut findings, store.as_ref());
         let mut report = Report {
-            version: finding::VERSION,
+            version: document::VERSION,
             tests: Vec::new(),
             program,
             findings,

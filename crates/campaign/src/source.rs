@@ -3,7 +3,8 @@
 use crate::options::HuntError;
 use deadheat_confirm::Program;
 use deadheat_model::SiteId;
-use deadheat_report::finding::{ChosenInput, Exploration};
+use deadheat_report::finding::ChosenInput;
+use deadheat_report::stats::Exploration;
 use deadheat_report::{Finding, Notice, Remaining, Stop};
 use std::sync::Arc;
 

@@ -440,6 +440,7 @@ impl Minimiser<'_> {
             story.swap = of_switch(&story, needed, outcome);
             if story.is_unserialisable() {
                 story.window = self.window(&attempts.plan, kept, n, &story)?;
+                story.fails_later = self.fails_later(attempts, kept, n)?;
             }
             if minimal.story.swap.is_none() || story.is_unserialisable() {
                 minimal.story = story;

@@ -19,12 +19,15 @@ static void reportCoroutine(Function &F) {
     }
   if (!Frame || Suspensions.empty())
     return;
-  for (IntrinsicInst *Suspension : drop_begin(Suspensions)) {
+  auto *Begin = cast<Instruction>(Frame);
+  callRuntime("dh_task_resumed", {Frame}, Begin->getNextNode(), Begin->getDebugLoc());
+  for (IntrinsicInst *Suspension : Suspensions) {
     auto *Save = dyn_cast<Instruction>(Suspension->getArgOperand(0));
     auto *Switch = Suspension->hasOneUse() ? dyn_cast<SwitchInst>(Suspension->user_back()) : nullptr;
     if (!Save || !Switch)
       continue;
-    callRuntime("dh_task_suspended", {Frame}, Save, Save->getDebugLoc());
+    if (Suspension != Suspensions.front())
+      callRuntime("dh_task_suspended", {Frame}, Save, Save->getDebugLoc());
     // The cases resume and destroy it.
     for (auto Case : Switch->cases())
       callRuntime("dh_task_resumed", {Frame}, &*Case.getCaseSuccessor()->getFirstInsertionPt(), Save->getDebugLoc());

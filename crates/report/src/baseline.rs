@@ -1,12 +1,13 @@
 //! `--baseline` for hunts: findings that an earlier report has are left out, and those that are gone are named.
 
+pub use crate::accepted::{Accepted, Status};
 use crate::cause::{self, Group};
-use crate::finding::{Finding, Report};
+use crate::document::Report;
+use crate::finding::Finding;
 use crate::text_file::{self, TextFileError};
 use crate::words;
 use deadheat_model::Verdict;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
@@ -33,40 +34,10 @@ pub enum BaselineError {
     Format(PathBuf, serde_json::Error),
 }
 
-/// What became of one finding of the baseline.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Accepted {
-    /// Its id in the baseline.
-    pub id: String,
-    /// Its cause in the baseline; its fingerprint if the baseline has no causes.
-    pub cause: String,
-    /// The finding in one line, with the places that it had in the baseline.
-    pub summary: String,
-    /// What this run says about it.
-    pub status: Status,
-    /// The commands that showed it and have not been hunted completely.
-    #[serde(skip)]
-    pub unchecked: BTreeSet<String>,
-}
-
-/// What a run says about a finding of the baseline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Status {
-    /// It was not found, and every program and input that had shown it was hunted completely.
-    Fixed,
-    /// It was not found, but its program and input were not hunted completely.
-    NotChecked,
-    /// It is still a candidate but was not proven again, or it is suppressed.
-    NotProven,
-    /// It was found again.
-    Known,
-}
-
 /// The part of a report that a baseline needs.
 #[derive(Deserialize)]
 struct Saved {
-    program: crate::finding::Program,
+    program: crate::document::Program,
     findings: Vec<Finding>,
 }
 
@@ -240,21 +211,6 @@ fn lookup_keys(entry: &Finding) -> impl Iterator<Item = &str> {
         sites.chain([&origin.key]).chain(&origin.failure)
     });
     of_origin.chain([&entry.cause]).map(String::as_str).chain([family])
-}
-
-/// Combines what two sessions say about the findings of a baseline.
-pub(crate) fn merge(all: &mut Vec<Accepted>, later: Vec<Accepted>) {
-    for accepted in later {
-        let Some(known) = all.iter_mut().find(|known| known.cause == accepted.cause) else {
-            all.push(accepted);
-            continue;
-        };
-        known.unchecked.retain(|command| accepted.unchecked.contains(command));
-        known.status = match known.status.max(accepted.status) {
-            Status::NotChecked if known.unchecked.is_empty() => Status::Fixed,
-            status => status,
-        };
-    }
 }
 
 /// The lines about the baseline in a report's summary; none without a baseline.

@@ -1,25 +1,8 @@
 //! A step of a trace as the user's code sees it: the statement, and the library function or lock wrapper that it calls.
 
-use crate::finding::Frame;
+use crate::frame::Frame;
 use crate::names;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
-/// What a step of a trace does to its object.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Effect {
-    /// It acquires a lock.
-    Locks,
-    /// It releases a lock.
-    Unlocks,
-    /// It blocks.
-    Waits,
-    /// It wakes waiting threads, if there are any.
-    Signals,
-    /// Its thread is preempted.
-    Preempted,
-}
+pub use crate::trace::Effect;
 
 /// The user's statement in a stack.
 #[derive(Clone, Debug, PartialEq, Eq)]

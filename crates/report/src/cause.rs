@@ -5,13 +5,15 @@
 //! Every format shows and counts a [`Group`] as one finding.
 
 mod link;
+mod moved;
 mod origin;
 mod statement;
 
 pub use crate::source::Sources;
-pub use origin::{Origin, Site, command};
+pub use crate::finding::{Origin, Site};
+pub use origin::command;
 
-use crate::finding::{Access, Finding, Frame, Object, Report};
+use crate::finding::{Access, Finding, Frame, Object};
 use deadheat_model::{FindingKind, Verdict};
 use statement::hash;
 use std::cmp::Reverse;
@@ -36,13 +38,6 @@ impl<'a> Group<'a> {
     /// The first location in the user's code that an entry has.
     pub fn location(&self) -> Option<Frame> {
         self.entries.iter().find_map(|entry| entry.location())
-    }
-}
-
-impl Report {
-    /// The findings grouped by cause, in the order of their first entries. Suspected ones are included.
-    pub fn groups(&self) -> Vec<Group<'_>> {
-        grouped(&self.findings)
     }
 }
 
@@ -148,7 +143,9 @@ pub fn has_same_origin(a: &Finding, b: &Finding) -> bool {
         return matches_first_release(old, new);
     };
     if a.accesses.is_empty() {
-        return own.is_same_failure(other);
+        let ends_alike = own.failure.is_some() && own.failure == other.failure;
+        let has_moved = || own.revision != other.revision && ends_alike && moved::is_same_failure(a, b);
+        return own.is_same_failure(other) || has_moved();
     }
     // The keys of one build differ if its sources were readable only once.
     let is_same_build = || {
@@ -175,6 +172,7 @@ fn matches_first_release(old: &Finding, new: &Finding) -> bool {
     same_family(&old.fingerprint, &new.fingerprint)
         && (is_unique && old.fingerprint == new.fingerprint
             || new.location().is_none()
+            || old.threads.is_empty() && old.accesses.is_empty() && new.accesses.is_empty() && moved::is_same_failure(old, new)
             || old.location().is_none_or(is_there))
 }
 

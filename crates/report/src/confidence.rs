@@ -1,6 +1,7 @@
 //! The default list of a scan: the confident warnings, and the words for what makes them so.
 
-use crate::finding::{Finding, Report};
+use crate::document::Report;
+use crate::finding::Finding;
 use crate::notice::Notice;
 use crate::words::count;
 use std::collections::HashSet;

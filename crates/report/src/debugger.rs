@@ -1,22 +1,12 @@
 //! Where `replay --gdb` stops, and what it says there.
 
 use crate::finding::{Event, Finding, Frame};
-use crate::location::{CHECKOUTS_IN_USR, DEPENDENCY_DIRECTORIES, synchronising_frame, user_frame};
+use crate::frame::{CHECKOUTS_IN_USR, DEPENDENCY_DIRECTORIES, user_frame};
+use crate::location::synchronising_frame;
+pub use crate::trace::Position;
 use crate::{reading, story, words};
 use deadheat_model::{Evidence, FindingKind};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
-/// Where an event of a trace lies in its run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Position {
-    /// Identifies the process; 0 is the program's own.
-    pub process: u64,
-    /// The number of the scheduling point.
-    pub step: u64,
-    /// Whether the thread is preempted at that point, and the event happens when it runs again.
-    pub resumed: bool,
-}
+use serde::Serialize;
 
 /// What stops the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -92,7 +82,7 @@ impl Stop {
         let line = format!(
             "step {}: {} {}{place}",
             event.number,
-            story::who(event.thread),
+            crate::text::who(event.thread),
             event.does
         );
         let trigger = Trigger::Event(event.thread, event.position?);

@@ -2,7 +2,7 @@
 
 use crate::call::{Call, is_statement};
 use crate::finding::{Finding, Frame};
-use crate::location::is_same_place;
+use crate::frame::is_same_place;
 use crate::{reading, words};
 
 /// A thread is preempted between two steps of one call.

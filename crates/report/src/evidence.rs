@@ -2,13 +2,20 @@
 
 use crate::call::{Call, Effect, is_statement};
 use crate::finding::{Event, Finding, Frame, Waiting};
-use crate::location::{is_same_line, is_same_place, user_frame};
+use crate::frame::{is_same_line, is_same_place, user_frame};
+use crate::trace::TracedTask;
 use crate::words;
 use deadheat_model::FindingKind;
 
 impl Finding {
     pub(crate) fn events(&self) -> &[Event] {
         self.story.as_ref().map_or(&[], |story| &story.events)
+    }
+
+    /// The tasks of the trace that are not listed as suspended.
+    pub(crate) fn running_tasks(&self) -> impl Iterator<Item = &TracedTask> {
+        let traced = self.story.iter().flat_map(|story| &story.tasks);
+        traced.filter(|task| self.tasks.iter().all(|suspended| suspended.number != Some(task.number)))
     }
 
     /// The two steps whose order decides the outcome, in the order that fails.
@@ -72,6 +79,20 @@ impl Finding {
         Some([events[early], late])
     }
 
+    /// Whether a run was made that passes, and in which the `late` step came before the `early` one.
+    pub(crate) fn passes_with_swapped(&self, early: &Event, late: &Event) -> bool {
+        let Some(swap) = self.story.as_ref().and_then(|story| story.swap.as_ref()) else {
+            return false;
+        };
+        let position = |event: &Event| {
+            swap.passing
+                .iter()
+                .position(|own| (own.thread, &own.at) == (event.thread, &event.at))
+        };
+        (early.number, late.number) == (swap.first, swap.second)
+            || position(late).is_some_and(|late| position(early).is_none_or(|early| late < early))
+    }
+
     /// The blocked threads, and those that wait for their locks. Threads that only join one are not part of a deadlock.
     pub(crate) fn involved_threads(&self) -> Vec<&Waiting> {
         let mut threads = self.blocked_threads();
@@ -91,10 +112,8 @@ impl Finding {
             (events[index].effect == Some(Effect::Waits) && !words::is_join(waiting)).then_some(index)
         };
         let index = self.blocked_threads().iter().filter_map(last_wait).min()?;
-        let object = without_description(events[index].object.as_ref()?);
-        let is_signal = |event: &&Event| {
-            event.effect == Some(Effect::Signals) && event.object.as_deref().map(without_description) == Some(object)
-        };
+        let object = events[index].object.as_ref()?;
+        let is_signal = |event: &&Event| event.effect == Some(Effect::Signals) && event.is_at(object);
         let signal = events[index..]
             .iter()
             .find(is_signal)
@@ -111,7 +130,10 @@ impl Finding {
             match event.effect {
                 Some(Effect::Locks) => held.push(event),
                 Some(Effect::Unlocks) => {
-                    if let Some(index) = held.iter().rposition(|lock| lock.object == event.object) {
+                    if let Some(index) = held
+                        .iter()
+                        .rposition(|lock| event.object.as_ref().is_some_and(|name| lock.is_at(name)))
+                    {
                         held.remove(index);
                     }
                 }
@@ -125,14 +147,6 @@ impl Finding {
 
 impl Waiting {
     pub(crate) fn holds_object_of(&self, event: &Event) -> bool {
-        let object = event.object.as_deref().map(without_description);
-        self.locks
-            .iter()
-            .any(|lock| Some(without_description(&lock.name)) == object)
+        self.locks.iter().any(|lock| event.is_at(&lock.name))
     }
-}
-
-/// An object's name or address, without the description of its heap block, which only its first mention has in full.
-pub(crate) fn without_description(name: &str) -> &str {
-    name.split(" (").next().unwrap_or(name)
 }

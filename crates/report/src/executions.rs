@@ -1,6 +1,6 @@
 //! What the exhaustive search has covered, and why that is not everything.
 
-use crate::words::count;
+use crate::text::count;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

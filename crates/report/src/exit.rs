@@ -1,7 +1,8 @@
 //! The exit status of a command that reports findings.
 
 use crate::completeness::Remaining;
-use crate::finding::{Report, Stats};
+use crate::document::Report;
+use crate::stats::Stats;
 use deadheat_model::Verdict;
 
 /// Nothing that counts was found.

@@ -1,55 +1,22 @@
-//! The report: findings in words and places, no longer in addresses. This is the JSON format, version 1.
+//! A finding, in words and places and no longer in addresses.
 //!
 //! Optional parts are always present in JSON, as `null` or an empty list, so that readers need no
 //! guesses. What is known only of one kind of finding (`threads` of a deadlock) is empty for others.
 
+pub use crate::frame::{Frame, own};
+pub use crate::order::Order;
+pub use crate::text::value;
+pub use crate::thread::{Lock, Place, Thread, Waiting};
+pub use crate::trace::{Event, Story, Swap, Window};
+
+use crate::frame::place;
+use crate::interval::Interval;
+use crate::schema;
+use crate::task::Task;
 use deadheat_model::{AccessKind, Evidence, FindingKind, Harm, MisuseKind, Verdict};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::HashSet;
-
-use crate::baseline::Accepted;
-use crate::cause::{self, Origin};
-use crate::completeness::{InputCoverage, Remaining, Search};
-use crate::interval::Interval;
-use crate::notice::Notice;
-use crate::schema;
-use crate::stop::Stop;
-use crate::task::Task;
-use crate::test_result::TestResult;
-
-/// Version of the JSON format.
-pub const VERSION: u32 = 1;
-
-/// Everything that one command reports.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Report {
-    /// Version of this format: 1.
-    pub version: u32,
-    /// What was run.
-    pub program: Program,
-    /// Real findings first, each kind in order of its id.
-    pub findings: Vec<Finding>,
-    /// What the work amounted to.
-    pub stats: Stats,
-    /// What limits these results.
-    #[schemars(with = "Vec<String>")]
-    pub notices: Vec<Notice>,
-    /// The tests, in the report of a suite.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub tests: Vec<TestResult>,
-}
-
-/// What was run.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Program {
-    /// The executable.
-    pub file: String,
-    /// Its arguments.
-    pub args: Vec<String>,
-    /// Hash of its contents, in hexadecimal.
-    pub hash: String,
-}
+use std::collections::BTreeSet;
 
 /// One finding.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -162,6 +129,34 @@ pub struct Finding {
     pub origin: Option<Origin>,
 }
 
+/// What identifies an entry in another build. The keys are opaque hashes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Origin {
+    /// The `cause` that the entry has when it stands alone.
+    pub key: String,
+    /// The statements that it blames.
+    pub sites: Vec<Site>,
+    /// For a crash or a failed check: how, where and under which command the program failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
+    /// The commands (program name and input) that showed it.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub commands: BTreeSet<String>,
+    /// The rules by which a failure's statements were chosen; 0 in version 0.1.
+    #[serde(default, skip_serializing_if = "none")]
+    pub revision: u32,
+}
+
+/// A statement of the user's code.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub struct Site {
+    /// Hash of its file name, function and text.
+    pub key: String,
+    /// The variable or lock, if the statement reaches it through a pointer. It separates the callers of a helper.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub variable: Option<String>,
+}
+
 /// One thread unlocks, and another then locks and reads what the first wrote.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HandOff {
@@ -220,59 +215,6 @@ pub struct Access {
     pub locks: Vec<Lock>,
 }
 
-/// A thread, named by how it came to be.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Thread {
-    /// Number in its run, in order of creation; 0 is the main thread.
-    pub number: u32,
-    /// The name that the program gave it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub name: Option<String>,
-    /// Function that it started in, or the outermost one known.
-    #[serde(serialize_with = "crate::names::serialize_optional")]
-    pub start: Option<String>,
-    /// Number of its creator.
-    pub parent: Option<u32>,
-    /// Where it was created, innermost first.
-    pub created: Vec<Frame>,
-}
-
-/// A place on a stack.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Frame {
-    /// Function, demangled; or the address if nothing is known.
-    #[serde(serialize_with = "crate::names::serialize")]
-    pub function: String,
-    /// Source file; empty if unknown.
-    pub file: String,
-    /// Line; 0 if unknown.
-    pub line: u32,
-    /// Column; 0 if unknown.
-    pub column: u32,
-    /// Whether it was inlined into the next one.
-    pub inlined: bool,
-    /// Whether it is in a dependency that a generated test exercises. It then counts as the user's code.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub under_test: bool,
-    /// The loaded file that holds the code; empty if unknown.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub module: String,
-    /// The directory of compilation that `file` is relative to; empty if `file` is absolute or that is unknown.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub directory: String,
-}
-
-/// A lock held or wanted.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Lock {
-    /// `mutex`, `rwlock`, and so on.
-    pub kind: String,
-    /// Its name, if it has one.
-    pub name: String,
-    /// Whether it is held for reading only.
-    pub shared: bool,
-}
-
 /// What is raced for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Object {
@@ -304,125 +246,12 @@ pub struct SourceName {
     pub library_type: Option<String>,
 }
 
-/// What one order of the accesses does.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(from = "crate::stored_order::StoredOrder")]
-pub struct Order {
-    /// Role of the access that goes first.
-    pub first: String,
-    /// The bytes before both, as a little-endian number.
-    pub before: Option<String>,
-    /// The bytes after both.
-    pub after: Option<String>,
-    /// How the run ended.
-    pub outcome: String,
-    /// Whether that end is a failure other than an exit status.
-    pub fails: bool,
-    /// Whether the first access came between the read and the write of the other statement.
-    pub torn: bool,
-}
-
-/// What happens in a minimised run, as far as it matters.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Story {
-    /// Times that a thread lost the turn though it could have gone on.
-    pub preemptions: u32,
-    /// Milliseconds in all for which threads that could run stand still, so that a sleep or a timed wait of another ends first.
-    #[serde(default)]
-    pub stalled_ms: u64,
-    /// What the threads do, in order: the beginning, what is around the swap, the end. A gap in their numbers is what
-    /// is left out.
-    pub events: Vec<Event>,
-    /// Events that are left out.
-    pub left_out: u32,
-    /// The two events whose swap makes it go away.
-    pub swap: Option<Swap>,
-    /// The threads of those two events.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub threads: Vec<Thread>,
-}
-
-/// Something that a thread does.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Event {
-    /// From 1, those that are left out counted.
-    pub number: u32,
-    /// Who; 0 is the main thread.
-    pub thread: u32,
-    /// What: `locks mutex `a``.
-    pub does: String,
-    /// Its effect on synchronisation, if it has one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub effect: Option<crate::call::Effect>,
-    /// What it works on: a name in backticks, an address, or a thread.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub object: Option<String>,
-    /// Where.
-    pub at: Option<Frame>,
-    /// Where a replay finds it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub position: Option<crate::debugger::Position>,
-}
-
-/// Two events and what comes of it the other way round.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Swap {
-    /// Number of the event that comes first in the story.
-    pub first: u32,
-    /// Number of the one that comes second, or would have.
-    pub second: u32,
-    /// How the run ended in which the second came first.
-    pub outcome: String,
-    /// Stack of the first event, innermost frame first.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub first_stack: Vec<Frame>,
-    /// Stack of the second event.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub second_stack: Vec<Frame>,
-    /// Stack at which the second event's thread last used the same object, if it did.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub previous_stack: Vec<Frame>,
-    /// The events at the same objects in the run that ended with `outcome`. Empty if that run was not traced.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub passing: Vec<Event>,
-    /// Number of the second event in `passing`.
-    #[serde(default, skip_serializing_if = "none")]
-    pub second_in_passing: u32,
-    /// Where the window for the preemption opens, if that is at another object than these two events use.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub window: Option<Box<Window>>,
-}
-
-/// The run passes if a thread is preempted before one event, and fails if it is preempted after it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Window {
-    /// That event.
-    pub opens: Event,
-    /// The other thread's next event at the same object.
-    pub observes: Event,
-}
-
 fn none(count: &u32) -> bool {
     *count == 0
 }
 
 fn is_false(flag: &bool) -> bool {
     !flag
-}
-
-/// A thread that waits for ever.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Waiting {
-    /// Who.
-    pub thread: Thread,
-    /// What for.
-    pub wants: String,
-    /// The thread that has it.
-    pub holder: Option<u32>,
-    /// What it holds itself.
-    pub locks: Vec<Lock>,
-    /// Where it waits.
-    pub stack: Vec<Frame>,
 }
 
 /// A synchronisation call that breaks its contract.
@@ -439,21 +268,15 @@ pub struct Misuse {
     pub stack: Vec<Frame>,
     /// What is misused, by kind and name; null for a thread.
     pub object: Option<Lock>,
+    /// The mutexes that `what` names beside a condition variable.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mutexes: Vec<Lock>,
     /// The thread that holds it, waits for it, or is joined or detached.
     pub other: Option<Thread>,
     /// Where that thread took it, or waits.
     pub taken: Vec<Frame>,
     /// In how many ordinary runs it was seen.
     pub ordinary: u32,
-}
-
-/// A place in a run.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Place {
-    /// Which thread.
-    pub thread: Thread,
-    /// Where it stood.
-    pub stack: Vec<Frame>,
 }
 
 /// A freed block, and what is done with it.
@@ -469,179 +292,6 @@ pub struct FreedBlock {
     pub freed: Option<Place>,
     /// Where it was allocated.
     pub allocated: Option<Place>,
-}
-
-/// What the work amounted to.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Stats {
-    /// Runs of the program.
-    pub runs: u64,
-    /// Seconds.
-    pub seconds: f64,
-    /// Schedules under which phase 1 looked.
-    pub schedules: u32,
-    /// Candidate pairs.
-    pub candidates: u32,
-    /// Different causes that they may have: two functions and an object; 0 unknown.
-    #[serde(default)]
-    pub causes: u32,
-    /// Candidates that are settled.
-    pub settled: u32,
-    /// Candidates that no run was directed at.
-    #[serde(default)]
-    pub untried: u32,
-    /// Runs that were stopped and say nothing.
-    pub inconclusive: u32,
-    /// Candidates and findings that are left out since a suppression matches them.
-    #[serde(default)]
-    pub suppressed: u32,
-    /// Whether the work was cut short, and by what.
-    #[schemars(with = "Option<String>")]
-    pub stopped: Option<Stop>,
-    /// Whether a hunt finished its search. Always false for commands that do not hunt.
-    #[serde(default)]
-    pub complete: bool,
-    /// Whether it is complete, and every execution within the bounds of `executions` was made and passed.
-    #[serde(default)]
-    pub exhaustive: bool,
-    /// What the exhaustive search has covered. Missing if no hunted program has threads.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub executions: Option<crate::executions::Executions>,
-    /// What the search of generated tests has covered. Missing if there is none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub scenarios: Option<crate::scenario::Scenarios>,
-    /// Why a hunt is incomplete. Empty if it is complete, and for commands that do not hunt.
-    #[serde(default)]
-    pub remaining: Vec<Remaining>,
-    /// Coverage of the schedule search.
-    #[serde(default)]
-    pub search: Search,
-    /// The effort of the hunt; of several, the least.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub effort: Option<crate::completeness::Effort>,
-    /// Coverage of inputs, with `--inputs` or `--explore`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub inputs: Option<InputCoverage>,
-    /// Seconds of the run without deadheat.
-    #[serde(default)]
-    pub plain_seconds: f64,
-    /// Seconds of phase 1: detection under all schedules.
-    #[serde(default)]
-    pub detecting_seconds: f64,
-    /// Seconds of phase 2 and all that follows it: confirming, undirected runs, minimising.
-    #[serde(default)]
-    pub confirming_seconds: f64,
-    /// Of these, the seconds of the runs that look for atomicity and order violations.
-    #[serde(default)]
-    pub exploring_seconds: f64,
-    /// Runs without deadheat, where more than one was asked for.
-    #[serde(default)]
-    pub plain_runs: u32,
-    /// Those of them that ended badly.
-    #[serde(default)]
-    pub plain_failures: u32,
-    /// Number of the first run that ended badly, from phase 1's first run on; none if none did. With several runs at the
-    /// same time those that end first are counted first, so it may differ from hunt to hunt.
-    #[serde(default)]
-    pub first_failure: Option<u64>,
-    /// Candidates for atomicity violations whose runs all ended well.
-    #[serde(default)]
-    pub harmless: Vec<AtomicityCandidate>,
-    /// What an exploration of inputs came to, if there was one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub exploration: Option<Exploration>,
-    /// With `--baseline`: what became of each proven finding of the baseline.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub baseline: Option<Vec<Accepted>>,
-    /// The kinds of search that had to stay off, each with its cause.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub disabled: Vec<crate::unproven::DisabledSearch>,
-    /// The [`cause::command`] of each hunt, and whether that hunt was complete.
-    #[serde(skip)]
-    pub commands: Vec<(String, bool)>,
-    /// The suppressions that the hunts applied.
-    #[serde(skip)]
-    pub suppressions: crate::Suppressions,
-}
-
-/// Locks or atomics to which a thread comes more than once, and others too: its visits may be meant to be one step.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct AtomicityCandidate {
-    /// Where a thread came to one of them again, innermost frame first.
-    pub stack: Vec<Frame>,
-    /// Runs in which threads were held back there for others to come between.
-    pub tries: u32,
-}
-
-/// An exploration of inputs, in figures.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Exploration {
-    /// Inputs that were run.
-    pub inputs: u64,
-    /// Different paths that they took.
-    pub paths: u64,
-    /// Hash of the path constraints of all these inputs, in order: the same in each repetition.
-    #[serde(default)]
-    pub digest: String,
-    /// Turns that no input takes on their paths.
-    pub infeasible: u64,
-    /// Questions that the solver gave up.
-    pub undecided: u64,
-    /// Questions to the solver, in this run of deadheat.
-    pub queries: u64,
-    /// Conflicts that it met.
-    pub conflicts: u64,
-    /// Inputs that were made by changing others by chance, and run without expressions.
-    #[serde(default)]
-    pub made_by_chance: u64,
-    /// What was pruned.
-    pub pruning: Pruning,
-}
-
-/// Turns of paths that were not asked for.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Pruning {
-    /// `off`, `branch` or `race-safe`.
-    pub mode: String,
-    /// The turns.
-    pub turns: u64,
-    /// The paths.
-    pub paths: u64,
-    /// Paths that were pruned and taken up again.
-    pub taken_back: u64,
-    /// Runs that accessed too much to take part.
-    pub too_large: u64,
-    /// Questions to the solver that pruning took.
-    pub queries: u64,
-}
-
-impl Stats {
-    /// Records the verdict of a hunt: it is complete if nothing remains.
-    pub fn conclude(&mut self, remaining: Vec<Remaining>) {
-        self.complete = remaining.is_empty();
-        self.remaining = remaining;
-        self.update_exhaustive();
-    }
-
-    /// Derives `exhaustive` from `complete` and `executions`.
-    pub fn update_exhaustive(&mut self) {
-        self.exhaustive = self.complete && self.executions.is_some_and(|executions| executions.are_all());
-    }
-}
-
-impl Report {
-    /// Assigns the causes, and puts harmful findings first, then real, then suspected ones, each in order of their ids.
-    pub fn sort(&mut self) {
-        cause::assign(&mut self.findings);
-        self.findings
-            .sort_by_key(|f| (std::cmp::Reverse(f.verdict), f.number(), f.id.clone()));
-    }
-
-    /// How many findings have at least this verdict. The entries of one cause count once.
-    pub fn count(&self, least: Verdict) -> usize {
-        let entries = self.findings.iter().filter(|f| f.verdict >= least);
-        entries.map(Finding::cause_or_id).collect::<HashSet<_>>().len()
-    }
 }
 
 impl Finding {
@@ -660,6 +310,19 @@ impl Finding {
         }
     }
 
+    /// Whether reports list it without `--suspected`.
+    pub fn is_listed_by_default(&self) -> bool {
+        self.counts_as() > Verdict::Suspected || self.unproven.is_some()
+    }
+
+    /// The verdict that decides whether it fails a test. An observed race fails it like a real one, unless it has a doubt.
+    pub fn counts_as(&self) -> Verdict {
+        match self.evidence == Some(Evidence::Observed) && self.unproven.is_none() {
+            true => self.verdict.max(Verdict::Real),
+            false => self.verdict,
+        }
+    }
+
     /// The number in its label.
     pub fn number(&self) -> u64 {
         self.id.trim_start_matches('F').parse().unwrap_or(u64::MAX)
@@ -671,82 +334,4 @@ impl Access {
     pub fn place(&self) -> String {
         place(&self.file, self.line, self.column)
     }
-}
-
-impl Frame {
-    /// `file:line:column`, or nothing.
-    pub fn place(&self) -> String {
-        place(&self.file, self.line, self.column)
-    }
-}
-
-/// The innermost frame with a line that is the user's own; of any code if none is.
-pub fn own(stack: &[Frame]) -> Option<&Frame> {
-    crate::location::user_frame(stack)
-}
-
-impl Frame {
-    /// Whether it is in a header of the system or in Rust's library: not the user's code.
-    pub fn of_system(&self) -> bool {
-        ["/usr/", "/rustc/", "/rust/deps/"]
-            .iter()
-            .any(|d| self.file.starts_with(d))
-            || self.file.contains("/rustlib/src/rust/library/")
-            // Some releases of rustc name them from the top of their own tree.
-            || ["library/core/src/", "library/alloc/src/", "library/std/src/", "library/test/src/"].iter().any(|d| self.file.starts_with(d))
-    }
-}
-
-fn place(file: &str, line: u32, column: u32) -> String {
-    match (file, line, column) {
-        ("", ..) => String::new(),
-        (file, 0, _) => file.into(),
-        (file, line, 0) => format!("{file}:{line}"),
-        (file, line, column) => format!("{file}:{line}:{column}"),
-    }
-}
-
-impl Thread {
-    /// `thread T1 "worker"`, or `main thread`.
-    pub fn label(&self) -> String {
-        match self.number {
-            0 => "main thread".into(),
-            _ => format!("thread {}", self.id_and_name()),
-        }
-    }
-
-    /// `thread T1`, or `main thread`.
-    pub(crate) fn short_label(&self) -> String {
-        match self.number {
-            0 => "main thread".into(),
-            number => format!("thread T{number}"),
-        }
-    }
-
-    pub(crate) fn id_and_name(&self) -> String {
-        match self.name.as_ref().filter(|name| !name.is_empty()) {
-            Some(name) => format!("T{} \"{name}\"", self.number),
-            None => format!("T{}", self.number),
-        }
-    }
-}
-
-/// Bytes as a person reads them: little-endian numbers, small ones in decimal.
-pub fn value(bytes: &[u8], size: u64) -> Option<String> {
-    let bytes = bytes
-        .get(..(size as usize).min(bytes.len()))
-        .filter(|b| !b.is_empty())?;
-    if !matches!(bytes.len(), 1 | 2 | 4 | 8) {
-        return Some(bytes.iter().map(|b| format!("{b:02x}")).collect::<Vec<_>>().join(" "));
-    }
-    let mut wide = [0; 8];
-    wide[..bytes.len()].copy_from_slice(bytes);
-    let unsigned = u64::from_le_bytes(wide);
-    let shift = 64 - 8 * bytes.len() as u32;
-    let signed = ((unsigned << shift) as i64) >> shift;
-    Some(if (-1_000_000..1_000_000_000).contains(&signed) {
-        signed.to_string()
-    } else {
-        format!("{unsigned:#x}")
-    })
 }

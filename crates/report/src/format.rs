@@ -1,7 +1,7 @@
 //! The formats of a report, by name.
 
-use crate::coverage::Coverage;
-use crate::finding::Report;
+pub use crate::options::{Options, Provenance};
+use crate::document::Report;
 use crate::{html, json, junit, sarif, terminal};
 use std::io::{self, Write};
 use std::str::FromStr;
@@ -37,29 +37,6 @@ impl FromStr for Format {
             )),
         }
     }
-}
-
-/// What a reader wants to see.
-#[derive(Clone, Debug, Default)]
-pub struct Options {
-    /// List suspected findings too.
-    pub suspected: bool,
-    /// Print full stacks, whole traces, statistics, and the counters of internal limits.
-    pub verbose: bool,
-    /// The options that `replay` needs to find the store, with a trailing space.
-    pub store: String,
-    /// Nothing is stored: only tokens can be replayed.
-    pub unstored: bool,
-    /// The commands that replay the findings whose runs are not stored, by their ids.
-    pub replay_commands: std::collections::BTreeMap<String, String>,
-    /// What an exploration covered; for the page.
-    pub coverage: Option<Coverage>,
-    /// What kept the command from doing its job.
-    pub trouble: Option<crate::Trouble>,
-    /// Each test's line was printed when the test finished, so only those that need attention are repeated.
-    pub tests_printed: bool,
-    /// What gives exit status 1. In JUnit, a suspected finding that does is a failure too.
-    pub fail_on: Option<crate::exit::Threshold>,
 }
 
 /// Writes the report in a format. Text has colours as ANSI sequences; strip them where there is no terminal.

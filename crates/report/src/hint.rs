@@ -1,33 +1,65 @@
 //! What to try, where a finding's evidence points at it.
+//!
+//! A failure gets advice only if a run passed in which the change was enforced. No schedule can enforce the remedy of a lock cycle,
+//! a misuse or an unprotected access, so these are given for the bug itself, and are not marked as tested.
+
+mod race;
 
 use crate::call::{Call, Effect, is_statement};
-use crate::evidence::without_description;
-use crate::finding::{Access, Event, Finding, Frame, Lock, Waiting};
-use crate::location::user_frame;
-use crate::story::who;
+use crate::finding::{Event, Finding, Frame, Lock, Waiting};
+use crate::frame::user_frame;
+use crate::text::who;
 use crate::{reading, words};
-use deadheat_model::{AccessKind, Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
+use deadheat_model::{Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
 use std::collections::BTreeSet;
+use std::fmt;
+
+/// One piece of advice.
+pub struct Hint {
+    text: String,
+    /// Whether a run passed in which the change was enforced.
+    is_tested: bool,
+}
+
+impl fmt::Display for Hint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", self.text, if self.is_tested { " (tested)" } else { "" })
+    }
+}
+
+fn tested(text: String) -> Hint {
+    Hint { text, is_tested: true }
+}
+
+fn untested(text: impl Into<String>) -> Hint {
+    Hint {
+        text: text.into(),
+        is_tested: false,
+    }
+}
 
 /// The hints of a proven finding. `others` are the further entries with its cause.
-pub fn all(finding: &Finding, others: &[&Finding]) -> Vec<String> {
+pub fn all(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
     let exemption = finding
         .scenario
         .as_ref()
         .filter(|_| finding.accesses.is_empty())
         .and_then(|scenario| scenario.hint());
-    remedies(finding, others).into_iter().chain(exemption).collect()
+    remedies(finding, others)
+        .into_iter()
+        .chain(exemption.map(untested))
+        .collect()
 }
 
-fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<String> {
+fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<Hint> {
     if let Some(ms) = finding.needs_stall_ms {
         let remedy = "wait for the event instead of a time, or allow more time";
-        return vec![format!(
+        return vec![untested(format!(
             "this failed only when threads stalled for {ms} ms, as they may on a busy machine; {remedy}"
-        )];
+        ))];
     }
     if let Some(weak) = &finding.weak_memory {
-        return weak.remedies();
+        return weak.remedies().into_iter().map(untested).collect();
     }
     if let Some(window) = finding.window_in_dependency() {
         let (function, before, after) = (
@@ -35,23 +67,24 @@ fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<String> {
             reading::place(window.before),
             reading::place(window.after),
         );
-        return vec![format!(
+        return vec![tested(format!(
             "another thread runs inside {function}, between {before} and {after}; if the call is meant to be atomic, the bug is in that library"
-        )];
+        ))];
     }
     if let Some(events) = finding.window_events() {
         let (thread, other) = (who(events[0].thread), who(events[1].thread));
         let [opens, observes, late] = events.map(|event| event.at.as_ref().map(Frame::place).unwrap_or_default());
-        return vec![format!(
+        return vec![tested(format!(
             "{other} continues at {observes} as soon as {thread} has passed {opens}, but it needs {thread} to have passed {late}"
-        )];
+        ))];
     }
     let hint = match (finding.kind, &finding.accesses[..], &finding.misuse) {
         _ if finding.verdict == Verdict::Suspected => None,
-        (_, _, Some(misuse)) => misused(misuse.kind).map(String::from),
-        (FindingKind::DataRace, [first, second], _) => Some(race(first, second, others)),
-        (FindingKind::Deadlock, ..) => deadlock(finding).or_else(|| order(finding)),
+        (_, _, Some(misuse)) => misused(misuse.kind).map(untested),
+        (FindingKind::DataRace, [first, second], _) => Some(race::hint(finding, first, second, others)),
+        (FindingKind::Deadlock, ..) => deadlock(finding).map(untested).or_else(|| order(finding)),
         (FindingKind::LostWakeup | FindingKind::Hang, ..) => deadlock(finding)
+            .map(untested)
             .or_else(|| missed_signal(finding))
             .or_else(|| order(finding)),
         _ => atomicity(finding).or_else(|| freed(finding)).or_else(|| order(finding)),
@@ -59,91 +92,19 @@ fn remedies(finding: &Finding, others: &[&Finding]) -> Vec<String> {
     // Accesses that never met may be kept apart by a flag whose ordering is too weak.
     let is_apart = finding.evidence == Some(Evidence::Unordered) && finding.accesses.iter().all(|a| a.locks.is_empty());
     let flag = is_apart
-        .then(|| "if one thread waits for an atomic flag, store that with release and load it with acquire".into());
+        .then(|| untested("if one thread waits for an atomic flag, store that with release and load it with acquire"));
     hint.into_iter().chain(flag).collect()
-}
-
-fn place(access: &Access) -> String {
-    let frames = access.user_frames();
-    frames.first().map_or_else(|| access.place(), Frame::place)
-}
-
-fn race(first: &Access, second: &Access, others: &[&Finding]) -> String {
-    let pairs = [(first, second), (second, first)];
-    if let Some((end, used)) = pairs.iter().find(|(one, _)| one.kind == AccessKind::Free) {
-        let (used, end) = (place(used), place(end));
-        return format!(
-            "the access at {used} must be over before {end} frees the memory; wait for it, or share ownership"
-        );
-    }
-    let destroys = |access: &Access| access.user_frames().iter().any(|frame| frame.function.contains("::~"));
-    if let Some((_, used)) = pairs.iter().find(|(one, other)| destroys(one) && !destroys(other)) {
-        return format!(
-            "the access at {} must be over before the object's destructor runs; make it before the owner can go on, or share ownership",
-            place(used)
-        );
-    }
-    if let Some((_, used)) = pairs
-        .iter()
-        .find(|(_, used)| used.sync_object && used.kind == AccessKind::Read)
-    {
-        return format!(
-            "initialise the object before the thread at {} can use it, and destroy it only after that call has returned",
-            place(used)
-        );
-    }
-    if let Some(hint) = pairs.iter().find_map(|(locked, other)| locksets(locked, other, others)) {
-        return hint;
-    }
-    if let Some((_, plain)) = pairs.iter().find(|(one, other)| one.atomic && !other.atomic) {
-        return format!(
-            "the other access is atomic; make the one at {} atomic too",
-            place(plain)
-        );
-    }
-    if first.function.contains(".omp") || first.function.contains("._omp_fn") {
-        return "the threads of the region share this memory; use a reduction, private, atomic or critical".into();
-    }
-    let remedy = match first.is_direct() && second.is_direct() {
-        true => "hold one mutex at both, make the variable atomic",
-        false => "hold one mutex around both calls",
-    };
-    format!("nothing orders the two accesses; {remedy}, or let one thread wait for the other")
-}
-
-fn locksets(locked: &Access, other: &Access, entries: &[&Finding]) -> Option<String> {
-    let is_same = |a: &Lock, b: &Lock| without_description(&a.name) == without_description(&b.name);
-    let holds = |access: &Access, lock: &Lock| access.locks.iter().any(|held| is_same(held, lock));
-    let (lock, there, here) = (locked.locks.last()?, place(locked), place(other));
-    if let Some(common) = locked.locks.iter().find(|lock| holds(other, lock)) {
-        let is_faulty = common.shared && locked.kind != AccessKind::Read;
-        return is_faulty.then(|| {
-            format!(
-                "the write at {there} holds {}; lock it for writing",
-                words::lock(common)
-            )
-        });
-    }
-    let name = format!("{} {}", lock.kind, lock.name);
-    if let Some(another) = other.locks.last() {
-        let another = format!("{} {}", another.kind, another.name);
-        return Some(format!(
-            "the accesses hold different locks, {name} and {another}; hold the same one at both"
-        ));
-    }
-    let accesses = entries.iter().flat_map(|entry| &entry.accesses).chain([locked]);
-    let places: BTreeSet<String> = accesses.filter(|access| holds(access, lock)).map(place).collect();
-    let holders = match places.len() {
-        1 => format!("the access at {there} holds"),
-        count => format!("{count} other accesses hold"),
-    };
-    Some(format!(
-        "{holders} {name}; the one at {here} does not, so lock it there too"
-    ))
 }
 
 fn deadlock(finding: &Finding) -> Option<String> {
     let task = finding.tasks.iter().find(|task| task.awaits_lock());
+    if let Some((at, holder)) = task.and_then(|task| task.await_point().zip(task.holder.as_ref())) {
+        return Some(format!(
+            "the task at {} waits for the lock that was taken at {}; take locks in one fixed order, and none twice",
+            at.place(),
+            holder.at.place()
+        ));
+    }
     if let Some(at) = task.and_then(|task| task.await_point()).map(Frame::place) {
         return Some(format!(
             "the task at {at} waits for a lock that is never released; take locks in one fixed order, and none twice"
@@ -201,55 +162,72 @@ fn holds_wanted(finding: &Finding, waiting: &Waiting) -> bool {
         .iter()
         .rfind(|event| event.thread == waiting.thread.number);
     let waits_for_own = |event: &Event| event.effect == Some(Effect::Waits) && waiting.holds_object_of(event);
-    let wanted = without_description(waiting.wants.split(" behind ").next().unwrap_or_default());
-    let is_wanted = |lock: &Lock| wanted == format!("{} {}", lock.kind, without_description(&lock.name));
+    let is_wanted = |lock: &Lock| {
+        waiting.wants.kind() == lock.kind && waiting.wants.name().is_some_and(|name| name.is_same(&lock.name))
+    };
     waiting.holder == Some(waiting.thread.number)
         || waiting.locks.iter().any(is_wanted)
         || last.is_some_and(waits_for_own)
 }
 
-fn atomicity(finding: &Finding) -> Option<String> {
+fn atomicity(finding: &Finding) -> Option<Hint> {
     let (before, after) = finding.split_steps()?;
     let (before, after) = (before.place(), after.place());
-    Some(format!(
-        "another thread runs between {before} and {after}; make them one critical section or one atomic operation"
-    ))
+    let is_enough = !finding.story.as_ref()?.swap.as_ref()?.fails_later;
+    is_enough.then(|| {
+        tested(format!(
+            "another thread runs between {before} and {after}; make them one critical section or one atomic operation"
+        ))
+    })
 }
 
-fn freed(finding: &Finding) -> Option<String> {
+fn freed(finding: &Finding) -> Option<Hint> {
     let block = finding.freed.as_ref()?;
     let used = user_frame(&block.used.stack)?.place();
     let freed = user_frame(&block.freed.as_ref()?.stack)?.place();
     Some(match finding.harm.as_ref()?.kind {
-        HarmKind::DoubleFree => format!("give the block one owner: clear the shared pointer before {freed} frees it"),
-        _ => format!("{used} uses the block after {freed} freed it; free it only when no thread can reach it any more"),
+        HarmKind::DoubleFree => untested(format!(
+            "give the block one owner: clear the shared pointer before {freed} frees it"
+        )),
+        _ => Hint {
+            text: format!(
+                "{used} uses the block after {freed} freed it; free it only when no thread can reach it any more"
+            ),
+            is_tested: finding.decisive_events().is_some(),
+        },
     })
 }
 
-fn missed_signal(finding: &Finding) -> Option<String> {
+fn missed_signal(finding: &Finding) -> Option<Hint> {
     let (wait, signal) = finding.missed_signal()?;
     let (at, from) = (wait.at.as_ref()?.place(), signal.at.as_ref()?.place());
     Some(match signal.number < wait.number {
-        true => format!(
-            "the signal at {from} comes before the wait at {at}; wait in a loop that tests a condition, and change and \
-             test it under the wait's mutex"
-        ),
-        false => {
-            format!("the signal at {from} wakes one waiter, and not the one at {at}; wake all (broadcast, notify_all)")
-        }
+        true => Hint {
+            text: format!(
+                "the signal at {from} comes before the wait at {at}; wait in a loop that tests a condition, and change and \
+                 test it under the wait's mutex"
+            ),
+            is_tested: finding.passes_with_swapped(signal, wait),
+        },
+        false => untested(format!(
+            "the signal at {from} wakes one waiter, and not the one at {at}; wake all (broadcast, notify_all)"
+        )),
     })
 }
 
-fn order(finding: &Finding) -> Option<String> {
+fn order(finding: &Finding) -> Option<Hint> {
     let step = |event: &Event| {
         let at = event.at.as_ref().filter(|at| is_statement(at))?;
         Some(format!("{} at {}", who(event.thread), at.place()))
     };
-    let [early, late] = finding.misordered_events()?.map(step);
+    let events = finding
+        .misordered_events()
+        .filter(|[early, late]| finding.passes_with_swapped(early, late));
+    let [early, late] = events?.map(step);
     let (early, late) = (early?, late?);
-    Some(format!(
+    Some(tested(format!(
         "the program fails if {early} comes before {late}; enforce the other order, or make it correct in both"
-    ))
+    )))
 }
 
 fn misused(kind: MisuseKind) -> Option<&'static str> {

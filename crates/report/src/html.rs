@@ -4,17 +4,19 @@
 //! a text search.
 
 mod card;
+mod concurrency;
 mod excerpt;
 mod filter;
 mod orders;
 mod overview;
 mod party;
-pub(crate) mod selection;
+mod selection;
 mod timeline;
 
 use crate::coverage::Coverage;
-use crate::finding::{Frame, Report};
-use crate::format::Options;
+use crate::finding::Frame;
+use crate::document::Report;
+use crate::options::Options;
 use crate::reading::printable_lines;
 use crate::source::Sources;
 use askama::Template;
@@ -98,6 +100,10 @@ impl HtmlSafe for Badge {}
 impl Badge {
     /// The number of colours in the style sheet.
     const COLOURS: u32 = 6;
+
+    fn name(&self) -> String {
+        crate::text::who(self.0)
+    }
 
     fn class(&self) -> String {
         format!("t{}", self.0 % Badge::COLOURS)

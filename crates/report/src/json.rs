@@ -1,7 +1,8 @@
 //! deadheat's own JSON. A scan of a large program has hundreds of megabytes of it, so findings are put in words beside each
 //! other, so many at a time, and written as they come.
 
-use crate::finding::{Finding, Report};
+use crate::finding::Finding;
+use crate::document::Report;
 use rayon::prelude::*;
 use serde::Serialize;
 use std::borrow::Cow;

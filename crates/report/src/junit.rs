@@ -6,8 +6,9 @@
 use crate::cause::Group;
 use crate::completeness::Remaining;
 use crate::exit::Threshold;
-use crate::finding::{Finding, Report};
-use crate::format::Options;
+use crate::finding::Finding;
+use crate::document::Report;
+use crate::options::Options;
 use crate::source::Sources;
 use crate::test_result::{TestResult, TestStatus};
 use crate::{baseline, terminal, verdict, words};

@@ -1,42 +1,49 @@
-//! What a user is told: findings in words, and the formats they are written in.
+//! What a user is told: findings as data, their analysis, and the formats that they are written in.
 //!
-//! - [`finding`]: the report itself, which is also the JSON format (`docs/schema/findings-1.json`);
-//! - [`notice`], [`stop`], [`completeness`], [`verdict`]: what limits a result, why work ended, what is left of a hunt;
-//! - [`unproven`]: why a race is only suspected, and which kinds of search were off;
-//! - [`symbol`]: addresses to functions, lines and variables, from ELF and DWARF;
-//! - [`cause`], [`location`]: which entries are one bug, and where it is in the user's code;
-//! - [`debugger`]: where `replay --gdb` stops;
-//! - [`call`], [`names`]: a step as the user's code sees it, and names as their authors wrote them;
-//! - [`baseline`]: findings that an earlier report has;
-//! - [`suppression`]: what a user does not want to hear of, in ThreadSanitizer's format;
-//! - [`text_file`]: the reader for files that users write;
-//! - [`verification`]: whether a rebuilt program still has a finding;
-//! - [`interval`]: how probable it is that a run shows a finding;
-//! - [`test_result`]: the result of each test of a suite;
-//! - [`scenario`]: the scenarios of generated tests;
-//! - [`flaky`]: what the failure of a flaky test depends on;
-//! - [`table`]: many programs, a line each;
-//! - [`coverage`]: which ways a program's branches went;
-//! - [`terminal`], [`sarif`], [`junit`], [`html`], [`format`]: the same report for different readers.
+//! The layers, top to bottom. A layer imports only those below it; a test in `xtask` reads this list.
+//!
+//! - [`format`]: the formats by name;
+//! - [`junit`]: a renderer that embeds the text of each finding;
+//! - [`terminal`]: a renderer;
+//! - [`html`]: a renderer;
+//! - [`sarif`], [`json`]: renderers;
+//! - [`verification`], [`flaky`], [`table`], [`selection`], [`debugger`]: the reports of other commands;
+//! - [`options`], [`exit`], [`baseline`], [`confidence`]: what is shown and what counts;
+//! - [`document`]: the whole report, which is the JSON format (`docs/schema/findings-1.json`);
+//! - [`test_result`], [`verdict`], [`stats`], [`merge`], [`notice`]: its tests, statistics and notes;
+//! - [`hint`], [`marks`], [`aliases`], [`story`], [`proof`]: advice, marked statements, and a trace's rows;
+//! - [`suppression`], [`cause`]: which findings are hidden, and which entries are one bug;
+//! - [`words`], [`evidence`], [`dependency`], [`location`], [`reading`], [`freed_block`]: where a finding is, and its phrases;
+//! - [`symbol`], [`source`], [`text_file`]: readers of debug information, sources, and files that users write;
+//! - [`finding`]: one finding;
+//! - [`task`], [`weak`], [`scenario`], [`call`], [`trace`], [`order`], [`unproven`], [`interval`]: its parts;
+//! - [`accepted`], [`completeness`], [`concurrency`], [`coverage`], [`executions`], [`stop`]: parts of the statistics;
+//! - [`thread`], [`frame`], [`object_name`]: threads, places and names;
+//! - [`names`], [`schema`], [`text`], [`as_text`]: demangling, and names in JSON.
 //!
 //! Architecture invariant: only this crate formats; it judges nothing and starts nothing.
 #![forbid(unsafe_code)]
 
+mod accepted;
+mod aliases;
 mod as_text;
 pub mod baseline;
 pub mod call;
 pub mod cause;
 pub mod completeness;
+pub mod concurrency;
 pub mod confidence;
 pub mod coverage;
 pub mod debugger;
 mod dependency;
+pub mod document;
 mod evidence;
 pub mod executions;
 pub mod exit;
 pub mod finding;
 pub mod flaky;
 pub mod format;
+pub mod frame;
 pub mod freed_block;
 mod hint;
 pub mod html;
@@ -44,17 +51,22 @@ pub mod interval;
 mod json;
 pub mod junit;
 pub mod location;
+mod marks;
 mod merge;
 pub mod names;
 pub mod notice;
+pub mod object_name;
+mod options;
+mod order;
+mod proof;
 pub mod reading;
 pub mod sarif;
 pub mod scenario;
 pub mod schema;
 pub mod selection;
 mod source;
+pub mod stats;
 pub mod stop;
-mod stored_order;
 mod story;
 pub mod suppression;
 pub mod symbol;
@@ -62,7 +74,10 @@ pub mod table;
 pub mod task;
 pub mod terminal;
 pub mod test_result;
+mod text;
 pub mod text_file;
+mod thread;
+pub mod trace;
 pub mod unproven;
 pub mod verdict;
 pub mod verification;
@@ -71,7 +86,8 @@ pub mod words;
 
 pub use completeness::Remaining;
 pub use deadheat_model::{HarmKind, Verdict};
-pub use finding::{Finding, Report};
+pub use document::Report;
+pub use finding::Finding;
 pub use format::Format;
 pub use notice::Notice;
 pub use stop::{Stop, Trouble};

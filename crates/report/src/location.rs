@@ -1,111 +1,8 @@
 //! Where a finding is in the user's code, as opposed to a standard library or a dependency.
 
 use crate::finding::{Access, Finding, Frame, Waiting};
+use crate::frame::{is_same_place, user_frame, user_frames};
 use deadheat_model::FindingKind;
-use std::path::{Path, PathBuf};
-
-/// Path components under which package managers and build systems keep other people's sources.
-pub(crate) const DEPENDENCY_DIRECTORIES: [&str; 12] = [
-    "/registry/src/",
-    "/git/checkouts/",
-    "/include/c++/",
-    "/lib/clang/",
-    "/_deps/",
-    "/subprojects/",
-    "/vcpkg_installed/",
-    "/.conan/",
-    "/.conan2/",
-    "/third_party/",
-    "/third-party/",
-    "/vendor/",
-];
-/// The crate and the header that execute the scenarios of generated tests.
-const SCENARIO_SOURCES: [&str; 3] = ["deadheat-api/src/", "/deadheat_api.hpp", "/deadheat_api/"];
-/// Containers often have the user's checkout here.
-pub(crate) const CHECKOUTS_IN_USR: [&str; 2] = ["/usr/src/", "/usr/local/src/"];
-/// A function whose name ends in one of these words is taken to lock or wait on behalf of its caller.
-const WRAPPER_WORDS: [&str; 10] = [
-    "lock", "rdlock", "wrlock", "trylock", "spinlock", "locker", "guard", "acquire", "enter", "wait",
-];
-
-impl Frame {
-    /// The source file, joined to the directory of its compilation if that is known.
-    pub fn path(&self) -> PathBuf {
-        Path::new(&self.directory).join(&self.file)
-    }
-
-    /// Whether it has a line in the user's own code.
-    pub fn of_user(&self) -> bool {
-        let path = Path::new("/").join(self.path());
-        let path = path.to_string_lossy();
-        self.is_application()
-            && (self.under_test || !DEPENDENCY_DIRECTORIES.iter().any(|directory| path.contains(directory)))
-    }
-
-    /// Whether it is in the crate or header that executes the scenarios of generated tests.
-    pub(crate) fn drives_scenario(&self) -> bool {
-        let path = self.path();
-        SCENARIO_SOURCES
-            .iter()
-            .any(|part| path.to_string_lossy().contains(part))
-    }
-
-    /// Whether it has a line outside the system's headers and Rust's standard library.
-    pub(crate) fn is_application(&self) -> bool {
-        let path = self.path();
-        let is_system = self.drives_scenario()
-            || self.of_system()
-            || path.starts_with("/usr")
-            || path.to_string_lossy().contains("/rustlib/");
-        self.line > 0 && (!is_system || CHECKOUTS_IN_USR.iter().any(|checkout| path.starts_with(checkout)))
-    }
-
-    /// The file's name without directories.
-    pub(crate) fn file_name(&self) -> &str {
-        self.file.rsplit('/').next().unwrap_or_default()
-    }
-
-    /// The qualified function name without return type, arguments, template arguments and closure numbers.
-    pub(crate) fn bare_function(&self) -> String {
-        let (mut name, mut depth) = (String::new(), 0u32);
-        for c in self.function.replace("->", "").replace(") const", ")").chars() {
-            match c {
-                '<' | '(' | '{' | '[' => depth += 1,
-                '>' | ')' | '}' | ']' => depth = depth.saturating_sub(1),
-                c if depth == 0 => name.push(c),
-                _ => {}
-            }
-        }
-        let name = name.split_whitespace().last().unwrap_or_default();
-        let name = name.split('.').next().unwrap_or_default();
-        let parts = name
-            .split("::")
-            .filter(|part| !part.is_empty() && !part.starts_with(['$', '\'']));
-        parts.collect::<Vec<_>>().join("::")
-    }
-
-    fn is_wrapper(&self) -> bool {
-        let name = self.bare_function();
-        let last_word = name.rsplit(['_', ':']).next().unwrap_or_default();
-        let last_word = &last_word[last_word.rfind(char::is_uppercase).unwrap_or(0)..];
-        WRAPPER_WORDS.contains(&last_word.to_lowercase().as_str())
-    }
-}
-
-/// The frames of the user's code, innermost first. A stack without any gives the frames of dependencies, else all that
-/// have a line.
-pub fn user_frames(stack: &[Frame]) -> Vec<&Frame> {
-    let tiers: [fn(&Frame) -> bool; 3] = [Frame::of_user, Frame::is_application, |frame| frame.line > 0];
-    let mut candidates = tiers
-        .iter()
-        .map(|is_in| stack.iter().filter(|f| is_in(f)).collect::<Vec<_>>());
-    candidates.find(|frames| !frames.is_empty()).unwrap_or_default()
-}
-
-/// The innermost of [`user_frames`].
-pub fn user_frame(stack: &[Frame]) -> Option<&Frame> {
-    user_frames(stack).first().copied()
-}
 
 /// The user's statement that locks or waits, looking through wrappers such as `Mutex::Lock`.
 pub(crate) fn synchronising_frame(stack: &[Frame]) -> Option<&Frame> {
@@ -248,14 +145,6 @@ fn joins_in_library(stack: &[Frame]) -> bool {
     library.any(|frame| frame.file.ends_with("std/src/thread/scoped.rs") || frame.file.contains("library/test/src/"))
 }
 
-pub(crate) fn is_same_line(a: &Frame, b: &Frame) -> bool {
-    a.line == b.line && a.file_name() == b.file_name() && a.path() == b.path()
-}
-
-pub(crate) fn is_same_place(a: &Frame, b: &Frame) -> bool {
-    a.column == b.column && is_same_line(a, b)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -267,37 +156,6 @@ mod tests {
             file: file.into(),
             line: 1,
             ..Frame::default()
-        }
-    }
-
-    #[test]
-    fn libraries_and_dependencies_are_not_the_users_code() {
-        for (directory, file, expected) in [
-            ("/user/shop", "src/shop.cpp", true),
-            ("", "/usr/src/app/src/shop.cpp", true),
-            ("", "/usr/include/c++/12/mutex", false),
-            ("", "/opt/gcc/include/c++/14/mutex", false),
-            (
-                "/user/.cargo/registry/src/index/parking_lot-0.12.3",
-                "src/raw_mutex.rs",
-                false,
-            ),
-            ("/user/shop/build", "_deps/fmt-src/src/format.cc", false),
-        ] {
-            assert_eq!(frame("f", directory, file).of_user(), expected, "{file}");
-        }
-    }
-
-    #[test]
-    fn bare_names_do_not_depend_on_types_or_closure_numbers() {
-        for (function, bare) in [
-            ("void ns::Queue<int>::push<long>(long&&) const", "ns::Queue::push"),
-            ("main::$_3::operator()() const", "main::operator"),
-            ("store::tests::oversell::{closure#1}", "store::tests::oversell"),
-            ("(anonymous namespace)::work(void*)", "work"),
-            ("work.llvm.123", "work"),
-        ] {
-            assert_eq!(frame(function, "", "a.c").bare_function(), bare);
         }
     }
 

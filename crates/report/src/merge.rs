@@ -2,8 +2,8 @@
 
 use crate::completeness::{Remaining, Search};
 use crate::executions::Executions;
-use crate::finding::Stats;
 use crate::scenario::Scenarios;
+use crate::stats::Stats;
 
 impl Stats {
     /// Adds the statistics of a hunt that ran after those counted so far. The sum is complete only if both are.
@@ -39,6 +39,7 @@ impl Stats {
             exploration,
             baseline,
             disabled,
+            concurrency,
             commands,
             suppressions,
         } = later;
@@ -63,7 +64,10 @@ impl Stats {
         self.inputs = self.inputs.or(inputs);
         self.exploration = self.exploration.take().or(exploration);
         if let Some(later) = baseline {
-            crate::baseline::merge(self.baseline.get_or_insert_default(), later);
+            crate::accepted::merge(self.baseline.get_or_insert_default(), later);
+        }
+        if let Some(later) = concurrency {
+            self.concurrency.get_or_insert_default().take_in(later);
         }
         self.disabled.extend(disabled);
         self.disabled.sort();

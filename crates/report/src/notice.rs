@@ -387,7 +387,7 @@ impl fmt::Display for Notice {
                 f,
                 "a script reads the program's output in {}. A schedule that changes only that output is not noticed; \
                  --whole-scripts hunts in each script as a whole",
-                crate::unproven::listed(tests)
+                crate::text::listed(tests)
             ),
             Notice::MesonDataUnread => f.write_str(
                 "`should_fail` is ignored, because the `meson` that configured the build directory cannot be run; install it, or configure the directory again",

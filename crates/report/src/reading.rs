@@ -1,21 +1,9 @@
 //! A finding as a person reads it: without control characters, and with dependencies named by their crates.
 
 use crate::finding::{Finding, Frame};
+pub use crate::text::{printable, printable_lines};
 use serde_json::Value;
 use std::path::Path;
-
-/// The text with each control character but the tab written as an escape, so that a terminal cannot act on it.
-/// That includes the controls that reverse the direction of text.
-pub fn printable(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c.is_control() && c != '\t' || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
-            true => out.extend(c.escape_default()),
-            false => out.push(c),
-        }
-    }
-    out
-}
 
 /// The finding with all its texts printable.
 pub fn sanitised(finding: &Finding) -> Finding {
@@ -30,11 +18,6 @@ pub fn sanitised(finding: &Finding) -> Finding {
     let mut value = serde_json::to_value(finding).unwrap_or_default();
     sanitise(&mut value);
     serde_json::from_value(value).unwrap_or_else(|_| finding.clone())
-}
-
-/// The text with its lines printable.
-pub fn printable_lines(text: &str) -> String {
-    text.split('\n').map(printable).collect::<Vec<_>>().join("\n")
 }
 
 /// The crate or the fetched project that a frame is in: `tokio 1.55.0`, `fmt`.

@@ -7,9 +7,13 @@ mod repository;
 mod rules;
 
 use crate::cause::Group;
-use crate::finding::{Finding, Frame, Report};
-use crate::location::{synchronising_frame, user_frame, user_frames};
-use crate::{Remaining, Stop, Trouble, freed_block, schema, story, words};
+use crate::finding::{Finding, Frame};
+use crate::document::Report;
+use crate::location::synchronising_frame;
+use crate::frame::{user_frame, user_frames};
+use crate::completeness::Remaining;
+use crate::stop::{Stop, Trouble};
+use crate::{freed_block, schema, words};
 use deadheat_model::{FindingKind, Verdict};
 use repository::Repository;
 use serde_json::{Value, json};
@@ -99,7 +103,7 @@ fn steps(finding: &Finding) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut add = |thread: u32, what: &str, frames: Vec<Frame>| {
         if !frames.is_empty() {
-            let what = format!("{} {what}", story::who(thread));
+            let what = format!("{} {what}", crate::text::who(thread));
             steps.push(Step { thread, what, frames });
         }
     };
@@ -189,7 +193,7 @@ impl Writer<'_> {
             .find(|flows| !flows.is_empty());
         let flows = traced.unwrap_or_else(|| self.stacks(main));
         if !flows.is_empty() {
-            let flow = |(thread, locations)| json!({ "id": story::who(thread), "locations": locations });
+            let flow = |(thread, locations)| json!({ "id": crate::text::who(thread), "locations": locations });
             result["codeFlows"] = json!([{ "threadFlows": flows.into_iter().map(flow).collect::<Vec<_>>() }]);
         }
         result
@@ -206,7 +210,7 @@ impl Writer<'_> {
                 };
                 let decides = swapped.is_some_and(|numbers| numbers.contains(&event.number));
                 flows.entry(event.thread).or_default().push(json!({
-                    "location": self.location(at, &format!("{} {}", story::who(event.thread), event.does)),
+                    "location": self.location(at, &format!("{} {}", crate::text::who(event.thread), event.does)),
                     "executionOrder": event.number,
                     "importance": if decides { "essential" } else { "important" },
                 }));

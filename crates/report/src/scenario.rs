@@ -7,7 +7,7 @@ pub(crate) mod text;
 pub use library::mark_library;
 pub use source::regression_test;
 
-use crate::words::count;
+use crate::text::count;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,6 @@
 //! The JSON schema: what schemars cannot derive, since the vocabulary crate knows nothing of schemas.
 
-use crate::finding::Report;
-use deadheat_model::{Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
+use deadheat_model::{AccessKind, Evidence, FindingKind, HarmKind, MisuseKind, Verdict};
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::Serialize;
 
@@ -56,12 +55,6 @@ const MISUSE_KINDS: [MisuseKind; 21] = [
     MisuseKind::HeldInWrongContext,
 ];
 
-/// The schema of [`Report`] as JSON text, as it stands in `docs/schema/findings-1.json`.
-pub fn text() -> String {
-    let schema = schemars::schema_for!(Report);
-    serde_json::to_string_pretty(&schema).unwrap_or_default() + "\n"
-}
-
 fn names<T: Serialize>(all: &[T]) -> Vec<serde_json::Value> {
     all.iter().filter_map(|k| serde_json::to_value(k).ok()).collect()
 }
@@ -104,13 +97,23 @@ pub(crate) fn harm(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
+/// `read`, `write`, and so on.
+pub fn access(kind: AccessKind) -> &'static str {
+    match kind {
+        AccessKind::Read => "read",
+        AccessKind::Write => "write",
+        AccessKind::ReadWrite => "read-write",
+        AccessKind::Free => "free",
+    }
+}
+
 /// Access kinds by the names of the JSON format.
 pub(crate) mod access_kind_name {
     use deadheat_model::AccessKind;
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 
     pub(crate) fn serialize<S: Serializer>(kind: &AccessKind, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(crate::words::access(*kind))
+        serializer.serialize_str(super::access(*kind))
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<AccessKind, D::Error> {
@@ -122,7 +125,7 @@ pub(crate) mod access_kind_name {
             AccessKind::Free,
         ];
         all.into_iter()
-            .find(|k| crate::words::access(*k) == name)
+            .find(|k| super::access(*k) == name)
             .ok_or_else(|| D::Error::custom(name))
     }
 }

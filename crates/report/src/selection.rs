@@ -1,6 +1,6 @@
 //! What `select` tells: concurrent function pairs over many inputs, and which inputs and functions cover them.
 
-use crate::finding::Program;
+use crate::document::Program;
 use crate::words;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -199,10 +199,6 @@ impl SelectionReport {
         )
     }
 
-    /// As a page.
-    pub fn html(&self) -> String {
-        crate::html::selection::text(self)
-    }
 
     /// For a person.
     pub fn text(&self, all: bool) -> String {

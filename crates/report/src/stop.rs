@@ -3,7 +3,7 @@
 //! The texts are the values of `stats.stopped` in JSON. Scripts compare them, so they must not change.
 
 use crate::as_text::json_as_text;
-use crate::words::count;
+use crate::text::count;
 use std::fmt;
 use std::time::Duration;
 

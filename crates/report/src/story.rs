@@ -2,6 +2,7 @@
 //! [`crate::html`]'s.
 
 use crate::finding::{Event, Story, Swap};
+use crate::text::who;
 use crate::words;
 use std::fmt::Write;
 
@@ -116,8 +117,26 @@ pub fn again(events: u32, times: u32, last: u32) -> String {
 /// What a thread does, and how often if not once.
 pub fn does(event: &Event, last: u32) -> String {
     match last - event.number + 1 {
-        1 => event.does.clone(),
+        1 => format!("{}{}", event.does, value(event)),
         times => format!("{}, {times} times (to step {last})", event.does),
+    }
+}
+
+/// The scalar that it reads or writes: ` = 1, was 0`.
+pub fn value(event: &Event) -> String {
+    match (&event.before, &event.after) {
+        (Some(before), Some(after)) if before == after => format!(" = {after}, unchanged"),
+        (Some(before), Some(after)) => format!(" = {after}, was {before}"),
+        (Some(value), None) | (None, Some(value)) => format!(" = {value}"),
+        (None, None) => String::new(),
+    }
+}
+
+/// Its thread, or its task with the thread that runs it.
+pub fn actor(event: &Event) -> String {
+    match event.task {
+        Some(task) => format!("task {task} on {}", who(event.thread)),
+        None => who(event.thread),
     }
 }
 
@@ -125,14 +144,6 @@ pub fn does(event: &Event, last: u32) -> String {
 pub fn place(event: &Event) -> Option<String> {
     let at = event.at.as_ref().filter(|f| f.line > 0)?;
     Some(format!("({} at {})", words::short(&at.function), crate::reading::place(at)))
-}
-
-/// A thread in its lane.
-pub fn who(thread: u32) -> String {
-    match thread {
-        0 => "main".into(),
-        n => format!("T{n}"),
-    }
 }
 
 /// The story with at most [`MAX_ROWS`] rows of events: those nearest to the decisive ones, or to the end.
@@ -170,7 +181,7 @@ pub fn text(story: &Story, marked: &[u32], verbose: bool) -> String {
                 let lane = threads.iter().position(|t| *t == event.thread).unwrap_or(0);
                 let indent = " ".repeat(lane.min(LANES - 1) * LANE);
                 let at = place(event).map(|at| format!("  {at}")).unwrap_or_default();
-                let (who, does) = (who(event.thread), does(event, last));
+                let (who, does) = (actor(event), does(event, last));
                 writeln!(out, "  {:>4}  {indent}{who} {does}{at}", event.number)
             }
         };
@@ -197,6 +208,7 @@ mod tests {
             preemptions: 1,
             stalled_ms: 0,
             threads: Vec::new(),
+            tasks: Vec::new(),
             events: vec![
                 event(3, 1, "takes mutex `a`"),
                 event(4, 2, "takes mutex `b`"),
@@ -232,6 +244,7 @@ mod tests {
             preemptions: 0,
             stalled_ms: 0,
             threads: Vec::new(),
+            tasks: Vec::new(),
             events: events.collect(),
             left_out: 0,
             swap: None,

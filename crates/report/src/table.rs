@@ -2,7 +2,8 @@
 //! how often the program fails by itself, and how probable it is that a directed run shows a finding.
 
 use crate::completeness::Remaining;
-use crate::finding::{Report, Stats};
+use crate::document::Report;
+use crate::stats::Stats;
 use crate::{verdict, words};
 use deadheat_model::Verdict;
 use schemars::JsonSchema;
@@ -64,7 +65,7 @@ pub struct Row {
 
 impl Row {
     /// Of a hunt's report; `trouble` is what kept it from being whole.
-    pub fn of(program: String, report: &Report, trouble: Option<crate::Trouble>) -> Row {
+    pub fn of(program: String, report: &Report, trouble: Option<crate::stop::Trouble>) -> Row {
         let stats: &Stats = &report.stats;
         let shares: Vec<f64> = report
             .findings

@@ -1,13 +1,15 @@
 //! The async tasks and coroutines that are suspended when a run is stuck.
 
-use crate::finding::Frame;
+use crate::call::is_statement;
+use crate::frame::Frame;
+use crate::text::who;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Types whose async functions wait for a lock.
 const LOCKS: [&str; 3] = ["mutex", "rwlock", "semaphore"];
 
-/// A suspended task. Tasks that are suspended at the same stack are listed once.
+/// A suspended task. Tasks that were spawned at one place and are suspended at the same stack are listed once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Task {
     /// The user's outermost async function or coroutine.
@@ -16,18 +18,95 @@ pub struct Task {
     pub awaits: Option<String>,
     /// Where it is suspended, innermost frame first, without the executor's frames.
     pub stack: Vec<Frame>,
+    /// Its number in the trace, if it has a step there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub number: Option<u32>,
+    /// Where it was spawned; empty if it is not on the heap, as under `block_on`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spawned: Vec<Frame>,
+    /// Who has taken the lock that it waits for, and has not released it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub holder: Option<Holder>,
+}
+
+/// The holder of an async lock.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Holder {
+    /// The number of its task; null for a thread's own future, or a thread that runs none.
+    pub task: Option<u32>,
+    /// The thread on which it took the lock.
+    pub thread: u32,
+    /// The statement that took it.
+    pub at: Frame,
+}
+
+impl Holder {
+    /// `task 2`, or `T1`.
+    pub fn label(&self) -> String {
+        self.task.map_or_else(|| who(self.thread), |_| label(self.task))
+    }
+}
+
+/// `task 2`, or `a task`.
+pub fn label(number: Option<u32>) -> String {
+    number.map_or("a task".into(), |number| format!("task {number}"))
+}
+
+/// A suspended function, as a run records it.
+pub struct Suspension {
+    /// Its whole stack.
+    pub stack: Vec<Frame>,
+    /// See [`Task::number`].
+    pub number: Option<u32>,
+    /// See [`spawn_stack`].
+    pub spawned: Vec<Frame>,
+}
+
+/// Where a task was spawned, from the stack of its allocation. A C++ coroutine allocates its own frame.
+pub fn spawn_stack(mut allocation: Vec<Frame>) -> Vec<Frame> {
+    let own = allocation
+        .iter()
+        .position(is_statement)
+        .filter(|own| !allocation[*own].file.ends_with(".rs"));
+    allocation.drain(..own.map_or(0, |own| own + 1));
+    allocation
+}
+
+/// The user's statement in a stack that is inside a function of a lock, and whether that function releases it.
+pub fn lock_call(stack: &[Frame]) -> Option<(&Frame, bool)> {
+    let is_of_lock = |frame: &&Frame| names_lock(&name(frame));
+    let is_caller = |frame: &Frame| is_statement(frame) && (frame.file.ends_with(".rs") || !is_of_lock(&frame));
+    let caller = stack.iter().position(is_caller)?;
+    let function = name(stack[..caller].iter().rfind(is_of_lock)?);
+    let method = function.rsplit("::").next().unwrap_or_default();
+    let releases = ["drop", "~", "unlock", "release", "add_permits"]
+        .iter()
+        .any(|word| method.contains(word));
+    Some((&stack[caller], releases))
+}
+
+fn names_lock(function: &str) -> bool {
+    let function = function.to_lowercase();
+    LOCKS.iter().any(|lock| function.contains(lock))
 }
 
 impl Task {
     /// The user's tasks, from the stack of every suspended function. A function that awaits another one is part of the
     /// stack of that one.
-    pub fn all(stacks: impl Iterator<Item = Vec<Frame>>) -> Vec<Task> {
-        let mut all: Vec<Task> = stacks.filter_map(Task::at).collect();
+    pub fn all(suspensions: impl Iterator<Item = Suspension>) -> Vec<Task> {
+        let mut all: Vec<Task> = suspensions.filter_map(Task::at).collect();
         all.sort_by_key(|task| std::cmp::Reverse(task.stack.len()));
         let mut tasks: Vec<Task> = Vec::new();
         for task in all {
-            if !tasks.iter().any(|longer| task.is_outer_part_of(longer)) {
-                tasks.push(task);
+            let mut whole = tasks.iter().filter(|longer| task.is_outer_part_of(longer));
+            if whole.any(|longer| longer.spawned == task.spawned) {
+                continue;
+            }
+            // The inner function may have a box of its own, which was allocated where it was called.
+            let is_boxed = |longer: &&mut Task| longer.stack.len() > task.stack.len() && task.is_outer_part_of(longer);
+            match tasks.iter_mut().find(is_boxed) {
+                Some(longer) => (longer.number, longer.spawned) = (task.number, task.spawned),
+                None => tasks.push(task),
             }
         }
         tasks.sort_by_cached_key(|task| {
@@ -41,7 +120,12 @@ impl Task {
         tasks
     }
 
-    fn at(mut stack: Vec<Frame>) -> Option<Task> {
+    fn at(suspension: Suspension) -> Option<Task> {
+        let Suspension {
+            mut stack,
+            number,
+            spawned,
+        } = suspension;
         let first = stack.iter().position(Frame::of_user)?;
         // An async function is polled by the one that awaits it. A coroutine is resumed by anyone.
         let is_async = |frame: &Frame| frame.function.contains("{closure") || frame.function.contains("{async");
@@ -71,6 +155,9 @@ impl Task {
             function: name(&stack[last]),
             awaits: awaited.map(name),
             stack,
+            number,
+            spawned,
+            holder: None,
         })
     }
 
@@ -89,8 +176,7 @@ impl Task {
 
     /// Whether it waits for an async lock.
     pub fn awaits_lock(&self) -> bool {
-        let awaits = self.awaits.as_deref().unwrap_or_default().to_lowercase();
-        LOCKS.iter().any(|lock| awaits.contains(lock))
+        self.holder.is_some() || self.awaits.as_deref().is_some_and(names_lock)
     }
 }
 
@@ -131,7 +217,12 @@ mod tests {
             frame("bank::main", "src/lib.rs", 30),
         ];
         let of_library = vec![stack[0].clone(), stack[3].clone()];
-        let tasks = Task::all([stack[2..].to_vec(), stack.clone(), stack[1..].to_vec(), of_library].into_iter());
+        let stacks = [stack[2..].to_vec(), stack.clone(), stack[1..].to_vec(), of_library];
+        let tasks = Task::all(stacks.into_iter().map(|stack| Suspension {
+            stack,
+            number: None,
+            spawned: Vec::new(),
+        }));
         assert_eq!(tasks.len(), 1);
         assert_eq!(
             (tasks[0].function.as_str(), &tasks[0].stack[..]),

@@ -3,23 +3,23 @@
 //! Each finding answers, in this order: what happened, where in the user's code, why (threads and trace), what to try, and
 //! how to replay it. A typical one fits 40 lines, and `--verbose` has the rest.
 
-pub(crate) mod aliases;
-pub(crate) mod closing;
+mod closing;
 mod details;
 mod excerpt;
 mod frames;
-pub(crate) mod marks;
 mod scenario;
 mod style;
 mod summary;
 mod timing;
 
 use crate::cause::{self, Group};
-use crate::finding::{Finding, Report};
-use crate::format::Options;
+use crate::finding::Finding;
+use crate::document::Report;
+use crate::options::{Options, shown};
 use crate::source::Sources;
 use crate::{reading, story, words};
-use aliases::Aliases;
+use crate::aliases::Aliases;
+use crate::marks;
 use deadheat_model::FindingKind;
 use details::Details;
 use std::fmt::Write;
@@ -27,13 +27,6 @@ use style::{BOLD, colour, paint};
 
 /// The most statements that are marked without `--verbose`.
 const MAX_MARKS: usize = 8;
-
-/// The findings that the options ask for.
-pub fn shown<'a>(report: &'a Report, options: &Options) -> Vec<&'a Finding> {
-    let all = report.findings.iter();
-    all.filter(|f| f.is_listed_by_default() || options.suspected)
-        .collect()
-}
 
 /// The whole report.
 pub fn text(report: &Report, options: &Options) -> String {

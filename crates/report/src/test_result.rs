@@ -1,9 +1,8 @@
 //! The result of each test of a suite: the `tests` of a JSON report, and their lines in the text report.
 
 use crate::as_text::json_as_text;
-use crate::completeness::Remaining;
+use crate::completeness::{Remaining, Search};
 use crate::executions::Executions;
-use crate::finding::Report;
 use crate::notice::Notice;
 use crate::reading::printable;
 use crate::verdict;
@@ -12,7 +11,6 @@ use anstyle::{AnsiColor, Style};
 use deadheat_model::{Harm, Verdict};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeSet, HashMap};
 use std::fmt::{self, Write};
 use std::time::Duration;
 
@@ -40,6 +38,15 @@ pub struct TestResult {
     /// What its scenarios have covered, if it is a generated test.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scenarios: Option<crate::scenario::Scenarios>,
+    /// What its search has covered, if it had one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub search: Option<Search>,
+    /// The schedules under which it was checked for races.
+    #[serde(default)]
+    pub schedules: u32,
+    /// The candidate pairs that these showed.
+    #[serde(default)]
+    pub candidates: u32,
     /// Why it is incomplete. Empty if nothing is left to do.
     pub remaining: Vec<Remaining>,
     /// Why it failed, was skipped or could not be hunted.
@@ -166,7 +173,7 @@ pub enum Unrepeatable {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Reason::Fails(harm) if harm.kind == crate::HarmKind::ExitStatus => f.write_str(&harm.detail),
+            Reason::Fails(harm) if harm.kind == deadheat_model::HarmKind::ExitStatus => f.write_str(&harm.detail),
             Reason::Fails(harm) => write!(f, "{}: {}", words::harm(harm.kind), harm.detail),
             Reason::UnexpectedPass => f.write_str("it is expected to fail, but passes"),
             Reason::WrongOutput(why) => f.write_str(why),
@@ -247,31 +254,6 @@ impl TestStatus {
     }
 }
 
-impl Report {
-    /// Gives each test the ids of the findings that name it, once findings are merged and the baseline is applied.
-    pub fn link_tests(&mut self) {
-        let (mut real, mut timing) = (self.ids_by_test(Verdict::Real), self.ids_by_test(Verdict::Timing));
-        for test in &mut self.tests {
-            test.set_findings(real.remove(&test.name).unwrap_or_default());
-            test.timing = timing.remove(&test.name).unwrap_or_default();
-            test.timing.retain(|id| !test.findings.contains(id));
-        }
-    }
-
-    /// For each test, the ids of the causes that it shows with at least this verdict.
-    fn ids_by_test(&self, least: Verdict) -> HashMap<String, Vec<String>> {
-        let mut ids: HashMap<String, Vec<String>> = HashMap::new();
-        for group in self.groups() {
-            let entries = group.entries.iter().filter(|entry| entry.counts_as() >= least);
-            let tests: BTreeSet<&String> = entries.flat_map(|entry| &entry.tests).collect();
-            for test in tests {
-                ids.entry(test.clone()).or_default().push(group.main().id.clone());
-            }
-        }
-        ids
-    }
-}
-
 impl TestResult {
     /// Replaces its findings. If it had some and none is left, the baseline has accepted them.
     pub fn set_findings(&mut self, ids: Vec<String>) {
@@ -327,6 +309,39 @@ impl TestResult {
         ];
         let parts: Vec<String> = parts.into_iter().flatten().collect();
         (!parts.is_empty()).then(|| parts.join("; "))
+    }
+
+    /// What was tried, a line for each kind of run.
+    pub(crate) fn tried(&self) -> Vec<String> {
+        let Some(search) = &self.search else {
+            let threads = if self.threaded {
+                "without a search"
+            } else {
+                "which started no thread"
+            };
+            return vec![format!("{}, {threads}", count(self.runs, "run"))];
+        };
+        let (schedules, candidates) = (
+            count(self.schedules.into(), "schedule"),
+            count(self.candidates.into(), "candidate"),
+        );
+        let edges = format!(
+            "{} between threads: {} reversed, {} forced by the program, and {} more tested by other tests",
+            count(search.edges.into(), "edge"),
+            search.edges_reversed,
+            search.edges_forced,
+            search.edges_shared
+        );
+        let lines = [
+            Some(format!("race detection under {schedules}, which showed {candidates}")),
+            (search.edges + search.edges_shared > 0).then_some(edges),
+            (search.weak_runs > 0)
+                .then(|| format!("{} with stale reads allowed", count(search.weak_runs.into(), "run"))),
+            self.executions
+                .and_then(|made| if self.exhaustive { Some(made.all()) } else { made.some() }),
+            self.reused.map(|_| "part of this search comes from the cache".into()),
+        ];
+        lines.into_iter().flatten().collect()
     }
 
     /// Its line in the text report, with colours.

@@ -1,15 +1,9 @@
 //! What kept a race from being proven, and which kinds of search had to stay off.
 
-use crate::finding::{Finding, Report};
-use crate::reading::printable;
-use deadheat_model::{Evidence, Verdict};
+use crate::text::{listed, printable};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::HashSet;
 use std::fmt;
-
-/// Places that one sentence names.
-const MAX_PLACES: usize = 3;
 
 /// Why a race that a run left unordered is only suspected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -45,40 +39,6 @@ pub enum SearchKind {
     UnorderedProofs,
     /// Runs in which atomic loads read stale values.
     StaleReads,
-}
-
-impl Finding {
-    /// Whether reports list it without `--suspected`.
-    pub fn is_listed_by_default(&self) -> bool {
-        self.counts_as() > Verdict::Suspected || self.unproven.is_some()
-    }
-
-    /// The verdict that decides whether it fails a test. An observed race fails it like a real one, unless it has a doubt.
-    pub fn counts_as(&self) -> Verdict {
-        match self.evidence == Some(Evidence::Observed) && self.unproven.is_none() {
-            true => self.verdict.max(Verdict::Real),
-            false => self.verdict,
-        }
-    }
-}
-
-impl Report {
-    /// The number of causes that fail the job although they were only observed.
-    pub fn count_observed(&self) -> usize {
-        let failing = self
-            .findings
-            .iter()
-            .filter(|finding| finding.counts_as() >= Verdict::Real);
-        failing.map(Finding::cause_or_id).collect::<HashSet<_>>().len() - self.count(Verdict::Real)
-    }
-}
-
-pub(crate) fn listed<'a>(places: impl IntoIterator<Item = &'a String>) -> String {
-    let places: Vec<&str> = places.into_iter().map(String::as_str).collect();
-    match places.split_at_checked(MAX_PLACES) {
-        Some((named, more @ [_, ..])) => format!("{} and {} more", named.join(", "), more.len()),
-        _ => places.join(", "),
-    }
 }
 
 impl fmt::Display for Unproven {

@@ -1,7 +1,7 @@
 //! The last line of a hunt's report: exhaustive, complete or incomplete, the coverage reached, what is left and how to go on.
 
 use crate::completeness::{Effort, Remaining};
-use crate::finding::Stats;
+use crate::stats::Stats;
 use crate::stop::Stop;
 use crate::words::count;
 

@@ -1,9 +1,12 @@
 //! The answer of `deadheat verify`: whether a rebuilt program still has a finding.
 
 use crate::cause::{Group, is_same_bug};
-use crate::finding::{Finding, Frame, Report, Stats};
-use crate::location::{synchronising_frame, user_frame};
+use crate::document::Report;
+use crate::finding::{Finding, Frame};
+use crate::frame::user_frame;
+use crate::location::synchronising_frame;
 use crate::notice::{BaselineNotice, Limit, Notice};
+use crate::stats::Stats;
 use crate::words::{self, count};
 use crate::{exit, verdict};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};

@@ -1,7 +1,8 @@
 //! What a finding needs of weak memory, and how to forbid that.
 
-use crate::finding::Frame;
-use crate::story::who;
+use crate::frame::Frame;
+use crate::object_name::Name;
+use crate::text::who;
 use deadheat_model::MemoryOrder;
 use deadheat_model::weak::AtomicAction;
 use schemars::JsonSchema;
@@ -23,7 +24,8 @@ pub struct WeakMemory {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StaleRead {
     /// The atomic variable's name in backticks, or its address.
-    pub variable: String,
+    #[schemars(with = "String")]
+    pub variable: Name,
     /// The load, store or compare-exchange.
     pub load: Operation,
     /// The first store that a load misses, or the one that a store overtakes, if it is known.
@@ -150,9 +152,9 @@ impl WeakMemory {
                 });
                 continue;
             }
-            let variable = match variable.starts_with('`') {
-                true => variable.clone(),
-                false => format!("the atomic {variable}"),
+            let variable = match variable {
+                Name::Variable(_) => variable.to_string(),
+                _ => format!("the atomic {variable}"),
             };
             if read.load.action == Action::ReadModifyWrite {
                 lines.push(format!(
@@ -227,5 +229,5 @@ impl WeakMemory {
 }
 
 fn number(value: u64) -> String {
-    crate::finding::value(&value.to_le_bytes(), 8).unwrap_or_default()
+    crate::text::value(&value.to_le_bytes(), 8).unwrap_or_default()
 }

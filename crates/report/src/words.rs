@@ -1,22 +1,13 @@
 //! The words by which a reader is told of kinds, verdicts and findings.
 
+pub use crate::schema::access;
+pub use crate::text::count;
+use crate::task::Task;
+use crate::object_name::Wanted;
 use crate::call::Call;
 use crate::finding::{Access, Finding, Lock, Object, Waiting, own};
 use crate::{freed_block, names, reading};
 use deadheat_model::{AccessKind, Evidence, FindingKind, Harm, HarmKind, MisuseKind, Verdict};
-
-/// How the outcome of an order begins in which a statement that reads and writes came apart.
-pub const TORN: &str = "between the other's read and its write: ";
-
-/// `read`, `write`, and so on.
-pub fn access(kind: AccessKind) -> &'static str {
-    match kind {
-        AccessKind::Read => "read",
-        AccessKind::Write => "write",
-        AccessKind::ReadWrite => "read-write",
-        AccessKind::Free => "free",
-    }
-}
 
 /// What a thread does at an access: `reads 4 bytes`.
 pub fn act(access: &Access) -> String {
@@ -37,11 +28,6 @@ pub fn act(access: &Access) -> String {
     format!("{atomically}{verb}{bytes}")
 }
 
-/// `1 run`, `2 runs`.
-pub fn count(number: u64, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
-}
-
 /// A function's name without parameters and template arguments.
 pub fn short(function: &str) -> String {
     names::function(function)
@@ -54,16 +40,29 @@ pub fn lock(lock: &Lock) -> String {
 
 /// Whether a thread waits for the end of another.
 pub(crate) fn is_join(waiting: &Waiting) -> bool {
-    waiting.wants.starts_with("the end of thread")
+    matches!(waiting.wants, Wanted::Join(_))
 }
 
 /// What a waiting thread does. A futex inside a library means nothing to the user, but the function that waits on it does.
 pub fn waits(waiting: &Waiting) -> String {
     let callee = Call::of(&waiting.stack, false).and_then(|call| call.callee);
-    match callee.filter(|callee| waiting.wants.starts_with("futex ") && callee != "syscall") {
+    match callee.filter(|callee| waiting.wants.kind() == "futex" && callee != "syscall") {
         Some(callee) => format!("waits in `{callee}`"),
         None => format!("waits for {}", waiting.wants),
     }
+}
+
+/// What a suspended task does: ``task 1 (`f`) is suspended, and waits for a lock that task 2 holds``.
+pub fn suspended(task: &Task) -> String {
+    let name = match task.number {
+        Some(number) => format!("task {number} ({})", task.function),
+        None => format!("task {}", task.function),
+    };
+    let holder = task.holder.as_ref().map(|holder| match holder.task.is_some() && holder.task == task.number {
+        true => ", and waits for a lock that it holds itself".into(),
+        false => format!(", and waits for a lock that {} holds", holder.label()),
+    });
+    format!("{name} is suspended{}", holder.unwrap_or_default())
 }
 
 /// How a run fails.
@@ -262,6 +261,14 @@ pub fn first_proof(finding: &Finding, after: std::time::Duration) -> String {
     places.retain(|place| !place.is_empty());
     places.dedup();
     let at = if places.is_empty() { "" } else { " at " };
-    let (seconds, title, places) = (after.as_secs_f64(), title(finding), places.join(" and "));
+    let (seconds, places) = (after.as_secs_f64(), places.join(" and "));
+    // The kind of a failure is known only when its run is minimised and the races are judged.
+    let is_bare_failure = finding.accesses.is_empty() && finding.threads.is_empty();
+    let title = match finding.harm.as_ref().filter(|_| is_bare_failure) {
+        Some(failure) => format!("a failing run ({})", harm(failure.kind)),
+        // Its trace may show that the wait is for a lock.
+        None if finding.kind == FindingKind::LostWakeup => "a run that never ends".into(),
+        None => title(finding).into(),
+    };
     reading::printable(&format!("deadheat: first proof after {seconds:.1} s: {title}{at}{places}"))
 }

@@ -5,7 +5,7 @@ mod sample;
 
 use deadheat_model::Verdict;
 use deadheat_report::format::{Options, write};
-use deadheat_report::{Format, Report, exit, schema};
+use deadheat_report::{Format, Report, exit};
 
 const SCHEMA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/schema/findings-1.json");
 
@@ -23,12 +23,12 @@ fn text(format: Format, suspected: bool) -> String {
 #[test]
 fn the_schema_file_is_the_formats() {
     if std::env::var_os("DEADHEAT_UPDATE").is_some() {
-        std::fs::write(SCHEMA, schema::text()).expect("the schema file");
+        std::fs::write(SCHEMA, deadheat_report::document::schema()).expect("the schema file");
     }
     let kept = std::fs::read_to_string(SCHEMA).expect("docs/schema/findings-1.json");
     assert_eq!(
         kept,
-        schema::text(),
+        deadheat_report::document::schema(),
         "the JSON format changed; if that is wanted, see this test's comment"
     );
 }
@@ -67,7 +67,7 @@ fn the_schema_file_of_tables_is_the_formats() {
 fn json_keeps_to_the_schema_and_comes_back() {
     let json = text(Format::Json, false);
     let value: serde_json::Value = serde_json::from_str(&json).expect("JSON");
-    let schema: serde_json::Value = serde_json::from_str(&schema::text()).expect("a schema");
+    let schema: serde_json::Value = serde_json::from_str(&deadheat_report::document::schema()).expect("a schema");
     assert_eq!(json_schema::errors(&schema, &value), "");
     let back: Report = serde_json::from_str(&json).expect("a report");
     assert_eq!(back, sample::report());

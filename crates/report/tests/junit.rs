@@ -5,8 +5,8 @@ mod sample;
 
 use deadheat_model::Verdict;
 use deadheat_report::exit::Threshold;
-use deadheat_report::finding::Stats;
 use deadheat_report::format::{Options, write};
+use deadheat_report::stats::Stats;
 use deadheat_report::test_result::{Reason, TestResult, TestStatus};
 use deadheat_report::{Format, Notice, Remaining, Report};
 

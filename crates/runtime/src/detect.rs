@@ -5,6 +5,7 @@ pub mod annotations;
 pub mod atomics;
 pub mod check;
 pub mod clocks;
+pub mod contention;
 pub mod coverage;
 pub mod crashes;
 pub mod dead_frame;

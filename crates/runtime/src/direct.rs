@@ -5,6 +5,7 @@ pub mod freed_accesses;
 pub mod meeting;
 pub mod quarantine;
 pub mod reuse;
+pub mod step_details;
 pub mod targets;
 pub mod thread_states;
 pub mod unordered;

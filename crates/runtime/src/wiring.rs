@@ -1,7 +1,7 @@
 //! Connects the scheduler's events to the observers.
 
 use crate::detect::{clocks, dead_frame, hazards, journal, kernel_edges, lock_order, observe, repeated_loads};
-use crate::detect::{stuck_threads, successions};
+use crate::detect::{contention, stuck_threads, successions};
 use crate::direct::{event_trace, quarantine, targets};
 use crate::events::types::*;
 use crate::events::{self, Observer, Place, Stuck};
@@ -51,6 +51,7 @@ impl Observer for Runtime {
     fn arrives(t: &Thread, step: u64, next: &Operation) {
         event_trace::comes(t, step, next);
         successions::comes(t, next);
+        contention::arrives(t, next);
         systematic::arrives(t, next);
         if !matches!(next, Operation::Access(_) | Operation::End) {
             hot::synchronises();

@@ -42,6 +42,8 @@ pub struct Second {
     pub varies_wake_ups: bool,
     /// It is a run of the exhaustive search. Its weak choices must be `Choices::Scripted`.
     pub script: Option<Script>,
+    /// The run records which locks and atomics are contended.
+    pub records_contention: bool,
 }
 
 /// A bound on stalls. It restricts when sleeps and timed waits expire, and not the order of the threads that can run.

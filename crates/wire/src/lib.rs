@@ -23,6 +23,7 @@ extern crate alloc;
 
 pub mod calls;
 pub mod channel;
+pub mod details;
 pub mod extension;
 pub mod flow;
 pub mod invocation;

@@ -113,6 +113,14 @@ pub enum Record {
     Log(deadheat_model::execution::Log),
     /// What a generated test reports.
     Scenario(crate::scenario::Message),
+    /// Details of the process's [`Record::Steps`], by the index of the step.
+    StepDetails(Vec<(u32, crate::details::StepDetail)>),
+    /// The heap block of a task that a step names.
+    TaskBlock(Memory),
+    /// What is suspended when the run is stuck. It has replaced [`Record::Suspended`].
+    SuspendedTasks(Vec<crate::details::SuspendedTask>),
+    /// Which locks and atomics were contended, if the plan asks for that.
+    Contention(Vec<crate::details::SynchronisingCall>),
 }
 
 /// A program that a run starts.

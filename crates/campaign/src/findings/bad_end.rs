@@ -221,7 +221,7 @@ pub fn timing(names: &mut Names<'_>, bad: &BadRun) -> Finding {
 /// The finding of a bad run.
 pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
     let records = &bad.shown.run.records;
-    let stuck = Stuck::of(names, records);
+    let stuck = Stuck::of(names, &bad.shown);
     let (kind, named_kind) = (kind(bad, stuck.as_ref()), by_harm(bad, stuck.as_ref()));
     let (threads, ended_at) = match &stuck {
         Some(stuck) => {

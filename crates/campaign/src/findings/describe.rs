@@ -8,6 +8,7 @@ use deadheat_confirm::{Case, Records, Run};
 use deadheat_model::{Evidence, LockMode, ObjectId, ObjectKind, ThreadId, Verdict, WaitReason};
 use deadheat_report::finding::{Access, Frame, FreedBlock, Lock, Object, Place, Thread, Waiting, own};
 use deadheat_report::notice::Limit;
+use deadheat_report::object_name::{Block, Name, Wanted};
 use deadheat_report::symbol::{Registers, Variable};
 use deadheat_report::{Symboliser, words};
 use deadheat_wire::object::{DESCRIPTOR_SIZE, DESCRIPTORS_NAME};
@@ -189,7 +190,7 @@ impl Described<'_> {
         frames
     }
 
-    fn lock(&mut self, held: &Held) -> Lock {
+    pub(crate) fn lock(&mut self, held: &Held) -> Lock {
         Lock {
             kind: kind_of_object(held.kind).into(),
             name: self.named(held.object),
@@ -198,34 +199,31 @@ impl Described<'_> {
     }
 
     /// The name of an object that threads take, wait for or signal.
-    pub(crate) fn named(&mut self, object: ObjectId) -> String {
+    pub(crate) fn named(&mut self, object: ObjectId) -> Name {
         let memory = self.context.objects.get(&object).unwrap_or(&Memory::Static);
         self.name(object.address, memory)
     }
 
     /// The name of what is at an address in this memory: the variable's, else the address and what it is in.
-    pub(crate) fn name(&mut self, address: u64, memory: &Memory) -> String {
+    pub(crate) fn name(&mut self, address: u64, memory: &Memory) -> Name {
         let variable = match memory {
             Memory::Stack { frames, .. } => self.local(address, frames),
             Memory::ThreadLocal { offset, .. } => self.symbols.thread_local(*offset),
             Memory::Static => self.symbols.static_variable(address),
             Memory::Heap { start, len, stack, .. } => {
-                let mut from = String::new();
-                if self.told.insert(*start) {
-                    let frames = self.stack(stack, false);
-                    from = own(&frames).map_or(from, |f| format!(" allocated at {}", f.place()));
-                }
-                let offset = match address.wrapping_sub(*start) {
-                    0 => String::new(),
-                    offset => format!("offset {offset} of "),
+                let frames = self.told.insert(*start).then(|| self.stack(stack, false));
+                let block = Block {
+                    offset: address.wrapping_sub(*start),
+                    size: *len,
+                    allocated_at: frames.as_deref().and_then(own).map(Frame::place),
                 };
-                return format!("at {address:#x} ({offset}a block of {len} bytes{from})");
+                return Name::Address(address, Some(block));
             }
             Memory::Mapping { .. } => None,
         };
         match variable {
-            Some(variable) => format!("`{}`", variable.source.map_or(variable.name, |source| source.name)),
-            None => format!("at {address:#x}"),
+            Some(variable) => Name::Variable(variable.source.map_or(variable.name, |source| source.name)),
+            None => Name::Address(address, None),
         }
     }
 
@@ -345,10 +343,10 @@ impl Described<'_> {
                 _ => false,
             };
             let writer = threads.iter().find(is_before);
-            let behind = writer.map(|w| format!(" behind {}, which waits to write", self.thread(w.thread).label()));
+            let behind = writer.map(|w| self.thread(w.thread).label());
             Waiting {
                 thread: self.standing(w.thread, &stack),
-                wants: self.wants(&w.reason) + &behind.unwrap_or_default(),
+                wants: self.wants(&w.reason, behind),
                 holder: w.holder.filter(|_| writer.is_none()).map(|h| h.0),
                 locks: w.held.iter().map(|h| self.lock(h)).collect(),
                 stack,
@@ -357,16 +355,18 @@ impl Described<'_> {
         threads.iter().map(one).collect()
     }
 
-    fn wants(&mut self, reason: &WaitReason) -> String {
+    fn wants(&mut self, reason: &WaitReason, behind: Option<String>) -> Wanted {
         match reason {
-            WaitReason::Object(kind, object) => {
-                format!("{} {}", kind_of_object(*kind), self.named(*object))
-            }
-            WaitReason::Join(thread) => format!("the end of thread T{}", thread.0),
-            WaitReason::Sleep => "time to pass".into(),
-            WaitReason::External => "a file descriptor or a signal".into(),
-            WaitReason::Spin(0) => "the end of its loop".into(),
-            WaitReason::Spin(address) => format!("a change of {}", self.name(*address, &Memory::Static)),
+            WaitReason::Object(kind, object) => Wanted::Object {
+                kind: kind_of_object(*kind).into(),
+                name: self.named(*object),
+                behind,
+            },
+            WaitReason::Join(thread) => Wanted::Join(thread.0),
+            WaitReason::Sleep => Wanted::Text("time to pass".into()),
+            WaitReason::External => Wanted::Text("a file descriptor or a signal".into()),
+            WaitReason::Spin(0) => Wanted::Text("the end of its loop".into()),
+            WaitReason::Spin(address) => Wanted::Change(self.name(*address, &Memory::Static)),
         }
     }
 }

@@ -124,6 +124,7 @@ impl Described<'_> {
             thread: thread.clone(),
             stack,
             object: objects.first().cloned(),
+            mutexes: objects.iter().skip(1).cloned().collect(),
             ordinary,
             taken,
             other,

@@ -10,6 +10,7 @@ mod folding;
 mod sentences;
 
 use crate::findings::describe::{Described, Names, ending};
+use crate::findings::tasks;
 use crate::program::context::Context;
 use deadheat_confirm::candidate::Shown;
 use deadheat_confirm::minimise::{Story, Swap};
@@ -107,12 +108,14 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
     let own = deadlock.filter(|d| d.process == story.process);
     let matter = Matter::of(story, own.map(|d| &d.record));
     plot.follow(story, &matter);
+    let is_sequential = deadheat_confirm::weak::choices(&shown.run).is_empty();
     let mut teller = Teller {
         described: names.of(&context),
         torn,
         process: shown.run.records.name(story.process).0,
         // A stale read in the user's own lock is the fault.
-        folds_wrappers: deadheat_confirm::weak::choices(&shown.run).is_empty(),
+        folds_wrappers: is_sequential,
+        has_values: is_sequential,
     };
     let decisive: Vec<usize> = story.swap.iter().flat_map(|swap| [swap.first, swap.second]).collect();
     let window = story.window.map(|window| [window.opens, window.observes]);
@@ -124,14 +127,14 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
     }
     let swapped = story.swap.as_ref().and_then(numbers);
     let told = chosen(plot.events.len(), swapped);
-    let events = told.iter().map(|n| teller.event(*n, &plot.events[*n], &story.steps));
-    let events: Vec<Event> = events.collect();
+    let events = told.iter().map(|n| teller.event(*n, &plot.events[*n], story));
+    let mut events: Vec<Event> = events.collect();
     let threads = decisive.iter().map(|step| teller.thread(&story.steps[*step])).collect();
     let (passing, second_in_passing) = passing(&mut teller, story, &matter).unwrap_or_default();
     let window = window.and_then(|steps| {
         let [opens, observes] = steps.map(|step| {
             plot.number(step)
-                .map(|n| teller.event(n, &plot.events[n], &story.steps))
+                .map(|n| teller.event(n, &plot.events[n], story))
         });
         Some(Box::new(finding::Window {
             opens: opens?,
@@ -155,7 +158,16 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
             passing,
             second_in_passing,
             window,
+            fails_later: story.fails_later,
         });
+    // Last, because only the first mention of a heap block says where it was allocated.
+    for (event, index) in events.iter_mut().zip(&told) {
+        let step = plot.events[*index].step;
+        let locks = story.details.steps.get(&step).map_or(&[][..], |facts| &facts.locks);
+        event.locks = locks.iter().map(|held| teller.described.lock(held)).collect();
+        event.stack = teller.stack(&story.steps[step]);
+    }
+    let tasks = tasks::traced(&mut teller.described, &story.details, &events);
     Some(finding::Story {
         preemptions: story.preemptions(),
         stalled_ms: shown
@@ -168,6 +180,7 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
         swap,
         events,
         threads,
+        tasks,
     })
 }
 
@@ -191,7 +204,7 @@ fn passing(teller: &mut Teller<'_>, failing: &Story, matter: &Matter) -> Option<
     let events = chosen(plot.events.len(), Some((second, second))).into_iter();
     let events = events.map(|n| Event {
         position: None,
-        ..teller.event(n, &plot.events[n], &story.steps)
+        ..teller.event(n, &plot.events[n], story)
     });
     Some((events.collect(), second as u32 + 1))
 }
@@ -332,6 +345,8 @@ struct Teller<'n> {
     process: u64,
     /// Whether the steps inside the user's own lock functions are folded.
     folds_wrappers: bool,
+    /// Whether each load reads what is in memory, which a stale one does not.
+    has_values: bool,
 }
 
 impl Teller<'_> {
@@ -349,8 +364,15 @@ impl Teller<'_> {
     }
 
     /// The event with this index.
-    fn event(&mut self, index: usize, told: &Told, steps: &[Step]) -> Event {
+    fn event(&mut self, index: usize, told: &Told, story: &Story) -> Event {
+        let (steps, facts) = (&story.steps, story.details.steps.get(&told.step));
         let step = &steps[told.step];
+        // Inside a library's call, the value is that of a private word.
+        let is_own = told.part != Part::Interrupted && told.piece.as_ref().is_none_or(|piece| !piece.is_inside);
+        let access = step.access.filter(|access| is_own && self.has_values && !self.described.sites.is_on_sync_object(access.site));
+        let value = |scalar: Option<u64>| finding::value(&scalar?.to_le_bytes(), access?.bytes.len);
+        let after = value(facts.and_then(|facts| facts.after));
+        let is_known = after.is_some() || access.is_some_and(|access| !access.kind.writes());
         let at = told.piece.as_ref().map(|piece| piece.call.at.clone()).or_else(|| {
             let stack = self.stack(step);
             finding::own(&stack).or(stack.first()).cloned()
@@ -362,6 +384,11 @@ impl Teller<'_> {
             does: sentence.does,
             effect: sentence.effect,
             object: sentence.object,
+            before: value(facts.and_then(|facts| facts.before)).filter(|_| is_known),
+            after,
+            task: tasks::number(&story.details, facts.and_then(|facts| facts.task)),
+            locks: Vec::new(),
+            stack: Vec::new(),
             at,
             position: Some(Position {
                 process: self.process,

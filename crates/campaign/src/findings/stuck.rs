@@ -2,7 +2,7 @@
 
 use crate::findings::describe::{Described, Names};
 use crate::program::context::Context;
-use deadheat_confirm::Records;
+use deadheat_confirm::candidate::Shown;
 use deadheat_model::{LockMode, ObjectKind, WaitReason};
 use deadheat_report::finding::Frame;
 use deadheat_report::task::Task;
@@ -33,7 +33,8 @@ pub(crate) struct Stuck {
 
 impl Stuck {
     /// None if the run is not stuck.
-    pub fn of(names: &mut Names<'_>, records: &Records) -> Option<Stuck> {
+    pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<Stuck> {
+        let records = &shown.run.records;
         let deadlock = records.deadlock.as_ref().map(|d| (d.process, &d.threads));
         let (process, threads) = deadlock.or(records.hang.as_ref().map(|h| (h.process, &h.threads)))?;
         let context = Context::of(records, process);
@@ -43,7 +44,12 @@ impl Stuck {
             name_lock(&mut described, &mut threads, contended);
         }
         let suspended = records.suspended.iter().filter(|of| of.process == process);
-        let mut tasks = Task::all(suspended.map(|stack| described.stack(stack, false)));
+        let trace = shown.story.as_ref().filter(|trace| trace.process == process);
+        // Only a traced run knows the tasks' blocks.
+        let mut tasks = match trace.filter(|trace| !trace.suspended.is_empty()) {
+            Some(traced) => super::tasks::suspended(&mut described, traced.suspended.iter(), trace),
+            None => super::tasks::suspended(&mut described, suspended.map(|task| &task.record), trace),
+        };
         tasks.truncate(MAX_TASKS);
         let sleeps_in_lock = threads.iter().any(|thread| is_in_slow_path(&mut described, thread));
         Some(Stuck {

@@ -9,7 +9,6 @@ use deadheat_confirm::candidate::{Settled, Shown};
 use deadheat_confirm::{Case, Outcome, Run};
 use deadheat_model::FindingKind;
 use deadheat_report::finding::{Access, Finding, HandOff, Order, value};
-use deadheat_report::words;
 use deadheat_wire::record::{Meeting, Witness};
 
 impl Names<'_> {
@@ -114,8 +113,7 @@ impl Names<'_> {
             finding.ended_at = self.end(&shown.run);
             finding.freed = self.freed(records);
             finding.output = crate::findings::output::of_failure(&shown.run);
-            if let Some(stuck) =
-                Stuck::of(self, records).filter(|_| records.deadlock.is_some() || records.has_stalled())
+            if let Some(stuck) = Stuck::of(self, shown).filter(|_| records.deadlock.is_some() || records.has_stalled())
             {
                 let context = Context::of(records, stuck.process);
                 let mut described = self.of(&context);
@@ -145,7 +143,7 @@ fn order(m: &Meeting, run: &Run, role: &dyn Fn(&Witness) -> String) -> Order {
         first: role(first),
         before: value(&first.before, size).filter(|_| same_start),
         after: value(&m.after, size).filter(|_| same_start),
-        outcome: if m.torn { format!("{}{end}", words::TORN) } else { end },
+        outcome: end,
     }
 }
 

@@ -6,13 +6,14 @@ use crate::program::statement::Statement;
 use crate::program::statement_table::{Copies, Position, StatementTable};
 use crate::program::symbolisers::SymboliserPool;
 use deadheat_model::{MemoryOrder, SiteId, SiteKind};
+use deadheat_report::concurrency::Files;
 use deadheat_wire::object::{FLAG_ALLOCATION, FLAG_DYNAMIC, DESCS, META, SiteDesc, UNIT_OPAQUE_ASSEMBLY, UNITS};
 use deadheat_wire::record::Module;
 use deadheat_wire::sites::{Section, Site, Tables};
 use object::{Object, ObjectSection, ObjectSymbol, SymbolKind};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 /// The sections of one linked file.
 #[derive(Clone, Debug, Default)]
@@ -56,6 +57,7 @@ pub struct SiteIndex {
     /// Those that are plain reads and writes.
     plain_accesses: usize,
     table: OnceLock<StatementTable>,
+    user_lines: OnceLock<Arc<Files>>,
     /// Directories of compilation.
     directories: BTreeSet<String>,
     /// Whether some site frees a heap block. One that ends a variable's life has a size of its own.
@@ -232,6 +234,7 @@ impl SiteIndex {
         let locations = calls.filter_map(|(_, site)| site.location.as_ref().filter(|l| l.line > 0));
         self.directories.extend(locations.map(|l| l.directory.clone()).chain(tables.directories()));
         self.table.take();
+        self.user_lines.take();
         self.files.push(file);
         self.paths.push((module.path.clone(), module.calls));
     }
@@ -252,6 +255,12 @@ impl SiteIndex {
             _ => {}
         }
         self.accesses.push(id);
+    }
+
+    /// The lines of the user's code that access memory.
+    pub fn user_lines(&self) -> Arc<Files> {
+        let sites = self.accesses.iter().filter(|id| self.lifetime(**id).is_none()).filter_map(|id| self.site(*id));
+        self.user_lines.get_or_init(|| Arc::new(super::user_lines::all(sites))).clone()
     }
 
     fn table(&self) -> &StatementTable {

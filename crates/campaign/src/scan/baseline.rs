@@ -4,7 +4,8 @@
 //! above them. Findings that are alike are counted: of three where two were known, the last one is new.
 
 use crate::program::hash::Fnv;
-use deadheat_report::finding::{Finding, Report};
+use deadheat_report::finding::Finding;
+use deadheat_report::document::Report;
 use std::collections::{HashMap, HashSet};
 
 /// Fingerprints of an earlier report.

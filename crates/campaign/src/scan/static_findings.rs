@@ -3,6 +3,7 @@
 //! All of them are `suspected`: only a run proves. What was cut, and what the analysis could not follow, is said in the
 //! report's notices.
 
+use deadheat_report::object_name::{Name, Wanted};
 use crate::program::hash::Fnv;
 use crate::scan::ScannedProgram;
 use crate::scan::{assessment, baseline};
@@ -20,9 +21,9 @@ use deadheat_relay::warnings::lock_order::{LeftLock, LockCycle};
 use deadheat_relay::warnings::place::Place;
 use deadheat_relay::warnings::warning::{Listing, ObjectKey, Side, Warning};
 use deadheat_relay::{Models, Options, Remembered, Scan, ScanError, program::points_to::Pointers, warnings::naming};
-use deadheat_report::finding::{
-    Access, Finding, Frame, Lock, Object, Program, Report, Stats, Thread, VERSION, Waiting,
-};
+use deadheat_report::finding::{Access, Finding, Frame, Lock, Object, Thread, Waiting};
+use deadheat_report::document::{Program, Report, VERSION};
+use deadheat_report::stats::Stats;
 use deadheat_report::symbol::demangle;
 use rayon::prelude::*;
 
@@ -286,7 +287,7 @@ impl Words<'_> {
         });
         let lock = |(name, mode): (String, Mode)| Lock {
             kind: "lock".into(),
-            name: readable(&name),
+            name: Name::Text(readable(&name)),
             shared: mode == Mode::Shared,
         };
         let locks = lock_names::held(self.subject, &side.class, side.occurrence.site);
@@ -350,7 +351,7 @@ impl Words<'_> {
     fn cycle(&self, cycle: &LockCycle) -> Finding {
         let lock = |path| Lock {
             kind: "lock".into(),
-            name: readable(&naming::path(self.subject, path)),
+            name: Name::Text(readable(&naming::path(self.subject, path))),
             shared: false,
         };
         let mut hash = Fnv::default();
@@ -360,7 +361,7 @@ impl Words<'_> {
             hash.text(&naming::path(self.subject, &edge.held));
             Waiting {
                 thread: self.thread(edge.root, self.scan.found.start(edge.at.context)),
-                wants: readable(&naming::path(self.subject, &edge.taken)),
+                wants: Wanted::Text(readable(&naming::path(self.subject, &edge.taken))),
                 holder: Some(cycle.edges[(n + 1) % count].root as u32),
                 locks: edge.all.iter().map(lock).collect(),
                 stack: self.stack(&edge.at),

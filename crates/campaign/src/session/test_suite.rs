@@ -21,6 +21,7 @@ use crate::suite::test_case::Test;
 use deadheat_confirm::{Isolation, Stage, StageOptions};
 use deadheat_planner::Effort;
 use deadheat_report::baseline::Baseline;
+use deadheat_report::document;
 use deadheat_report::executions::Executions;
 use deadheat_report::finding::{self, ChosenInput};
 use deadheat_report::notice::StoreNotice;
@@ -118,9 +119,9 @@ impl Session<'_> {
         if trouble.is_some() && self.totals.stats.complete {
             self.totals.leave(Remaining::Error);
         }
-        let mut hunt = self.conclude(finding::Program {
+        let mut hunt = self.conclude(document::Program {
             file: suite.name.clone(),
-            ..finding::Program::default()
+            ..document::Program::default()
         });
         (hunt.trouble, hunt.report.tests) = (trouble, tests);
         hunt.report.findings.iter_mut().for_each(name_tests);

@@ -1,7 +1,7 @@
 //! The notes of the latest run, which `deadheat report` repeats.
 
 use super::{Store, StoreError, key};
-use deadheat_report::finding::Stats;
+use deadheat_report::stats::Stats;
 use deadheat_report::{Notice, Report};
 use rusqlite::{Connection, OptionalExtension, params};
 use serde::{Deserialize, Serialize};

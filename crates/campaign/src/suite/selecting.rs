@@ -8,7 +8,7 @@ use deadheat_confirm::Program;
 use deadheat_model::SiteId;
 use deadheat_pairs::Reason;
 use deadheat_pairs::{Measured, Selection};
-use deadheat_report::finding;
+use deadheat_report::document;
 use deadheat_report::selection::{FunctionName, NotMeasured, SelectedInput, SelectionReport, Unmeasured, VERSION};
 
 /// What the chosen inputs must cover.
@@ -100,7 +100,7 @@ pub fn report(base: &Program, inputs: &Inputs, selection: &Selection) -> Selecti
     }
     SelectionReport {
         version: VERSION,
-        program: finding::Program {
+        program: document::Program {
             file: base.file.to_string_lossy().into_owned(),
             args: base.args.iter().map(|a| lossy(a)).collect(),
             hash: inputs

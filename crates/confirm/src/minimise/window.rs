@@ -1,9 +1,10 @@
-//! Finds where the window of an atomicity violation opens, by making its preemption earlier until the run passes.
+//! Tests the window of an atomicity violation, by moving its preemption.
 //!
 //! A thread that uses an object twice may be preempted in between without those two uses being the fault: the other thread may
 //! get there only because of something that the first did later, to another object.
 
 use super::Minimiser;
+use super::attempts::Attempts;
 use crate::outcome::shown::{Story, Window, at_one_object};
 use crate::run::RunError;
 use crate::run::plans::with;
@@ -11,8 +12,27 @@ use deadheat_wire::plan::{Deviation, Plan};
 
 /// The scheduling points by which the preemption is moved at most, with one run each.
 const MAX_POINTS: u64 = 8;
+/// The points by which it is delayed: enough to pass a short critical section.
+const LATER_POINTS: u64 = 3;
 
 impl Minimiser<'_> {
+    /// Whether the run still fails if the preemption `kept[needed]` comes after the operation that it interrupts.
+    pub(super) fn fails_later(
+        &self,
+        attempts: &Attempts<'_>,
+        kept: &[Deviation],
+        needed: usize,
+    ) -> Result<bool, RunError> {
+        let mut moved = kept.to_vec();
+        for _ in (0..LATER_POINTS).take_while(|_| !kept[needed].waits && !(self.stop)()) {
+            moved[needed].point += 1;
+            if attempts.showing.by(&self.stage.run(&with(&attempts.plan, &moved))?) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// The window of the preemption `kept[needed]`, if it opens at another object than that of the story's swap.
     pub(super) fn window(
         &self,

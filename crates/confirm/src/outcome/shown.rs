@@ -2,7 +2,9 @@
 
 use crate::outcome::Outcome;
 use crate::run::Run;
+use crate::run::records::StepDetails;
 use deadheat_model::Evidence;
+use deadheat_wire::details::SuspendedTask;
 use deadheat_wire::plan::{Plan, Switch};
 use deadheat_wire::record::{Step, StepKind};
 
@@ -34,12 +36,21 @@ pub struct Story {
     pub process: usize,
     /// Its events in order.
     pub steps: Vec<Step>,
+    /// Their values, locks and tasks.
+    pub details: StepDetails,
+    /// The tasks that were suspended when it got stuck.
+    pub suspended: Vec<SuspendedTask>,
+    /// Whether the run had more events than are kept.
+    pub is_cut: bool,
     /// Its switches.
     pub switches: Vec<Switch>,
     /// The two events whose swap makes the finding go away.
     pub swap: Option<Swap>,
     /// Where the window of the preemption opens, if that is at another object.
     pub window: Option<Window>,
+    /// The run also fails if the preemption comes after the swap's second event, so joining that with its thread's previous use
+    /// of the object is not enough.
+    pub fails_later: bool,
     /// The run in which they are swapped, if it was traced.
     pub passing: Option<Box<Story>>,
     /// Runs that the minimisation took.
@@ -57,6 +68,23 @@ impl Story {
                 .get(process)
                 .map(|p| p.steps.clone())
                 .unwrap_or_default(),
+            details: records
+                .processes
+                .get(process)
+                .map(|p| p.details.clone())
+                .unwrap_or_default(),
+            suspended: Vec::from_iter(
+                records
+                    .suspended
+                    .iter()
+                    .filter(|of| of.process == process)
+                    .map(|of| of.record.clone()),
+            ),
+            fails_later: false,
+            is_cut: records
+                .processes
+                .get(process)
+                .is_some_and(|p| p.steps.len() as u64 >= deadheat_wire::details::MAX_STEPS),
             switches: records.switches_of(records.name(process)).copied().collect(),
             swap: None,
             window: None,

@@ -1,8 +1,10 @@
 //! The records of one run, sorted by kind.
 
+mod details;
 mod helpers;
 mod launches;
 
+pub use details::{StepDetails, StepFacts};
 pub use helpers::Helpers;
 
 use deadheat_model::search::Observed;
@@ -10,10 +12,11 @@ use deadheat_model::{MemoryOrder, MisuseKind, ObjectId, ObjectKind, ThreadId};
 use deadheat_wire::channel::{
     self, COMMITTED_AT, Damage, HEADER_SIZE, LAST_NEWS_AT, LOST_AT, OBSERVATIONS_AT, STEPS_AT,
 };
+use deadheat_wire::details::{SuspendedTask, SynchronisingCall};
 use deadheat_wire::plan::{ProcessName, Switch};
 use deadheat_wire::record::{
     Busy, Contended, CycleLink, Deadlock, EndKind, Ended, FreedUse, Functions, Granules, HandOffs, Hang, Held, Launch,
-    Meeting, Memory, Misuse, Module, Notice, Pair, Reached, Record, Snapshot, Stack, Started, Step, ThreadCreated,
+    Meeting, Memory, Misuse, Module, Notice, Pair, Reached, Record, Snapshot, Started, Step, ThreadCreated,
     Unordered, Visited,
 };
 use deadheat_wire::usage::Use;
@@ -71,6 +74,8 @@ pub struct Process {
     pub objects: HashMap<ObjectId, Memory>,
     /// Its events, if the plan asked for them.
     pub steps: Vec<Step>,
+    /// Their values, locks and tasks.
+    pub details: StepDetails,
 }
 
 /// What the runtime wrote of a run.
@@ -105,7 +110,9 @@ pub struct Records {
     /// The hang that ended the run.
     pub hang: Option<Of<Hang>>,
     /// The stacks of the functions that were suspended when it got stuck.
-    pub suspended: Vec<Of<Stack>>,
+    pub suspended: Vec<Of<SuspendedTask>>,
+    /// See [`Record::Contention`].
+    pub contention: Vec<Of<Vec<SynchronisingCall>>>,
     /// The hand-made locks that its sleeping threads may wait for.
     pub contended: Vec<Of<Contended>>,
     /// Where its threads were last seen, if it was long.
@@ -331,7 +338,14 @@ impl Records {
             Record::FreedUse(record) => self.freed_uses.push(Of { process, record }),
             Record::Deadlock(record) => self.deadlock = Some(Of { process, record }),
             Record::Hang(record) => self.hang = Some(Of { process, record }),
-            Record::Suspended(all) => self
+            Record::StepDetails(details) => own.details.add(details),
+            Record::TaskBlock(block) => own.details.tasks.push(block),
+            Record::Contention(record) => self.contention.push(Of { process, record }),
+            Record::Suspended(stacks) => {
+                let tasks = stacks.into_iter().map(|stack| SuspendedTask { stack, memory: Memory::Static });
+                self.suspended.extend(tasks.map(|record| Of { process, record }));
+            }
+            Record::SuspendedTasks(all) => self
                 .suspended
                 .extend(all.into_iter().map(|record| Of { process, record })),
             Record::Contended(all) => self
@@ -433,6 +447,9 @@ impl Records {
         let unordered = unordered.flat_map(|u| [&mut u.first, &mut u.second]);
         for witness in pairs.chain(meetings).chain(unordered) {
             witness.held.retain(is_lock);
+        }
+        for facts in self.processes.iter_mut().flat_map(|process| process.details.steps.values_mut()) {
+            facts.locks.retain(is_lock);
         }
     }
 

@@ -171,6 +171,7 @@ impl<'a> Request<'a> {
         let (mut hunt, coverage) = self.session(program, list, options)?;
         hunt.report.notices.extend(notices);
         share.map_or(Ok(()), |share| share.finish(&mut hunt))?;
+        output::concurrency(&mut hunt, self.runs.concurrency_lcov.as_deref());
         Ok(output::hunted(&hunt, self.output, self.completeness, coverage))
     }
 
@@ -310,9 +311,13 @@ pub fn reporting(extent: Extent, budget: Option<Duration>, runs: &Runs, output: 
     let options = Options {
         enough: runs.fail_fast.then_some(output.fail_on.0),
         announce: output::may_announce(output.quiet, output.format != Format::Human && output.output.is_none()),
+        measures_concurrency: runs.concurrency_lcov.is_some() || output.format == Format::Html && extent == Extent::Hunt,
         ..options(extent, budget, runs, output.quiet)?
     };
     output::check(output).map_err(Refusal::Usage)?;
+    if let Some(file) = runs.concurrency_lcov.as_ref().filter(|file| file.parent().is_some_and(|d| !d.join(".").is_dir())) {
+        return Err(Refusal::Usage(format!("the directory of {} does not exist", file.display())));
+    }
     output::protect_baseline(output, runs.baseline.as_deref()).map_err(Refusal::Usage)?;
     Ok(options)
 }
@@ -372,6 +377,7 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         oracle: Oracle::default(),
         follow: !runs.serving.no_follow,
         limit: runs.timeout,
+        measures_concurrency: false,
         quiet,
         announce: !quiet,
         store: runs.store.clone(),

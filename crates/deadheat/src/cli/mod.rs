@@ -15,6 +15,7 @@ pub mod manual;
 mod merge;
 mod new_test;
 mod output;
+mod provenance;
 mod replay;
 mod report;
 mod scan;

@@ -54,13 +54,21 @@ pub fn may_announce(quiet: bool, machine_reads_stdout: bool) -> bool {
     !quiet && (!machine_reads_stdout || std::io::stderr().is_terminal())
 }
 
+/// Writes the concurrency coverage, if a file is named. The report is still written if that fails.
+pub fn concurrency(hunt: &mut Hunt, file: Option<&Path>) {
+    let lcov = || hunt.report.stats.concurrency.as_ref().map(|coverage| coverage.lcov());
+    if let Some(Err(error)) = file.map(|file| write_file(file, &lcov().unwrap_or_default())) {
+        hunt.trouble.get_or_insert(Trouble::Error(error));
+    }
+}
+
 /// Writes the report of a session and gives the exit status.
 pub fn hunted(hunt: &Hunt, output: &Output, completeness: Completeness, coverage: Option<Coverage>) -> ExitCode {
     let options = format::Options {
         coverage,
         trouble: hunt.trouble.clone(),
         replay_commands: replay_commands(&hunt.report),
-        ..options(output, hunt.store.as_deref())
+        ..options(output, hunt.store.as_deref(), Some(&hunt.report))
     };
     conclude(hunt, output, completeness, &options)
 }
@@ -70,7 +78,7 @@ pub fn tested(hunt: &Hunt, output: &Output, completeness: Completeness, tests_pr
     let options = format::Options {
         tests_printed,
         replay_commands: replay_commands(&hunt.report),
-        ..options(output, hunt.store.as_deref())
+        ..options(output, hunt.store.as_deref(), Some(&hunt.report))
     };
     conclude(hunt, output, completeness, &options)
 }
@@ -79,7 +87,7 @@ pub fn tested(hunt: &Hunt, output: &Output, completeness: Completeness, tests_pr
 pub fn launched(hunt: &Hunt, output: &Output, completeness: Completeness, junit: Option<&Path>) -> ExitCode {
     let options = format::Options {
         replay_commands: replay_commands(&hunt.report),
-        ..options(output, hunt.store.as_deref())
+        ..options(output, hunt.store.as_deref(), Some(&hunt.report))
     };
     let write = |format, to: &mut dyn Write| format::write_to(&hunt.report, format, &options, to);
     let written = print(&mut anstream::stderr(), &|to| write(Format::Human, to))
@@ -115,7 +123,7 @@ fn status_of(hunt: &Hunt, output: &Output, completeness: Completeness, written: 
 
 /// Writes the report of a scan and gives the exit status.
 pub fn scanned(report: &Report, output: &Output) -> ExitCode {
-    let options = options(output, None);
+    let options = options(output, None, Some(report));
     match deliver(&|to| format::write_to(report, output.format, &options, to), output) {
         Ok(()) => ExitCode::from(status(report, output)),
         written => failed(written),
@@ -124,7 +132,7 @@ pub fn scanned(report: &Report, output: &Output) -> ExitCode {
 
 /// Writes the reports of several programs, each under its heading; the gravest exit status counts.
 pub fn several(reports: &[(String, Report)], output: &Output, store: &Path) -> ExitCode {
-    let options = options(output, Some(store));
+    let options = options(output, Some(store), reports.first().map(|(_, report)| report));
     let one = |(heading, report): &(String, Report)| {
         let text = format::write(report, output.format, &options);
         match output.format {
@@ -161,8 +169,9 @@ fn failed(written: Result<(), String>) -> ExitCode {
     ExitCode::from(exit::FAILED)
 }
 
-fn options(output: &Output, store: Option<&Path>) -> format::Options {
+fn options(output: &Output, store: Option<&Path>, report: Option<&Report>) -> format::Options {
     format::Options {
+        provenance: (output.format == Format::Html).then(|| super::provenance::of(report)),
         // Whatever decides the exit status is listed.
         suspected: output.suspected || output.fail_on.0 == Verdict::Suspected || output.fail_on.1,
         verbose: output.verbose,

@@ -30,6 +30,7 @@ pub fn select(select: Select) -> ExitCode {
     };
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let options = Options {
+        measures_concurrency: false,
         enough: None,
         extent: Extent::Detect,
         budget: None,

@@ -373,6 +373,7 @@ impl TestOptions {
         if on_stdout && !hunt.report.tests.is_empty() {
             let _ = writeln!(anstream::stdout());
         }
+        output::concurrency(&mut hunt, self.runs.concurrency_lcov.as_deref());
         Ok(output::tested(&hunt, &self.output, self.completeness, on_stdout))
     }
 

@@ -2,6 +2,7 @@
 
 mod baseline;
 mod blame;
+mod coverage;
 mod grouping;
 #[path = "../programs/mod.rs"]
 mod programs;

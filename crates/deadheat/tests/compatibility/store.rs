@@ -152,6 +152,24 @@ fn a_hunt_after_a_rebuild_keeps_the_labels_and_the_old_executions() {
 }
 
 #[test]
+fn the_baseline_of_a_hunt_still_accepts_its_bugs() {
+    let place = crate::programs::Place::new("compatibility-accepted");
+    place.build("subject", SOURCE);
+    for (release, bug) in Release::all()
+        .iter()
+        .flat_map(|release| crate::release::BUGS.map(|bug| (release, bug)))
+    {
+        let baseline = release.file(&format!("hunt-{bug}.json"));
+        let (status, output) = place.run(&["hunt", "--baseline", baseline.to_str().unwrap(), "./subject", bug]);
+        assert!(
+            status == 0 && !output.contains(" 0 known"),
+            "{}: {output}",
+            baseline.display()
+        );
+    }
+}
+
+#[test]
 fn a_scan_baseline_still_hides_its_findings() {
     for release in Release::all() {
         let place = release.unpack("baseline");

@@ -3,6 +3,7 @@
 //! `DEADHEAT_UPDATE=1` rewrites the expected files; read the diff before committing it. The findings are recorded by
 //! `record.sh`, so that these tests need few hunts.
 
+mod causes;
 mod findings;
 mod help;
 mod hunts;

@@ -1,4 +1,4 @@
-//! The rules that make a pair of accesses confident. `docs/scanning.md` lists them.
+//! The rules that make a pair of accesses confident. `crates/relay/DESIGN.md` lists them.
 
 mod threads;
 

@@ -5,10 +5,10 @@
 //! each lack a lock are never joined through a race between them. A failure joins the race at whose statement its schedule
 //! is decided. Suspected entries join a group but never connect two. Cost: quadratic in proven entries, linear in others.
 
-use super::origin::{Origin, Site, blamed, lock_name, unlocked_and_locked, variable_path};
+use super::origin::{blamed, lock_name, unlocked_and_locked, variable_path};
 use super::same_family;
-use crate::finding::{Access, Finding, Frame, Misuse};
-use crate::location::{is_same_line, is_same_place, user_frame};
+use crate::finding::{Access, Finding, Frame, Misuse, Origin, Site};
+use crate::frame::{is_same_line, is_same_place, user_frame};
 use deadheat_model::{AccessKind, MisuseKind, Verdict};
 use std::collections::{BTreeSet, HashMap};
 

@@ -1,38 +1,16 @@
 //! The origin of one entry: stable names for the statements that it blames.
 
 use super::statement::{Statement, hash};
-use crate::finding::{Access, Finding, Frame, Lock, Object};
-use crate::location::{is_same_place, synchronising_frame, user_frame};
+use crate::finding::{Access, Finding, Frame, Lock, Object, Origin, Site};
+use crate::frame::{is_same_place, user_frame};
+use crate::location::synchronising_frame;
+use crate::object_name::Name;
 use crate::schema;
 use crate::source::Sources;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// What identifies an entry in another build. The keys are opaque hashes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Origin {
-    /// The `cause` that the entry has when it stands alone.
-    pub key: String,
-    /// The statements that it blames.
-    pub sites: Vec<Site>,
-    /// For a crash or a failed check: how, where and under which command the program failed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub failure: Option<String>,
-    /// The commands (program name and input) that showed it.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub commands: BTreeSet<String>,
-}
-
-/// A statement of the user's code.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-pub struct Site {
-    /// Hash of its file name, function and text.
-    pub key: String,
-    /// The variable or lock, if the statement reaches it through a pointer. It separates the callers of a helper.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub variable: Option<String>,
-}
+/// Raise it when the same failure may be attributed to other statements than before.
+const REVISION: u32 = 1;
 
 impl Site {
     /// The site of a statement that touches the variable with this path, which is called `name` unless the text names it.
@@ -65,6 +43,7 @@ impl Origin {
             true => Origin::of_failure(finding, command.unwrap_or_default(), sources),
             false => Origin::of_race(finding, sources),
         };
+        origin.revision = REVISION;
         origin.commands.extend(command.map(String::from));
         origin
     }
@@ -103,10 +82,8 @@ impl Origin {
         let mut plain = |frame: Option<&Frame>| frame.map(|frame| Site::new(frame, &[], None, sources));
         let class = if let Some(misuse) = &finding.misuse {
             let frame = synchronising_frame(&misuse.stack).or(synchronising_frame(&misuse.taken));
-            let name = misuse.object.as_ref().map(|lock| lock.name.as_str());
-            origin
-                .sites
-                .extend(frame.map(|frame| lock_site(frame, name.unwrap_or_default(), sources)));
+            let name = misuse.object.as_ref().map(|lock| &lock.name);
+            origin.sites.extend(frame.map(|frame| lock_site(frame, name, sources)));
             schema::name(&misuse.kind)
         } else if let Some(block) = &finding.freed {
             origin
@@ -119,7 +96,8 @@ impl Origin {
             "blocked".into()
         } else if !finding.threads.is_empty() {
             let blocked = finding.blocked_threads().into_iter();
-            let sites = blocked.filter_map(|t| Some(lock_site(synchronising_frame(&t.stack)?, &t.wants, sources)));
+            let sites =
+                blocked.filter_map(|t| Some(lock_site(synchronising_frame(&t.stack)?, t.wants.name(), sources)));
             origin.sites.extend(sites.collect::<BTreeSet<_>>());
             "blocked".into()
         } else {
@@ -177,9 +155,9 @@ fn sole_statement(failure: &Finding) -> Option<&Frame> {
     (!swapped.is_empty() && swapped.iter().all(is_there)).then_some(end)
 }
 
-/// The site of a call on the lock that `description` names in backticks, if it does.
-fn lock_site(frame: &Frame, description: &str, sources: &mut Sources) -> Site {
-    let path = members(description.split('`').nth(1).unwrap_or_default());
+/// The site of a call on the lock with this name.
+fn lock_site(frame: &Frame, name: Option<&Name>, sources: &mut Sources) -> Site {
+    let path = members(name.and_then(Name::variable).unwrap_or_default());
     // The members of a lock depend on its implementation, and the names of its owners on the test.
     let name = path.first().filter(|_| path.len() == 1);
     Site::new(frame, &path, name.copied(), sources)
@@ -241,15 +219,10 @@ fn members(name: &str) -> Vec<&str> {
 
 /// A name for a lock that is the same in every run: its last member, or its place in a heap block without addresses.
 pub(super) fn lock_name(lock: &Lock) -> String {
-    match lock.name.split('`').nth(1) {
-        Some(path) => members(path).last().copied().unwrap_or_default().into(),
-        None => {
-            let words = lock.name.split([' ', '(', ')']);
-            words
-                .filter(|word| word.parse::<u64>().is_ok())
-                .collect::<Vec<_>>()
-                .join(" ")
-        }
+    match &lock.name {
+        Name::Variable(path) => members(path).last().copied().unwrap_or_default().into(),
+        Name::Address(_, Some(block)) => format!("{} {}", block.offset, block.size),
+        _ => String::new(),
     }
 }
 

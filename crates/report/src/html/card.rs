@@ -5,14 +5,13 @@ use super::orders::Side;
 use super::party::Parties;
 use super::timeline::Timeline;
 use super::{Badge, file_and_line, prose};
+use crate::aliases::Aliases;
 use crate::cause::Group;
 use crate::finding::{Finding, Frame};
-use crate::format::Options;
-use crate::location::is_same_place;
+use crate::options::Options;
 use crate::source::Sources;
-use crate::terminal::aliases::Aliases;
-use crate::terminal::{closing, marks};
 use crate::{hint, reading, words};
+use crate::{marks, proof};
 use askama::Template;
 use deadheat_model::Verdict;
 use std::collections::BTreeSet;
@@ -53,7 +52,7 @@ impl<'a> Card<'a> {
         let anchor = format!("{prefix}{}", main.id);
         let parties = Parties::of(&main);
         let mark = |mark: marks::Mark| Mark {
-            colour: thread_at(&main, &parties, &mark.frame),
+            colour: mark.thread.map(Badge),
             frame: mark.frame,
             label: mark.label,
         };
@@ -78,21 +77,6 @@ impl<'a> Card<'a> {
             tests,
         }
     }
-}
-
-/// The thread that is at a statement, if only one is.
-fn thread_at(finding: &Finding, parties: &Parties<'_>, at: &Frame) -> Option<Badge> {
-    let is_there = |stack: &[Frame]| stack.iter().any(|frame| is_same_place(frame, at));
-    let accesses = finding.accesses.iter().filter(|access| is_there(&access.user_frames()));
-    let events = finding.events().iter().filter(|event| is_there(event.at.as_slice()));
-    let parties = parties.all().filter(|party| is_there(party.stack));
-    let sources: [BTreeSet<u32>; 3] = [
-        accesses.map(|access| access.thread.number).collect(),
-        parties.filter_map(|party| Some(party.badge?.0)).collect(),
-        events.map(|event| event.thread).collect(),
-    ];
-    let threads = sources.into_iter().find(|threads| !threads.is_empty())?;
-    threads.first().copied().filter(|_| threads.len() == 1).map(Badge)
 }
 
 impl View<'_> {

@@ -87,11 +87,20 @@ impl Excerpt {
     }
 }
 
-impl Line {
+impl Mark {
     fn class(&self) -> String {
-        match self.marks.first() {
-            Some(mark) => format!("marked {}", mark.colour.map_or("shared".into(), |badge| badge.class())),
-            None => String::new(),
+        format!("marked {}", self.colour.map_or("shared".into(), |badge| badge.class()))
+    }
+}
+
+impl Line {
+    /// A line that several threads are at has none of their colours.
+    fn class(&self) -> String {
+        let classes = Vec::from_iter(self.marks.iter().map(Mark::class));
+        match &classes[..] {
+            [] => String::new(),
+            [first, others @ ..] if others.iter().all(|other| other == first) => first.clone(),
+            _ => "marked shared".into(),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::Badge;
 use crate::finding::{Access, Event, Finding, Frame, Order, Swap};
-use crate::words;
+use crate::{story, words};
 
 /// Steps shown before and after each of the two that decide.
 const CONTEXT: usize = 2;
@@ -74,10 +74,9 @@ impl Side {
             ],
             false => vec![whole(first), whole(second)],
         };
-        let outcome = |order: &Order| order.outcome.trim_start_matches(words::TORN).to_owned();
         let title = match (&finding.harm, index) {
             _ if order.fails => FAILING,
-            (Some(_), _) if outcome(order) == outcome(&finding.orders[0]) => FAILING,
+            (Some(_), _) if order.outcome == finding.orders[0].outcome => FAILING,
             (Some(_), _) => PASSING,
             (None, 0) => ("One order", ""),
             (None, _) => ("Another order", ""),
@@ -85,7 +84,7 @@ impl Side {
         Some(Side {
             before: order.before.clone(),
             after: order.after.clone(),
-            ..Side::new(title, steps, &outcome(order))
+            ..Side::new(title, steps, &order.outcome)
         })
     }
 
@@ -114,7 +113,7 @@ impl Step {
     fn of(event: &Event, decides: bool) -> Step {
         Step {
             badge: Badge(event.thread),
-            does: event.does.clone(),
+            does: story::does(event, event.number),
             at: event.at.clone().filter(|frame| frame.line > 0),
             decides,
         }

@@ -1,13 +1,15 @@
 //! One report: its result, the list of findings, the tests of a suite, and the notes.
 
 use super::card::Card;
+use super::concurrency::Concurrency;
 use super::filter::Filters;
 use super::prose;
-use crate::finding::{Frame, Report, own};
-use crate::format::Options;
+use crate::document::Report;
+use crate::finding::{Frame, own};
+use crate::options::Options;
 use crate::source::Sources;
 use crate::test_result::{TestResult, TestStatus};
-use crate::{baseline, cause, notice, reading, schema, terminal, verdict, words};
+use crate::{baseline, cause, notice, reading, schema, verdict, words};
 use askama::Template;
 use askama::filters::HtmlSafe;
 use deadheat_model::Verdict;
@@ -44,7 +46,7 @@ impl<'a> Overview<'a> {
         } else {
             format!("r{index}-")
         };
-        let groups = cause::for_reading(&terminal::shown(report, options));
+        let groups = cause::for_reading(&crate::options::shown(report, options));
         let card = |group| Card::new(group, &prefix, options, sources);
         let cards: Vec<Card<'_>> = groups.into_iter().map(card).collect();
         let file = |card: &Card<'_>| card.location.as_ref().map(|frame| frame.file.clone());

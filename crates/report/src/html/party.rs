@@ -3,7 +3,7 @@
 use super::{Badge, prose};
 use crate::finding::{Finding, Frame, Lock, Thread, Waiting};
 use crate::weak::Action;
-use crate::{freed_block, reading, story, words};
+use crate::{freed_block, reading, task, words};
 use askama::Template;
 use askama::filters::HtmlSafe;
 use deadheat_model::Verdict;
@@ -29,7 +29,7 @@ pub struct Parties<'a> {
 }
 
 impl<'a> Party<'a> {
-    fn new(thread: Option<u32>, does: impl Into<String>, stack: &'a [Frame]) -> Party<'a> {
+    pub fn new(thread: Option<u32>, does: impl Into<String>, stack: &'a [Frame]) -> Party<'a> {
         Party {
             badge: thread.map(Badge),
             thread: None,
@@ -47,7 +47,7 @@ impl<'a> Party<'a> {
 
     fn waiting(waiting: &'a Waiting) -> Party<'a> {
         let holder = waiting.holder.filter(|_| !words::is_join(waiting));
-        let holder = holder.map(|thread| format!(" (held by {})", story::who(thread)));
+        let holder = holder.map(|thread| format!(" (held by {})", crate::text::who(thread)));
         let (waits, holding) = (words::waits(waiting), holding(&waiting.locks));
         let does = format!("{waits}{}, {holding}", holder.unwrap_or_default());
         Party::of(&waiting.thread, does, &waiting.stack)
@@ -66,11 +66,15 @@ impl<'a> Parties<'a> {
             main.push(Party::of(&access.thread, does, &access.stack));
         }
         for task in &finding.tasks {
-            main.push(Party::new(
+            main.push(Party::new(None, words::suspended(task), &task.stack));
+            further.push(Party::new(
                 None,
-                format!("task `{}` is suspended", task.function),
-                &task.stack,
+                format!("spawned {}", task::label(task.number)),
+                &task.spawned,
             ));
+        }
+        for task in finding.running_tasks() {
+            further.push(Party::new(None, format!("spawned task {}", task.number), &task.spawned));
         }
         // Beside tasks, the threads are those of the executor.
         let involved = finding.involved_threads();
@@ -149,7 +153,7 @@ impl<'a> Parties<'a> {
     }
 }
 
-fn holding(locks: &[Lock]) -> String {
+pub fn holding(locks: &[Lock]) -> String {
     match locks {
         [] => "holding no lock".into(),
         locks => format!("holding {}", Vec::from_iter(locks.iter().map(words::lock)).join(", ")),

@@ -79,6 +79,13 @@ fn located(function: &FunctionName) -> String {
     }
 }
 
+impl SelectionReport {
+    /// The selection as a page.
+    pub fn html(&self) -> String {
+        text(self)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,7 @@
 //! A finding's trace with a lane for each thread. Each step is a radio button that selects its source excerpt.
 
 use super::excerpt::{Excerpt, Mark};
+use super::party::{Party, holding};
 use super::{Badge, file_and_line, prose};
 use crate::finding::{Event, Finding, Frame, Thread};
 use crate::source::Sources;
@@ -44,6 +45,8 @@ struct Step {
     /// Whether `replay --gdb` can go to it.
     has_position: bool,
     excerpt: Option<Excerpt>,
+    /// Its locks, which unfold to its stack; empty in the findings of earlier releases.
+    context: String,
 }
 
 impl Timeline {
@@ -94,11 +97,13 @@ impl Timeline {
 impl Step {
     fn new(event: &Event, does: String, sources: &mut Sources) -> Step {
         let badge = Badge(event.thread);
+        let does = event.task.map_or(does.clone(), |task| format!("task {task} {does}"));
+        let context = Party::new(Some(event.thread), holding(&event.locks), &event.stack);
         let at = event.at.clone().filter(|frame| frame.line > 0);
         let mark = at.clone().map(|frame| Mark {
             frame,
             colour: Some(badge),
-            label: format!("{} {does}", story::who(event.thread)),
+            label: format!("{} {does}", crate::text::who(event.thread)),
         });
         Step {
             gaps: Vec::new(),
@@ -108,6 +113,11 @@ impl Step {
             does,
             at,
             decides: false,
+            context: if event.stack.is_empty() {
+                String::new()
+            } else {
+                context.to_string()
+            },
             has_position: event.position.is_some(),
             excerpt: Excerpt::all(Vec::from_iter(mark), sources).pop(),
         }

@@ -1,7 +1,7 @@
 //! The library that a generated test exercises. The test's own lines only call it, so reports show the library's.
 
-use crate::finding::Frame;
-use crate::location::DEPENDENCY_DIRECTORIES;
+use crate::frame::DEPENDENCY_DIRECTORIES;
+use crate::frame::Frame;
 
 /// The directory of the dependency that a frame is in.
 fn root(frame: &Frame) -> Option<String> {

@@ -1,6 +1,6 @@
 //! A test with one scenario, made from the source of the generated test.
 
-use crate::finding::Frame;
+use crate::frame::Frame;
 use crate::source::Sources;
 use std::path::{Path, PathBuf};
 

@@ -57,7 +57,7 @@ pub(super) fn of(finding: &Finding, sources: &mut Sources) -> Names {
         }
         FindingKind::Deadlock | FindingKind::LostWakeup => {
             let waits = finding.blocked_threads().into_iter();
-            anywhere.extend(waits.flat_map(|thread| calls(&thread.wants, &TAKING)));
+            anywhere.extend(waits.flat_map(|thread| calls(thread.wants.kind(), &TAKING)));
             &[Type::Deadlock]
         }
         FindingKind::Hang => &[Type::Hang, Type::Deadlock],

@@ -4,7 +4,7 @@ use super::frames;
 use super::style::{BOLD, DIM, GUTTER, paint};
 use crate::call::is_statement;
 use crate::finding::{Finding, Frame, Lock, Order, Thread, Waiting};
-use crate::location::user_frame;
+use crate::frame::user_frame;
 use crate::{freed_block, names, words};
 use deadheat_model::Verdict;
 use std::fmt::{Result, Write};
@@ -92,8 +92,13 @@ impl Details<'_> {
     fn waits(&mut self) -> Result {
         let finding = self.finding;
         for task in &finding.tasks {
-            let name = paint(BOLD, format!("task {}", task.function));
-            self.stack(format!("{name} is suspended"), &task.stack)?;
+            self.stack(paint(BOLD, words::suspended(task)).to_string(), &task.stack)?;
+            if task.spawned.iter().any(is_statement) {
+                self.place("  it was spawned".into(), &task.spawned)?;
+            }
+        }
+        for task in finding.running_tasks() {
+            self.place(format!("task {} was spawned", task.number), &task.spawned)?;
         }
         let blocked = finding.involved_threads();
         let others = finding.threads.iter().filter(|waiting| !blocked.contains(waiting));
@@ -230,7 +235,7 @@ impl Details<'_> {
     }
 
     fn outcome(&self, order: &Order) -> String {
-        let outcome = order.outcome.trim_start_matches(words::TORN);
+        let outcome = order.outcome.as_str();
         let harm = self.finding.harm.as_ref();
         let outcome = match harm.filter(|harm| !harm.detail.is_empty() && outcome.ends_with(&harm.detail)) {
             Some(harm) => format!("{}, as above", words::harm(harm.kind)),

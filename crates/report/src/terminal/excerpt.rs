@@ -1,7 +1,7 @@
 //! Source lines with marks below them, as rustc prints them.
 
-use super::marks::Mark;
 use super::style::{GUTTER, MARK, paint};
+use crate::marks::Mark;
 use crate::reading::{self, printable};
 use crate::source::Sources;
 use std::cmp::Ordering;

@@ -24,7 +24,7 @@ pub fn write(out: &mut String, stack: &[Frame], is_introduced: bool, verbose: bo
 fn folded(stack: &[Frame], is_introduced: bool) -> Vec<String> {
     let mut frames: Vec<&Frame> = stack.iter().filter(|frame| is_statement(frame)).collect();
     if frames.is_empty() {
-        let mut known = crate::location::user_frames(stack).into_iter().chain(stack);
+        let mut known = crate::frame::user_frames(stack).into_iter().chain(stack);
         return Vec::from_iter(known.next().map(in_short));
     }
     // clang makes two functions of one OpenMP region.

@@ -2,9 +2,11 @@
 
 use super::style::{BOLD, colour, paint};
 use crate::cause::{self, Group};
-use crate::finding::{AtomicityCandidate, Finding, Report, Stats, own};
-use crate::format::Options;
+use crate::document::Report;
+use crate::finding::{Finding, own};
+use crate::options::Options;
 use crate::reading::{printable, printable_lines};
+use crate::stats::{AtomicityCandidate, Stats};
 use crate::words::{self, count};
 use crate::{baseline, test_result, verdict};
 use deadheat_model::Verdict;

@@ -3,7 +3,7 @@
 use super::style::{BOLD, colour, paint};
 use crate::cause::Group;
 use crate::finding::{Finding, own};
-use crate::format::Options;
+use crate::options::Options;
 use crate::{reading, test_result, words};
 use deadheat_model::{HarmKind, Verdict};
 use std::collections::BTreeSet;

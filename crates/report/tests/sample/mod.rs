@@ -1,7 +1,9 @@
 //! A report with one finding of each shape, as the tests' subject.
 
 use deadheat_model::{AccessKind, Evidence, FindingKind, Harm, HarmKind, Verdict};
+use deadheat_report::document::{Program, Report, VERSION};
 use deadheat_report::finding::*;
+use deadheat_report::stats::Stats;
 use deadheat_report::interval::Interval;
 
 pub fn frame(function: &str, line: u32) -> Frame {

@@ -37,6 +37,9 @@ pub fn start(plan: &'static Plan) {
     if plan.trace {
         event_trace::start();
     }
+    if plan.extension.second.records_contention {
+        crate::detect::contention::start();
+    }
     if plan.extension.reuses_blocks {
         crate::direct::reuse::start();
     }
@@ -155,6 +158,7 @@ pub fn finish() {
     crate::detect::misuse::finish();
     crate::detect::annotations::finish();
     event_trace::finish();
+    crate::detect::contention::finish();
     let cuts = [
         ("heap blocks not kept", heap::dropped()),
         (
@@ -371,6 +375,7 @@ fn gone(addr: u64, len: u64, freed: bool) {
     crate::detect::misuse::frees(held);
     crate::detect::annotated_locks::forget(addr, len);
     crate::detect::annotations::forgotten(addr, len);
+    crate::detect::contention::forget(addr, len);
     if freed {
         crate::sched::tasks::forget(addr, len);
     }
@@ -407,6 +412,8 @@ pub fn allocated(t: ThreadId, at: Frame, ptr: u64, size: u64) {
 pub fn allocated_within(t: ThreadId, at: Frame, ptr: u64, size: u64, whole: impl Fn() -> u64) {
     repeated_loads::end();
     match OBSERVER.purpose.get() {
+        // A trace tells tasks apart by their blocks.
+        Purpose::Schedule if event_trace::on() => heap::allocated(t, at, ptr, size),
         Purpose::Schedule | Purpose::Functions => {}
         Purpose::Granules => {
             crate::detect::coverage::require(ptr, "a heap block");

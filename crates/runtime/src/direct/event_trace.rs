@@ -2,7 +2,7 @@
 
 use crate::base::held::{Held, Shared};
 use crate::base::settings;
-use crate::direct::meeting;
+use crate::direct::{meeting, step_details};
 use crate::memory;
 use crate::os::family;
 use crate::sched::stuck;
@@ -15,7 +15,7 @@ use deadheat_wire::plan::{Mode, StopAt};
 use deadheat_wire::record::{Memory, Notice, Record, Step, StepKind};
 
 /// Most events kept.
-const MOST: u64 = 20_000;
+const MOST: u64 = deadheat_wire::details::MAX_STEPS;
 /// Most events kept in a run that watches further sites. Such a log is compared and never shown, so it has no stacks.
 const MOST_COMPARED: u64 = 200_000;
 /// Events are written in chunks of this many.
@@ -38,6 +38,7 @@ static TRACE: Shared<Trace> = Shared(Trace {
 /// Events are kept from now on.
 pub fn start() {
     TRACE.on.set(true);
+    crate::sched::tasks::follow();
 }
 
 /// Whether the log is for comparing two runs. A run that is forked after the start-up gets its plan only then, so the
@@ -61,6 +62,7 @@ pub fn comes(t: &Thread, step: u64, next: &Operation) {
 
 #[cold]
 fn note(t: &Thread, step: u64, next: &Operation) {
+    step_details::end(t.id);
     let (kind, object, access) = match *next {
         Operation::Acquire(kind, object) => (StepKind::Takes, Some((kind, object)), None),
         Operation::Part(part) => (StepKind::Takes, Some((part.kind, part.object)), None),
@@ -100,6 +102,7 @@ pub fn waits(t: &Thread, step: u64) {
     if !TRACE.on.get() {
         return;
     }
+    step_details::end(t.id);
     let object = match t.wait.get().reason() {
         WaitReason::Object(kind, object) => Some((kind, object)),
         WaitReason::Join(thread) => {
@@ -116,6 +119,7 @@ pub fn waits(t: &Thread, step: u64) {
 #[inline]
 pub fn resumes(t: &Thread, now: u64) {
     if TRACE.on.get() {
+        step_details::switched();
         meeting::stop_if(|at| match at {
             StopAt::Resumption(process, thread, step) => (process, thread) == (family::name(), t.id) && step <= now,
             _ => false,
@@ -126,6 +130,7 @@ pub fn resumes(t: &Thread, now: u64) {
 /// A thread ends.
 pub fn ends(t: &Thread, step: u64) {
     if TRACE.on.get() {
+        step_details::end(t.id);
         push(t, step, StepKind::Ends, None, None);
     }
 }
@@ -154,6 +159,7 @@ fn push(
     };
     if !is_compared() {
         event.stack = stuck::stack(t);
+        step_details::begin(t, trace.count.get() as u32 - 1, access, &event.stack);
         event.stack.truncate(FRAMES);
         memory::tell(object.map(|(_, object)| object));
         event.memory = access
@@ -171,6 +177,7 @@ fn flush() {
     if !steps.is_empty() {
         crate::base::report::write(&Record::Steps(steps));
     }
+    step_details::flush();
 }
 
 /// A child process has events of its own.
@@ -178,11 +185,13 @@ pub fn forked() {
     let trace = &*TRACE;
     trace.steps.borrow_mut().clear();
     trace.count.set(0);
+    step_details::forked();
 }
 
 /// The run ends.
 pub fn finish() {
     let count = TRACE.count.get().saturating_sub(MOST);
+    step_details::end(crate::sched::running::current());
     flush();
     if count > 0 && !is_compared() {
         crate::base::report::write(&Record::Notice(Notice::Cut {

@@ -1,19 +1,37 @@
 //! Where async functions and coroutines are suspended. The pass adds the calls (`suspensions.cc`).
 
 use crate::base::frames::frame;
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use crate::base::report;
-use crate::memory::{stack, stacks};
+use crate::memory::{heap, stack, stacks};
 use crate::thread::table;
 use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
-use deadheat_wire::record::Record;
+use core::cell::Cell;
+use deadheat_model::ThreadId;
+use deadheat_wire::details::SuspendedTask;
+use deadheat_wire::record::{Memory, Record};
 
 /// Most different stacks that are recorded.
 const RECORDED: usize = 256;
 
 /// The number of each task's stack, by an address inside the task.
 static SUSPENDED: Held<BTreeMap<u64, u32>> = Held::new(BTreeMap::new());
+
+/// An address inside the task that each thread has polled last, by the return address of the polling call.
+static POLLED: Held<BTreeMap<(ThreadId, u64), u64>> = Held::new(BTreeMap::new());
+static IS_FOLLOWED: Shared<Cell<bool>> = Shared::cell(false);
+
+/// From now on, [`running`] is known.
+pub fn follow() {
+    IS_FOLLOWED.set(true);
+}
+
+/// The heap block of the outermost task that a thread with this stack polls.
+pub fn running(thread: ThreadId, stack: &[u64]) -> Option<Memory> {
+    let polled = POLLED.borrow();
+    let mut tasks = stack.iter().rev().filter_map(|call| polled.get(&(thread, *call)));
+    tasks.find_map(|task| heap::containing(*task))
+}
 
 /// The calling function suspends itself.
 #[unsafe(no_mangle)]
@@ -28,8 +46,12 @@ pub extern "C" fn dh_task_suspended(task: u64) {
 /// The task is resumed or dropped.
 #[unsafe(no_mangle)]
 pub extern "C" fn dh_task_resumed(task: u64) {
-    if table::me_unsettled().is_some() {
-        SUSPENDED.borrow_mut().remove(&task);
+    let Some(t) = table::me_unsettled() else { return };
+    SUSPENDED.borrow_mut().remove(&task);
+    if IS_FOLLOWED.get() {
+        let (frame, mut call) = (frame!(), 0);
+        stack::frames(frame, false, stack::bounds(frame.stack), 2, |frame| call = frame.pc);
+        POLLED.borrow_mut().insert((t.id, call), task);
     }
 }
 
@@ -46,11 +68,22 @@ pub fn forget(start: u64, len: u64) {
 
 /// The run is stuck: records the tasks.
 pub fn record() {
-    let mut numbers: Vec<u32> = SUSPENDED.borrow().values().copied().collect();
-    numbers.sort_unstable();
-    numbers.dedup();
-    if !numbers.is_empty() {
-        let stacks = numbers.into_iter().rev().take(RECORDED).rev().map(stacks::get);
-        report::write(&Record::Suspended(stacks.collect()));
+    // Tasks that were spawned at one place and stand at one place are recorded once.
+    let mut different = BTreeMap::new();
+    for (task, stack) in &*SUSPENDED.borrow() {
+        let memory = heap::containing(*task).unwrap_or(Memory::Static);
+        let spawned = match &memory {
+            Memory::Heap { stack, .. } => stack.clone(),
+            _ => Default::default(),
+        };
+        different.entry((*stack, spawned)).or_insert(memory);
+    }
+    if !different.is_empty() {
+        let latest = different.into_iter().rev().take(RECORDED).rev();
+        let tasks = latest.map(|((stack, _), memory)| SuspendedTask {
+            stack: stacks::get(stack),
+            memory,
+        });
+        report::write(&Record::SuspendedTasks(tasks.collect()));
     }
 }

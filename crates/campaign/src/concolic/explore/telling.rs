@@ -3,7 +3,7 @@
 use super::{Explorer, Prune};
 use crate::concolic::coverage::Branch;
 use deadheat_explore::search::{Obstacles, Side, Tally};
-use deadheat_report::finding;
+use deadheat_report::stats;
 use deadheat_report::notice::{InputsNotice, Loss, Notice};
 
 impl Explorer<'_> {
@@ -98,9 +98,9 @@ impl Explorer<'_> {
     }
 
     /// The figures of the exploration for machines.
-    pub(super) fn figures(&self) -> finding::Exploration {
+    pub(super) fn figures(&self) -> stats::Exploration {
         let (tally, asked, pruned) = (self.search.tally, self.search.prover.asked, self.search.pruned);
-        finding::Exploration {
+        stats::Exploration {
             inputs: tally.runs,
             paths: tally.paths,
             digest: format!("{:016x}", tally.digest),
@@ -109,7 +109,7 @@ impl Explorer<'_> {
             queries: asked.queries,
             conflicts: asked.conflicts,
             made_by_chance: self.mutating.made,
-            pruning: finding::Pruning {
+            pruning: stats::Pruning {
                 mode: match self.how.prune {
                     Prune::Off => "off",
                     Prune::Branch => "branch",

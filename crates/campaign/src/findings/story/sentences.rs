@@ -5,13 +5,14 @@ use super::{Part, Told};
 use crate::findings::describe::{Described, kind_of_object};
 use deadheat_model::{ObjectKind, SiteKind};
 use deadheat_report::call::Effect;
+use deadheat_report::object_name::Name;
 use deadheat_wire::record::{Step, StepKind};
 
 /// An event in words, with its effect and the name of its object.
 pub(super) struct Sentence {
     pub does: String,
     pub effect: Option<Effect>,
-    pub object: Option<String>,
+    pub object: Option<Name>,
 }
 
 /// With `torn`, a statement that reads and writes comes apart where it is preempted.
@@ -24,7 +25,7 @@ pub(super) fn of(told: &Told, steps: &[Step], torn: bool, described: &mut Descri
         Some(piece) => of_call(told, piece, steps, described),
         None => of_step(step, told.is_wait(steps), described),
     };
-    let object = noun(sentence.object.as_deref());
+    let object = noun(sentence.object.as_ref());
     match told.part {
         Part::Interrupted => {
             sentence.effect = Some(Effect::Preempted);
@@ -40,19 +41,20 @@ pub(super) fn of(told: &Told, steps: &[Step], torn: bool, described: &mut Descri
     sentence
 }
 
-fn name(step: &Step, described: &mut Described<'_>) -> Option<String> {
+fn name(step: &Step, described: &mut Described<'_>) -> Option<Name> {
     match (step.access, step.object) {
         (Some(access), _) => Some(described.name(access.bytes.start, &step.memory)),
-        (_, Some((ObjectKind::Thread, object))) => Some(format!("T{}", object.address)),
+        (_, Some((ObjectKind::Thread, object))) => Some(Name::Text(format!("T{}", object.address))),
         (_, object) => Some(described.named(object?.1)),
     }
 }
 
 /// A name that can follow a verb.
-fn noun(name: Option<&str>) -> String {
-    match name.unwrap_or_default() {
-        name if name.starts_with('`') => name.into(),
-        address => format!("object {address}"),
+fn noun(name: Option<&Name>) -> String {
+    match name {
+        Some(name @ Name::Variable(_)) => name.to_string(),
+        Some(address) => format!("object {address}"),
+        None => "an object".into(),
     }
 }
 
@@ -64,7 +66,7 @@ fn of_call(told: &Told, piece: &Piece, steps: &[Step], described: &mut Described
         Some(_) => piece.first,
     };
     let object = named_by.and_then(|step| name(&steps[step], described));
-    let it = noun(object.as_deref());
+    let it = noun(object.as_ref());
     // A futex may belong to the thread and not to the object that the user knows.
     let is_known = named_by.is_some_and(|step| !matches!(steps[step].object, Some((ObjectKind::Futex, _))));
     let is_whole = piece.returns || told.part == Part::Interrupted;
@@ -100,11 +102,11 @@ fn of_step(step: &Step, is_wait: bool, described: &mut Described<'_>) -> Sentenc
                 SiteKind::Free => "frees",
                 _ => "updates",
             };
-            (format!("{atomically}{verb} {}", noun(object.as_deref())), None)
+            (format!("{atomically}{verb} {}", noun(object.as_ref())), None)
         }
         (_, Some((kind, _))) => {
             let (verb, effect) = verb(if is_wait { StepKind::Waits } else { step.kind }, kind);
-            let name = object.as_deref().unwrap_or_default();
+            let name = object.as_ref().map(Name::to_string).unwrap_or_default();
             (format!("{verb} {} {name}", kind_of_object(kind)), effect)
         }
         _ => match step.kind {

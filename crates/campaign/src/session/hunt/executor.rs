@@ -7,6 +7,7 @@ use super::first_runs::{DEFAULT_TIMEOUT, FirstRuns};
 use super::proving::Trials;
 use super::schedules::Edges;
 use super::{Extent, Hunt, HuntError, Options, State, Work, stopped};
+use crate::findings::concurrency;
 use crate::predict::detection::Detection;
 use crate::predict::phase_one::PhaseOne;
 use crate::program::footprint::{Footprint, Footprints};
@@ -391,6 +392,14 @@ impl Executor<'_> {
             .ok_or(no_run)?
             .conclude(self.trials, &mut self.phase, &progress, allowance)?;
         let stats = &mut hunt.report.stats;
+        if self.bench.options.measures_concurrency {
+            // The hunt's own budget may be used up.
+            self.bench.stage.set_deadline(self.total_deadline);
+            let run = self.bench.stage.run(&concurrency::plan(&self.bench.rules.plan));
+            run.iter().for_each(|run| self.phase.know(run));
+            let records = run.map(|run| run.records).unwrap_or_default();
+            stats.concurrency = Some(concurrency::of(&records, &self.phase.sites));
+        }
         (stats.seconds, stats.search.schedules_reused) = (begun.elapsed().as_secs_f64(), self.edges.recalled);
         let (input, stage) = (self.bench.input, &self.bench.stage);
         if let Err(error) = self

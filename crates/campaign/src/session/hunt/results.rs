@@ -15,9 +15,11 @@ use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{BadEnd, Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use deadheat_planner::{Allowance, Progress};
+use deadheat_report::document;
 use deadheat_report::Notice;
 use deadheat_report::cause::{self, Sources};
-use deadheat_report::finding::{self, Finding, Report};
+use deadheat_report::finding::Finding;
+use deadheat_report::document::Report;
 use deadheat_report::notice::{BaselineNotice, Limit};
 use deadheat_wire::record::FreedUseKind;
 use std::collections::HashSet;
@@ -205,7 +207,7 @@ impl Work<'_> {
                 .extend(self.store.report_fixed(self.input, &findings));
         }
         let mut report = Report {
-            version: finding::VERSION,
+            version: document::VERSION,
             tests: Vec::new(),
             program: self.program(),
             findings,
@@ -367,9 +369,9 @@ impl Work<'_> {
         all
     }
 
-    fn program(&self) -> finding::Program {
+    fn program(&self) -> document::Program {
         let lossy = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        finding::Program {
+        document::Program {
             file: lossy(&self.input.file),
             args: self.input.args.iter().map(|a| lossy(a)).collect(),
             hash: format!("{:016x}", self.input.program),

@@ -10,7 +10,8 @@ use deadheat_confirm::candidate::Settled;
 use deadheat_model::Verdict;
 use deadheat_planner::{Effort, Progress};
 use deadheat_report::completeness::{self, Search};
-use deadheat_report::finding::{AtomicityCandidate, Finding, Stats};
+use deadheat_report::finding::Finding;
+use deadheat_report::stats::{AtomicityCandidate, Stats};
 use deadheat_report::{Remaining, Stop};
 
 /// An effort as reports name it.

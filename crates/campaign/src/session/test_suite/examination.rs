@@ -236,6 +236,10 @@ impl Examination {
             Ok((hunt, searched)) => {
                 self.take_in(hunt, &first, &own);
                 self.update_cache(test, &first, searched, options, common);
+                if let Some(stats) = self.hunt.as_ref().map(|hunt| &hunt.report.stats) {
+                    self.result.search = Some(stats.search.clone());
+                    (self.result.schedules, self.result.candidates) = (stats.schedules, stats.candidates);
+                }
             }
             Err(HuntError::Interrupted) => {}
             Err(error) => match first.failure.take().filter(|_| !first.passes_natively) {

@@ -16,8 +16,11 @@ use crate::suite::test_case::Test;
 use deadheat_confirm::{Case, End, Output, ProgramError, Records, Run, RunError};
 use deadheat_model::{Evidence, Verdict};
 use deadheat_report::cause::{self, Sources};
-use deadheat_report::finding::{self, Finding, Report, Stats};
+use deadheat_report::document;
+use deadheat_report::document::Report;
+use deadheat_report::finding::Finding;
 use deadheat_report::notice::Limit;
+use deadheat_report::stats::Stats;
 use deadheat_report::test_result::{Reason, TestStatus};
 use deadheat_report::unproven::Unproven;
 use deadheat_report::{Notice, Remaining};
@@ -155,8 +158,8 @@ fn report(runs: &[ObservedRun], program: &Path, options: &Options) -> Result<Rep
         .into_iter()
         .map(|(rule, findings)| Notice::Suppressed { rule, findings });
     Ok(Report {
-        version: finding::VERSION,
-        program: finding::Program::default(),
+        version: document::VERSION,
+        program: document::Program::default(),
         findings: findings.into_values().collect(),
         stats,
         notices: limits.told().into_iter().chain(suppressed).collect(),

@@ -6,8 +6,11 @@ use crate::program::input::{Input, hash_file};
 use crate::store::{Store, StoreError, StoredTest, Subject, named_tests};
 use crate::suite::discovery::TEST_NAME;
 use deadheat_model::Verdict;
-use deadheat_report::finding::{self, Finding, Report, Stats};
+use deadheat_report::document;
+use deadheat_report::document::Report;
+use deadheat_report::finding::Finding;
 use deadheat_report::notice::StoreNotice;
+use deadheat_report::stats::Stats;
 use deadheat_report::test_result::{Reason, TestResult, TestStatus};
 use deadheat_report::{Notice, Remaining};
 use std::collections::{HashMap, HashSet};
@@ -100,10 +103,10 @@ fn report_of(tests: Vec<StoredTest>, directory: &Path, mut stats: Stats) -> Repo
     stats.complete &= tests.iter().any(|test| test.status != TestStatus::Skipped);
     stats.complete &= tests.iter().all(|test| test.reason != Some(Reason::VerdictNotStored));
     Report {
-        version: finding::VERSION,
-        program: finding::Program {
+        version: document::VERSION,
+        program: document::Program {
             file: directory.to_string_lossy().into_owned(),
-            ..finding::Program::default()
+            ..document::Program::default()
         },
         findings: Vec::new(),
         stats,

@@ -8,8 +8,9 @@ use crate::session::test_suite::{name_tests, tests_as_inputs, untested};
 use crate::shard::job::{Job, Work};
 use crate::shard::record::{self, Body};
 use crate::store::{Store, StoreError, StoredTest};
-use deadheat_report::finding::{self, Stats};
+use deadheat_report::document;
 use deadheat_report::notice::ShardNotice;
+use deadheat_report::stats::Stats;
 use deadheat_report::test_result::TestResult;
 use deadheat_report::{Finding, Notice, Remaining, Report, Trouble};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -17,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 /// The sum of the shards so far.
 pub(super) struct Total {
     job: Job,
-    program: finding::Program,
+    program: document::Program,
     /// The shards whose tests and figures are counted.
     counted: BTreeSet<u32>,
     /// Those of them whose store is undamaged.
@@ -45,7 +46,7 @@ impl Total {
         let warnings = warnings.iter().cloned().map(Notice::Text);
         Total {
             job,
-            program: finding::Program::default(),
+            program: document::Program::default(),
             counted: BTreeSet::new(),
             present: BTreeSet::new(),
             failed: 0,
@@ -162,7 +163,7 @@ impl Total {
         let work = self.job.work;
         let notices = self.all_notices();
         let mut report = Report {
-            version: finding::VERSION,
+            version: document::VERSION,
             program: self.program,
             findings: Vec::new(),
             stats: self.stats,

@@ -195,6 +195,9 @@ pub struct Runs {
         help_heading = "Running the program"
     )]
     pub input: Option<String>,
+    /// Write which lines ran beside another thread, and which locks and atomics were contended, in lcov's format
+    #[arg(long, value_name = "FILE", help_heading = "Report")]
+    pub concurrency_lcov: Option<PathBuf>,
     /// Directory that keeps findings and schedules; .deadheat beside the program by default
     #[arg(long, value_name = "DIR")]
     pub store: Option<PathBuf>,

@@ -4,7 +4,8 @@ use super::Scan;
 use crate::cli::arguments::Completeness;
 use crate::cli::hunting::Refusal;
 use crate::cli::sharding::{Request, Share};
-use deadheat_campaign::report::finding::{self, Stats};
+use deadheat_campaign::report::document;
+use deadheat_campaign::report::stats::Stats;
 use deadheat_campaign::report::{Report, Trouble};
 use deadheat_campaign::scan::slices::Files;
 use deadheat_campaign::scan::{Linked, ReadOptions};
@@ -70,8 +71,8 @@ impl Slice {
     /// Stores the reports of the slice's programs as one, or the error that the scan has ended with, and writes the report.
     pub fn finish(self, reports: Result<Vec<(String, Report)>, String>, scan: &Scan) -> ExitCode {
         let mut hunt = Hunt::of(Report {
-            version: finding::VERSION,
-            program: finding::Program::default(),
+            version: document::VERSION,
+            program: document::Program::default(),
             findings: Vec::new(),
             stats: Stats::default(),
             notices: Vec::new(),

@@ -2,9 +2,10 @@
 
 use crate::call::{Call, is_statement};
 use crate::finding::{Access, Event, Finding, Frame, Waiting};
-use crate::location::{is_same_place, synchronising_frame, user_frame};
-use crate::story::who;
-use crate::task::Task;
+use crate::frame::{is_same_place, user_frame};
+use crate::location::synchronising_frame;
+use crate::task::{self, Task};
+use crate::text::who;
 use crate::weak::Operation;
 use crate::{freed_block, words};
 use deadheat_model::{FindingKind, HarmKind};
@@ -13,6 +14,8 @@ use deadheat_model::{FindingKind, HarmKind};
 pub struct Mark {
     pub frame: Frame,
     pub label: String,
+    /// The thread that is there, if it is known.
+    pub thread: Option<u32>,
     /// Whether the lines around it are shown too.
     pub with_context: bool,
 }
@@ -36,11 +39,15 @@ pub fn of(finding: &Finding) -> Vec<Mark> {
     }
     if let Some(end) = &finding.ended_at {
         let at = user_frame(&end.stack).filter(|frame| is_statement(frame) || marks.0.is_empty());
-        marks.aside(at, format!("{} fails here", end.thread.short_label()));
+        marks.aside(
+            at,
+            end.thread.number,
+            format!("{} fails here", end.thread.short_label()),
+        );
     }
     if finding.ended_at.is_none() || marks.0.iter().all(|mark| !is_statement(&mark.frame)) {
-        marks.aside(first_panic(finding).as_ref(), "a thread panics here".into());
-        marks.aside(failed_check(finding).as_ref(), "this check fails".into());
+        marks.aside(first_panic(finding).as_ref(), None, "a thread panics here".into());
+        marks.aside(failed_check(finding).as_ref(), None, "this check fails".into());
     }
     if marks.0.iter().any(|mark| is_statement(&mark.frame)) {
         // A race keeps both accesses, wherever they are.
@@ -52,30 +59,39 @@ pub fn of(finding: &Finding) -> Vec<Mark> {
         let (thread, mut first) = (who(window.thread), Marks::default());
         first.add(
             Some(window.after),
+            window.thread,
             format!("{thread} is preempted before this, in {}", window.function()),
         );
-        first.add(Some(window.before), format!("{thread} has run up to here"));
-        first.add(Some(&window.call), format!("{thread} is inside this call"));
+        first.add(
+            Some(window.before),
+            window.thread,
+            format!("{thread} has run up to here"),
+        );
+        first.add(
+            Some(&window.call),
+            window.thread,
+            format!("{thread} is inside this call"),
+        );
         marks.0.retain(|mark| !is_same_place(&mark.frame, &window.call));
         marks.0.splice(0..0, first.0);
     }
     if marks.0.is_empty() {
-        marks.add(finding.location().as_ref(), "the trace starts here".into());
+        marks.add(finding.location().as_ref(), None, "the trace starts here".into());
     }
     marks.0
 }
 
 impl Marks {
-    fn add(&mut self, frame: Option<&Frame>, label: String) {
-        self.push(frame, label, true);
+    fn add(&mut self, frame: Option<&Frame>, thread: impl Into<Option<u32>>, label: String) {
+        self.push(frame, thread.into(), label, true);
     }
 
     /// A mark that is less likely to be the fault.
-    fn aside(&mut self, frame: Option<&Frame>, label: String) {
-        self.push(frame, label, self.0.is_empty());
+    fn aside(&mut self, frame: Option<&Frame>, thread: impl Into<Option<u32>>, label: String) {
+        self.push(frame, thread.into(), label, self.0.is_empty());
     }
 
-    fn push(&mut self, frame: Option<&Frame>, label: String, with_context: bool) {
+    fn push(&mut self, frame: Option<&Frame>, thread: Option<u32>, label: String, with_context: bool) {
         let Some(frame) = frame.filter(|frame| frame.line > 0) else {
             return;
         };
@@ -87,6 +103,7 @@ impl Marks {
             self.0.push(Mark {
                 frame: frame.clone(),
                 label,
+                thread,
                 with_context,
             });
         }
@@ -101,7 +118,7 @@ impl Marks {
         accesses.sort_by_key(|access| access.locks.iter().any(|lock| !lock.shared) || access.atomic);
         for access in accesses {
             let label = format!("{} {}", access.thread.short_label(), words::act(access));
-            self.add(access.user_frames().first(), label);
+            self.add(access.user_frames().first(), access.thread.number, label);
         }
     }
 
@@ -111,7 +128,11 @@ impl Marks {
         for change in &weak.strengthening {
             let (from, to) = (change.operation.ordering, change.to);
             let [from, to] = [from, to].map(|ordering| crate::schema::name(&ordering));
-            self.aside(at(&change.operation).as_ref(), format!("is {from}, needs {to}"));
+            self.aside(
+                at(&change.operation).as_ref(),
+                change.operation.thread,
+                format!("is {from}, needs {to}"),
+            );
         }
         for read in &weak.stale_reads {
             let what = match read.load.action {
@@ -121,7 +142,11 @@ impl Marks {
                 crate::weak::Action::Signal => "wakes a later waiter",
                 _ => "fails spuriously",
             };
-            self.aside(at(&read.load).as_ref(), format!("{} {what}", who(read.load.thread)));
+            self.aside(
+                at(&read.load).as_ref(),
+                read.load.thread,
+                format!("{} {what}", who(read.load.thread)),
+            );
         }
     }
 
@@ -130,10 +155,19 @@ impl Marks {
             let (thread, other) = (who(opens.thread), who(observes.thread));
             self.add(
                 observes.at.as_ref(),
+                observes.thread,
                 format!("second: {other} sees that, and continues"),
             );
-            self.add(opens.at.as_ref(), format!("first: {thread} passes this point"));
-            self.aside(late.at.as_ref(), format!("third: {thread} arrives here too late"));
+            self.add(
+                opens.at.as_ref(),
+                opens.thread,
+                format!("first: {thread} passes this point"),
+            );
+            self.aside(
+                late.at.as_ref(),
+                late.thread,
+                format!("third: {thread} arrives here too late"),
+            );
             return;
         }
         let (Some((before, after)), Some([between, resumed])) = (finding.split_steps(), finding.decisive_events())
@@ -141,38 +175,53 @@ impl Marks {
             return;
         };
         let (thread, other) = (who(resumed.thread), who(between.thread));
-        self.add(Some(after), format!("third: {thread} continues here"));
-        self.add(Some(before), format!("first: {thread} runs up to here"));
+        self.add(Some(after), resumed.thread, format!("third: {thread} continues here"));
+        self.add(Some(before), resumed.thread, format!("first: {thread} runs up to here"));
         let at = between.at.as_ref().filter(|frame| is_statement(frame));
-        self.add(at, format!("second: {other} runs in between, from here"));
+        self.add(
+            at,
+            between.thread,
+            format!("second: {other} runs in between, from here"),
+        );
     }
 
     fn misuse(&mut self, finding: &Finding) {
         let Some(misuse) = &finding.misuse else { return };
         let label = format!("{} {}", misuse.thread.short_label(), misuse.what);
-        self.add(synchronising_frame(&misuse.stack), label);
+        self.add(synchronising_frame(&misuse.stack), misuse.thread.number, label);
         if let Some(other) = &misuse.other {
             let label = format!("{} {} here", other.short_label(), words::part(misuse.kind));
-            self.add(synchronising_frame(&misuse.taken), label);
+            self.add(synchronising_frame(&misuse.taken), other.number, label);
         }
     }
 
     fn waits(&mut self, finding: &Finding) {
         let for_locks = finding.tasks.iter().any(Task::awaits_lock);
         for task in finding.tasks.iter().filter(|task| task.awaits_lock() == for_locks) {
-            self.add(task.await_point(), "a task is suspended here".into());
+            self.add(
+                task.await_point(),
+                None,
+                format!("{} is suspended here", task::label(task.number)),
+            );
+        }
+        for holder in finding.tasks.iter().filter_map(|task| task.holder.as_ref()) {
+            self.add(Some(&holder.at), None, format!("{} took its lock here", holder.label()));
         }
         let blocked = finding.involved_threads();
         for waiting in &blocked {
             let label = format!("{} {}", waiting.thread.short_label(), words::waits(waiting));
             if finding.tasks.is_empty() {
-                self.add(wait_statement(waiting).as_ref(), label);
+                self.add(wait_statement(waiting).as_ref(), waiting.thread.number, label);
             }
         }
         for waiting in blocked {
             for event in finding.acquisitions(waiting) {
                 let at = event.at.as_ref().filter(|frame| is_statement(frame));
-                self.add(at, format!("{} {}", waiting.thread.short_label(), event.does));
+                self.add(
+                    at,
+                    event.thread,
+                    format!("{} {}", waiting.thread.short_label(), event.does),
+                );
             }
         }
     }
@@ -184,9 +233,17 @@ impl Marks {
         };
         let (thread, before) = (who(signal.thread), self.0.len());
         if signal.number < wait.number {
-            self.add(signal.at.as_ref(), format!("{thread} signals before the wait begins"));
+            self.add(
+                signal.at.as_ref(),
+                signal.thread,
+                format!("{thread} signals before the wait begins"),
+            );
         } else {
-            self.add(signal.at.as_ref(), format!("{thread} wakes another waiter"));
+            self.add(
+                signal.at.as_ref(),
+                signal.thread,
+                format!("{thread} wakes another waiter"),
+            );
             let added = self.0.len() - before;
             self.0.rotate_right(added);
         }
@@ -196,6 +253,7 @@ impl Marks {
         for (what, place) in finding.freed.iter().flat_map(freed_block::steps).take(2) {
             self.add(
                 user_frame(&place.stack),
+                place.thread.number,
                 format!("{} {what}", place.thread.short_label()),
             );
         }
@@ -218,7 +276,7 @@ impl Marks {
                 .at
                 .as_ref()
                 .filter(|frame| is_statement(frame) && !self.has(frame));
-            self.add(at, format!("step {number}: {} {does}", who(event.thread)));
+            self.add(at, event.thread, format!("step {number}: {} {does}", who(event.thread)));
         }
     }
 }

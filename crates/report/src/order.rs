@@ -1,17 +1,35 @@
-//! Reads an [`Order`] from JSON. Older stores and reports lack `fails` and `torn`, so these are recovered here, once, from
+//! One order of two racing accesses. Older stores and reports lack `fails` and `torn`, so these are recovered here, once, from
 //! the sentences that those versions wrote.
 
-use crate::finding::Order;
-use crate::words::TORN;
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
+/// How JSON's `outcome` begins if a statement that reads and writes came apart.
+const TORN: &str = "between the other's read and its write: ";
 /// How the sentences began for runs that did not fail.
 const NO_FAILURE: [&str; 3] = ["the program exits", "the program is ended", "the run was stopped"];
 
 /// What one order of the accesses does.
-#[derive(Deserialize, JsonSchema)]
-pub(crate) struct StoredOrder {
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(from = "StoredOrder", into = "StoredOrder")]
+pub struct Order {
+    /// Role of the access that goes first.
+    pub first: String,
+    /// The bytes before both, as a little-endian number.
+    pub before: Option<String>,
+    /// The bytes after both.
+    pub after: Option<String>,
+    /// How the run ended.
+    pub outcome: String,
+    /// Whether that end is a failure other than an exit status.
+    pub fails: bool,
+    /// Whether the first access came between the read and the write of the other statement.
+    pub torn: bool,
+}
+
+/// What one order of the accesses does.
+#[derive(Serialize, Deserialize, JsonSchema)]
+struct StoredOrder {
     /// Role of the access that goes first.
     first: String,
     /// The bytes before both, as a little-endian number.
@@ -38,7 +56,20 @@ impl From<StoredOrder> for Order {
             first: stored.first,
             before: stored.before,
             after: stored.after,
-            outcome: stored.outcome,
+            outcome: end.into(),
+        }
+    }
+}
+
+impl From<Order> for StoredOrder {
+    fn from(order: Order) -> StoredOrder {
+        StoredOrder {
+            outcome: format!("{}{}", if order.torn { TORN } else { "" }, order.outcome),
+            first: order.first,
+            before: order.before,
+            after: order.after,
+            fails: Some(order.fails),
+            torn: Some(order.torn),
         }
     }
 }

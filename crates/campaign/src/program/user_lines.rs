@@ -1,0 +1,52 @@
+//! The lines of the user's code that have sites.
+
+use deadheat_report::call::is_statement;
+use deadheat_report::concurrency::{Files, Line};
+use deadheat_report::finding::Frame;
+use deadheat_wire::sites::Site;
+use std::path::{Component, PathBuf};
+
+/// The user's innermost statement that a site belongs to.
+pub fn statement(site: &Site) -> Option<Frame> {
+    let locations = std::iter::successors(site.location.as_ref(), |location| location.inlined_at.as_deref());
+    let mut frames = locations.map(|location| Frame {
+        file: location.file.clone(),
+        directory: location.directory.clone(),
+        line: location.line,
+        column: location.column,
+        ..Frame::default()
+    });
+    frames.find(is_statement)
+}
+
+/// The entry of a frame's line.
+pub fn entry<'a>(files: &'a mut Files, frame: &Frame) -> &'a mut Line {
+    let mut path = PathBuf::new();
+    for component in frame.path().components() {
+        if component != Component::ParentDir || !path.pop() {
+            path.push(component);
+        }
+    }
+    let lines = files.entry(path.to_string_lossy().into_owned()).or_default();
+    lines.entry(frame.line).or_default()
+}
+
+/// The lines of these sites, with no runs counted. Only one that makes an atomic operation itself is known to synchronise.
+pub fn all(sites: impl Iterator<Item = Site>) -> Files {
+    let mut files = Files::new();
+    for site in sites {
+        let Some(frame) = statement(&site) else { continue };
+        let mut inlined = std::iter::successors(site.location.as_ref(), |location| location.inlined_at.as_deref());
+        let first_other = inlined.find(|location| location.file == frame.file || !location.file.contains("atomic"));
+        // A run does not tell whether an atomic operation inside a library's function was reached.
+        match (
+            site.desc.kind.is_atomic(),
+            first_other.is_some_and(|location| location.file == frame.file),
+        ) {
+            (true, true) => entry(&mut files, &frame).contended = Some(0),
+            (true, false) => {}
+            (false, _) => entry(&mut files, &frame).concurrent = 0,
+        }
+    }
+    files
+}

@@ -1,0 +1,41 @@
+//! The values, locks and tasks of a process's steps.
+
+use deadheat_wire::details::StepDetail;
+use deadheat_wire::record::{Held, Memory};
+use std::collections::HashMap;
+
+/// What is known about one step.
+#[derive(Clone, Debug, Default)]
+pub struct StepFacts {
+    /// The accessed scalar before the access.
+    pub before: Option<u64>,
+    /// The scalar after a write.
+    pub after: Option<u64>,
+    /// The locks that its thread holds.
+    pub locks: Vec<Held>,
+    /// The start of its task's heap block.
+    pub task: Option<u64>,
+}
+
+/// What is known about all steps.
+#[derive(Clone, Debug, Default)]
+pub struct StepDetails {
+    /// By the index of the step.
+    pub steps: HashMap<usize, StepFacts>,
+    /// The heap blocks of tasks, in order of their first steps.
+    pub tasks: Vec<Memory>,
+}
+
+impl StepDetails {
+    pub(super) fn add(&mut self, details: Vec<(u32, StepDetail)>) {
+        for (index, detail) in details {
+            let facts = self.steps.entry(index as usize).or_default();
+            match detail {
+                StepDetail::Before(value) => facts.before = Some(value),
+                StepDetail::After(value) => facts.after = Some(value),
+                StepDetail::Holds(locks) => facts.locks = locks,
+                StepDetail::Task(start) => facts.task = Some(start),
+            }
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! Short names for objects that have only an address: `mutex #1`, with one line that says what `#1` is.
+
+use crate::finding::{Event, Finding, Lock};
+use crate::object_name::{Block, Name, Wanted};
+
+/// JSON's kind for every lock that is built from atomics, which most of Rust's are.
+const LOCK_WORD: &str = "hand-made lock";
+
+/// The addresses in order of their numbers, each with the best description that came with it.
+#[derive(Default)]
+pub struct Aliases(Vec<(u64, Option<Block>)>);
+
+impl Aliases {
+    /// Replaces the addresses in all names of the finding.
+    pub fn apply(&mut self, finding: &mut Finding) {
+        for access in &mut finding.accesses {
+            self.locks(&mut access.locks);
+        }
+        for waiting in &mut finding.threads {
+            match &mut waiting.wants {
+                Wanted::Object { kind, name, .. } => self.replace_in(kind, name),
+                Wanted::Change(name) => self.replace(name),
+                _ => {}
+            }
+            self.locks(&mut waiting.locks);
+        }
+        if let Some(misuse) = &mut finding.misuse {
+            for object in misuse.object.iter_mut().chain(&mut misuse.mutexes) {
+                self.replace_in(&mut misuse.what, &mut object.name);
+            }
+        }
+        for read in finding.weak_memory.iter_mut().flat_map(|weak| &mut weak.stale_reads) {
+            self.replace(&mut read.variable);
+        }
+        let Some(trace) = &mut finding.story else { return };
+        let passing = trace.swap.iter_mut().flat_map(|swap| &mut swap.passing);
+        for Event { does, object, .. } in trace.events.iter_mut().chain(passing) {
+            object.iter_mut().for_each(|name| self.replace_in(does, name));
+        }
+        trace.events.iter_mut().for_each(|event| self.locks(&mut event.locks));
+    }
+
+    fn locks(&mut self, locks: &mut [Lock]) {
+        locks
+            .iter_mut()
+            .for_each(|lock| self.replace_in(&mut lock.kind, &mut lock.name));
+    }
+
+    /// Replaces a name, also in a text that may mention it.
+    fn replace_in(&mut self, text: &mut String, name: &mut Name) {
+        let long = name.to_string();
+        self.replace(name);
+        *text = text.replace(&long, &name.to_string()).replace(LOCK_WORD, "lock");
+    }
+
+    fn replace(&mut self, name: &mut Name) {
+        let Name::Address(address, block) = name else { return };
+        let index = self.0.iter().position(|(known, _)| known == address);
+        let index = index.unwrap_or_else(|| {
+            self.0.push((*address, None));
+            self.0.len() - 1
+        });
+        let known = &mut self.0[index].1;
+        if known.as_ref().is_none_or(|known| known.allocated_at.is_none()) {
+            *known = block.take().or(known.take());
+        }
+        *name = Name::Alias(index + 1);
+    }
+
+    /// A line for each alias that the text uses and of which more than the address is known.
+    pub fn legend(&self, text: &str) -> String {
+        let mut lines = String::new();
+        for (number, (address, block)) in (1..).zip(&self.0) {
+            let alias = format!(" {}", Name::Alias(number));
+            let mut after = text.split(&alias).skip(1);
+            if block.is_some() && after.any(|rest| !rest.starts_with(|c: char| c.is_ascii_digit())) {
+                lines += &format!(" {alias} is {}\n", Name::Address(*address, block.clone()));
+            }
+        }
+        lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_keeps_its_number_and_its_best_description() {
+        let mut aliases = Aliases::default();
+        let mut names = [
+            "at 0x10 (a block of 8 bytes)",
+            "at 0x20",
+            "at 0x10 (a block of 8 bytes allocated at x.c:3)",
+        ]
+        .map(Name::from);
+        names.iter_mut().for_each(|name| aliases.replace(name));
+        assert_eq!(names, [1, 2, 1].map(Name::Alias));
+        let legend = "  #1 is at 0x10 (a block of 8 bytes allocated at x.c:3)\n";
+        assert_eq!(aliases.legend("mutex #1, futex #2"), legend);
+        assert_eq!(aliases.legend("mutex #12"), "");
+    }
+}

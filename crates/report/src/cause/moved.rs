@@ -1,0 +1,36 @@
+//! Recognises a failure that another version has attributed to other statements.
+
+use crate::finding::Finding;
+use crate::frame::user_frame;
+use deadheat_model::HarmKind;
+use std::collections::BTreeSet;
+
+/// Whether two entries that end alike under one command are one bug: they say the same, or one's trace passes through a function
+/// in which the other is decided.
+pub(super) fn is_same_failure(a: &Finding, b: &Finding) -> bool {
+    match (message(a), message(b)) {
+        (Some(a), Some(b)) => a == b,
+        _ => is_decided_in_trace_of(a, b) || is_decided_in_trace_of(b, a),
+    }
+}
+
+/// What the program said about its failure, without the numbers that edits and schedules change.
+fn message(finding: &Finding) -> Option<String> {
+    let harm = finding.harm.as_ref()?;
+    let text = match (harm.kind, &finding.output[..]) {
+        // Version 0.1 had the last panic in `detail`, and the first one here.
+        (HarmKind::Panic, [first, message, ..]) if first.contains(" panicked at ") => message.clone(),
+        (HarmKind::Panic, _) => harm.detail.split_once(": ")?.1.into(),
+        (HarmKind::Assertion | HarmKind::UncaughtException, _) => harm.detail.clone(),
+        (_, []) => return None,
+        (_, lines) => lines.concat(),
+    };
+    Some(text.replace(|c: char| c.is_ascii_digit(), ""))
+}
+
+fn is_decided_in_trace_of(decided: &Finding, traced: &Finding) -> bool {
+    let steps = traced.events().iter().filter_map(|event| event.at.as_ref());
+    let functions: BTreeSet<String> = steps.map(|at| at.bare_function()).collect();
+    let mut frames = decided.swapped_stacks().into_iter().filter_map(user_frame);
+    frames.any(|frame| functions.contains(&frame.bare_function()))
+}

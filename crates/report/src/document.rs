@@ -1,0 +1,102 @@
+//! The whole report, which is also the JSON format, version 1.
+
+use crate::cause::{self, Group};
+use crate::finding::Finding;
+use crate::notice::Notice;
+use crate::stats::Stats;
+use crate::test_result::TestResult;
+use deadheat_model::Verdict;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+/// Version of the JSON format.
+pub const VERSION: u32 = 1;
+
+/// Everything that one command reports.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Report {
+    /// Version of this format: 1.
+    pub version: u32,
+    /// What was run.
+    pub program: Program,
+    /// Real findings first, each kind in order of its id.
+    pub findings: Vec<Finding>,
+    /// What the work amounted to.
+    pub stats: Stats,
+    /// What limits these results.
+    #[schemars(with = "Vec<String>")]
+    pub notices: Vec<Notice>,
+    /// The tests, in the report of a suite.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tests: Vec<TestResult>,
+}
+
+/// What was run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Program {
+    /// The executable.
+    pub file: String,
+    /// Its arguments.
+    pub args: Vec<String>,
+    /// Hash of its contents, in hexadecimal.
+    pub hash: String,
+}
+
+impl Report {
+    /// Assigns the causes, and puts harmful findings first, then real, then suspected ones, each in order of their ids.
+    pub fn sort(&mut self) {
+        cause::assign(&mut self.findings);
+        self.findings
+            .sort_by_key(|f| (std::cmp::Reverse(f.verdict), f.number(), f.id.clone()));
+    }
+
+    /// How many findings have at least this verdict. The entries of one cause count once.
+    pub fn count(&self, least: Verdict) -> usize {
+        let entries = self.findings.iter().filter(|f| f.verdict >= least);
+        entries.map(Finding::cause_or_id).collect::<HashSet<_>>().len()
+    }
+
+    /// The findings grouped by cause, in the order of their first entries. Suspected ones are included.
+    pub fn groups(&self) -> Vec<Group<'_>> {
+        cause::grouped(&self.findings)
+    }
+
+    /// The number of causes that fail the job although they were only observed.
+    pub fn count_observed(&self) -> usize {
+        let failing = self
+            .findings
+            .iter()
+            .filter(|finding| finding.counts_as() >= Verdict::Real);
+        failing.map(Finding::cause_or_id).collect::<HashSet<_>>().len() - self.count(Verdict::Real)
+    }
+
+    /// Gives each test the ids of the findings that name it, once findings are merged and the baseline is applied.
+    pub fn link_tests(&mut self) {
+        let (mut real, mut timing) = (self.ids_by_test(Verdict::Real), self.ids_by_test(Verdict::Timing));
+        for test in &mut self.tests {
+            test.set_findings(real.remove(&test.name).unwrap_or_default());
+            test.timing = timing.remove(&test.name).unwrap_or_default();
+            test.timing.retain(|id| !test.findings.contains(id));
+        }
+    }
+
+    /// For each test, the ids of the causes that it shows with at least this verdict.
+    fn ids_by_test(&self, least: Verdict) -> HashMap<String, Vec<String>> {
+        let mut ids: HashMap<String, Vec<String>> = HashMap::new();
+        for group in self.groups() {
+            let entries = group.entries.iter().filter(|entry| entry.counts_as() >= least);
+            let tests: BTreeSet<&String> = entries.flat_map(|entry| &entry.tests).collect();
+            for test in tests {
+                ids.entry(test.clone()).or_default().push(group.main().id.clone());
+            }
+        }
+        ids
+    }
+}
+
+/// The schema of [`Report`] as JSON text, as it stands in `docs/schema/findings-1.json`.
+pub fn schema() -> String {
+    let schema = schemars::schema_for!(Report);
+    serde_json::to_string_pretty(&schema).unwrap_or_default() + "\n"
+}

@@ -1,0 +1,154 @@
+//! Advice for a data race.
+
+use super::{Hint, tested, untested};
+use crate::finding::{Access, Finding, Frame, Lock};
+use crate::frame::is_same_place;
+use crate::text::who;
+use crate::words;
+use deadheat_model::AccessKind;
+use std::collections::BTreeSet;
+
+fn place(access: &Access) -> String {
+    let frames = access.user_frames();
+    frames.first().map_or_else(|| access.place(), Frame::place)
+}
+
+/// The remedy of a race.
+pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> Hint {
+    let failing = finding.orders.first().filter(|_| finding.harm.is_some());
+    // A failure is attributed to a race only if the other order passes, so that order was enforced by a run.
+    let early = failing.and_then(|order| [first, second].into_iter().find(|access| access.role == order.first));
+    if let Some((text, end)) = lifetime(first, second) {
+        let is_tested = early == Some(end);
+        return Hint { text, is_tested };
+    }
+    let pairs = [(first, second), (second, first)];
+    if let Some(text) = pairs.iter().find_map(|(locked, other)| locksets(locked, other, others)) {
+        return untested(text);
+    }
+    if first.function.contains(".omp") || first.function.contains("._omp_fn") {
+        return untested("the threads of the region share this memory; use a reduction, private, atomic or critical");
+    }
+    let is_direct = first.is_direct() && second.is_direct();
+    let is_tested = failing.is_some();
+    if let Some([read, write]) = split_update(finding, others).filter(|_| is_direct) {
+        let text = format!(
+            "another thread can run between the read at {read} and the write at {write}, even if both are atomic; hold one \
+             mutex across both, or use one atomic read-modify-write"
+        );
+        return Hint { text, is_tested };
+    }
+    if let Some(early) = early.filter(|_| is_direct && failing.is_some_and(|order| !order.torn)) {
+        let late = if early == first { second } else { first };
+        let [early, late] = [early, late].map(|access| format!("{} at {}", who(access.thread.number), place(access)));
+        return tested(format!(
+            "the program fails if {early} comes before {late}, even if both accesses are atomic; enforce the other order, or \
+             make it correct in both"
+        ));
+    }
+    if let Some((_, plain)) = pairs.iter().find(|(one, other)| one.atomic && !other.atomic) {
+        let text = format!(
+            "the other access is atomic; make the one at {} atomic too",
+            place(plain)
+        );
+        return Hint { text, is_tested };
+    }
+    let remedy = match is_direct {
+        true if pairs.iter().any(|(one, _)| one.kind == AccessKind::ReadWrite) => {
+            "hold one mutex at both, update the variable with one atomic read-modify-write"
+        }
+        true => "hold one mutex at both, make the variable atomic",
+        false => "hold one mutex around both calls",
+    };
+    Hint {
+        text: format!("nothing orders the two accesses; {remedy}, or let one thread wait for the other"),
+        is_tested: is_tested && is_direct,
+    }
+}
+
+/// The places of a read and a later write of one variable, in one function or in two that it calls.
+fn split_update(finding: &Finding, others: &[&Finding]) -> Option<[String; 2]> {
+    let entries = others
+        .iter()
+        .copied()
+        .filter(|other| other.member() == finding.member());
+    let accesses: Vec<&Access> = [finding]
+        .into_iter()
+        .chain(entries)
+        .flat_map(|entry| &entry.accesses)
+        .collect();
+    let of_kind = |kind| {
+        accesses
+            .iter()
+            .filter(move |access| access.kind == kind)
+            .map(|access| access.user_frames())
+    };
+    of_kind(AccessKind::Read).find_map(|read| {
+        of_kind(AccessKind::Write).find_map(|write| {
+            let (read, write) = read
+                .iter()
+                .zip(&write)
+                .take(2)
+                .find(|(read, write)| read.function == write.function)?;
+            (read.line <= write.line && !is_same_place(read, write)).then(|| [read.place(), write.place()])
+        })
+    })
+}
+
+/// The remedy of a race with the end or the start of an object's life, and the access that must come second.
+fn lifetime<'a>(first: &'a Access, second: &'a Access) -> Option<(String, &'a Access)> {
+    let pairs = [(first, second), (second, first)];
+    if let Some((end, used)) = pairs.iter().find(|(one, _)| one.kind == AccessKind::Free) {
+        let (used, freed) = (place(used), place(end));
+        let text = format!(
+            "the access at {used} must be over before {freed} frees the memory; wait for it, or share ownership"
+        );
+        return Some((text, end));
+    }
+    let destroys = |access: &Access| access.user_frames().iter().any(|frame| frame.function.contains("::~"));
+    if let Some((end, used)) = pairs.iter().find(|(one, other)| destroys(one) && !destroys(other)) {
+        let text = format!(
+            "the access at {} must be over before the object's destructor runs; make it before the owner can go on, or share ownership",
+            place(used)
+        );
+        return Some((text, end));
+    }
+    let (end, used) = pairs
+        .iter()
+        .find(|(_, used)| used.sync_object && used.kind == AccessKind::Read)?;
+    let text = format!(
+        "initialise the object before the thread at {} can use it, and destroy it only after that call has returned",
+        place(used)
+    );
+    Some((text, end))
+}
+
+fn locksets(locked: &Access, other: &Access, entries: &[&Finding]) -> Option<String> {
+    let holds = |access: &Access, lock: &Lock| access.locks.iter().any(|held| held.name.is_same(&lock.name));
+    let (lock, there, here) = (locked.locks.last()?, place(locked), place(other));
+    if let Some(common) = locked.locks.iter().find(|lock| holds(other, lock)) {
+        let is_faulty = common.shared && locked.kind != AccessKind::Read;
+        return is_faulty.then(|| {
+            format!(
+                "the write at {there} holds {}; lock it for writing",
+                words::lock(common)
+            )
+        });
+    }
+    let name = format!("{} {}", lock.kind, lock.name);
+    if let Some(another) = other.locks.last() {
+        let another = format!("{} {}", another.kind, another.name);
+        return Some(format!(
+            "the accesses hold different locks, {name} and {another}; hold the same one at both"
+        ));
+    }
+    let accesses = entries.iter().flat_map(|entry| &entry.accesses).chain([locked]);
+    let places: BTreeSet<String> = accesses.filter(|access| holds(access, lock)).map(place).collect();
+    let holders = match places.len() {
+        1 => format!("the access at {there} holds"),
+        count => format!("{count} other accesses hold"),
+    };
+    Some(format!(
+        "{holders} {name}; the one at {here} does not, so lock it there too"
+    ))
+}

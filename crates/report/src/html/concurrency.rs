@@ -1,0 +1,81 @@
+//! Concurrency coverage by file, the files with the most gaps first.
+
+use crate::concurrency::{self, Line};
+use crate::source::Sources;
+use crate::words;
+use askama::Template;
+use askama::filters::HtmlSafe;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// The most gaps of one file that are listed.
+const MAX_GAPS: usize = 50;
+/// The most characters of a source line.
+const MAX_COLUMNS: usize = 200;
+
+#[derive(Template)]
+#[template(path = "concurrency.html")]
+pub struct Concurrency<'a> {
+    runs: &'a concurrency::Concurrency,
+    files: Vec<File>,
+}
+
+impl HtmlSafe for Concurrency<'_> {}
+
+struct File {
+    name: String,
+    /// Covered and all: of its lines, and of those that lock or use an atomic.
+    lines: (usize, usize),
+    objects: (usize, usize),
+    /// The number, what is missing, and the source of its first lines that lack something.
+    gaps: Vec<(u32, &'static str, String)>,
+    all_gaps: usize,
+}
+
+impl<'a> Concurrency<'a> {
+    pub fn new(runs: &'a concurrency::Concurrency) -> Concurrency<'a> {
+        let all = runs.files();
+        let mut directories = all.keys().take(1).flat_map(|file| Path::new(file).ancestors().skip(1));
+        let root = directories.find(|directory| all.keys().all(|file| Path::new(file).starts_with(directory)));
+        let file = |(path, lines)| File::new(path, root.unwrap_or(Path::new("")), lines);
+        let mut files: Vec<File> = all.iter().map(|(path, lines)| file((path.as_str(), lines))).collect();
+        files.sort_by_key(|file| std::cmp::Reverse((file.objects.1 - file.objects.0, file.all_gaps)));
+        Concurrency { runs, files }
+    }
+}
+
+impl File {
+    fn new(path: &str, root: &Path, lines: &BTreeMap<u32, Line>) -> File {
+        let count = |test: fn(&Line) -> bool| lines.values().filter(|line| test(line)).count();
+        let uncontended = lines.iter().filter(|(_, line)| line.contended == Some(0));
+        let serial = lines
+            .iter()
+            .filter(|(_, line)| line.concurrent == 0 && line.contended.is_none());
+        let gaps = uncontended
+            .map(|(number, _)| (*number, "never contended"))
+            .chain(serial.map(|(number, _)| (*number, "never beside another thread")));
+        let mut sources = Sources::default();
+        let source = sources.lines("", path).unwrap_or_default();
+        let text = |number: u32| {
+            let line = source.get(number as usize - 1);
+            line.map_or(String::new(), |line| line.trim().chars().take(MAX_COLUMNS).collect())
+        };
+        File {
+            name: Path::new(path)
+                .strip_prefix(root)
+                .unwrap_or(Path::new(path))
+                .display()
+                .to_string(),
+            lines: (count(|line| line.concurrent > 0), lines.len()),
+            objects: (
+                count(|line| line.contended > Some(0)),
+                count(|line| line.contended.is_some()),
+            ),
+            all_gaps: gaps.clone().count(),
+            gaps: gaps
+                .take(MAX_GAPS)
+                .map(|(number, gap)| (number, gap, text(number)))
+                .collect(),
+        }
+    }
+}

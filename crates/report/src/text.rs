@@ -1,0 +1,64 @@
+//! Small pieces of text that depend on no type of the report.
+
+/// Places that one sentence names.
+const MAX_PLACES: usize = 3;
+
+/// `1 run`, `2 runs`.
+pub fn count(number: u64, what: &str) -> String {
+    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
+}
+
+/// A thread in its lane.
+pub fn who(thread: u32) -> String {
+    match thread {
+        0 => "main".into(),
+        n => format!("T{n}"),
+    }
+}
+
+/// The text with each control character but the tab written as an escape, so that a terminal cannot act on it.
+/// That includes the controls that reverse the direction of text.
+pub fn printable(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c.is_control() && c != '\t' || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
+            true => out.extend(c.escape_default()),
+            false => out.push(c),
+        }
+    }
+    out
+}
+
+/// The text with its lines printable.
+pub fn printable_lines(text: &str) -> String {
+    text.split('\n').map(printable).collect::<Vec<_>>().join("\n")
+}
+
+/// The first few places, and how many more there are.
+pub(crate) fn listed<'a>(places: impl IntoIterator<Item = &'a String>) -> String {
+    let places: Vec<&str> = places.into_iter().map(String::as_str).collect();
+    match places.split_at_checked(MAX_PLACES) {
+        Some((named, more @ [_, ..])) => format!("{} and {} more", named.join(", "), more.len()),
+        _ => places.join(", "),
+    }
+}
+
+/// Bytes as a person reads them: little-endian numbers, small ones in decimal.
+pub fn value(bytes: &[u8], size: u64) -> Option<String> {
+    let bytes = bytes
+        .get(..(size as usize).min(bytes.len()))
+        .filter(|b| !b.is_empty())?;
+    if !matches!(bytes.len(), 1 | 2 | 4 | 8) {
+        return Some(bytes.iter().map(|b| format!("{b:02x}")).collect::<Vec<_>>().join(" "));
+    }
+    let mut wide = [0; 8];
+    wide[..bytes.len()].copy_from_slice(bytes);
+    let unsigned = u64::from_le_bytes(wide);
+    let shift = 64 - 8 * bytes.len() as u32;
+    let signed = ((unsigned << shift) as i64) >> shift;
+    Some(if (-1_000_000..1_000_000_000).contains(&signed) {
+        signed.to_string()
+    } else {
+        format!("{unsigned:#x}")
+    })
+}

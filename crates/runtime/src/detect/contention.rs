@@ -1,0 +1,115 @@
+//! Which locking and atomic operations use an object that another thread uses too, for concurrency coverage.
+//!
+//! An object is contended if two threads use it one after the other, the second already existed at the first use, and neither
+//! use is made by the only living thread. Of two atomic operations, one must write.
+
+use crate::base::held::{Held, Shared};
+use crate::base::report;
+use crate::memory::stacks;
+use crate::thread::{Thread, table};
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::cell::Cell;
+use deadheat_model::{ObjectKind, Operation, ThreadId};
+use deadheat_wire::details::SynchronisingCall;
+use deadheat_wire::record::Record;
+
+/// The number of a stack, and whether it is that of an atomic operation.
+type Call = (u32, bool);
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Met {
+    Nothing,
+    OtherThreads,
+    Contention,
+}
+
+struct Object {
+    /// The last thread to use it, and how many threads had been created then.
+    last: (ThreadId, u32),
+    is_shared: bool,
+    is_written: bool,
+    /// The calls that have used it and do not count as contended yet.
+    calls: BTreeSet<Call>,
+}
+
+static IS_ON: Shared<Cell<bool>> = Shared::cell(false);
+static OBJECTS: Held<BTreeMap<u64, Object>> = Held::new(BTreeMap::new());
+/// The most that each call has met.
+static CALLS: Held<BTreeMap<Call, Met>> = Held::new(BTreeMap::new());
+
+/// Contention is recorded from now on.
+pub fn start() {
+    IS_ON.set(true);
+}
+
+/// Whether it is.
+pub fn is_on() -> bool {
+    IS_ON.get()
+}
+
+/// A thread comes to an operation.
+#[inline(always)]
+pub fn arrives(t: &Thread, next: &Operation) {
+    if IS_ON.get() {
+        note(t, next);
+    }
+}
+
+#[cold]
+fn note(t: &Thread, next: &Operation) {
+    let (address, is_atomic, writes) = match *next {
+        Operation::Acquire(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, lock) => {
+            (lock.address, false, true)
+        }
+        Operation::Atomic(access) => (access.bytes.start, true, access.kind.writes()),
+        _ => return,
+    };
+    let call = (stacks::last_of(t, is_atomic), is_atomic);
+    let (mut calls, mut objects) = (CALLS.borrow_mut(), OBJECTS.borrow_mut());
+    let met = calls.entry(call).or_insert(Met::Nothing);
+    if table::live() == 1 {
+        return;
+    }
+    *met = Met::OtherThreads.max(*met);
+    let now = (t.id, table::all().count());
+    let object = objects.entry(address).or_insert(Object {
+        last: now,
+        is_shared: false,
+        is_written: false,
+        calls: BTreeSet::new(),
+    });
+    let (other, created) = core::mem::replace(&mut object.last, now);
+    object.is_shared |= other != t.id && t.id.0 < created;
+    object.is_written |= writes;
+    object.calls.insert(call);
+    if object.is_shared && object.is_written {
+        calls.extend(
+            core::mem::take(&mut object.calls)
+                .into_iter()
+                .map(|call| (call, Met::Contention)),
+        );
+    }
+}
+
+/// The objects in this memory are gone.
+#[inline]
+pub fn forget(start: u64, len: u64) {
+    if IS_ON.get() {
+        let range = start..start.saturating_add(len);
+        OBJECTS.borrow_mut().extract_if(range, |_, _| true).for_each(drop);
+    }
+}
+
+/// The run ends.
+pub fn finish() {
+    if IS_ON.get() {
+        let calls = core::mem::take(&mut *CALLS.borrow_mut()).into_iter();
+        let calls = calls.map(|((stack, is_atomic), met)| SynchronisingCall {
+            stack: stacks::get(stack),
+            is_atomic,
+            is_concurrent: met > Met::Nothing,
+            is_contended: met == Met::Contention,
+        });
+        report::write(&Record::Contention(calls.collect()));
+    }
+}

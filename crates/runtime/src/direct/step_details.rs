@@ -1,0 +1,111 @@
+//! The values, locks and task of each step of a trace.
+//!
+//! The runtime is entered before an access and not after it, so a written value is read at the next event of the run.
+
+use crate::base::held::Held;
+use crate::base::report;
+use crate::detect::{clocks, stuck_threads};
+use crate::memory;
+use crate::sched::{running, tasks};
+use crate::thread::{Thread, table};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use deadheat_model::{Access, ObjectKind, Operation, SiteKind, ThreadId};
+use deadheat_wire::details::StepDetail;
+use deadheat_wire::record::{Memory, Record};
+
+struct Details {
+    recorded: Vec<(u32, StepDetail)>,
+    /// Each thread's scalar access that has not been followed by another event, with the index of its step.
+    open: BTreeMap<ThreadId, (u32, Access)>,
+    /// The recorded blocks of tasks, by start and allocating stack.
+    blocks: BTreeSet<(u64, Vec<u64>)>,
+}
+
+const EMPTY: Details = Details {
+    recorded: Vec::new(),
+    open: BTreeMap::new(),
+    blocks: BTreeSet::new(),
+};
+
+static DETAILS: Held<Details> = Held::new(EMPTY);
+
+fn scalar(access: &Access) -> Option<u64> {
+    let bytes = memory::peek(access.bytes.start, access.bytes.len);
+    let mut word = [0; 8];
+    word.get_mut(..bytes.len())?.copy_from_slice(&bytes);
+    (bytes.len() as u64 == access.bytes.len).then_some(u64::from_le_bytes(word))
+}
+
+/// The thread has come to the step with this index.
+pub fn begin(t: &Thread, index: u32, access: Option<Access>, stack: &[u64]) {
+    let mut locks = stuck_threads::held(t);
+    locks.extend(
+        clocks::held(t.id)
+            .into_iter()
+            .filter(|held| held.kind == ObjectKind::LockWord),
+    );
+    memory::tell(locks.iter().map(|held| held.object));
+    let task = tasks::running(t.id, stack);
+    let access = access.filter(|access| access.kind != SiteKind::Free && matches!(access.bytes.len, 1 | 2 | 4 | 8));
+    let before = access.as_ref().and_then(scalar);
+    let details = &mut *DETAILS.borrow_mut();
+    if let Some(block @ Memory::Heap { start, stack, .. }) = &task {
+        if details.blocks.insert((*start, stack.clone())) {
+            report::write(&Record::TaskBlock(block.clone()));
+        }
+        details.recorded.push((index, StepDetail::Task(*start)));
+    }
+    details
+        .recorded
+        .extend((!locks.is_empty()).then_some((index, StepDetail::Holds(locks))));
+    details
+        .recorded
+        .extend(before.map(|value| (index, StepDetail::Before(value))));
+    details.open.extend(access.map(|access| (t.id, (index, access))));
+}
+
+/// Another thread is about to run. Each thread has either made its last access, or was preempted before it and may find another value.
+pub fn switched() {
+    let open: Vec<(u32, Access)> = DETAILS.borrow().open.values().copied().collect();
+    for (index, access) in open {
+        match table::thread(access.thread).map(|t| t.next.get()) {
+            Some(Operation::Access(_) | Operation::Atomic(_)) if access.thread == running::current() => {
+                let before = scalar(&access).map(|value| (index, StepDetail::Before(value)));
+                DETAILS.borrow_mut().recorded.extend(before);
+            }
+            Some(Operation::Access(_) | Operation::Atomic(_)) => {}
+            _ => end(access.thread),
+        }
+    }
+}
+
+/// The thread has made the access of its last step.
+pub fn end(thread: ThreadId) {
+    let open = DETAILS.borrow_mut().open.remove(&thread);
+    let Some((index, access)) = open.filter(|(_, access)| access.kind.writes()) else {
+        return;
+    };
+    let is_freed = matches!(
+        memory::heap::containing(access.bytes.start),
+        Some(Memory::Heap { freed: true, .. })
+    );
+    let after = scalar(&access).filter(|_| !is_freed);
+    DETAILS
+        .borrow_mut()
+        .recorded
+        .extend(after.map(|value| (index, StepDetail::After(value))));
+}
+
+/// Writes what has been collected.
+pub fn flush() {
+    let recorded = core::mem::take(&mut DETAILS.borrow_mut().recorded);
+    if !recorded.is_empty() {
+        report::write(&Record::StepDetails(recorded));
+    }
+}
+
+/// A child process has steps of its own.
+pub fn forked() {
+    *DETAILS.borrow_mut() = EMPTY;
+}
