@@ -11,7 +11,6 @@ use regex_lite::Regex;
 use crate::layers::rust_files;
 use crate::layout;
 
-const CRATES: [&str; 2] = ["report", "runtime"];
 const MAX_FILES: usize = 8;
 
 type Module = Vec<String>;
@@ -112,8 +111,14 @@ fn module(path: &str) -> Module {
 
 #[test]
 fn import_cycles_are_small() {
-    for name in CRATES {
-        let src = layout::root().join("crates").join(name).join("src");
+    let crates = fs::read_dir(layout::root().join("crates"))
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    for src in crates
+        .chain([layout::root().join("xtask")])
+        .map(|home| home.join("src"))
+        .filter(|src| src.is_dir())
+    {
         let read = |file: std::path::PathBuf| {
             let own = module(file.strip_prefix(&src).unwrap().to_str().unwrap());
             (own, fs::read_to_string(&file).unwrap())
@@ -121,7 +126,7 @@ fn import_cycles_are_small() {
         let cycle = largest_cycle(&rust_files(&src).into_iter().map(read).collect());
         assert!(
             cycle.len() <= MAX_FILES,
-            "in {name}, these import each other: {cycle:?}"
+            "in {src:?}, these import each other: {cycle:?}"
         );
     }
 }

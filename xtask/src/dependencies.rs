@@ -134,6 +134,26 @@ const TEST_PACKAGES: &[Package] = &[
         purpose: "the tests of the JSON and SARIF formats",
     },
     Package {
+        name: "python3-dev",
+        shows: "/usr/bin/python3-config",
+        purpose: "the tests of Python extensions",
+    },
+    Package {
+        name: "python3-pytest",
+        shows: "/usr/lib/python3/dist-packages/pytest",
+        purpose: "the tests of Python extensions",
+    },
+    Package {
+        name: "python3-venv",
+        shows: "/usr/share/doc/python3-venv",
+        purpose: "the tests of Python extensions",
+    },
+    Package {
+        name: "python3-wheel",
+        shows: "/usr/lib/python3/dist-packages/wheel",
+        purpose: "the tests of Python extensions",
+    },
+    Package {
         name: "cmake",
         shows: "/usr/bin/ctest",
         purpose: "the tests of `deadheat test`",

@@ -21,6 +21,9 @@ pub use clippy::{PROFILE, cargo_with_clippy};
 /// The Python package of `replay --gdb`.
 const GDB_PACKAGE: &str = "crates/confirm/src/stage/debugger";
 
+/// The scripts of the launcher of Python programs.
+const LAUNCHER_SCRIPTS: &str = "crates/deadheat/python";
+
 /// Lints, or updates the list of exempt files.
 pub fn run(arguments: &[String]) -> Outcome {
     let root = layout::root();
@@ -107,7 +110,7 @@ fn passes_mypy(root: &Path) -> Result<bool, Box<dyn std::error::Error>> {
         "--cache-dir",
     ]);
     mypy.arg(layout::target().join("mypy"))
-        .args([GDB_PACKAGE, borrows::SCRIPT]);
+        .args([GDB_PACKAGE, borrows::SCRIPT, LAUNCHER_SCRIPTS]);
     Ok(mypy.current_dir(root).status()?.success())
 }
 

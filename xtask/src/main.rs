@@ -15,6 +15,9 @@ mod install;
 #[cfg(test)]
 mod layers;
 mod layout;
+mod licences;
+#[cfg(test)]
+mod links;
 mod lint;
 mod llvm_sources;
 mod matrix;

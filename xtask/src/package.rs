@@ -5,10 +5,18 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::layout::{self, part};
-use crate::{Outcome, install, process};
+use crate::{Outcome, install, licences, process};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-const DOCUMENTS: [&str; 3] = ["README.md", "LICENSE-MIT", "LICENSE-APACHE"];
+/// The files and directories of the repository that the packages have in `share/doc/deadheat`.
+pub const DOCUMENTS: [&str; 6] = [
+    "README.md",
+    "CHANGELOG.md",
+    "LICENSE-MIT",
+    "LICENSE-APACHE",
+    "docs",
+    "examples",
+];
 
 /// Writes both files.
 pub fn run(arguments: &[String]) -> Outcome {
@@ -49,10 +57,22 @@ fn stage(prefix: &Path) -> Outcome {
     let programs = [part::TOOL, part::PASS, part::LOWERING].map(|file| prefix.join(file));
     process::run(Command::new("llvm-strip-22").args(programs))?;
     let documents = prefix.join("share/doc/deadheat");
-    install::copy(&layout::root().join("docs"), &documents.join("docs"))?;
-    for name in DOCUMENTS {
-        fs::copy(layout::root().join(name), documents.join(name))?;
+    // Files that git ignores, such as a store among the examples, are left out.
+    let mut git = Command::new("git");
+    let tracked = process::output(git.arg("ls-files").args(DOCUMENTS).current_dir(layout::root()));
+    let tracked = tracked.ok().filter(|names| !names.is_empty());
+    for name in tracked
+        .as_deref()
+        .map_or(DOCUMENTS.to_vec(), |names| names.lines().collect())
+    {
+        let copy = documents.join(name);
+        fs::create_dir_all(copy.parent().unwrap_or(&documents))?;
+        match layout::root().join(name) {
+            directory if directory.is_dir() => install::copy(&directory, &copy)?,
+            file => _ = fs::copy(file, copy)?,
+        }
     }
+    fs::write(documents.join("copyright"), licences::notices()?)?;
     // The builder's umask must not decide who can use the files.
     Ok(process::run(
         Command::new("chmod").args(["-R", "u=rwX,go=rX"]).arg(prefix),
@@ -73,9 +93,9 @@ Architecture: amd64
 Maintainer: The deadheat project
 Section: devel
 Priority: optional
-Depends: libc6 (>= {glibc}), clang-22 | clang-23 | clang-21 | clang-19, libc6-dev
-Recommends: lld-22 | lld, g++
-Suggests: gdb
+Depends: libc6 (>= {glibc}), libgcc-s1, libstdc++6, libc6-dev, clang-22 | clang-23 | clang-21 | clang-19
+Recommends: lld-22 | lld, g++, llvm-22-dev | llvm-23-dev | llvm-21-dev | llvm-19-dev
+Suggests: gdb, git, libomp-22-dev, python3-dev
 Description: finds, proves and replays concurrency bugs
  deadheat finds data races, deadlocks and atomicity violations in C, C++ and
  Rust programs, and proves them by making them happen.

@@ -4,7 +4,7 @@
 //! compiler of the tests, so nothing is compiled a second time for lint. The same build, in the lightly optimised profile
 //! `ci`, gives the tool. The runtime and the pass are built beside it, and test programs run side by side.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Mutex;
@@ -98,6 +98,11 @@ fn run_program(program: &Artifact) -> Result<(), String> {
             let text = String::from_utf8_lossy(&output.stdout);
             let summary = text.lines().rfind(|line| line.starts_with("test result:"));
             println!("{name}: {}", summary.unwrap_or("ok"));
+            let notes = String::from_utf8_lossy(&output.stderr);
+            let skipped = notes.lines().filter(|line| line.starts_with("skipped: "));
+            BTreeSet::from_iter(skipped)
+                .iter()
+                .for_each(|line| println!("  {line}"));
             return Ok(());
         }
         Ok(output) => println!(

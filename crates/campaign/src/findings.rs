@@ -7,6 +7,7 @@ pub mod identity;
 pub mod merge;
 pub mod misuse;
 pub(crate) mod output;
+mod python;
 pub mod scenario;
 pub mod story;
 pub(crate) mod stuck;

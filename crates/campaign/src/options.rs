@@ -227,6 +227,7 @@ impl Options {
             program
                 .file
                 .parent()
+                .filter(|_| !program.is_python())
                 .unwrap_or(&program.directory)
                 .join(crate::store::DIRECTORY)
         };

@@ -11,3 +11,4 @@ pub(crate) mod parts;
 pub mod recording;
 pub mod selecting;
 pub mod test_case;
+pub mod test_framework;

@@ -36,3 +36,4 @@ pub use run::working_copy::Copied;
 pub use run::{client, harness, isolation, oracle, program, records};
 pub use stage::{End, Executed, GeneratedTest, Host, Run, RunError, Stage, StageError, StageOptions, StopReason};
 pub use verdict::{candidate, deadlock, hang, judge, replay, together, weak};
+pub use deadheat_wire::python::{LAUNCHER as PYTHON_LAUNCHER, TEST_OPTION as PYTEST_OPTION};

@@ -438,16 +438,18 @@ impl Minimiser<'_> {
             let process = traced.records.processes.iter().position(|p| p.name == needed.process);
             let mut story = Story::of(traced, process.unwrap_or(minimal.story.process), minimal.story.runs);
             story.swap = of_switch(&story, needed, outcome);
-            if story.is_unserialisable() {
+            let is_better = minimal.story.swap.is_none() || rank(&story) > rank(&minimal.story);
+            let is_final = rank(&story).0;
+            if is_better && story.is_unserialisable() {
                 story.window = self.window(&attempts.plan, kept, n, &story)?;
                 story.fails_later = self.fails_later(attempts, kept, n)?;
             }
-            if minimal.story.swap.is_none() || story.is_unserialisable() {
+            if is_better {
                 minimal.story = story;
                 passing = Some((without, other.records.schedule_hash()));
             }
-            clean += 1;
-            if minimal.story.is_unserialisable() || clean == DECISIVE {
+            clean += usize::from(is_final);
+            if is_final && minimal.story.is_unserialisable() || clean == DECISIVE {
                 break;
             }
         }
@@ -463,4 +465,12 @@ impl Minimiser<'_> {
         }
         Ok(())
     }
+}
+
+/// How well a swap explains a failure. Python's `threading` takes locks to start a thread, so a swap at a Python lock comes last.
+fn rank(story: &Story) -> (bool, bool, bool) {
+    let pending = story.swap.as_ref().map(|swap| &story.steps[swap.second]);
+    let at_lock = pending.filter(|step| step.object.is_some_and(|(kind, _)| kind == deadheat_model::ObjectKind::PythonLock));
+    let is_in_worker = at_lock.is_some_and(|step| step.thread != deadheat_model::ThreadId::MAIN);
+    (at_lock.is_none(), is_in_worker, story.is_unserialisable())
 }

@@ -41,6 +41,7 @@ use crate::run::program::Program;
 use crate::run::records::Records;
 use crate::run::scratch::{Input, Scratch};
 use deadheat_wire::plan::{Mode, Plan, Policy};
+use deadheat_wire::python;
 use deadheat_wire::record::{Module, Notice};
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -120,8 +121,8 @@ pub struct Stage {
     /// Where threads are exchanged on trial: whether all code of the file at a path is known.
     is_known: Option<fn(&str) -> bool>,
     serving: Arc<Serving>,
-    /// Before `scratch`, so that none outlives its directory. They have read the standard input, so stages do not share them.
-    checkpoints: Checkpoints,
+    /// Before `scratch`, so that none outlives its directory. They have read the standard input, so only the tests of one pytest command share them.
+    checkpoints: Arc<Checkpoints>,
     /// That of the options, or one of its own.
     host: Arc<Host>,
     scratch: Arc<Scratch>,
@@ -164,9 +165,13 @@ impl Stage {
             Isolation::Shared("--no-isolation".into())
         };
         let limit = options.limit;
-        let stage = Stage::of(program, isolation, options, limit, (host, Arc::default(), Arc::default()))?;
+        let mut stage = Stage::of(program, isolation, options, limit, (host, Arc::default(), Arc::default()))?;
         if stage.options.host.is_some() {
             stage.serve_at_once();
+            if stage.program.python_test().is_some() {
+                (stage.checkpoints, stage.modules) = stage.host.of_pytest(&stage.program, &stage.isolation);
+                stage.checkpoints.open();
+            }
         }
         Ok(stage)
     }
@@ -197,7 +202,7 @@ impl Stage {
             exchanges: None,
             is_known: None,
             serving,
-            checkpoints: Checkpoints::default(),
+            checkpoints: Arc::default(),
             host,
             scratch,
             modules,
@@ -241,7 +246,7 @@ impl Stage {
     /// Gives further runs no network of their own if the program, by its files and the records of an ordinary run, has
     /// nothing to do with any.
     pub fn leave_network(&mut self, ordinary: &Records) {
-        if self.options.client.is_none() && !network::is_wanted(&self.program.file, ordinary) {
+        if self.options.client.is_none() && !self.program.is_python() && !network::is_wanted(&self.program.file, ordinary) {
             self.isolation.leave_network();
         }
     }
@@ -339,8 +344,9 @@ impl Stage {
 
     fn controlled(&self, plan: &Plan, given: &Plan, begin: Begin) -> Result<Run, RunError> {
         let forked = match begin {
-            Begin::FromScratch => None,
-            Begin::Anywhere => self.by_checkpoint(given)?,
+            // A pytest test begins only after the collection, which takes a hundred times as long.
+            Begin::FromScratch if self.program.python_test().is_none() => None,
+            _ => self.by_checkpoint(given)?,
         };
         let mut run = match forked {
             Some(run) => {
@@ -423,6 +429,9 @@ impl Stage {
         let mut plan = plan.clone();
         if plan.values.is_empty() {
             plan.values.clone_from(&self.program.chosen.values);
+        }
+        if let Some(node) = self.program.python_test().filter(|_| python::selected(&plan.values).is_none()) {
+            plan.values.push(python::selection(node));
         }
         plan.follow &= self.options.follow;
         plan.exchanges = self.exchanges.clone().filter(|_| !self.has_failed_trial());

@@ -63,7 +63,7 @@ impl Resource {
     /// Whether it is held by who took it, and by nobody else.
     pub fn is_lock(self) -> bool {
         use ObjectKind::*;
-        matches!(self.kind, Mutex | RwLock | SpinLock | LockWord)
+        matches!(self.kind, Mutex | RwLock | SpinLock | PythonLock | LockWord)
     }
 }
 

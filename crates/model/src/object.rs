@@ -41,6 +41,10 @@ pub enum ObjectKind {
     Descriptor,
     /// The lock of a `FILE`.
     Stream,
+    /// A `PyMutex`, a critical section, a lock of Python's `threading`, or the GIL.
+    PythonLock,
+    /// A Python object that an extension has borrowed, or a container that it has borrowed from.
+    PythonObject,
 }
 
 /// How a lock is held.

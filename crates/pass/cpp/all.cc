@@ -10,6 +10,7 @@
 #include "plain_loops.cc"
 #include "rust_allocator.cc"
 #include "sanitizer_calls.cc"
+#include "python_mutex.cc"
 #include "suspensions.cc"
 #include "sync_builtins.cc"
 #include "variable_lifetime.cc"

@@ -95,6 +95,7 @@ struct KeepBitcode : PassInfoMixin<KeepBitcode> {
     markExemptFunctions(M);
     for_each(M, reportRustBlocks);
     for_each(M, reportSuspensions);
+    for_each(M, callPythonMutex);
     // A load that the optimiser hoists above its condition is a race that the program does not have. This
     // attribute is how LLVM is told not to invent memory accesses; it is taken off again below. Exempt functions
     // do not get it, which also keeps the inliner from mixing their code with that of others.

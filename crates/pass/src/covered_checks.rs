@@ -6,7 +6,7 @@
 
 use crate::ir::{self, Value, llvm};
 use crate::shim;
-use crate::watched_statements::Statement;
+use crate::statement::Statement;
 use deadheat_model::SiteKind;
 use deadheat_wire::object::{FLAG_INEXACT, FLAG_VOLATILE};
 use std::collections::HashMap;

@@ -2,7 +2,7 @@
 //! of the runtime's table, of which each number has one; a stream is its first byte.
 
 use crate::ir::{self, Ir, Value, constant, is_integer, is_plain_pointer, llvm, operand};
-use crate::watched_statements::{Extent, Statement};
+use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind;
 use deadheat_wire::object::{DESCRIPTOR_SIZE, DESCRIPTORS, DESCRIPTORS_NAME};
 use llvm_sys::LLVMIntPredicate::LLVMIntULT;

@@ -15,7 +15,7 @@ use crate::plain_body::{string_length, string_size, success};
 use crate::range_checks::{self, Hoisted};
 use crate::shim;
 use crate::tables::Tables;
-use crate::watched_statements::{Extent, Statement};
+use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind;
 use llvm_sys::core::*;
 use llvm_sys::{LLVMIntPredicate, LLVMLinkage, LLVMVisibility};

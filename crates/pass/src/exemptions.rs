@@ -4,7 +4,7 @@
 //! and the library functions that it calls are still checked. Its loops keep their scheduling points.
 
 use crate::ir::{self, Value, llvm};
-use crate::watched_statements::{Extent, Statement, Watched};
+use crate::statement::{Extent, Statement, Watched};
 use crate::{kept_bitcode, shim};
 use deadheat_model::SiteKind;
 use deadheat_wire::object::SANITIZE_THREAD;

@@ -3,7 +3,7 @@
 //! others could be ordered by. What a call reads (`write`, `send`) has no such site: whoever gets the data comes after it.
 
 use crate::ir::{self, Ir, Value, constant, is_integer, is_plain_pointer, llvm, operand};
-use crate::watched_statements::{Extent, Statement};
+use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind;
 use llvm_sys::LLVMIntPredicate::{LLVMIntEQ, LLVMIntNE, LLVMIntSGT};
 use llvm_sys::core::*;

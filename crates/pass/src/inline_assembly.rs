@@ -3,7 +3,7 @@
 
 use crate::assembly_effects::{self, Access, Action, Effects, Term};
 use crate::ir::{self, Ir, Value, llvm};
-use crate::watched_statements::{Extent, Statement, Watched};
+use crate::statement::{Extent, Statement, Watched};
 use crate::weak_memory::{self, place_after};
 use crate::{assembly_operands, assembly_syntax, shim};
 use deadheat_model::{MemoryOrder, SiteKind};

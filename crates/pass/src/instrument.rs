@@ -1,12 +1,14 @@
 //! The work at the end of optimisation, function by function.
 
+use crate::ir::source_name;
 use crate::detecting_body::Detector;
 use crate::ir::{self, Ir, Value, c_string, llvm};
 use crate::plain_body::{self, PlainBody};
 use crate::tables::Tables;
 use crate::units::Unit;
 use crate::watched_functions::{self, Treatment};
-use crate::watched_statements::{self, Extent, Statement, Watched};
+use crate::watched_statements;
+use crate::statement::{Extent, Statement, Watched};
 use crate::{debug_location, inline_assembly, kept_bitcode, seen_functions, shim};
 use deadheat_model::SiteKind;
 use deadheat_wire::object::{UNIT_ASSEMBLY_ACCESSES, UNIT_OPAQUE_ASSEMBLY, UNIT_UNSEEN_ASSEMBLY};
@@ -217,13 +219,4 @@ fn is_x86_64_linux(module: LLVMModuleRef) -> bool {
         .to_string_lossy()
         .into_owned();
     triple.starts_with("x86_64") && triple.contains("linux") && !triple.ends_with("x32")
-}
-
-pub fn source_name(module: LLVMModuleRef) -> String {
-    let mut length = 0;
-    let bytes = llvm!({
-        let start = LLVMGetSourceFileName(module, &mut length);
-        std::slice::from_raw_parts(start.cast::<u8>(), length)
-    });
-    String::from_utf8_lossy(bytes).into_owned()
 }

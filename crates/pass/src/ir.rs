@@ -361,3 +361,12 @@ pub fn constant(value: Value) -> Option<u64> {
 pub fn argument_count(call: Value) -> u32 {
     llvm!(LLVMGetNumArgOperands(call))
 }
+
+pub fn source_name(module: LLVMModuleRef) -> String {
+    let mut length = 0;
+    let bytes = llvm!({
+        let start = LLVMGetSourceFileName(module, &mut length);
+        std::slice::from_raw_parts(start.cast::<u8>(), length)
+    });
+    String::from_utf8_lossy(bytes).into_owned()
+}

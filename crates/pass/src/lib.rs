@@ -42,6 +42,7 @@ mod section_globals;
 mod seen_functions;
 mod segment_register;
 mod shim;
+mod statement;
 mod system_calls;
 mod tables;
 mod units;

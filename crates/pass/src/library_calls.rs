@@ -8,7 +8,7 @@ use crate::descriptors;
 use crate::filled_buffers;
 use crate::ir::{self, Ir, Value, constant, is_integer, is_plain_pointer, llvm, operand};
 use crate::lock_lifetime;
-use crate::watched_statements::{Extent, Statement, result_of};
+use crate::statement::{Extent, Statement, result_of};
 use deadheat_model::{MemoryOrder, SiteKind};
 use deadheat_wire::object::{FLAG_INEXACT, FLAG_STREAM, FLAG_VOLATILE};
 use llvm_sys::LLVMIntPredicate;

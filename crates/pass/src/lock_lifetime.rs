@@ -6,7 +6,7 @@
 //! object at once, as POSIX says. Unlocking reads nothing, since the thread did when it locked.
 
 use crate::ir::{self, Value, is_plain_pointer, llvm, operand};
-use crate::watched_statements::{Extent, Statement};
+use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind;
 use deadheat_wire::object::FLAG_SYNC_OBJECT;
 use llvm_sys::core::{LLVMGetTailCallKind, LLVMSetTailCallKind};

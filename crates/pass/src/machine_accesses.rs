@@ -5,7 +5,7 @@
 //! which the runtime orders it with assembly and with unseen code.
 
 use crate::ir::{self, Ir, Value, llvm};
-use crate::watched_statements::{Extent, Statement};
+use crate::statement::{Extent, Statement};
 use crate::weak_memory::place_after;
 use deadheat_model::{MemoryOrder, SiteKind};
 use deadheat_wire::object::{FLAG_ASSEMBLY, FLAG_INEXACT, FLAG_VOLATILE};

@@ -1,7 +1,7 @@
 //! The module's source name under `-ffile-prefix-map`, which clang leaves unmapped.
 
-use crate::instrument::source_name;
 use crate::ir::llvm;
+use crate::ir::source_name;
 use crate::kept_bitcode::append_unloaded;
 use deadheat_wire::object::{MAPPED_NAMES_VARIABLE, MAPPED_SECTION};
 use llvm_sys::core::LLVMSetSourceFileName;

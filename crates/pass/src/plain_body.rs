@@ -6,7 +6,7 @@
 
 use crate::ir::{Ir, Type, Value, c_string, llvm};
 use crate::tables::Tables;
-use crate::watched_statements::{Extent, Statement};
+use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind;
 use deadheat_wire::object::{BACK_EDGE, SITES};
 use llvm_sys::core::*;

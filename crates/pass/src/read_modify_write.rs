@@ -6,7 +6,7 @@
 use crate::debug_location::same_line;
 use crate::ir::{self, llvm};
 use crate::shim;
-use crate::watched_statements::Statement;
+use crate::statement::Statement;
 use deadheat_model::SiteKind;
 use deadheat_wire::object::{FLAG_BITFIELD, FLAG_INEXACT};
 use llvm_sys::LLVMOpcode;

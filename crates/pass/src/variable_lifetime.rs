@@ -3,7 +3,7 @@
 
 use crate::ir::{self, Ir, Value, llvm};
 use crate::shim;
-use crate::watched_statements::{Extent, Statement};
+use crate::statement::{Extent, Statement};
 use deadheat_model::SiteKind;
 use deadheat_wire::object::FLAG_ALLOCATION;
 use llvm_sys::LLVMIntPredicate::{LLVMIntEQ, LLVMIntULT};

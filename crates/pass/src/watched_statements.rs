@@ -5,6 +5,7 @@
 //! libatomic), fences, calls that free, memory operands of inline assembly, exits, and back edges of
 //! loops whose trip count is not known at entry. Not watched: own and constant memory (`own_memory.cc`).
 
+use crate::statement::{Extent, Statement, Watched, result_of};
 use crate::ir::{self, Ir, Value, llvm};
 use crate::weak_memory::{self, fence};
 use crate::{inline_assembly, library_calls, made_loads, read_modify_write, segment_register, shim, used_lanes};
@@ -14,101 +15,6 @@ use llvm_sys::core::*;
 use llvm_sys::{LLVMAtomicOrdering, LLVMIntPredicate, LLVMOpcode};
 use std::collections::HashMap;
 use std::ffi::c_void;
-
-/// How far a statement reaches from its operand.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Extent {
-    /// Nothing: no operand, or a freed block.
-    None,
-    /// So many bytes.
-    Bytes(u32),
-    /// So many bytes as the value says.
-    Dynamic(Value),
-    /// The C string at the operand with its terminator.
-    CString,
-    /// As many bytes as the C string there has, with its terminator.
-    CopyOf(Value),
-    /// The same, behind the C string at the operand (over its terminator).
-    Appended(Value),
-    /// As many of so many bytes as a descriptor takes.
-    Sent { descriptor: Value, length: Value },
-}
-
-/// One watched statement.
-#[derive(Clone, Copy, Debug)]
-pub struct Statement {
-    /// The instruction that it is.
-    pub owner: Value,
-    /// The instruction before which its site stands (the owner, but for results).
-    pub before: Value,
-    pub kind: SiteKind,
-    /// The address; null for statements that touch no memory.
-    pub pointer: Value,
-    pub extent: Extent,
-    /// Known alignment of the address in bytes.
-    pub align: u32,
-    pub flags: u8,
-    pub order: MemoryOrder,
-    pub failure_order: MemoryOrder,
-    /// For a compare-exchange's result: whether it succeeded (an integer).
-    pub success: Value,
-    /// Its row in the table of descriptors.
-    pub desc: u32,
-}
-
-impl Statement {
-    /// A statement before `owner` with nothing else known.
-    pub fn new(owner: Value, kind: SiteKind) -> Statement {
-        Statement {
-            owner,
-            before: owner,
-            kind,
-            pointer: std::ptr::null_mut(),
-            extent: Extent::None,
-            align: 1,
-            flags: 0,
-            order: MemoryOrder::Relaxed,
-            failure_order: MemoryOrder::Relaxed,
-            success: std::ptr::null_mut(),
-            desc: 0,
-        }
-    }
-
-    /// The same, touching memory.
-    pub fn access(owner: Value, kind: SiteKind, pointer: Value, extent: Extent) -> Statement {
-        Statement {
-            pointer,
-            extent,
-            ..Statement::new(owner, kind)
-        }
-    }
-
-    /// Whether it is an ordinary (not atomic) access of fixed size.
-    pub fn fixed_access(&self) -> Option<u32> {
-        match (self.kind, self.extent) {
-            (SiteKind::Read | SiteKind::Write | SiteKind::ReadWrite, Extent::Bytes(n)) => Some(n),
-            _ => None,
-        }
-    }
-}
-
-/// What was found in a function.
-#[derive(Default)]
-pub struct Watched {
-    /// In the order of the code.
-    pub statements: Vec<Statement>,
-    /// Inline assembly with memory operands.
-    pub assembly: u32,
-    /// Some inline assembly could not be decoded.
-    pub unseen_assembly: bool,
-}
-
-impl Watched {
-    /// Whether the function needs sites at all: exits alone are no reason.
-    pub fn is_empty(&self) -> bool {
-        self.statements.iter().all(|s| s.kind == SiteKind::Exit)
-    }
-}
 
 /// Finds the watched statements of a function. `has_assembly` says whether the module has accesses in assembly.
 pub fn find(ir: &Ir, function: Value, has_assembly: bool) -> Watched {
@@ -318,18 +224,6 @@ fn compare_exchange(ir: &Ir, i: Value, size: u32, found: &mut Watched) {
         Some([asks, tells]) => found.statements.extend([asks, attempt, tells]),
         None => found.statements.extend([attempt].into_iter().chain(result_of(&attempt))),
     }
-}
-
-/// The site after a compare-exchange (instruction or call) that tells whether it succeeded.
-pub fn result_of(attempt: &Statement) -> Option<Statement> {
-    let before = llvm!(shim::dh_result_point(attempt.owner));
-    (!before.is_null()).then(|| Statement {
-        before,
-        success: attempt.owner,
-        order: attempt.order,
-        failure_order: attempt.failure_order,
-        ..Statement::new(attempt.owner, SiteKind::CompareExchangeResult)
-    })
 }
 
 /// By-value arguments in memory: the call copies them.

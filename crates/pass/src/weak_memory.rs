@@ -1,7 +1,7 @@
 //! The sites that let the runtime make a load stale, a store overtake another and a weak compare-exchange fail, and the idioms that are fences.
 
 use crate::ir::{self, Ir, Value, llvm};
-use crate::watched_statements::{Extent, Statement};
+use crate::statement::{Extent, Statement};
 use crate::{debug_location, shim};
 use deadheat_model::{MemoryOrder, SiteKind};
 use deadheat_wire::object::{FLAG_HAS_RESULT, FLAG_PARKS};

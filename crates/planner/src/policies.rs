@@ -1,7 +1,7 @@
 //! Policies of runs that are directed at no pair and no cycle, by turns.
 //!
-//! No one of them is best on all programs. Which come how often was measured on the small programs of
-//! `docs/figures.md`: SURW shows most failures soonest, overtaking those that no other
+//! No one of them is best on all programs. Which come how often was measured on small programs:
+//! SURW shows most failures soonest, overtaking those that no other
 //! shows, late changes those of algorithms without locks.
 
 use deadheat_wire::plan::{Policy, Switch};

@@ -26,12 +26,17 @@ impl Finding {
     }
 
     /// The event that opens the window of a preemption, the one that observes it, and the one that comes too late. None unless
-    /// all are in the user's code.
+    /// all are in the user's code, and the first and the last are different statements.
     pub(crate) fn window_events(&self) -> Option<[&Event; 3]> {
         let window = self.story.as_ref()?.swap.as_ref()?.window.as_ref()?;
         let events = [&window.opens, &window.observes, self.decisive_events()?[1]];
         let is_users = |event: &&Event| event.at.as_ref().is_some_and(is_statement);
-        (self.accesses.is_empty() && events.iter().all(is_users)).then_some(events)
+        let is_one_statement = events[0]
+            .at
+            .as_ref()
+            .zip(events[2].at.as_ref())
+            .is_some_and(|(a, b)| is_same_place(a, b));
+        (self.accesses.is_empty() && events.iter().all(is_users) && !is_one_statement).then_some(events)
     }
 
     /// The two statements of an atomicity violation that should be one step.

@@ -225,6 +225,9 @@ pub struct Object {
     /// The variable as the source names it, if `name` leads into the private members of a library's type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<SourceName>,
+    /// The type, if it is a Python object. `name` is then the field of its C structure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub python_type: Option<String>,
     /// Size of the whole object in bytes; 0 unknown.
     pub size: u64,
     /// Where in it the accesses are; in a mapped file, from its start.

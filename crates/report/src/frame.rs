@@ -30,7 +30,7 @@ pub struct Frame {
 }
 
 /// Path components under which package managers and build systems keep other people's sources.
-pub(crate) const DEPENDENCY_DIRECTORIES: [&str; 12] = [
+pub(crate) const DEPENDENCY_DIRECTORIES: [&str; 14] = [
     "/registry/src/",
     "/git/checkouts/",
     "/include/c++/",
@@ -43,6 +43,8 @@ pub(crate) const DEPENDENCY_DIRECTORIES: [&str; 12] = [
     "/third_party/",
     "/third-party/",
     "/vendor/",
+    "/site-packages/",
+    "/dist-packages/",
 ];
 /// The crate and the header that execute the scenarios of generated tests.
 const SCENARIO_SOURCES: [&str; 3] = ["deadheat-api/src/", "/deadheat_api.hpp", "/deadheat_api/"];
@@ -83,6 +85,14 @@ impl Frame {
             || path.starts_with("/usr")
             || path.to_string_lossy().contains("/rustlib/");
         self.line > 0 && (!is_system || CHECKOUTS_IN_USR.iter().any(|checkout| path.starts_with(checkout)))
+    }
+
+    /// Whether it is in Python's headers or standard library, or in code that has no file.
+    fn is_pythons(&self) -> bool {
+        let is_installed = self.file.contains("-packages/");
+        self.file.starts_with('<')
+            || self.file.contains("/include/python3")
+            || self.file.contains("/lib/python3") && !is_installed
     }
 
     /// The file's name without directories.
@@ -144,6 +154,7 @@ impl Frame {
             .iter()
             .any(|d| self.file.starts_with(d))
             || self.file.contains("/rustlib/src/rust/library/")
+            || self.is_pythons()
             // Some releases of rustc name them from the top of their own tree.
             || ["library/core/src/", "library/alloc/src/", "library/std/src/", "library/test/src/"].iter().any(|d| self.file.starts_with(d))
     }

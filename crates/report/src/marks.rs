@@ -7,8 +7,8 @@ use crate::location::synchronising_frame;
 use crate::task::{self, Task};
 use crate::text::who;
 use crate::weak::Operation;
-use crate::{freed_block, words};
-use deadheat_model::{FindingKind, HarmKind};
+use crate::{dependency, freed_block, words};
+use deadheat_model::{AccessKind, FindingKind, HarmKind};
 
 /// A statement and what happens there.
 pub struct Mark {
@@ -48,6 +48,11 @@ pub fn of(finding: &Finding) -> Vec<Mark> {
     if finding.ended_at.is_none() || marks.0.iter().all(|mark| !is_statement(&mark.frame)) {
         marks.aside(first_panic(finding).as_ref(), None, "a thread panics here".into());
         marks.aside(failed_check(finding).as_ref(), None, "this check fails".into());
+        marks.aside(
+            python_exception(finding).as_ref(),
+            None,
+            "the exception is raised here".into(),
+        );
     }
     if marks.0.iter().any(|mark| is_statement(&mark.frame)) {
         // A race keeps both accesses, wherever they are.
@@ -55,26 +60,17 @@ pub fn of(finding: &Finding) -> Vec<Mark> {
             .0
             .retain(|mark| is_statement(&mark.frame) || !finding.accesses.is_empty());
     }
+    let mut first = Marks::default();
+    first.crate_accesses(&finding.accesses);
+    first.dependency(finding);
     if let Some(window) = finding.window_in_dependency() {
-        let (thread, mut first) = (who(window.thread), Marks::default());
-        first.add(
-            Some(window.after),
-            window.thread,
-            format!("{thread} is preempted before this, in {}", window.function()),
-        );
-        first.add(
-            Some(window.before),
-            window.thread,
-            format!("{thread} has run up to here"),
-        );
-        first.add(
-            Some(&window.call),
-            window.thread,
-            format!("{thread} is inside this call"),
-        );
         marks.0.retain(|mark| !is_same_place(&mark.frame, &window.call));
-        marks.0.splice(0..0, first.0);
     }
+    marks
+        .0
+        .retain(|mark| !first.has(&mark.frame) || is_statement(&mark.frame));
+    marks.0.splice(0..0, first.0);
+    marks.library_accesses(&finding.accesses);
     if marks.0.is_empty() {
         marks.add(finding.location().as_ref(), None, "the trace starts here".into());
     }
@@ -116,9 +112,100 @@ impl Marks {
     fn accesses(&mut self, accesses: &[Access]) {
         let mut accesses: Vec<&Access> = accesses.iter().collect();
         accesses.sort_by_key(|access| access.locks.iter().any(|lock| !lock.shared) || access.atomic);
-        for access in accesses {
+        for access in &accesses {
             let label = format!("{} {}", access.thread.short_label(), words::act(access));
             self.add(access.user_frames().first(), access.thread.number, label);
+        }
+        for access in accesses
+            .iter()
+            .filter(|access| access.kind != AccessKind::Read && access.locks.iter().any(|lock| lock.shared))
+        {
+            if let Some(caller) = dependency::caller(&access.stack).filter(|caller| !self.has(caller)) {
+                let label = format!("{} calls that code under the read lock", dependency::function(caller));
+                self.aside(Some(caller), access.thread.number, label);
+            }
+        }
+    }
+
+    fn access_in(&mut self, frame: Option<&Frame>, access: &Access) {
+        if let Some(frame) = frame {
+            let (thread, function) = (access.thread.short_label(), dependency::function(frame));
+            self.aside(
+                Some(frame),
+                access.thread.number,
+                format!("{thread} {}, in {function}", words::act(access)),
+            );
+        }
+    }
+
+    fn crate_accesses(&mut self, accesses: &[Access]) {
+        accesses
+            .iter()
+            .for_each(|access| self.access_in(dependency::statement_in_crate(&access.stack), access));
+    }
+
+    /// A C or C++ library need not be thread-safe, so its lines follow the user's.
+    fn library_accesses(&mut self, accesses: &[Access]) {
+        for access in accesses.iter().filter(|access| access.stack.iter().any(is_statement)) {
+            self.access_in(dependency::statement(&access.stack), access);
+        }
+    }
+
+    /// If a dependency fails itself, or a thread is preempted inside one: the failure, and one statement of each of the two threads.
+    fn dependency(&mut self, finding: &Finding) {
+        let ended = finding
+            .ended_at
+            .as_ref()
+            .and_then(|end| Some((dependency::statement(&end.stack)?.clone(), Some(end.thread.number))));
+        let panic = first_panic(finding).filter(|frame| frame.is_application() && !frame.of_user());
+        let failure = panic
+            .map(|frame| (frame, None))
+            .or(ended)
+            .filter(|_| finding.accesses.is_empty() && finding.freed.is_none());
+        let windows = [finding.window_in_dependency(), finding.other_window_in_dependency()];
+        if failure.is_none() && windows.iter().all(Option::is_none) {
+            return;
+        }
+        if let Some((frame, thread)) = &failure {
+            self.add(Some(frame), *thread, "the library fails here".into());
+        }
+        let mut sides = Vec::from_iter(windows.iter().zip(finding.steps_in_dependency()));
+        sides.sort_by_key(|(window, _)| window.is_none());
+        for side in sides {
+            match side {
+                (Some(window), _) => {
+                    let label = format!(
+                        "{} is preempted before this, in {}",
+                        who(window.thread),
+                        window.function()
+                    );
+                    self.add(Some(window.after), window.thread, label);
+                }
+                (None, Some((frame, event))) => {
+                    let label = format!(
+                        "{} makes step {} here, in {}",
+                        who(event.thread),
+                        event.number,
+                        dependency::function(frame)
+                    );
+                    self.add(Some(frame), event.thread, label);
+                }
+                (None, None) => {}
+            }
+        }
+        if let [Some(window), _] = &windows {
+            let thread = who(window.thread);
+            self.push(
+                Some(window.before),
+                Some(window.thread),
+                format!("{thread} has run up to here"),
+                false,
+            );
+            self.add(
+                Some(&window.call).filter(|call| is_statement(call)),
+                window.thread,
+                format!("{thread} is inside this call"),
+            );
         }
     }
 
@@ -299,6 +386,15 @@ fn failed_check(finding: &Finding) -> Option<Frame> {
             .any(|start| what.starts_with(start))
     })?;
     Some(printed_place(finding, file, line.parse().ok()?, 0))
+}
+
+/// The user's innermost line in a Python traceback.
+fn python_exception(finding: &Finding) -> Option<Frame> {
+    let frames = finding.output.iter().filter_map(|line| {
+        let (file, rest) = line.trim_start().strip_prefix("File \"")?.split_once("\", line ")?;
+        Some(printed_place(finding, file, rest.split(',').next()?.parse().ok()?, 0))
+    });
+    frames.rev().find(Frame::of_user)
 }
 
 /// A place that the program has printed.

@@ -86,6 +86,8 @@ pub enum Notice {
         /// Distinct findings.
         findings: usize,
     },
+    /// The program is a Python interpreter, and these are its instrumented extension modules.
+    PythonExtensions(Vec<String>),
     /// The test cases of this command could not be listed.
     TestsNotListed(String),
     /// The scripts of these tests may judge the output of their programs.
@@ -379,6 +381,11 @@ impl fmt::Display for Notice {
                 w.uninstrumented
             ),
             Notice::Suppressed { rule, findings } => write!(f, "suppressed by {rule}: {findings}"),
+            Notice::PythonExtensions(modules) => write!(
+                f,
+                "races are detected in {}. The interpreter is modelled, and a race is proven only by pausing both threads at it",
+                crate::text::listed(modules)
+            ),
             Notice::TestsNotListed(test) => write!(
                 f,
                 "`{test}` is hunted as a whole: its test cases cannot be listed, or not selected with its arguments"

@@ -5,6 +5,7 @@
 
 mod dwarf;
 mod library_types;
+mod python;
 mod stack_variable;
 mod symbols;
 mod types;
@@ -124,6 +125,20 @@ impl Symboliser {
                 None
             }
         })
+    }
+
+    /// The field at an offset in a Python object whose type has this name and size. `None` unless the debug information of the
+    /// module with this code address leaves one choice.
+    pub fn python_field(&mut self, code: u64, type_name: &str, size: u64, offset: u64) -> Option<String> {
+        let module = self.modules.iter_mut().find(|m| m.extent.contains(&code.wrapping_sub(m.bias)))?;
+        let mut fields = module.variables().python_fields(size, offset);
+        let short = type_name.rsplit('.').next().unwrap_or_default().to_lowercase();
+        let is_named = |(structure, _): &(String, String)| structure.to_lowercase().contains(&short);
+        if fields.iter().any(is_named) {
+            fields.retain(is_named);
+        }
+        let (_, field) = fields.pop()?;
+        fields.iter().all(|(_, other)| *other == field).then_some(field)
     }
 
     /// The thread-local variable at an offset from the thread pointer; only of the executable.

@@ -94,6 +94,9 @@ pub struct Swap {
     /// Stack at which the second event's thread last used the same object, if it did.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub previous_stack: Vec<Frame>,
+    /// If the first event's thread is preempted before the second event: the stacks of its steps before and after that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_preempted: Option<[Vec<Frame>; 2]>,
     /// The events at the same objects in the run that ended with `outcome`. Empty if that run was not traced.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passing: Vec<Event>,

@@ -39,6 +39,8 @@ pub enum SearchKind {
     UnorderedProofs,
     /// Runs in which atomic loads read stale values.
     StaleReads,
+    /// Race detection in the Python interpreter and in other wheels. The other two kinds are then off too.
+    OutsideExtensions,
 }
 
 impl fmt::Display for Unproven {
@@ -63,5 +65,8 @@ pub(crate) fn disabled_sentences(disabled: &[DisabledSearch]) -> String {
         let places = listed(disabled.iter().filter(|d| d.search == kind).map(|d| &d.place));
         (!places.is_empty()).then(|| format!(" {name} were off because of {}.", printable(&places)))
     };
+    if disabled.iter().any(|d| d.search == SearchKind::OutsideExtensions) {
+        return " Races inside the Python interpreter and in other wheels are not detected.".into();
+    }
     kinds.into_iter().filter_map(sentence).collect()
 }

@@ -163,6 +163,8 @@ pub fn object(object: &Object) -> String {
     };
     let freed = if object.freed { "freed " } else { "" };
     match (object.kind.as_str(), name) {
+        (_, Some(name)) if let Some(of) = &object.python_type => format!("field {name} of a {freed}`{of}` object"),
+        _ if let Some(of) = &object.python_type => format!("a {freed}`{of}` object{}", at(object)),
         ("global", Some(name)) => format!("global {name}"),
         ("descriptor", Some(_)) => format!("descriptor {}", object.name.as_deref().unwrap_or_default()),
         ("stack", Some(name)) => format!("local variable {name}"),

@@ -10,6 +10,7 @@ pub mod images;
 pub mod not_modelled;
 pub mod objects;
 pub mod processor;
+pub mod python;
 pub mod real;
 pub mod region;
 pub mod report;

@@ -1,6 +1,7 @@
 //! What an address belongs to: a heap block, a thread's stack, thread-local storage, static data, a mapping.
 
 pub mod heap;
+pub mod python_frames;
 pub mod shared_rules;
 pub mod stack;
 pub mod stacks;

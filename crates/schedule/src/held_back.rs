@@ -21,6 +21,10 @@ const LONGEST: u64 = 500_000;
 const DOZE: u64 = 2_000_000_000;
 /// Turns that threads which only yield get, each, before one that is postponed is released for them.
 const COURTESY: u64 = 8;
+/// The same for a lock that yields a bounded number of times before it parks its thread. A run in which that was in vain so often
+/// has a thread that yields until the postponed one acts, and goes back to [`COURTESY`].
+pub(crate) const BOUNDED_SPIN: u64 = 100;
+pub(crate) const VAIN_SPINS: u32 = 2;
 
 /// See [`HeldBack::loop_credit`].
 const CREDIT_PER_YIELD: u64 = 4;
@@ -64,6 +68,8 @@ pub(crate) struct HeldBack {
     arrivals: BTreeMap<(ThreadId, u64), Arrivals>,
     /// Scheduling points in a row at which a thread gave way.
     ways: u64,
+    /// How often they were so many that a thread was released.
+    vain_spins: u32,
     /// Yields of loops that a postponed thread waits for. A loop that computes cannot be told from one that spins, so
     /// this is earned by the yields at which nobody was postponed: a program that computes for long gets much.
     loop_credit: u64,
@@ -93,6 +99,7 @@ impl HeldBack {
             postponed: Vec::new(),
             arrivals: BTreeMap::new(),
             ways: 0,
+            vain_spins: 0,
             loop_credit: 0,
             slept: 0,
             dozing: None,
@@ -263,10 +270,12 @@ impl HeldBack {
         }
         let gave_way = |e: &Enabled| q.cause.gives_way() && e.thread == q.running;
         let free = || q.enabled.iter().filter(|e| !self.has(e.thread));
-        let turns = COURTESY * free().filter(|e| !e.timeout).count() as u64;
+        let may_be_bounded = q.cause == Cause::Yield && self.vain_spins < VAIN_SPINS;
+        let each = if may_be_bounded { BOUNDED_SPIN } else { COURTESY };
+        let turns = each * free().filter(|e| !e.timeout).count() as u64;
         if free().any(|e| !e.timeout && !gave_way(e)) {
             // Threads that hand the turn round among themselves do not work either.
-            return if self.ways > turns { self.release() } else { None };
+            return if self.ways > turns { self.release_for_yields(q) } else { None };
         }
         let sleeper = q.oldest(|e| e.timeout).and_then(|t| q.entry(t));
         if self.slept < self.sleeps
@@ -279,6 +288,11 @@ impl HeldBack {
         if q.cause == Cause::Yield && q.can_go_on() && self.ways <= turns {
             return Some(q.running);
         }
+        self.release_for_yields(q)
+    }
+
+    fn release_for_yields(&mut self, q: &Question<'_>) -> Option<ThreadId> {
+        self.vain_spins = self.vain_spins.saturating_add(u32::from(q.cause == Cause::Yield));
         self.release()
     }
 

@@ -55,7 +55,7 @@ pub struct Overtaken {
 pub(crate) fn object(entry: &Enabled) -> Option<(u64, u64)> {
     match &entry.next {
         // Who gives a lock back had it before.
-        Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, _) => None,
+        Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock, _) => None,
         Operation::Acquire(_, object) | Operation::Release(_, object) => Some((object.address, entry.place)),
         Operation::Part(part) => Some((part.object.address, entry.place)),
         Operation::Atomic(access) => Some((access.bytes.start, u64::from(access.site.index))),

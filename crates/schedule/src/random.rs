@@ -56,7 +56,7 @@ impl Random {
     fn leaves(&mut self, next: &Operation) -> bool {
         let mut parts = self.switch;
         if self.held > 0
-            && let Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, _) = next
+            && let Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock, _) = next
         {
             self.held -= 1;
             parts = parts.max(PARTS / 2);

@@ -338,7 +338,10 @@ impl Search {
 #[inline(always)]
 fn touch(operation: &Operation) -> Option<Touch> {
     let (object, writes) = match operation {
-        Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, _) => return None,
+        Operation::Release(
+            ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock,
+            _,
+        ) => return None,
         Operation::Acquire(_, object) | Operation::Release(_, object) => (object.address, true),
         Operation::Part(part) => (part.object.address, true),
         Operation::Atomic(access) | Operation::Access(access) => (access.bytes.start, access.kind.writes()),

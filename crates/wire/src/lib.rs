@@ -30,6 +30,7 @@ pub mod invocation;
 pub mod lowering;
 pub mod object;
 pub mod plan;
+pub mod python;
 pub mod record;
 pub mod released;
 pub mod scenario;

@@ -121,6 +121,8 @@ pub enum Record {
     SuspendedTasks(Vec<crate::details::SuspendedTask>),
     /// Which locks and atomics were contended, if the plan asks for that.
     Contention(Vec<crate::details::SynchronisingCall>),
+    /// The meaning of a label.
+    Label(u64, crate::python::Label),
 }
 
 /// A program that a run starts.

@@ -109,8 +109,15 @@ pub fn start_up_plan(plan: &Plan) -> Option<Plan> {
     }
     let mut values = plan.values.clone();
     values.retain(|(number, _)| crate::trace::source::split(*number).0 != crate::trace::source::SCENARIO);
+    // The tests of a pytest suite share their start-up, and get their own bounds when they begin.
+    let mut hang_yields = plan.hang_yields;
+    if crate::python::selected(&values).is_some() {
+        values.retain(|(number, _)| crate::trace::source::split(*number).0 != crate::trace::source::PYTHON_TEST);
+        (extension.ending, hang_yields) = (Default::default(), Plan::new(Mode::Schedule, Policy::Fifo).hang_yields);
+    }
     plan.symbolic.is_none().then(|| Plan {
         values,
+        hang_yields,
         mode,
         extension,
         policy: Policy::Fifo,

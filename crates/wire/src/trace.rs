@@ -154,6 +154,8 @@ pub mod source {
     pub const SCENARIO: u8 = 64;
     /// No bytes; see [`crate::scenario::without_harness_thread`].
     pub const NO_HARNESS_THREAD: u8 = 65;
+    /// The node id of a pytest test; see [`crate::python::selection`].
+    pub const PYTHON_TEST: u8 = 66;
 
     /// A source's number.
     pub const fn number(kind: u8, low: u32) -> u32 {

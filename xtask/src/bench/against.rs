@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use super::Mode;
 use super::kernel::Kernel;
+use super::modes::Mode;
 use crate::Outcome;
 
 /// The modes in which the runtime does any work.

@@ -15,7 +15,7 @@ use deadheat_wire::sites::{Section, Tables};
 use deadheat_wire::{channel, trace};
 use object::{Object, ObjectSection};
 
-use super::Mode;
+use super::modes::Mode;
 use super::measure::{self, Sample};
 use crate::layout::{self, part};
 use crate::process;

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use super::measure::Sample;
 use super::starts::{Rate, Rates};
-use super::{Measured, Mode, Role};
+use super::modes::{Measured, Mode, Role};
 
 /// Sites off, of native CPU.
 const OFF: f64 = 1.20;

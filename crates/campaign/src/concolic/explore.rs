@@ -17,8 +17,9 @@ mod fixed;
 mod growth;
 mod hunting;
 mod input_files;
-mod kept;
+pub mod kept;
 mod mutating;
+mod queue;
 mod running;
 mod slow_inputs;
 mod steering;
@@ -27,7 +28,6 @@ mod texts;
 mod threaded_edges;
 
 pub use fixed::Fixed;
-pub use kept::KeptExploration;
 
 use crate::budget::Budget;
 use crate::concolic::coverage::{self, Coverage};
@@ -43,7 +43,7 @@ use deadheat_explore::{Next, Own, Path, Prover, Search, Side, sat_solver::SatSol
 use deadheat_report::Notice;
 use deadheat_report::notice::InputsNotice;
 use editing::Editing;
-use hunting::Queue;
+use queue::Queue;
 use input_files::InputFiles;
 use mutating::Mutating;
 use slow_inputs::SlowInputs;

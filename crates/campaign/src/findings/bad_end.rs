@@ -70,7 +70,7 @@ fn lost_wakeup(threads: &[Waiting]) -> bool {
             && matches!(
                 w.reason,
                 WaitReason::Object(
-                    ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::LockWord,
+                    ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock | ObjectKind::LockWord,
                     _
                 )
             )

@@ -1,5 +1,6 @@
 //! Findings in the words of the report: records and site tables in, names and places out.
 
+use crate::findings::python;
 use crate::program::context::Context;
 use crate::program::site_index::SiteIndex;
 use crate::program::statement::Statement;
@@ -12,6 +13,7 @@ use deadheat_report::object_name::{Block, Name, Wanted};
 use deadheat_report::symbol::{Registers, Variable};
 use deadheat_report::{Symboliser, words};
 use deadheat_wire::object::{DESCRIPTOR_SIZE, DESCRIPTORS_NAME};
+use deadheat_wire::python::Label;
 use deadheat_wire::record::{self, FreedUse, FreedUseKind, Held, Memory, Notice, StackFrame, Witness};
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
@@ -104,11 +106,19 @@ pub fn ending(outcome: &Outcome) -> String {
     }
 }
 
-impl Described<'_> {
+impl<'n> Described<'n> {
+    /// The name and size of a Python object's type, from the stack of its allocation.
+    fn python_type(&self, allocation: &[u64]) -> Option<(&'n str, u64)> {
+        match self.context.labels.get(allocation.first()?)? {
+            Label::Type { name, size } => Some((name, *size)),
+            _ => None,
+        }
+    }
+
     pub(crate) fn access(&mut self, w: &Witness, role: &str, statement: &Statement) -> Access {
         let stack = self.stack(&w.stack, true);
         let own = stack.iter().find(|f| f.line > 0 && !f.of_system());
-        let foreign = statement.line == 0 || statement.file.starts_with("/usr/");
+        let foreign = statement.line == 0 || statement.file.starts_with("/usr/") || statement.file.contains("/include/python3");
         // A place in a library's header, or none at all, says less than the caller's.
         let (file, line, column, function) = match own.filter(|_| foreign) {
             Some(f) => (&f.file, f.line, f.column, &f.function),
@@ -141,6 +151,7 @@ impl Described<'_> {
         let created = context.threads.iter().find(|t| t.thread == id);
         let start = created
             .and_then(|t| self.symbols.frames(t.start, false).pop())
+            .filter(|f| !python::is_interpreter(f))
             .filter(|f| !deadheat_report::symbol::unnamed(f) && (f.of_user() || !f.of_system()))
             .map(|f| f.function);
         Thread {
@@ -167,8 +178,12 @@ impl Described<'_> {
     pub fn stack(&mut self, stack: &[u64], of_site: bool) -> Vec<Frame> {
         let mut frames = Vec::new();
         for (n, address) in stack.iter().enumerate() {
-            frames.extend(self.symbols.frames(*address, n > 0 || !of_site));
+            match self.context.labels.get(address) {
+                Some(label) => frames.extend(python::frame(label)),
+                None => frames.extend(self.symbols.frames(*address, n > 0 || !of_site)),
+            }
         }
+        python::fold_interpreter(&mut frames);
         let unknown = |f: &Frame| {
             deadheat_report::symbol::unnamed(f)
                 || f.function.starts_with("deadheat_rt::")
@@ -207,6 +222,10 @@ impl Described<'_> {
     /// The name of what is at an address in this memory: the variable's, else the address and what it is in.
     pub(crate) fn name(&mut self, address: u64, memory: &Memory) -> Name {
         let variable = match memory {
+            Memory::Static if self.context.labels.get(&address) == Some(&Label::Gil) => return Name::Variable("GIL".into()),
+            Memory::Heap { start, stack, .. } if let Some((name, _)) = self.python_type(stack) => {
+                return Name::Text(python::object_name(name, *start, address));
+            }
             Memory::Stack { frames, .. } => self.local(address, frames),
             Memory::ThreadLocal { offset, .. } => self.symbols.thread_local(*offset),
             Memory::Static => self.symbols.static_variable(address),
@@ -233,6 +252,7 @@ impl Described<'_> {
             kind: "unknown".into(),
             name: None,
             source: None,
+            python_type: None,
             size: 0,
             offset: 0,
             thread: None,
@@ -251,6 +271,11 @@ impl Described<'_> {
                 (object.size, object.offset) = (*len, address.wrapping_sub(*start));
                 (object.thread, object.freed) = (Some(thread.0), *freed);
                 object.allocated = self.stack(stack, false);
+                if let Some((name, size)) = self.python_type(stack) {
+                    let mut code = [a, b].into_iter().filter_map(|witness| witness.stack.first());
+                    object.name = code.find_map(|code| self.symbols.python_field(*code, name, size, object.offset));
+                    object.python_type = Some(name.into());
+                }
                 None
             }
             Memory::Stack { thread, frames } => {
@@ -318,6 +343,8 @@ impl Described<'_> {
             FreedUseKind::Free => "frees the block again",
             FreedUseKind::Resize => "changes the freed block's size",
         };
+        let python_type = freed_use.allocated.as_ref().and_then(|(_, stack)| self.python_type(stack));
+        let does = python_type.map_or(does.into(), |(name, _)| format!("uses the dead `{name}` object"));
         let mut place = |(thread, stack): &(ThreadId, Vec<u64>), exact| {
             let stack = self.stack(stack, exact);
             let thread = self.standing(*thread, &stack);
@@ -325,10 +352,10 @@ impl Described<'_> {
         };
         FreedBlock {
             size: freed_use.len,
-            does: does.into(),
+            does,
             used: place(&(freed_use.thread, freed_use.stack.clone()), exact),
             freed: freed_use.freed.as_ref().map(|at| place(at, false)),
-            allocated: freed_use.allocated.as_ref().map(|at| place(at, false)),
+            allocated: freed_use.allocated.as_ref().filter(|_| python_type.is_none()).map(|at| place(at, false)),
         }
     }
 
@@ -379,6 +406,8 @@ pub(crate) fn kind_of_object(kind: ObjectKind) -> &'static str {
         ObjectKind::Mutex => "mutex",
         ObjectKind::RwLock => "read-write lock",
         ObjectKind::SpinLock => "spin lock",
+        ObjectKind::PythonLock => "Python lock",
+        ObjectKind::PythonObject => "Python object",
         ObjectKind::Stream => "stream",
         ObjectKind::Condition => "condition variable",
         ObjectKind::Barrier => "barrier",

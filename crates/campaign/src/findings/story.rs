@@ -155,6 +155,7 @@ pub fn of(names: &mut Names<'_>, shown: &Shown) -> Option<finding::Story> {
             first_stack: teller.stack(&story.steps[swap.first]),
             second_stack: teller.stack(&story.steps[swap.second]),
             previous_stack: previous_use(&story.steps, swap.second).map_or_else(Vec::new, |step| teller.stack(step)),
+            first_preempted: preemption_within(story, swap).map(|steps| steps.map(|step| teller.stack(step))),
             passing,
             second_in_passing,
             window,
@@ -207,6 +208,16 @@ fn passing(teller: &mut Teller<'_>, failing: &Story, matter: &Matter) -> Option<
         ..teller.event(n, &plot.events[n], story)
     });
     Some((events.collect(), second as u32 + 1))
+}
+
+/// The steps before and after the last preemption of the swap's first thread, before the other one continues.
+fn preemption_within<'s>(story: &'s Story, swap: &Swap) -> Option<[&'s Step; 2]> {
+    let thread = story.steps[swap.first].thread;
+    let is_lost = |step: &Step| story.switches.iter().any(|switch| switch.preempts && switch.step == step.step);
+    let resumed = story.steps[swap.second].thread;
+    let between = story.steps[swap.first..].iter().take_while(|step| step.thread != resumed);
+    let own = Vec::from_iter(between.filter(|step| step.thread == thread));
+    own.windows(2).rfind(|pair| is_lost(pair[1])).map(|pair| [pair[0], pair[1]])
 }
 
 /// The last step before this one in which its thread used the same object.

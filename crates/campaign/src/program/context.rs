@@ -26,6 +26,9 @@ pub struct Context {
     /// What objects lie in; not stored.
     #[serde(skip)]
     pub objects: HashMap<ObjectId, Memory>,
+    /// What the labels in stacks stand for; not stored.
+    #[serde(skip)]
+    pub labels: HashMap<u64, deadheat_wire::python::Label>,
     /// The names that the program gave its threads; not stored.
     #[serde(skip)]
     pub thread_names: HashMap<ThreadId, String>,
@@ -42,6 +45,7 @@ impl Context {
             loaded: lineage().flat_map(|p| p.modules.clone()).collect(),
             threads: lineage().flat_map(|p| p.threads.clone()).collect(),
             schedule: None,
+            labels: records.labels.clone(),
             thread_names: lineage().take(1).flat_map(|p| p.thread_names.clone()).collect(),
             libraries: records.libraries(process).cloned().collect(),
             // What a process says itself comes first.

@@ -47,7 +47,8 @@ pub fn among(files: &[PathBuf], program: &Program, input: u64, options: StageOpt
     if let Some(outputs) = known().outputs.get(&exact) {
         return outputs.clone();
     }
-    if files.is_empty() || known().without_outputs.contains(&pattern) {
+    // Each pytest test names the script, and would pay for a start of the interpreter.
+    if files.is_empty() || program.is_python() || known().without_outputs.contains(&pattern) {
         return Vec::new();
     }
     let outputs = observe(files, program, options).unwrap_or_default();

@@ -12,7 +12,8 @@ mod meson;
 mod scripts;
 mod wildcard;
 
-pub use framework::{Executed, Framework};
+pub use super::test_framework::Framework;
+pub use framework::Executed;
 pub use scripts::{Scripts, TestCommand};
 
 use crate::program::input::hash_file;
@@ -125,6 +126,11 @@ impl Discovery {
         let mut command = Test::new(&target, program);
         command.group = target;
         self.add(command, Origin::Cargo);
+    }
+
+    /// Adds a test that needs no splitting.
+    pub fn add_test(&mut self, test: Test) {
+        self.found.tests.push(test);
     }
 
     /// Adds a notice about how the tests were found.

@@ -1,6 +1,6 @@
 //! One test of a suite, as its build system and its test framework describe it.
 
-use crate::suite::discovery::Framework;
+use super::test_framework::Framework;
 use crate::suite::recording::Recorded;
 use deadheat_confirm::{Harness, Program};
 use deadheat_report::test_result::Reason;

@@ -37,7 +37,7 @@ impl Shape {
             .enumerate()
             .filter(|(_, (name, _))| is_the_loaders(name));
         Shape {
-            arguments: program.args.len(),
+            arguments: program.shared_args().len(),
             variables: environment.len(),
             bytes: length(program, environment),
             loader: loader.map(|(at, variable)| (at, variable.clone())).collect(),
@@ -61,7 +61,7 @@ pub(crate) fn padded(program: &Program, environment: Environment) -> Environment
 /// be given that.
 pub(crate) fn strings(program: &Program, environment: &Environment) -> Option<Vec<u8>> {
     let bytes = parts(program, environment).collect::<Vec<_>>().concat();
-    let count = 1 + program.args.len() + environment.len();
+    let count = 1 + program.shared_args().len() + environment.len();
     (bytes.iter().filter(|byte| **byte == 0).count() == count).then_some(bytes)
 }
 
@@ -70,7 +70,7 @@ fn length(program: &Program, environment: &Environment) -> usize {
 }
 
 fn parts<'a>(program: &'a Program, environment: &'a Environment) -> impl Iterator<Item = &'a [u8]> {
-    let arguments = std::iter::once(&program.name).chain(&program.args);
+    let arguments = std::iter::once(&program.name).chain(program.shared_args());
     let variables = environment.iter();
     let variables = variables.flat_map(|(name, value)| [name.as_bytes(), b"=", value.as_bytes(), b"\0"]);
     arguments.flat_map(|word| [word.as_bytes(), b"\0"]).chain(variables)

@@ -80,6 +80,11 @@ pub enum ProgramError {
         "`{0}` was not built with deadheat: it was only linked by it, and loaded no instrumented library.\n  Compile its sources, or those of its plugin, with `deadheat cc` or `deadheat c++`"
     )]
     NoSites(PathBuf),
+    /// A Python program has imported no instrumented extension.
+    #[error(
+        "the Python program imported no extension module that was built with deadheat.\n  Build yours again: deadheat build -- pip install --force-reinstall --no-deps --no-cache-dir .\n  Remove its `build` directory first, or the old objects may be reused"
+    )]
+    NoExtension,
     /// Built by another version of deadheat, or some of it was.
     #[error(
         "of the {of} source files in `{file}` {others} were compiled by another version of deadheat (layout {found}, this one's is {own}).\n  Build it again, all of it (make clean, or touch the sources)",
@@ -115,6 +120,22 @@ impl Program {
             stdin: Vec::new(),
             chosen: Chosen::default(),
         })
+    }
+
+    /// Whether it is the launcher of a Python interpreter.
+    pub fn is_python(&self) -> bool {
+        self.file.ends_with(deadheat_wire::python::LAUNCHER)
+    }
+
+    /// The node id of its pytest test, which is in its last argument.
+    pub(crate) fn python_test(&self) -> Option<&[u8]> {
+        let last = self.args.last().filter(|_| self.is_python())?;
+        last.as_encoded_bytes().strip_prefix(deadheat_wire::python::TEST_OPTION.as_bytes())
+    }
+
+    /// The arguments of a controlled run, whose plan selects the pytest test.
+    pub(crate) fn shared_args(&self) -> &[OsString] {
+        &self.args[..self.args.len() - usize::from(self.python_test().is_some())]
     }
 
     /// Whether it calls `listen` itself, so that two runs on one network would clash.

@@ -111,6 +111,8 @@ pub struct Records {
     pub hang: Option<Of<Hang>>,
     /// The stacks of the functions that were suspended when it got stuck.
     pub suspended: Vec<Of<SuspendedTask>>,
+    /// What the labels in its stacks stand for.
+    pub labels: HashMap<u64, deadheat_wire::python::Label>,
     /// See [`Record::Contention`].
     pub contention: Vec<Of<Vec<SynchronisingCall>>>,
     /// The hand-made locks that its sleeping threads may wait for.
@@ -339,6 +341,7 @@ impl Records {
             Record::Deadlock(record) => self.deadlock = Some(Of { process, record }),
             Record::Hang(record) => self.hang = Some(Of { process, record }),
             Record::StepDetails(details) => own.details.add(details),
+            Record::Label(key, label) => _ = self.labels.insert(key, label),
             Record::TaskBlock(block) => own.details.tasks.push(block),
             Record::Contention(record) => self.contention.push(Of { process, record }),
             Record::Suspended(stacks) => {

@@ -22,13 +22,15 @@ use std::hash::{DefaultHasher, Hasher};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::os::unix::net::UnixListener;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 /// A start-up that takes less processor time than this is not worth a checkpoint.
 const SHORTEST_START_UP: Duration = Duration::from_millis(2);
 /// Maximum of idle checkpoints, each of which holds the memory of its start-up.
 const MAX_IDLE: usize = 8;
+/// The same for those that the tests of a pytest suite share, which need every kind.
+const MAX_SHARED: usize = 32;
 /// Maximum of bytes that a start-up may have written to one output.
 const MAX_OUTPUT: u64 = 1 << 20;
 /// Checkpoints may be lost to changed files this much more often than they are reused.
@@ -43,7 +45,7 @@ type Key = (Plan, usize);
 struct Checkpoint {
     /// It is taken only when the checkpoint ends.
     hired: Option<Hired>,
-    host: Arc<Host>,
+    host: Weak<Host>,
     key: Key,
     header: Vec<u8>,
     outputs: [Vec<u8>; 2],
@@ -133,7 +135,7 @@ impl Checkpoints {
     }
 
     /// Ends a reservation, with the checkpoint if it can serve another run.
-    fn release(&self, key: &Key, checkpoint: Option<Checkpoint>) {
+    fn release(&self, key: &Key, checkpoint: Option<Checkpoint>, max_idle: usize) {
         let mut pool = self.pool();
         if let Some(at) = pool.busy.iter().position(|busy| busy == key) {
             pool.busy.swap_remove(at);
@@ -141,7 +143,7 @@ impl Checkpoints {
         pool.lost += u64::from(checkpoint.is_none());
         pool.idle.extend(checkpoint);
         pool.open &= pool.lost <= pool.reused + MAX_LOSSES;
-        let kept = if pool.open { idle_limit(MAX_IDLE) } else { 0 };
+        let kept = if pool.open { idle_limit(max_idle) } else { 0 };
         let excess = pool.idle.len().saturating_sub(kept);
         pool.idle.drain(..excess);
         self.returned.notify_all();
@@ -197,7 +199,9 @@ impl Stage {
         {
             checkpoint = None;
         }
-        self.checkpoints.release(&key, checkpoint.filter(Checkpoint::is_clean));
+        let max_idle = self.program.python_test().map_or(MAX_IDLE, |_| MAX_SHARED);
+        self.checkpoints
+            .release(&key, checkpoint.filter(Checkpoint::is_clean), max_idle);
         run
     }
 
@@ -226,7 +230,7 @@ impl Stage {
         let checkpoint = Checkpoint {
             outputs: [contents(&place.stdout)?, contents(&place.stderr)?],
             hired: Some(hired),
-            host: self.host.clone(),
+            host: Arc::downgrade(&self.host),
             key: key.clone(),
             header,
             start_up,
@@ -292,8 +296,9 @@ impl Drop for Checkpoint {
         if let Some(mut hired) = self.hired.take()
             && hired.server.leave_checkpoint().is_ok()
             && hired.server.unchanged()
+            && let Some(host) = self.host.upgrade()
         {
-            self.host.servers.put(hired.kind, hired.server);
+            host.servers.put(hired.kind, hired.server);
         }
     }
 }

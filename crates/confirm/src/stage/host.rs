@@ -1,10 +1,13 @@
 //! What the stages of a suite share.
 
+use super::checkpoints::Checkpoints;
 use crate::run::isolation::Isolation;
 use crate::run::pool::Pool;
 use crate::run::program::Program;
 use crate::run::scratch::Scratch;
+use deadheat_wire::record::Module;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,10 +15,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// A working directory, and the directories that are to have overlays.
 type Wanted = (PathBuf, Vec<PathBuf>);
 
+/// The launcher, its arguments, environment and directory, and the isolation of its runs.
+type PytestCommand = (PathBuf, Vec<OsString>, Vec<(OsString, OsString)>, PathBuf, Isolation);
+/// The checkpoints after collection, and the numbers of the modules in them.
+type PytestState = (Arc<Checkpoints>, Arc<Mutex<Vec<Module>>>);
+
 /// Owns what stages can share. A suite makes one and passes it to each of its stages, whose runs are then forked from
 /// servers from the first on. It changes the cost of runs, and nothing else.
 #[derive(Debug, Default)]
 pub struct Host {
+    /// What the tests of each pytest command share. Before `servers`, to which its checkpoints belong.
+    pytest: Mutex<Vec<(PytestCommand, PytestState)>>,
     /// Before `scratch`, so that no server outlives its directory.
     pub(super) servers: Pool,
     scratch: Mutex<Option<Arc<Scratch>>>,
@@ -43,6 +53,25 @@ impl Host {
     /// The fork servers that were started so far.
     pub fn servers_started(&self) -> u64 {
         self.servers.started()
+    }
+
+    /// What this pytest test shares with the others of its command.
+    pub(super) fn of_pytest(&self, test: &Program, isolation: &Isolation) -> PytestState {
+        let arguments = test.shared_args().to_vec();
+        let command = (
+            test.file.clone(),
+            arguments,
+            test.environment.clone(),
+            test.directory.clone(),
+            isolation.clone(),
+        );
+        let mut all = lock(&self.pytest);
+        let known = all.iter().position(|(known, _)| *known == command);
+        let index = known.unwrap_or_else(|| {
+            all.push((command, PytestState::default()));
+            all.len() - 1
+        });
+        all[index].1.clone()
     }
 
     /// The scratch directory, which is made on first use.

@@ -238,7 +238,7 @@ impl Stage {
         let launch = Launch {
             file: &self.program.file,
             name: &self.program.name,
-            args: &self.program.args,
+            args: if plan { self.program.shared_args() } else { &self.program.args },
             environment: &place.environment,
             directory: &place.work,
             stdio: [

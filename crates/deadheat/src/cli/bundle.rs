@@ -1,8 +1,9 @@
 //! `bundle` writes a finding to a file, and `replay FILE` runs that file on any machine.
 
 use super::arguments::Replay;
-use super::hunting::interrupts;
-use super::{duration, failed, misused, replay};
+use super::interrupt::interrupts;
+use super::refusal::{failed, misused};
+use super::{duration, replay};
 use clap::Args;
 use deadheat_campaign::bundle::manifest::Word;
 use deadheat_campaign::bundle::{self, BundleError, Caveat, Manifest, Packed, Unpacked};

@@ -82,12 +82,12 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
             return ExitCode::SUCCESS;
         }
         other => {
-            return super::misused(&format!(
+            return super::refusal::misused(&format!(
                 "cargo deadheat has no command `{other}`; the commands are test, nextest, new-test, flaky, hunt, build, run, select, report, replay, bundle and verify"
             ));
         }
     };
-    done.unwrap_or_else(|error| super::failed(&error))
+    done.unwrap_or_else(|error| super::refusal::failed(&error))
 }
 
 fn build(name: &str, arguments: &[OsString]) -> Result<ExitCode, DriverError> {
@@ -148,8 +148,8 @@ fn test(arguments: &[OsString]) -> ExitCode {
     let parsed = CargoTest::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     match (combinations::check("test", &matches), std::env::current_dir()) {
         (Ok(notices), Ok(here)) => test::run(&[Place::Cargo(here, split.cargo)], parsed.options, notices),
-        (Err(refusal), _) => super::misused(&refusal),
-        (_, Err(error)) => super::failed(&error),
+        (Err(refusal), _) => super::refusal::misused(&refusal),
+        (_, Err(error)) => super::refusal::failed(&error),
     }
 }
 

@@ -3,7 +3,7 @@
 //! Conflicts that clap can express are declared in `arguments`. An option of the concolic search without `--explore` is
 //! refused here. An option that a command has always accepted without using it gets a notice in the report.
 
-use super::arguments::Searching;
+use super::arguments::groups::Searching;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command};
 use deadheat_campaign::report::Notice;

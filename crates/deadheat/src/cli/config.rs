@@ -5,8 +5,8 @@
 
 mod syntax;
 
-use super::arguments::{Completeness, Runs};
-use super::hunting::Refusal;
+use super::arguments::groups::{Completeness, Runs};
+use super::refusal::Refusal;
 use clap::Args;
 use deadheat_campaign::Effort;
 use deadheat_campaign::report::baseline::Baseline;

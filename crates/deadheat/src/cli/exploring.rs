@@ -1,7 +1,8 @@
 //! `explore`, and `hunt --explore`.
 
-use super::arguments::Searching;
-use super::hunting::{Refusal, before_budget};
+use super::arguments::groups::Searching;
+use super::refusal::Refusal;
+use super::interrupt::before_budget;
 use crate::driver::flavour::{self, Building};
 use deadheat_campaign::confirm::Program;
 use deadheat_campaign::explore::{Bounds, Exploration, Prune, explore};

@@ -1,26 +1,24 @@
 //! `hunt`, `explore`, `detect` and `confirm`: each prepares a program and runs one session.
 
-use super::arguments::{
-    Completeness, Confirm, Deadheat, Detect, Explore, Hunt, Many, Oracles, Output, Runs, Searching,
-};
+use super::interrupt::{before_budget, interrupts};
+use super::refusal::Refusal;
+use super::arguments::groups::{Completeness, Many, Oracles, Output, Runs, Searching};
+use super::arguments::{Confirm, Detect, Explore, Hunt};
 use super::sharding::{self, Share, Sharding};
-use super::{exploring, failed, misused, output, scan, selecting, stdin};
-use clap::CommandFactory;
-use deadheat_campaign::budget::Budget;
+use super::{exploring, output, scan, selecting, stdin};
+use clap::Args as _;
 use deadheat_campaign::confirm::{Oracle, Program};
 use deadheat_campaign::guided::Suite;
 use deadheat_campaign::inputs::{self, List};
 use deadheat_campaign::report::coverage::Coverage;
 use deadheat_campaign::report::{Format, Notice, Suppressions, Verdict};
 use deadheat_campaign::shard::job::{Whole, Work};
-use deadheat_campaign::{Effort, Extent, Hunt as Hunted, HuntError, Options, SearchShard, Session, Store};
-use signal_hook::consts::{SIGINT, SIGTERM};
+use deadheat_campaign::{Effort, Extent, Hunt as Hunted, Options, SearchShard, Session, Store};
 use std::ffi::OsString;
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::process::ExitCode;
-use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A command that runs one session, with the options that it has.
@@ -223,77 +221,14 @@ impl<'a> Request<'a> {
     }
 }
 
-/// Why a hunt did not begin.
-#[derive(Debug, thiserror::Error)]
-pub enum Refusal {
-    /// The command was used wrongly.
-    #[error("{0}")]
-    Usage(String),
-    /// It could not be done.
-    #[error("{0}")]
-    Failed(String),
-}
-
-impl Refusal {
-    /// Prints it and gives the exit status.
-    pub fn exit(&self) -> ExitCode {
-        match self {
-            Refusal::Usage(text) => misused(text),
-            Refusal::Failed(text) => failed(text),
-        }
-    }
-}
-
-impl From<HuntError> for Refusal {
-    fn from(error: HuntError) -> Refusal {
-        match error {
-            HuntError::TsanOptions(_) => Refusal::Usage(error.to_string()),
-            _ => Refusal::Failed(error.to_string()),
-        }
-    }
-}
-
-/// Does preparation whose time comes before the budget. The first interrupt ends the wait for it.
-pub fn before_budget<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, String> + Send + 'static,
-) -> Result<T, Refusal> {
-    match Budget::unlimited(interrupts()).run(work) {
-        Ok(Some(result)) => result.map_err(Refusal::Failed),
-        Ok(None) => Err(HuntError::Interrupted.into()),
-        Err(error) => Err(Refusal::Failed(format!("a thread cannot be started: {error}"))),
-    }
-}
-
-/// Set by the first interrupt; a second one ends deadheat at once. All sessions of a process share it.
-pub fn interrupts() -> Arc<AtomicBool> {
-    static FLAG: OnceLock<Arc<AtomicBool>> = OnceLock::new();
-    FLAG.get_or_init(catch_interrupts).clone()
-}
-
-fn catch_interrupts() -> Arc<AtomicBool> {
-    let flag = Arc::new(AtomicBool::new(false));
-    for signal in [SIGINT, SIGTERM] {
-        let again = signal_hook::flag::register_conditional_shutdown(signal, 3, flag.clone());
-        let first = signal_hook::flag::register(signal, flag.clone());
-        if again.and(first).is_err() {
-            anstream::eprintln!("deadheat: warning: Ctrl-C cannot be caught, so it will end the hunt without a report");
-        }
-    }
-    // Writing beyond the limit on file sizes (`ulimit -f`) is then an error like a full disk.
-    let _ = signal_hook::flag::register(signal_hook::consts::SIGXFSZ, Arc::default());
-    flag
-}
-
 /// Notes options of deadheat's own that went to the program, where no `--` says that they should.
 fn swallowed(arguments: &[OsString]) {
     if std::env::args_os().any(|a| a == "--") {
         return;
     }
-    let own = Deadheat::command();
+    let own = Hunt::augment_args(clap::Command::new("hunt"));
     let known: Vec<String> = own
-        .get_subcommands()
-        .filter(|c| c.get_name() == "hunt")
-        .flat_map(|c| c.get_arguments())
+        .get_arguments()
         .filter_map(|a| a.get_long().map(|name| format!("--{name}")))
         .collect();
     for argument in arguments.iter().filter_map(|a| a.to_str()) {
@@ -327,7 +262,7 @@ pub fn program(words: &[OsString], runs: &Runs, options: &Options) -> Result<Pro
     let Some((name, arguments)) = words.split_first() else {
         return Err(Refusal::Usage("name the program to run".into()));
     };
-    let program = Program::find(name, arguments.to_vec()).map_err(HuntError::from)?;
+    let program = super::python::find(name, arguments.to_vec()).map_err(Refusal::Failed)?;
     match &runs.input {
         Some(id) => stored(&program, &options.store_directory(&program), id).map_err(Refusal::Failed),
         None => Ok(program),

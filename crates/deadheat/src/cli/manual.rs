@@ -1,6 +1,6 @@
 //! What is generated from the definitions of the commands: man pages, completion scripts and `docs/options.md`.
 
-use super::arguments::Deadheat;
+use super::commands::Deadheat;
 use clap::{Arg, Command, CommandFactory};
 use clap_complete::Shell;
 use clap_mangen::Man;
@@ -55,7 +55,7 @@ fn completions(shell: Shell) -> Vec<u8> {
 /// Runs `deadheat completions`.
 pub(super) fn print_completions(shell: Shell) -> ExitCode {
     match io::stdout().write_all(&completions(shell)) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => super::failed(&error),
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => super::refusal::failed(&error),
         _ => ExitCode::SUCCESS,
     }
 }

@@ -1,7 +1,8 @@
 //! `deadheat merge`.
 
-use super::arguments::{Completeness, Output};
-use super::{failed, misused, output};
+use super::arguments::groups::{Completeness, Output};
+use super::output;
+use super::refusal::{failed, misused};
 use clap::Args;
 use deadheat_campaign::report::{Format, Report, Verdict, exit};
 use deadheat_campaign::shard::job::Work;

@@ -6,16 +6,20 @@ mod arguments;
 mod bundle;
 pub mod cargo;
 mod combinations;
+mod commands;
 mod config;
 mod doctor;
 mod duration;
 mod exploring;
 mod hunting;
+mod interrupt;
 pub mod manual;
 mod merge;
 mod new_test;
 mod output;
 mod provenance;
+mod python;
+mod refusal;
 mod replay;
 mod report;
 mod scan;
@@ -28,11 +32,10 @@ mod test;
 mod tsan_options;
 mod verify;
 
+use refusal::{failed, misused};
 use crate::driver;
-use arguments::{Command, Deadheat};
+use commands::{Command, Deadheat};
 use clap::{CommandFactory, FromArgMatches};
-use deadheat_campaign::report::exit;
-use deadheat_campaign::report::reading::printable_lines;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
@@ -86,18 +89,4 @@ pub fn main() -> ExitCode {
         Command::Cargo { arguments } => cargo::main(&arguments),
         Command::Build { arguments } => driver::build(&arguments),
     }
-}
-
-/// Tells an error and what it means for the exit status.
-fn failed(error: &dyn std::fmt::Display) -> ExitCode {
-    let error = printable_lines(&error.to_string());
-    anstream::eprintln!("deadheat: error: {error}");
-    ExitCode::from(exit::FAILED)
-}
-
-/// Tells that the command was used wrongly.
-fn misused(error: &dyn std::fmt::Display) -> ExitCode {
-    let error = printable_lines(&error.to_string());
-    anstream::eprintln!("deadheat: error: {error}\n\nFor more information, try '--help'.");
-    ExitCode::from(exit::USAGE)
 }

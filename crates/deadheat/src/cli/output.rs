@@ -1,6 +1,6 @@
 //! Writes a report where the user wants it.
 
-use super::arguments::{Completeness, Output};
+use super::arguments::groups::{Completeness, Output};
 use deadheat_campaign::{Hunt, atomic_file};
 use deadheat_campaign::input::shell_word;
 use deadheat_campaign::report::baseline::Baseline;

@@ -1,8 +1,9 @@
 //! `replay`: a stored execution again, and whether it is the same.
 
 use super::arguments::Replay as Arguments;
-use super::hunting::interrupts;
-use super::{bundle, failed, misused, stdin};
+use super::interrupt::interrupts;
+use super::{bundle, stdin};
+use super::refusal::{failed, misused};
 use deadheat_campaign::Store;
 use deadheat_campaign::confirm::replay::Repetition;
 use deadheat_campaign::confirm::{Client, Oracle, Outcome, Program, Run, Stage, StageOptions};
@@ -102,7 +103,7 @@ pub fn from_store(
     store: Option<&Path>,
     program: Option<&OsStr>,
 ) -> Result<(Input, Execution, Option<Finding>), Error> {
-    let named = program.and_then(|p| Program::find(p, vec![]).ok());
+    let named = program.and_then(|p| super::python::find(p, vec![]).ok());
     let build = named.as_ref().and_then(|program| hash_file(&program.file).ok());
     let store = Store::read(&store_directory(store, named.as_ref()))?;
     let execution = store.execution(id, build)?.ok_or_else(|| not_recorded(&store, id))?;
@@ -126,7 +127,7 @@ pub fn from_store(
 /// Whether the program that the user names is the one that the store tells of.
 fn same_program(label: &str, name: &std::ffi::OsStr, input: &Input) -> Result<(), Error> {
     let other = |e: &dyn std::fmt::Display| Error::Other(e.to_string());
-    let program = Program::find(name, vec![]).map_err(|e| other(&e))?;
+    let program = super::python::find(name, vec![]).map_err(|e| other(&e))?;
     match hash_file(&program.file).map_err(|e| other(&e))? == input.program {
         true => Ok(()),
         false => Err(Error::Other(format!(
@@ -144,7 +145,7 @@ fn from_token(arguments: &Arguments) -> Result<(Input, Execution, Option<Finding
         .program
         .split_first()
         .ok_or_else(|| other(&"name the program"))?;
-    let mut program = Program::find(name, rest.to_vec()).map_err(|e| other(&e))?;
+    let mut program = super::python::find(name, rest.to_vec()).map_err(|e| other(&e))?;
     program.stdin = stdin::capture(arguments.stdin.as_deref()).map_err(|e| other(&e))?;
     // A suite gives this variable to tests that have the same command, and it is then a part of their input.
     if let Some(test) = std::env::var_os(TEST_NAME) {

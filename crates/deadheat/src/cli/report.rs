@@ -3,7 +3,8 @@
 //! program was built anew and hunted again is left out.
 
 use super::arguments::Report as Arguments;
-use super::{failed, output};
+use super::refusal::failed;
+use super::output;
 use deadheat_campaign::explored_input::{beside_arguments, told};
 use deadheat_campaign::findings::merge;
 use deadheat_campaign::input::Input;

@@ -3,8 +3,9 @@
 mod slices;
 
 use super::arguments::Scan;
-use super::failed;
-use super::hunting::{Refusal, before_budget};
+use super::refusal::failed;
+use super::refusal::Refusal;
+use super::interrupt::before_budget;
 use crate::driver::{installation, llvm_parts};
 use deadheat_campaign::baseline::Baseline;
 use deadheat_campaign::report::Notice;
@@ -25,7 +26,7 @@ use std::sync::Arc;
 /// Reads, joins, analyses; says what there is.
 pub fn scan(mut scan: Scan) -> ExitCode {
     if scan.inputs.is_empty() && scan.compile_commands.is_empty() && scan.core.is_empty() {
-        return super::misused(&"name programs, objects, archives or bitcode files, or --compile-commands FILE");
+        return super::refusal::misused(&"name programs, objects, archives or bitcode files, or --compile-commands FILE");
     }
     if let Some(missing) = scan.inputs.iter().chain(&scan.compile_commands).find(|path| !path.exists()) {
         return failed(&format!("{}: it does not exist", missing.display()));
@@ -34,8 +35,8 @@ pub fn scan(mut scan: Scan) -> ExitCode {
         return refusal.exit();
     }
     match scan.sharding.is_used() {
-        true if scan.print_ir || scan.sizes => return super::misused(&"--print-ir and --sizes cannot be used with shards"),
-        false if scan.store.is_some() => return super::misused(&"--store needs --shard or --engine slurm"),
+        true if scan.print_ir || scan.sizes => return super::refusal::misused(&"--print-ir and --sizes cannot be used with shards"),
+        false if scan.store.is_some() => return super::refusal::misused(&"--store needs --shard or --engine slurm"),
         _ => {}
     }
     let clang = match installation::clang() {
@@ -45,22 +46,22 @@ pub fn scan(mut scan: Scan) -> ExitCode {
     };
     let models = match models(&scan.models) {
         Ok(models) => models,
-        Err(error) => return super::misused(&error),
+        Err(error) => return super::refusal::misused(&error),
     };
     let whole = |path: &Option<PathBuf>| path.as_ref().and_then(|path| path.canonicalize().ok());
     if whole(&scan.baseline).is_some_and(|known| Some(known) == whole(&scan.output.output)) {
-        return super::misused(
+        return super::refusal::misused(
             &"--output would replace the baseline with the new warnings only; to renew it, scan without --baseline",
         );
     }
     let baseline = match scan.baseline.as_deref().map(baseline) {
-        Some(Err(error)) => return super::misused(&error),
+        Some(Err(error)) => return super::refusal::misused(&error),
         Some(Ok(known)) => Some(known),
         None => None,
     };
     let hunts = match scan.with_hunts.as_deref().map(hunted::findings).transpose() {
         Ok(findings) => findings.unwrap_or_default(),
-        Err(error) => return super::misused(&error),
+        Err(error) => return super::refusal::misused(&error),
     };
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let options = ReadOptions {

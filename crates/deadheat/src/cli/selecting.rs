@@ -1,8 +1,9 @@
 //! `select`.
 
-use super::arguments::{Measuring, Select};
-use super::hunting::interrupts;
-use super::{failed, misused};
+use super::arguments::groups::Measuring;
+use super::arguments::Select;
+use super::interrupt::interrupts;
+use super::refusal::{failed, misused};
 use crate::driver::llvm_parts;
 use deadheat_campaign::budget::Budget;
 use deadheat_campaign::confirm::{Oracle, Program};

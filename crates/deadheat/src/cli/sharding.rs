@@ -1,7 +1,7 @@
 //! `--shard` and `--engine`, which `test`, `hunt` and `scan` share.
 
-use super::arguments::{Completeness, Output};
-use super::hunting::Refusal;
+use super::arguments::groups::{Completeness, Output};
+use super::refusal::Refusal;
 use super::slurm::{self, task::Task};
 use clap::{Args, ValueEnum};
 use deadheat_campaign::report::notice::ShardNotice;

@@ -8,8 +8,9 @@ mod queue;
 mod run_directory;
 pub mod task;
 
-use super::hunting::{Refusal, interrupts};
+use super::interrupt::interrupts;
 use super::merge::print;
+use super::refusal::Refusal;
 use super::sharding::Request;
 use deadheat_campaign::report::reading::printable_lines;
 use deadheat_campaign::report::{Remaining, Stop, Verdict};

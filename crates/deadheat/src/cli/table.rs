@@ -1,6 +1,7 @@
 //! `table`: hunts in each program of a list, told in a line each.
 
-use super::{arguments, failed, hunting, misused, output};
+use super::{arguments, hunting, output};
+use super::refusal::{failed, misused};
 use deadheat_campaign::confirm::Program;
 use deadheat_campaign::input::Input;
 use deadheat_campaign::report::table::{Row, Table, VERSION};

@@ -6,10 +6,12 @@ pub mod cargo_targets;
 mod command;
 pub mod flaky;
 pub mod launch;
+mod pytest;
 
-use super::arguments::{Completeness, Output, Runs};
+use super::arguments::groups::{Completeness, Output, Runs};
 use super::config::{Config, Configured, Scope};
-use super::hunting::{self, Refusal};
+use super::hunting;
+use super::refusal::Refusal;
 use super::sharding::{Request, Sharding};
 use super::{duration, output, stdin};
 use clap::Args;
@@ -30,6 +32,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 const DEFAULT_BUDGET: Duration = Duration::from_secs(10);
+/// That of a Python test, which may be the one that pays for the suite's start-ups.
+const DEFAULT_PYTHON_BUDGET: Duration = Duration::from_secs(60);
 /// That of a generated test, which stands for many tests.
 const DEFAULT_SCENARIO_BUDGET: Duration = Duration::from_secs(60);
 
@@ -42,6 +46,7 @@ Examples:
   deadheat test build                             every test of a CMake or Meson build
   deadheat test build/queue_test --filter Push    a GoogleTest, Catch2 or doctest executable
   deadheat test . -p queue                        a cargo workspace; also: cargo deadheat test
+  deadheat test --pytest --threads 2 tests        a Python extension's pytest suite
   deadheat test build --total-budget 10m --format junit -o deadheat.xml
 
 Each test case is hunted by itself, and a test that starts no thread costs one run. A test
@@ -61,6 +66,15 @@ pub struct Test {
     /// Run this shell command once with deadheat's compilers, such as 'make check', and hunt in each instrumented program that it starts
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["paths", "arguments", "whole_scripts", "stdin"])]
     command: Option<OsString>,
+    /// Run pytest's tests. PATH and ARGS are then pytest's arguments
+    #[arg(long, conflicts_with_all = ["command", "whole_scripts", "stdin", "scan"], help_heading = "Python")]
+    pytest: bool,
+    /// With --pytest: run the body of each test in this many threads at once
+    #[arg(long, value_name = "N", requires = "pytest", value_parser = clap::value_parser!(u32).range(1..=64), help_heading = "Python")]
+    threads: Option<u32>,
+    /// With --pytest: the interpreter; `python` on PATH by default
+    #[arg(long, value_name = "FILE", requires = "pytest", help_heading = "Python")]
+    python: Option<OsString>,
     /// Hunt in each CTest or Meson test that is a script as a whole, so that its own checks judge every schedule
     #[arg(long)]
     whole_scripts: bool,
@@ -122,6 +136,8 @@ pub enum Place {
     Executable(Program),
     /// A shell command, and the shell that runs it.
     Command(String, Program),
+    /// The command that collects a pytest suite.
+    Pytest(Program),
 }
 
 impl Place {
@@ -130,6 +146,8 @@ impl Place {
         match self {
             Place::Build(..) => false,
             Place::Command(..) => true,
+            // The script and the number of threads are always there.
+            Place::Pytest(program) => program.args.len() > 2,
             Place::Executable(program) => !program.args.is_empty(),
             Place::Cargo(_, arguments) => {
                 let mut parts = arguments.splitn(2, |word| word == "--");
@@ -182,7 +200,7 @@ impl Place {
         match self {
             Place::Build(_, directory) | Place::Cargo(directory, _) => directory,
             Place::Executable(program) => &program.file,
-            Place::Command(_, shell) => &shell.directory,
+            Place::Command(_, program) | Place::Pytest(program) => &program.directory,
         }
     }
 
@@ -213,6 +231,11 @@ pub fn test(mut test: Test, notices: Vec<Notice>) -> ExitCode {
 }
 
 fn places(test: &Test) -> Result<Vec<Place>, Refusal> {
+    if test.pytest {
+        let arguments = Vec::from_iter(test.paths.iter().map(OsString::from).chain(test.arguments.clone()));
+        let command = pytest::command(test.python.as_deref(), test.threads.unwrap_or(1), &arguments)?;
+        return Ok(vec![Place::Pytest(command)]);
+    }
     let here = [PathBuf::from(".")];
     let mut places: Vec<Place> = Vec::new();
     places.extend(test.command.as_deref().map(command::place).transpose()?);
@@ -314,7 +337,7 @@ impl TestOptions {
         let mut found = discovery.finish();
         // A test command has had the standard input itself.
         let stdin = match places {
-            [Place::Command(..)] => Vec::new(),
+            [Place::Command(..) | Place::Pytest(_)] => Vec::new(),
             _ => stdin::capture(self.runs.stdin.as_deref()).map_err(Refusal::Failed)?,
         };
         found
@@ -395,6 +418,10 @@ impl TestOptions {
                 discovery.add_executable(program.clone());
                 program.file.parent().unwrap_or(&program.directory)
             }
+            Place::Pytest(command) => {
+                pytest::discover(command, discovery)?;
+                &command.directory
+            }
             Place::Command(name, shell) => {
                 self.add_command(name, shell, discovery, options)?;
                 &shell.directory
@@ -416,7 +443,12 @@ fn settings(test: &test_case::Test, config: &Config, command_line: &Scope, optio
     let named = command_line.effort.or(own.effort).or(config.defaults.effort);
     let budget = command_line.budget.or(own.budget).or(config.defaults.budget);
     let or_default = |usual| budget.unwrap_or(deadheat_campaign::options::default_budget(named, usual));
-    let (budget, scenario_budget) = (or_default(DEFAULT_BUDGET), or_default(DEFAULT_SCENARIO_BUDGET));
+    let usual = if test.program.is_python() {
+        DEFAULT_PYTHON_BUDGET
+    } else {
+        DEFAULT_BUDGET
+    };
+    let (budget, scenario_budget) = (or_default(usual), or_default(DEFAULT_SCENARIO_BUDGET));
     let required = command_line
         .require_exhaustive
         .or(own.require_exhaustive)

@@ -1,7 +1,7 @@
 //! `verify`: whether a rebuilt program still has a stored finding.
 
-use super::arguments::{Completeness, Oracles, Runs};
-use super::hunting::{self, Refusal};
+use super::arguments::groups::{Completeness, Oracles, Runs};
+use super::refusal::Refusal;
 use super::{duration, output, replay};
 use clap::{Args, FromArgMatches};
 use deadheat_campaign::confirm::{Oracle, Program};
@@ -124,7 +124,7 @@ fn options(arguments: &Verify, store: PathBuf) -> Result<Options, Refusal> {
             check: arguments.oracles.check.clone(),
             same_output: arguments.oracles.expect_output.is_some(),
         },
-        ..hunting::options(Extent::Hunt, Some(arguments.budget), &runs, arguments.quiet)?
+        ..super::hunting::options(Extent::Hunt, Some(arguments.budget), &runs, arguments.quiet)?
     };
     arguments.completeness.apply(&mut options, None);
     Ok(options)

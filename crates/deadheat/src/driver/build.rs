@@ -12,7 +12,8 @@ use std::process::{Command, ExitCode, ExitStatus};
 use super::compiler::Compiler;
 use super::frontend::Frontend;
 use super::installation::{self, Parts};
-use super::{Language, build_summary, log};
+use super::language::Language;
+use super::{build_summary, log, python_build};
 
 /// Runs a build command and says what the drivers did in it. The exit status is the command's.
 pub fn build(command: &[OsString]) -> ExitCode {
@@ -51,6 +52,10 @@ pub fn build(command: &[OsString]) -> ExitCode {
         }
         build.env(name, value);
     }
+    let is_python = python_build::is_packager(command) && !only_bitcode;
+    if is_python {
+        build.envs(super::rust::cargo::variables().unwrap_or_default());
+    }
     if let Some(log) = &log {
         build.env(log::VARIABLE, log.path());
     }
@@ -60,7 +65,9 @@ pub fn build(command: &[OsString]) -> ExitCode {
     match build.status() {
         Ok(status) => {
             if let Some(log) = &log {
-                let told = build_summary::told(&log::read(log.path()), program, status, only_bitcode);
+                let entries = log::read(log.path());
+                let of_package = python_build::summary(&entries).filter(|_| is_python && status.success());
+                let told = of_package.unwrap_or_else(|| build_summary::told(&entries, program, status, only_bitcode));
                 told.iter().for_each(|line| eprintln!("deadheat build: {line}"));
             }
             exit_code(status)

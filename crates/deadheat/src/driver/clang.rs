@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use object::{Object, ObjectSection, ReadCache};
 
-use super::DriverError;
+use super::error::DriverError;
 use super::installation::which_other;
 
 /// The version of LLVM that the installed pass and worker are built for.

@@ -5,7 +5,7 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
-use super::Language;
+use super::language::Language;
 use super::frontend::Frontend;
 use super::option_table::takes_next_word;
 

@@ -3,8 +3,10 @@
 use std::path::PathBuf;
 
 use super::clang::Clang;
+use super::error::DriverError;
 use super::frontend::Frontend;
-use super::{DriverError, Language, llvm_parts};
+use super::language::Language;
+use super::llvm_parts;
 
 /// How code is compiled.
 #[derive(Debug)]

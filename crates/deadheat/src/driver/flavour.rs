@@ -26,7 +26,8 @@ use super::command_line::{Argument, CommandLine, Content};
 use super::installation::{self, Parts};
 use super::link_record::{self, InputKind, LinkInput, LinkRecord};
 use super::rust::standard_library::Library;
-use super::{DriverError, Language};
+use super::error::DriverError;
+use super::language::Language;
 
 /// Name of the section with bitcode, and what each piece begins with (`deadheat_wire::object`).
 const BITCODE: &str = ".dh.bc";

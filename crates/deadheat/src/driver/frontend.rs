@@ -7,7 +7,8 @@
 //! `__tsan_memcpy`; a header of ours gives these names to gcc, too.
 
 use super::installation::{self, Parts};
-use super::{DriverError, Language};
+use super::error::DriverError;
+use super::language::Language;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;

@@ -1,7 +1,8 @@
 //! `-fsanitize-ignorelist`: the lists of a command line, in the encoding that clang reads.
 
+use super::cache;
 use super::command_line::{Argument, CommandLine};
-use super::{DriverError, cache};
+use super::error::DriverError;
 use deadheat_campaign::report::text_file;
 use std::path::Path;
 

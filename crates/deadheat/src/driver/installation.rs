@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-use super::DriverError;
+use super::error::DriverError;
 
 /// The parts that compiled programs need, in `lib/deadheat`.
 #[derive(Clone, Debug, PartialEq, Eq)]

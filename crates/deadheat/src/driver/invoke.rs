@@ -23,7 +23,9 @@ use super::link_record::LinkRecord;
 use super::linker;
 use super::log::{self, Entry};
 use super::plan::{self, Output, Plan};
-use super::{DriverError, Language, ignorelist, prefix_map, response_file, thread_sanitizer};
+use super::error::DriverError;
+use super::{ignorelist, prefix_map, response_file, thread_sanitizer};
+use super::language::Language;
 
 const TUNABLES: &str = "GLIBC_TUNABLES";
 /// Huge pages and larger free lists save clang a tenth of its time on instrumented code.

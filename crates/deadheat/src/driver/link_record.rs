@@ -18,7 +18,7 @@ use object::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::Language;
+use super::language::Language;
 use super::command_line::{Argument, CommandLine, Content};
 use super::rust::standard_library::Library;
 

@@ -9,17 +9,19 @@
 
 mod build;
 mod build_summary;
-mod cache;
+pub mod cache;
 pub mod clang;
 pub mod command_line;
 pub mod compiler;
 mod embedded;
+mod error;
 pub mod flavour;
 pub mod frontend;
 mod gcc_only;
 mod ignorelist;
 pub mod installation;
 mod invoke;
+mod language;
 mod link_inputs;
 pub mod link_record;
 pub mod linker;
@@ -28,6 +30,7 @@ mod log;
 mod option_table;
 pub mod plan;
 mod prefix_map;
+mod python_build;
 mod response_file;
 pub mod rust;
 mod sanitizers;
@@ -38,50 +41,13 @@ mod thread_sanitizer;
 mod unseen_code;
 mod unseen_regions;
 
+pub use error::DriverError;
+pub use language::Language;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 pub use build::{build, variables as build_variables};
-
-/// What the driver was called to compile by default; file names and `-x` override it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Language {
-    /// `cc`: C, linked against the C library.
-    C,
-    /// `c++`: `.c` too is C++, linked against the C++ library.
-    Cxx,
-}
-
-/// Why a driver could not do its work; the text tells the user what to do.
-#[derive(Debug, thiserror::Error)]
-pub enum DriverError {
-    /// No compiler to call.
-    #[error("{0}")]
-    NoClang(String),
-    /// No Rust compiler to call, or not one that the plugin fits.
-    #[error("{0}")]
-    NoRustc(String),
-    /// A part of deadheat itself is missing.
-    #[error("{name} is not in {directory}: install deadheat (make install), or name its lib/deadheat by DEADHEAT_LIB", directory = directory.display())]
-    PartMissing {
-        /// File name of the part.
-        name: &'static str,
-        /// Where it was looked for.
-        directory: PathBuf,
-    },
-    /// The command line asks for what cannot be combined with deadheat.
-    #[error("{0}")]
-    Refused(String),
-    /// The compiler could not be started.
-    #[error("cannot run {program}: {source}", program = program.display())]
-    Start {
-        /// The program that was to be run.
-        program: PathBuf,
-        /// What the system said.
-        source: std::io::Error,
-    },
-}
 
 /// The names by which a driver may be called, as the last part of `argv[0]`.
 fn language_of_name(name: &str) -> Option<Language> {
@@ -147,6 +113,11 @@ pub fn tool(arguments: &[OsString]) -> Option<(Tool, &[OsString])> {
         "cargo" => Some((Tool::Cargo, &arguments[2..])),
         _ => None,
     }
+}
+
+/// The C compiler behind the drivers.
+pub fn uninstrumented_compiler() -> Result<PathBuf, DriverError> {
+    Ok(compiler::Compiler::for_questions(frontend::Frontend::Pass, Language::C)?.program)
 }
 
 /// Compiles: replaces this process by clang, or says why not. Compilers fail with status 1.

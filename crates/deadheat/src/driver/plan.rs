@@ -15,7 +15,9 @@ use super::command_line::{Argument, CommandLine, Content, Input, Stage};
 use super::frontend::Frontend;
 use super::gcc_only::is_gcc_only;
 use super::installation::Parts;
-use super::{DriverError, Language, sanitizers, target, thread_sanitizer};
+use super::error::DriverError;
+use super::{sanitizers, target, thread_sanitizer};
+use super::language::Language;
 
 /// What to run.
 #[derive(Clone, Debug, PartialEq, Eq)]

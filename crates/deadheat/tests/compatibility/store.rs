@@ -3,7 +3,7 @@
 use crate::programs::Place;
 use crate::release::{DATABASE, Release, SOURCE, assert_contains, read_json};
 use deadheat_campaign::Store;
-use deadheat_campaign::explore::KeptExploration;
+use deadheat_campaign::explore::kept::KeptExploration;
 use rusqlite::Connection;
 use rusqlite::types::Value;
 use serde::Serialize;

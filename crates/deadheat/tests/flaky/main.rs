@@ -3,9 +3,7 @@
 #[path = "../programs/mod.rs"]
 mod programs;
 
-use programs::{Place, text};
-use std::path::Path;
-use std::process::{Command, Stdio};
+use programs::{Place, guide};
 
 fn assert_has(report: &str, parts: &[&str]) {
     for part in parts {
@@ -21,21 +19,7 @@ fn flaky(place: &Place, program: &str, message: &str) -> (i32, String) {
 fn the_guide_leads_to_a_verified_fix() {
     let place = Place::new("flaky-guide");
     place.write("jobs_test.cpp", include_str!("../../../../examples/jobs_test.cpp"));
-    let blocks = include_str!("../../../../docs/flaky.md").split("```sh\n").skip(1);
-    let script: String = blocks.filter_map(|block| block.split("```").next()).collect();
-    let tool = place.tool(&[]);
-    let directory = Path::new(tool.get_program()).parent().unwrap();
-    let path = format!("{}:{}", directory.display(), std::env::var("PATH").unwrap());
-    let mut shell = Command::new("sh");
-    shell.envs(tool.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    shell.args(["-ec", &script]).env("PATH", path);
-    let output = shell
-        .current_dir(place.join("."))
-        .stdin(Stdio::null())
-        .output()
-        .unwrap();
-    let printed = text(&output);
-    assert!(output.status.success(), "{printed}");
+    let printed = guide::run(&place, &guide::script(include_str!("../../../../docs/flaky.md")));
     assert_has(
         &printed,
         &[

@@ -2,6 +2,8 @@
 // Each test program uses a part of this.
 #![allow(dead_code)]
 
+pub mod guide;
+
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 

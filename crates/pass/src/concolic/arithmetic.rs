@@ -1,6 +1,6 @@
 //! Operations on values: the number of the result from those of the operands.
 
-use super::Concolic;
+use super::builder::Concolic;
 use crate::ir::{self, Value, llvm};
 use crate::shim;
 use deadheat_wire::trace::op;

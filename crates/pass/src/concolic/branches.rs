@@ -4,7 +4,8 @@
 //! (not taken, taken), padded. The section is writable: a branch counts its side, up to 255.
 
 use super::origin::{self, Origin};
-use super::{Concolic, slots};
+use super::builder::Concolic;
+use super::slots;
 use crate::debug_location;
 use crate::ir::{self, Ir, Value, c_string, llvm};
 use crate::shim;

@@ -5,7 +5,7 @@
 //! (`crates/runtime/models`). What has none gets concrete arguments and gives a concrete result; memory that it
 //! writes is noticed by the values of the expressions there. Such a call is counted if it got input (`foreign`).
 
-use super::Concolic;
+use super::builder::Concolic;
 use super::branches::Branches;
 use super::slots::{self, ARGUMENTS};
 use crate::ir::{self, Ir, Value, c_string, llvm};

@@ -2,8 +2,9 @@
 //!
 //! Instrumented code takes its name out of the slots, so a name that is still there after the call is that of other code.
 
+use super::builder::Concolic;
 use super::origin::{self, Origin};
-use super::{Concolic, slots};
+use super::slots;
 use crate::ir::{self, Value, llvm};
 use crate::shim;
 use llvm_sys::LLVMIntPredicate::LLVMIntNE;

@@ -22,7 +22,7 @@ pub fn redirect(ir: &Ir) {
         for call in blocks.flat_map(ir::instructions) {
             if constant_format(call, function, position).is_some_and(|format| only_copies_text(&format)) {
                 let signature = llvm!(LLVMGetCalledFunctionType(call));
-                let model = super::runtime_function(ir, &format!("dh_model_{name}"), signature);
+                let model = super::builder::runtime_function(ir, &format!("dh_model_{name}"), signature);
                 // The callee is the last operand.
                 llvm!(LLVMSetOperand(call, LLVMGetNumOperands(call) as u32 - 1, model));
             }

@@ -1,6 +1,6 @@
 //! One function: entry, blocks in reverse postorder, φ-nodes last.
 
-use super::Concolic;
+use super::builder::Concolic;
 use super::branches::{self, Branches};
 use super::calls::is_must_tail;
 use super::flow::Flow;
@@ -193,7 +193,7 @@ impl Concolic<'_> {
     fn replaced(&self, parameter: Value, model: &str, arguments: &[Value]) -> Value {
         let types: Vec<_> = arguments.iter().map(|a| ir::type_of(*a)).collect();
         let ty = self.ir.function_type(ir::type_of(parameter), &types);
-        let callee = super::runtime_function(self.ir, model, ty);
+        let callee = super::builder::runtime_function(self.ir, model, ty);
         let mut words = arguments.to_vec();
         llvm!({
             let call = LLVMBuildCall2(

@@ -26,7 +26,7 @@ pub fn make_collide(ir: &Ir, function: Value) {
         return;
     }
     let ty = ir.function_type(ir.i64, &[ir.i64]);
-    let callee = super::runtime_function(ir, "dh_sym_hash", ty);
+    let callee = super::builder::runtime_function(ir, "dh_sym_hash", ty);
     for block in ir::blocks(function) {
         let end = llvm!(LLVMGetBasicBlockTerminator(block));
         if ir::opcode(end) == LLVMRet && !super::calls::is_must_tail(llvm!(LLVMGetPreviousInstruction(end))) {

@@ -1,6 +1,6 @@
 //! Loads, stores and atomics: tags are tested inline, the rest is the runtime's.
 
-use super::Concolic;
+use super::builder::Concolic;
 use super::arithmetic::test;
 use crate::ir::{self, Value, llvm};
 use deadheat_wire::trace::op;

@@ -3,7 +3,7 @@
 //!
 //! `cpp/plain_loops.cc` makes the copies, and leaves two kinds of placeholder calls that are replaced here.
 
-use super::Concolic;
+use super::builder::Concolic;
 use crate::ir::{self, Ir, Value, llvm};
 use llvm_sys::LLVMIntPredicate::{LLVMIntEQ, LLVMIntULT};
 use llvm_sys::LLVMOpcode::LLVMCall;

@@ -10,7 +10,7 @@
 //! functions of the C library that [`Asked`] knows it is not: what they do hangs on their arguments and on what was
 //! asked before, which the runtime keeps as a hash.
 
-use super::Concolic;
+use super::builder::Concolic;
 use super::branches::Branches;
 use super::calls;
 use super::slots;
@@ -28,13 +28,13 @@ pub fn wanted() -> bool {
 
 /// Brings what functions keep into memory.
 pub fn prepare(module: LLVMModuleRef) {
-    super::run_passes(module, c"function(lower-switch)");
+    super::builder::run_passes(module, c"function(lower-switch)");
     for function in ir::functions(module) {
         if llvm!(LLVMIsDeclaration(function)) == 0 {
             llvm!(shim::dh_split_at_calls(function));
         }
     }
-    super::run_passes(module, c"function(reg2mem)");
+    super::builder::run_passes(module, c"function(reg2mem)");
 }
 
 /// What is known of a function without instrumentation.

@@ -4,7 +4,7 @@ use super::{Hint, tested, untested};
 use crate::finding::{Access, Finding, Frame, Lock};
 use crate::frame::is_same_place;
 use crate::text::who;
-use crate::words;
+use crate::{dependency, words};
 use deadheat_model::AccessKind;
 use std::collections::BTreeSet;
 
@@ -15,6 +15,15 @@ fn place(access: &Access) -> String {
 
 /// The remedy of a race.
 pub(super) fn hint(finding: &Finding, first: &Access, second: &Access, others: &[&Finding]) -> Hint {
+    if let Some(frame) = [first, second]
+        .iter()
+        .find_map(|access| dependency::statement_in_crate(&access.stack))
+    {
+        let function = dependency::function(frame);
+        return untested(format!(
+            "the race is inside {function}; unless unsafe code of yours shares the object, the bug is in that crate"
+        ));
+    }
     let failing = finding.orders.first().filter(|_| finding.harm.is_some());
     // A failure is attributed to a race only if the other order passes, so that order was enforced by a run.
     let early = failing.and_then(|order| [first, second].into_iter().find(|access| access.role == order.first));

@@ -104,6 +104,7 @@ pub fn report() -> Report {
     ];
     race.object = Some(Object {
         source: None,
+        python_type: None,
         kind: "global".into(),
         name: Some("account[3].balance".into()),
         size: 64,

@@ -58,9 +58,10 @@ pub fn arrives(t: &Thread, next: &Operation) {
 #[cold]
 fn note(t: &Thread, next: &Operation) {
     let (address, is_atomic, writes) = match *next {
-        Operation::Acquire(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, lock) => {
-            (lock.address, false, true)
-        }
+        Operation::Acquire(
+            ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock,
+            lock,
+        ) => (lock.address, false, true),
         Operation::Atomic(access) => (access.bytes.start, true, access.kind.writes()),
         _ => return,
     };

@@ -296,7 +296,7 @@ pub fn coming(t: &Thread, wait: Wait, usual: Operation) -> Operation {
 pub fn refreshed(t: &Thread, part: CyclePart) -> Operation {
     let address = part.object.address;
     let wait = match part.kind {
-        ObjectKind::Mutex | ObjectKind::SpinLock => Wait::Lock(part.kind, address),
+        ObjectKind::Mutex | ObjectKind::SpinLock | ObjectKind::PythonLock => Wait::Lock(part.kind, address),
         ObjectKind::RwLock => Wait::WriteLock(address),
         ObjectKind::Semaphore => Wait::Semaphore(address),
         ObjectKind::Thread => Wait::Join(ThreadId(address as u32)),

@@ -341,10 +341,11 @@ pub fn destroyed(addr: u64, len: u64) {
 
 /// The same; `freed` tells that the running thread frees the memory.
 fn gone(addr: u64, len: u64, freed: bool) {
-    const KINDS: [ObjectKind; 9] = [
+    const KINDS: [ObjectKind; 10] = [
         ObjectKind::Mutex,
         ObjectKind::RwLock,
         ObjectKind::SpinLock,
+        ObjectKind::PythonLock,
         ObjectKind::Condition,
         ObjectKind::Barrier,
         ObjectKind::Semaphore,

@@ -152,8 +152,8 @@ pub fn comes(t: &Thread, next: &Operation) {
 fn arrives(t: &Thread, next: &Operation) {
     match *next {
         // Who gets a lock counts, not who waits for it.
-        Operation::Acquire(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, _)
-        | Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, _) => {}
+        Operation::Acquire(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock, _)
+        | Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock, _) => {}
         Operation::Acquire(kind, _) | Operation::Release(kind, _) if is_inside_openmp(t, kind) => {}
         Operation::Acquire(kind, object) => note(t, object.address, t.place(), 1 << 8 | kind as u64),
         Operation::Release(kind, object) => note(t, object.address, t.place(), 2 << 8 | kind as u64),

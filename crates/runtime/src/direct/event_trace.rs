@@ -142,6 +142,10 @@ fn push(
     object: Option<(deadheat_model::ObjectKind, deadheat_model::ObjectId)>,
     access: Option<deadheat_model::Access>,
 ) {
+    // A Python program's steps are counted from its first thread on.
+    if crate::base::python::is_on() && settings::in_start_up() {
+        return;
+    }
     meeting::stop_if(|at| at == StopAt::Step(family::name(), t.id, step));
     let trace = &*TRACE;
     trace.count.update(|old| old + 1);

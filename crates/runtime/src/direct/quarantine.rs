@@ -53,6 +53,8 @@ const RECORDS: usize = 32;
 struct Quarantine {
     poison: bool,
     queues: Queues,
+    /// The blocks of another allocator, which decides how long they are kept.
+    foreign: BTreeMap<u64, Kept>,
     /// The kept blocks by their starts, with their ends; no two overlap.
     by_start: BTreeMap<u64, u64>,
     /// Number of the next block.
@@ -68,6 +70,7 @@ struct Quarantine {
 static QUARANTINE: Held<Quarantine> = Held::new(Quarantine {
     poison: false,
     queues: Queues::new(),
+    foreign: BTreeMap::new(),
     by_start: BTreeMap::new(),
     next: 0,
     lines: Vec::new(),
@@ -201,6 +204,32 @@ pub fn keep(start: u64, len: u64, mut give_back: impl FnMut(u64)) -> bool {
     true
 }
 
+/// Another allocator keeps this freed block from reuse. Returns the word with which it is to overwrite it.
+pub fn keep_foreign(start: u64, len: u64) -> u64 {
+    if !on() {
+        return POISON + MIDDLE;
+    }
+    let flagged = freed_accesses::flag(start, len);
+    let mut quarantine = QUARANTINE.borrow_mut();
+    let (end, number) = (start + len, quarantine.next);
+    let block = Kept { start, end, number, flagged };
+    quarantine.next = number.wrapping_add(1);
+    quarantine.foreign.insert(start, block);
+    quarantine.by_start.insert(start, end);
+    quarantine.count(block, u32::wrapping_add);
+    POISON + u64::from(number) * SPAN + MIDDLE
+}
+
+/// That allocator may reuse the block.
+pub fn release_foreign(start: u64) {
+    let quarantine = &mut *QUARANTINE.borrow_mut();
+    if let Some(block) = quarantine.foreign.remove(&start) {
+        quarantine.by_start.remove(&start);
+        quarantine.count(block, u32::wrapping_sub);
+        freed_accesses::unflag(start, block.flagged);
+    }
+}
+
 /// The running thread has allocated this block. Returns a kept one of its size that now goes back to the allocator.
 #[inline(always)]
 pub fn exchange(allocated: u64) -> Option<u64> {
@@ -268,7 +297,9 @@ impl Quarantine {
     /// The kept block from which this address was read.
     fn named_by(&self, address: u64) -> Option<Kept> {
         let number = address.checked_sub(POISON)? / SPAN;
-        self.queues.numbered(u16::try_from(number).ok()?)
+        let number = u16::try_from(number).ok()?;
+        let foreign = || self.foreign.values().find(|block| block.number == number).copied();
+        self.queues.numbered(number).or_else(foreign)
     }
 
     fn tell(&mut self, freed_use: FreedUse) {

@@ -90,6 +90,11 @@ pub unsafe fn wait_on(t: &Thread, c: u64, m: u64, deadline: Option<u64>) -> c_in
     let Some(deadline) = deadline else { return libc::EINVAL };
     // SAFETY: the caller's condition variable and mutex.
     unsafe {
+        if c == crate::base::python::INTERPRETER.get().gil_condition && c != 0 {
+            let count = mutex::unlock(t, m, Some(c)).unwrap_or(1);
+            super::python::gil::wait_until_free(t);
+            return mutex::lock(t, m, NEVER, count.max(1));
+        }
         if !mutex::may_wait_with(t, m) {
             return libc::EPERM;
         }

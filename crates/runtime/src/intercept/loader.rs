@@ -68,6 +68,7 @@ fn inside<R>(t: &Thread, call: impl FnOnce() -> R) -> R {
 fn rescan() {
     let images = images::loaded();
     crate::events::libraries_loaded(&images);
+    crate::memory::heap::forget_freed(&images::extents());
     super::new_delete::rebind();
     usage::relative_libraries();
     registration::attach_all();
@@ -75,8 +76,11 @@ fn rescan() {
     let opaque = crate::base::system_libraries::opaque(&images);
     unseen::add_libraries(&images, &opaque);
     for library in opaque {
-        let why = "it was not built with deadheat".into();
-        report::write(&Record::Notice(Notice::Unwatched { library, why }));
+        // One note covers all libraries of a Python program.
+        if !crate::base::python::is_on() {
+            let why = "it was not built with deadheat".into();
+            report::write(&Record::Notice(Notice::Unwatched { library, why }));
+        }
         crate::os::inside::unseen_code();
     }
     state::progress();

@@ -55,6 +55,7 @@ pub mod mutex_entry;
 pub mod new_delete;
 mod openmp;
 pub mod poll;
+mod python;
 pub mod read_write;
 mod rust_allocator;
 mod sanitizer_calls;

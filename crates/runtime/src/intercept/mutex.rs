@@ -306,6 +306,7 @@ unsafe fn gives(mutex: *mut c_void, frame: Frame) -> c_int {
             return real!(pthread_mutex_unlock: fn(*mut c_void) -> c_int)(mutex);
         };
         t.frame.set(frame);
+        super::python::gil::before_unlock(t, mutex as u64);
         point(Operation::Release(ObjectKind::Mutex, objects::object(mutex as u64)));
         let result = unlock(t, mutex as u64, None);
         point(Operation::Continue);

@@ -299,6 +299,18 @@ pub fn containing(address: u64) -> Option<Memory> {
     })
 }
 
+/// Forgets the freed blocks that overlap these ranges. A large block is unmapped when it is freed, and a library may be loaded there.
+pub fn forget_freed(ranges: &[Range<u64>]) {
+    let heap = &mut *HEAP.borrow_mut();
+    heap.settle();
+    let blocks = &mut heap.blocks;
+    heap.large.retain(|start| {
+        let overlaps = |block: &Block| ranges.iter().any(|range| range.start < start + block.size && *start < range.end);
+        let is_gone = blocks.get(start).is_some_and(|block| block.freed.is_some() && overlaps(block));
+        !is_gone || blocks.remove(start).is_none()
+    });
+}
+
 /// Blocks that were not kept for want of room.
 pub fn dropped() -> u64 {
     let heap = &mut *HEAP.borrow_mut();

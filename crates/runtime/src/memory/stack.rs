@@ -49,6 +49,9 @@ pub fn frames_by(
     mut visit: impl FnMut(Frame),
     mut read: impl FnMut(u64, u64),
 ) {
+    if crate::base::python::is_on() {
+        return crate::memory::python_frames::walk(at, exact, bounds, most, &mut visit);
+    }
     visit(at);
     for _ in 1..most {
         let Some(up) = unwind::up_by(at, exact, bounds, &mut read) else {

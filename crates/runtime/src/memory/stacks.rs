@@ -3,7 +3,8 @@
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
 use crate::base::held::Held;
-use crate::thread::Thread;
+use crate::base::python;
+use crate::thread::{Thread, table};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use deadheat_wire::record::Stack;
@@ -75,6 +76,9 @@ fn number_of_depth(at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> 
 
 #[inline(never)]
 fn walk_anew(slot: usize, at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> u32 {
+    if python::is_on() {
+        return of_python(at, exact, bounds, depth);
+    }
     let stacks = &mut *STACKS.borrow_mut();
     stacks.walks.resize_with(WALKS, || None);
     let mut walk = stacks.walks[slot].take().unwrap_or_default();
@@ -97,6 +101,17 @@ fn walk_anew(slot: usize, at: Frame, exact: bool, bounds: (u64, u64), depth: usi
     };
     stacks.walks[slot] = Some(walk);
     number
+}
+
+/// The C stack does not tell which lines of Python run, so these walks are not cached. An interpreter with one thread allocates too often to walk each time.
+fn of_python(at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> u32 {
+    let depth = if table::live() == 1 && python::is_internal(at.pc) { 1 } else { depth };
+    let (mut frames, mut count) = ([0; DEPTH], 0);
+    crate::memory::stack::frames(at, exact, bounds, depth, |frame| {
+        frames[count] = frame.pc;
+        count += 1;
+    });
+    STACKS.borrow_mut().intern(&frames[..count])
 }
 
 /// The number of the stack with which the running thread last left the program's code.

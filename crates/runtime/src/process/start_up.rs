@@ -21,6 +21,9 @@ use deadheat_model::ThreadId;
 pub fn before_thread(t: &Thread) {
     if settings::in_start_up() {
         checkpoint::serve(t);
+        if crate::base::python::is_on() {
+            token::restart(t);
+        }
         end();
     }
     if table::all().count() == 1 {

@@ -52,15 +52,32 @@ const UNFAIR: u32 = 64;
 /// Takes control: from now on interposers are at work. Returns the main thread's record.
 /// The schedule is `fifo` until [`follow`] is called.
 pub fn start(hang_yields: u64, ending: Ending) -> &'static Thread {
+    bound(hang_yields, ending);
     let s = scheduler();
-    s.ending.set(ending);
-    crate::sched::stall::start(ending);
     *s.policy.borrow_mut() = Some(AnyPolicy::from_plan(
         deadheat_schedule::Kind::Fifo { quantum: 0 },
         Default::default(),
     ));
-    s.hang.set(hang_yields.saturating_mul(YIELDS));
     table::start()
+}
+
+/// Sets when the run counts as stuck.
+pub fn bound(hang_yields: u64, ending: Ending) {
+    scheduler().ending.set(ending);
+    scheduler().hang.set(hang_yields.saturating_mul(YIELDS));
+    crate::sched::stall::start(ending);
+}
+
+/// The schedule begins here, with the only thread: nothing that it has done so far is counted or hashed.
+pub fn restart(t: &Thread) {
+    let s = scheduler();
+    progress();
+    s.step.set(0);
+    s.picks.set(0);
+    t.since.set(0);
+    t.points.set(0);
+    t.idle_calls.set(0);
+    s.trail.restart();
 }
 
 /// This policy decides from now on.
@@ -100,6 +117,10 @@ fn offer_any(t: &Thread, next: Operation) {
 /// [`point`] for a caller that has its thread. Returns false if another thread or a signal handler ran meanwhile.
 #[inline(always)]
 pub fn offer(t: &Thread, next: Operation) -> bool {
+    // How many calls a Python interpreter makes depends on its caches, and a replay must not.
+    if crate::base::python::is_interpreter(t.frame.get().pc) {
+        return true;
+    }
     scheduler().comes(t, &next);
     let hash = scheduler().trail.hash.get();
     if matches!(next, Operation::Atomic(access) if access.kind == SiteKind::AtomicStore) {

@@ -83,6 +83,7 @@ impl Wait {
         unsafe {
             match self {
                 Wait::None => true,
+                Wait::Lock(ObjectKind::PythonLock, a) => (a as *const u8).read_volatile() & 1 == 0,
                 Wait::Lock(kind, a) => {
                     let free = word(a).load(Relaxed) == 0;
                     free || thread.shared.get() && kind == ObjectKind::Mutex && crate::thread::lock_words::owner_died(a)

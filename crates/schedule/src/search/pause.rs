@@ -6,6 +6,7 @@
 
 use super::Pending;
 use super::edges::{Test, Touch};
+use crate::held_back::{BOUNDED_SPIN, VAIN_SPINS};
 use crate::{Cause, Question, Rng};
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
@@ -68,6 +69,8 @@ pub(super) struct Pauses {
     points_left: u64,
     yields_left: u64,
     sleeps_left: u32,
+    /// The pauses that yields have ended.
+    vain_spins: u32,
 }
 
 impl Pauses {
@@ -81,6 +84,7 @@ impl Pauses {
             points_left: reversals.patience.0.saturating_add(EXTRA_POINTS),
             yields_left: reversals.patience.1.saturating_add(EXTRA_YIELDS),
             sleeps_left: SLEEPS_PER_RUN,
+            vain_spins: 0,
         }
     }
 
@@ -171,7 +175,9 @@ impl Pauses {
             return over(Test::Reversed);
         }
         pause.yields += u64::from(q.cause.gives_way());
-        if pause.yields > FREE_YIELDS + self.yields_left {
+        let may_be_bounded = q.cause != Cause::Spin && self.vain_spins < VAIN_SPINS;
+        if pause.yields > FREE_YIELDS + self.yields_left + if may_be_bounded { BOUNDED_SPIN } else { 0 } {
+            self.vain_spins = self.vain_spins.saturating_add(1);
             return over(Self::gave_up(self.yields_left));
         }
         if self.is_overdue(pause, q.step) {

@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::bench::kernel::Kernel;
 use crate::bench::table::median;
-use crate::bench::{KERNELS, Mode, Role};
+use crate::bench::modes::{KERNELS, Mode, Role};
 use crate::{Outcome, layout};
 
 const ROUNDS: usize = 3;

@@ -6,39 +6,19 @@
 //! without exploration.
 
 use super::Explorer;
+use super::queue::MAX_INPUTS;
 use crate::options::{Extent, HuntError};
 use crate::program::explored_input::told;
 use crate::source::{Item, Source, Summary, Task};
 use crate::store::Store;
 use deadheat_report::notice::{InputsNotice, Loss};
-use deadheat_report::{Finding, Remaining, Stop};
+use deadheat_report::{Remaining, Stop};
 
-/// Maximum inputs with new candidates that one session hunts with.
-pub(super) const MAX_INPUTS: usize = 64;
 /// Random schedules for an explored input whose run woke no waiting thread. Others get the usual number, because a lost
 /// wakeup may be rare.
 const WALKS: u32 = 40;
 /// A hunt in the first half of the budget gets 1/N of the remaining budget.
 const EARLY_HUNT_DIVISOR: u32 = 8;
-
-/// How far the explorer's lists of inputs and failures have been handed to the session.
-#[derive(Default)]
-pub(super) struct Queue {
-    /// Whether the exploration itself has ended.
-    is_explored: bool,
-    /// Whether it has ended because nothing was left.
-    is_exhausted: bool,
-    /// Entries of `Explorer::hunted` that were yielded.
-    pub yielded: usize,
-    /// Inputs with new candidates beyond [`MAX_INPUTS`].
-    dropped: usize,
-    /// Entries of `Explorer::bad` that were run again.
-    pub examined: usize,
-    /// Those that did not fail again.
-    pub unrepeated: u64,
-    /// Those that did, until they are yielded.
-    pub findings: Vec<Finding>,
-}
 
 impl Explorer<'_> {
     /// Stores the exploration and decides which inputs still need a hunt.

@@ -3,11 +3,9 @@
 //! The runtime finds the latter, and tells their names. A run gets changed files in its own file system, so where runs
 //! share theirs no file is input; nor is one where a command prepares each run, since what it writes is not known here.
 
-use super::Explorer;
 use crate::program::input::hash_file;
 use deadheat_confirm::{Isolation, Program};
-use deadheat_wire::trace::source;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -96,15 +94,4 @@ pub(super) type Hashes = Vec<(Vec<u8>, Option<u64>)>;
 pub(super) fn hashes<'a>(names: impl Iterator<Item = &'a Vec<u8>>, directory: &Path) -> Hashes {
     let hash = |name: &Vec<u8>| hash_file(&directory.join(OsStr::from_bytes(name))).ok();
     names.map(|name| (name.clone(), hash(name))).collect()
-}
-
-impl Explorer<'_> {
-    /// Names of the files that runs took as input.
-    pub(super) fn files_read(&self) -> BTreeSet<&Vec<u8>> {
-        let names: BTreeMap<&u32, &Vec<u8>> = self.inputs.iter().flat_map(|i| &i.path.names).collect();
-        let files = names
-            .into_iter()
-            .filter(|(number, _)| source::split(**number).0 == source::FILE);
-        files.map(|(_, name)| name).collect()
-    }
 }

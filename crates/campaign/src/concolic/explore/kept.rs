@@ -172,7 +172,7 @@ impl Explorer<'_> {
         let parents = self.search.parents(&untried);
         let bad = self.bad.iter().map(|(number, ..)| *number);
         // One more than can be hunted keeps the result incomplete.
-        let unhunted = self.unhunted().into_iter().take(super::hunting::MAX_INPUTS + 1);
+        let unhunted = self.unhunted().into_iter().take(super::queue::MAX_INPUTS + 1);
         let looked_at: Vec<usize> = bad.chain(self.undetected.iter().copied()).chain(unhunted).collect();
         let mut numbers: Vec<usize> = parents.iter().map(|p| *p as usize).collect();
         numbers.extend(self.hunted.iter().chain(&looked_at));

@@ -4,6 +4,7 @@
 //! A batch is made before any of it runs, and taken in by number. Its size does not depend on how many runs are done
 //! side by side, so neither does what an exploration comes to.
 
+use std::collections::BTreeMap;
 use super::input_files::InputFiles;
 use super::{Exploration, Explored, Explorer, SUSPECTED_HANG};
 use crate::findings::describe::Names;
@@ -478,4 +479,15 @@ pub(super) fn side_by_side<T: Sync, R: Send>(items: &[T], jobs: usize, work: imp
     });
     done.sort_by_key(|(n, _)| *n);
     done.into_iter().map(|(_, result)| result).collect()
+}
+
+impl Explorer<'_> {
+    /// Names of the files that runs took as input.
+    pub(super) fn files_read(&self) -> BTreeSet<&Vec<u8>> {
+        let names: BTreeMap<&u32, &Vec<u8>> = self.inputs.iter().flat_map(|i| &i.path.names).collect();
+        let files = names
+            .into_iter()
+            .filter(|(number, _)| source::split(**number).0 == source::FILE);
+        files.map(|(_, name)| name).collect()
+    }
 }

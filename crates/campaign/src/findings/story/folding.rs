@@ -141,6 +141,6 @@ fn may_be_in_lock(step: &Step) -> bool {
     step.access.is_some_and(|access| access.kind.is_atomic())
         || matches!(
             step.object,
-            Some((Mutex | RwLock | SpinLock | LockWord | Futex | Semaphore, _))
+            Some((Mutex | RwLock | SpinLock | PythonLock | LockWord | Futex | Semaphore, _))
         )
 }

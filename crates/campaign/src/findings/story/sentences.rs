@@ -121,9 +121,13 @@ fn of_step(step: &Step, is_wait: bool, described: &mut Described<'_>) -> Sentenc
 fn verb(step: StepKind, object: ObjectKind) -> (&'static str, Option<Effect>) {
     use ObjectKind::*;
     match (step, object) {
-        (StepKind::Takes, Mutex | RwLock | SpinLock | LockWord | Stream) => ("locks", Some(Effect::Locks)),
-        (StepKind::Gives, Mutex | RwLock | SpinLock | LockWord | Stream) => ("unlocks", Some(Effect::Unlocks)),
+        (StepKind::Takes, Mutex | RwLock | SpinLock | PythonLock | LockWord | Stream) => ("locks", Some(Effect::Locks)),
+        (StepKind::Gives, Mutex | RwLock | SpinLock | PythonLock | LockWord | Stream) => {
+            ("unlocks", Some(Effect::Unlocks))
+        }
         (StepKind::Takes, Condition | Futex | Barrier) => ("starts to wait on", None),
+        (StepKind::Takes, PythonObject) => ("uses", None),
+        (StepKind::Gives, PythonObject) => ("changes or destroys", None),
         (StepKind::Takes, Thread) => ("joins", None),
         (StepKind::Takes, _) => ("acquires", None),
         (StepKind::Gives, Condition | Futex) => ("signals", Some(Effect::Signals)),

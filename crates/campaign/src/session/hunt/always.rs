@@ -1,6 +1,7 @@
 //! The bad end that every ordinary run comes to: a schedule's doing, or a crash that the program comes to by itself.
 
-use super::{Extent, Work};
+use crate::options::Extent;
+use super::work::Work;
 use crate::findings::bad_end;
 use crate::findings::describe::Names;
 use crate::predict::phase_one::PhaseOne;

@@ -3,8 +3,9 @@
 use super::always::AlwaysBad;
 use super::proving::Trials;
 use super::results::Judged;
-use super::{Extent, Hunt, HuntError, Work};
+use super::work::Work;
 use crate::findings::describe;
+use crate::options::{Extent, Hunt, HuntError};
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::allocation;
 use deadheat_confirm::candidate::Settled;
@@ -91,6 +92,24 @@ impl Work<'_> {
                 .filter(|count| *count > 0)
                 .map(Notice::FailuresNotSought),
         );
+        if self.stage.program.is_python() {
+            notices.retain(|notice| {
+                !matches!(
+                    notice,
+                    Notice::FixedRandomness
+                        | Notice::Limit(Limit::UninstrumentedLibraries(_) | Limit::UninstrumentedFiles(_))
+                )
+            });
+            let names = self
+                .baseline
+                .run
+                .records
+                .modules
+                .iter()
+                .skip(1)
+                .filter_map(|module| module.path.rsplit('/').next());
+            notices.push(Notice::PythonExtensions(names.map(String::from).collect()));
+        }
         // Whether the native run fails is luck, and says nothing new beside a proven failure.
         if !super::results::proven_ends(&self.state.failures, &trials.cases, &trials.rings).is_empty() {
             notices.retain(|notice| !matches!(notice, Notice::Baseline(BaselineNotice::NativeRunFails(_))));

@@ -1,8 +1,8 @@
 //! Makes the runs of the exhaustive search. A run that shows something becomes an ordinary schedule, and is judged like any other.
 
-use super::Work;
 use super::proving::Trials;
 use super::schedules::Edges;
+use super::work::Work;
 use crate::predict::detection::{Detection, Examined, Passes};
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::workers::Workers;

@@ -1,7 +1,7 @@
 //! The planner's input: facts about the program and the findings so far.
 
-use super::Work;
 use super::proving::Trials;
+use super::work::Work;
 use crate::predict::phase_one::PhaseOne;
 use crate::search::{summary, weak};
 use deadheat_model::Verdict;

@@ -2,7 +2,8 @@
 
 mod timing;
 
-use super::{Extent, Work};
+use super::work::Work;
+use crate::options::Extent;
 use crate::predict::phase_one::{Ending, PhaseOne};
 use deadheat_confirm::ends::stalled::is_stalled_failure;
 use deadheat_confirm::misuse::SeenMisuse;

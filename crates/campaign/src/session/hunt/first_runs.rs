@@ -1,8 +1,9 @@
 //! The first detection run and the baseline runs, and what they decide about all further runs.
 
 use super::executor::Executor;
-use super::{Extent, HuntError, Options, stopped};
+use super::stopped;
 use crate::options::PreviousRun;
+use crate::options::{Extent, HuntError, Options};
 use crate::predict::detection::{self, Detection, Examined, Passes};
 use crate::program::known_code;
 use crate::search::summary;
@@ -55,6 +56,9 @@ pub(in crate::session) fn first_detection(stage: &Stage) -> Result<Detection, Ru
 
 /// Refuses a host without instrumented code whose whole run has loaded none either.
 pub(in crate::session) fn require_sites(stage: &Stage, run: &Run) -> Result<(), deadheat_confirm::ProgramError> {
+    if stage.program.is_python() && run.records.modules.len() < 2 && Outcome::of(run) == Outcome::Exit(0) {
+        return Err(deadheat_confirm::ProgramError::NoExtension);
+    }
     match run.records.has_sites() || Outcome::of(run).inconclusive() || stage.program.check()?.has_sites {
         true => Ok(()),
         false => Err(deadheat_confirm::ProgramError::NoSites(stage.program.file.clone())),

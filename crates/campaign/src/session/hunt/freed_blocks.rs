@@ -2,7 +2,7 @@
 //!
 //! Runs of detection cannot list them. They have no quarantine, so the next allocation often hides the use.
 
-use super::Work;
+use super::work::Work;
 use crate::predict::phase_one::PhaseOne;
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::judge::Judge;

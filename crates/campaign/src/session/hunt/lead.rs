@@ -1,9 +1,9 @@
 //! The hunt of one scenario of a generated test.
 
-use super::Work;
 use super::proving::Trials;
 use super::results::Found;
 use super::schedules::Edges;
+use super::work::Work;
 use crate::findings::scenario;
 use crate::predict::detection::{Detection, Examined, Passes};
 use crate::predict::phase_one::PhaseOne;

@@ -1,7 +1,7 @@
 //! Minimises each finding as soon as its directed runs are finished, so that the end of the budget leaves no long trace.
 
-use super::Work;
 use super::proving::Trials;
+use super::work::Work;
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::minimisation::{self, Task, TaskKey};
 use crate::prove::workers::Workers;

@@ -4,8 +4,9 @@
 //! its callers, and its proof shows only one. A few more directed runs list the meetings of the others.
 
 use super::results::Found;
-use super::{Extent, Work};
+use super::work::Work;
 use crate::findings::describe::Names;
+use crate::options::Extent;
 use crate::predict::candidate::Candidate;
 use deadheat_confirm::Case;
 use deadheat_model::Verdict;

@@ -1,8 +1,9 @@
 //! The candidates of a hunt in the groups that share their directed runs, and those runs.
 
 use super::suspects::Suspects;
-use super::{Extent, Work};
+use super::work::Work;
 use crate::findings::describe::Names;
+use crate::options::Extent;
 use crate::predict::candidate::Candidate;
 use crate::predict::cause::{self, Order};
 use crate::predict::phase_one::PhaseOne;

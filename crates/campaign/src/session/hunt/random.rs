@@ -1,6 +1,6 @@
 //! Judges the runs without detection: a failure that the baseline lacks is repeated and kept.
 
-use super::Work;
+use super::work::Work;
 use crate::predict::phase_one::PhaseOne;
 use deadheat_confirm::ends::stalled::is_stalled_failure;
 use deadheat_confirm::{BadEnd, Outcome, Run, RunError};

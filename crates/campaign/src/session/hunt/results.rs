@@ -1,7 +1,9 @@
 //! From cases to a report: findings described, labelled, stored, and joined with what is known already.
 
 use super::suspects::Suspects;
-use super::{Extent, HandedOn, Hunt, Work};
+use crate::options::{Extent, Hunt};
+use crate::predict::earlier::HandedOn;
+use super::work::Work;
 use crate::findings::describe::Names;
 use crate::findings::{bad_end, identity};
 use crate::predict::candidate::{Candidate, Context};

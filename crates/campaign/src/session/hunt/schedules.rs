@@ -1,8 +1,8 @@
 //! Runs the work items that are one schedule each, in parallel, and takes their results in in order.
 
-use super::Work;
 use super::facts::FEW_STATEMENTS;
 use super::proving::Trials;
+use super::work::Work;
 use crate::predict::detection::{Detection, Examined, Passes};
 use crate::predict::phase_one::PhaseOne;
 use crate::program::hash::Fnv;

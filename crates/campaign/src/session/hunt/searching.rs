@@ -1,9 +1,10 @@
 //! Takes in what detection has seen, and proves its races at once.
 
 use super::schedules::Edges;
-use super::{Extent, Work};
+use super::work::Work;
 use crate::findings::bad_end;
 use crate::findings::describe::Names;
+use crate::options::Extent;
 use crate::predict::candidate::Candidate;
 use crate::predict::detection::Detection;
 use crate::predict::phase_one::PhaseOne;

@@ -1,6 +1,6 @@
 //! Whether earlier runs have changed what the program does, so that the hunt has not seen its usual behaviour.
 
-use super::Work;
+use super::work::Work;
 use deadheat_confirm::Isolation;
 use deadheat_confirm::records::Helpers;
 

@@ -3,7 +3,7 @@
 //! The runtime records each flagged granule, precise pair and observation at once, with the time. So the runs that follow
 //! a stopped one need to last only about that long, and a proof ends at its last observation.
 
-use super::Work;
+use super::work::Work;
 use crate::predict::detection::Detection;
 use crate::predict::phase_one::PhaseOne;
 use deadheat_confirm::{Baseline, Outcome, Run, RunError, Stage};

@@ -1,7 +1,8 @@
 //! What earlier hunts left in the store: suspicions to confirm, and how far each was tried.
 
 use super::results::Found;
-use super::{HuntError, Work};
+use crate::options::HuntError;
+use super::work::Work;
 use crate::findings::describe::Names;
 use crate::findings::identity;
 use crate::predict::candidate::Candidate;

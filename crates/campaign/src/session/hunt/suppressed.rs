@@ -1,7 +1,7 @@
 //! Suppressed findings are neither tried nor reported, and are counted by the rule that matched. A suppressed race is
 //! tried only if the hunt has a failure that it may have caused.
 
-use super::Work;
+use super::work::Work;
 use super::results::Found;
 use crate::findings::bad_end;
 use crate::findings::describe::Names;

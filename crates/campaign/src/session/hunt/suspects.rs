@@ -5,7 +5,7 @@
 //! pair, and is a candidate like any other from then on. Warnings that phase 1 predicted too are left to its candidates.
 //! What no run showed stays suspected, with how far it was tried.
 
-use super::Work;
+use super::work::Work;
 use crate::predict::candidate::Candidate;
 use crate::predict::cause::Order;
 use crate::predict::phase_one::PhaseOne;

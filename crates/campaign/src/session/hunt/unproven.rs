@@ -1,16 +1,21 @@
 //! What a hunt could not prove or search because of unseen code, so that none of it is dropped in silence.
 
-use super::Work;
+use super::work::Work;
 use crate::predict::candidate::Candidate;
 use crate::predict::phase_one::PhaseOne;
 use deadheat_confirm::Case;
 use deadheat_report::unproven::{DisabledSearch, SearchKind, Unproven};
+use deadheat_wire::python::INTERPRETER;
 use deadheat_wire::record::UnseenPlace;
 
 impl Work<'_> {
     /// Why a race that detection saw unordered is not proven. `None` for any other candidate.
     pub(super) fn unproven(&self, candidate: &Candidate, case: &Case, phase: &PhaseOne) -> Option<Unproven> {
-        if !candidate.precise || case.shown.is_some() || self.options.extent == super::Extent::Detect {
+        if !candidate.precise || case.shown.is_some() || self.options.extent == crate::options::Extent::Detect {
+            return None;
+        }
+        // Python code hands objects over all the time, and the interpreter orders that unseen.
+        if self.stage.program.is_python() && case.unrepeated == 0 {
             return None;
         }
         let name = |place: &UnseenPlace| match place {
@@ -41,6 +46,9 @@ impl Work<'_> {
         let mut add = |search, places: Vec<String>| {
             disabled.extend(places.into_iter().map(|place| DisabledSearch { search, place }));
         };
+        if self.stage.program.is_python() {
+            add(SearchKind::OutsideExtensions, vec![INTERPRETER.into()]);
+        }
         if !self.baseline.has_one_schedule() {
             add(SearchKind::UnorderedProofs, self.without_unordered_proofs(phase));
         }
@@ -62,6 +70,7 @@ impl Work<'_> {
         let ended = self.baseline.run.records.ended.as_ref();
         let mut places = phase.sites.hidden_barriers();
         places.extend(ended.filter(|ended| ended.others).map(|_| "a child process".into()));
+        places.extend(self.stage.program.is_python().then(|| INTERPRETER.into()));
         places.extend(self.stage.has_client().then(|| "the client".into()));
         places
     }

@@ -1,8 +1,9 @@
 //! The figures of a hunt, and whether it is complete.
 
 use super::results::Judged;
-use super::{Extent, Work};
+use super::work::Work;
 use crate::findings::describe::Names;
+use crate::options::Extent;
 use crate::predict::phase_one::PhaseOne;
 use crate::program::context::Context;
 use deadheat_confirm::Outcome;

@@ -1,7 +1,7 @@
 //! The part of a hunt that looks at weak memory.
 
-use super::Work;
 use super::proving::Trials;
+use super::work::Work;
 use crate::findings::describe::Names;
 use crate::predict::candidate::Candidate;
 use crate::predict::detection::{Detection, Examined};

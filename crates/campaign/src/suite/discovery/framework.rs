@@ -6,27 +6,11 @@
 use super::{catch2, doctest, gtest};
 use crate::suite::inputs::libtest::{self, Choice};
 use crate::suite::test_case::Test;
+use crate::suite::test_framework::Framework;
 use deadheat_confirm::Program;
 use object::{Object, ObjectSection};
 use std::ffi::OsString;
 use std::path::Path;
-
-/// A test framework.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Framework {
-    /// GoogleTest.
-    GoogleTest,
-    /// Catch2, version 2.
-    Catch2V2,
-    /// Catch2, version 3.
-    Catch2V3,
-    /// doctest.
-    Doctest,
-    /// Rust's own.
-    Libtest,
-    /// A cargo target with `harness = false`, which may imitate libtest.
-    CustomRustHarness,
-}
 
 /// Texts of a framework that is linked statically, and symbols of one that is a shared library. The first match counts.
 const MARKERS: [(&str, Framework); 9] = [

@@ -1,7 +1,7 @@
 //! From the text of `deadheat.toml` to a [`Config`]. Every error has a line, and an unknown key gets a suggestion.
 
 use super::{Config, Override, Scope};
-use crate::cli::arguments::EFFORTS;
+use crate::cli::arguments::groups::EFFORTS;
 use crate::cli::duration;
 use regex_lite::Regex;
 use std::ops::Range;

@@ -1,8 +1,8 @@
 //! A scan with `--core`, `--shard` or `--engine slurm`.
 
 use super::Scan;
-use crate::cli::arguments::Completeness;
-use crate::cli::hunting::Refusal;
+use crate::cli::arguments::groups::Completeness;
+use crate::cli::refusal::Refusal;
 use crate::cli::sharding::{Request, Share};
 use deadheat_campaign::report::document;
 use deadheat_campaign::report::stats::Stats;

@@ -2,7 +2,7 @@
 
 use super::clusters;
 use super::run_directory::RunDirectory;
-use crate::cli::hunting::Refusal;
+use crate::cli::refusal::Refusal;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 //! `STORE/slurm/KEY`: what the submitting process and the tasks share. The key is a hash of the command and of the builds
 //! that it works on, so a rebuilt program starts anew.
 
-use crate::cli::hunting::Refusal;
+use crate::cli::refusal::Refusal;
 use crate::cli::sharding::Request;
 use deadheat_campaign::hash::Fnv;
 use deadheat_campaign::report::Verdict;

@@ -4,8 +4,9 @@
 //! place when the shard has ended, so no SQLite file is ever open on two machines, and a killed task leaves no half result.
 
 use super::run_directory::{STDIN, STORES, Submitted, running_mark};
-use crate::cli::failed;
-use crate::cli::hunting::{Refusal, interrupts};
+use crate::cli::interrupt::interrupts;
+use crate::cli::refusal::Refusal;
+use crate::cli::refusal::failed;
 use deadheat_campaign::shard::times::Times;
 use deadheat_campaign::shard::{Shard, record};
 use serde::{Deserialize, Serialize};

@@ -5,7 +5,7 @@
 
 use super::cargo_runner::Runner;
 use crate::cli::cargo::{build_tests, finished, of_cargo};
-use crate::cli::hunting::Refusal;
+use crate::cli::refusal::Refusal;
 use crate::driver::DriverError;
 use crate::driver::rust::cargo::{Cargo, before_dashes, names, runner};
 use clap::Args;
@@ -110,7 +110,7 @@ pub fn record(arguments: &[OsString]) -> ExitCode {
         })?;
         Ok(writeln!(std::fs::File::options().append(true).open(log)?, "{line}")?)
     };
-    append().map_or_else(|error| crate::cli::failed(&error), |()| ExitCode::SUCCESS)
+    append().map_or_else(|error| crate::cli::refusal::failed(&error), |()| ExitCode::SUCCESS)
 }
 
 /// Builds the tests of the workspace around `directory` and adds them. Continues with the workspace's store, or breaks with

@@ -1,7 +1,7 @@
 //! `--command`, and the scripts of build systems: tests that are found by running something for real.
 
 use super::{Place, Prepared, TestOptions, cargo_shim, settings};
-use crate::cli::hunting::Refusal;
+use crate::cli::refusal::Refusal;
 use deadheat_campaign::confirm::{End, Program};
 use deadheat_campaign::report::Format;
 use deadheat_campaign::suite::discovery::{Discovery, Scripts, TestCommand};

@@ -1,11 +1,9 @@
 //! `deadheat flaky`: what the failure of one test depends on.
 
 use super::{Place, Test, cargo_targets, places};
-use crate::cli::hunting::Refusal;
+use crate::cli::refusal::Refusal;
 use crate::cli::{duration, output};
 use clap::{Args, FromArgMatches};
-use deadheat_campaign::HuntError;
-use deadheat_campaign::confirm::Program;
 use deadheat_campaign::report::{Format, exit, format};
 use deadheat_campaign::session::flaky::{self, Question};
 use deadheat_campaign::suite::discovery::Discovery;
@@ -133,7 +131,7 @@ fn run(arguments: Flaky) -> Result<ExitCode, Refusal> {
     };
     let mut test = as_test(arguments)?;
     let command = match test.arguments.split_first().filter(|_| test.paths.is_empty()) {
-        Some((name, rest)) => Some(Program::find(name, rest.to_vec()).map_err(HuntError::from)?),
+        Some((name, rest)) => Some(crate::cli::python::find(name, rest.to_vec()).map_err(Refusal::Failed)?),
         None => None,
     };
     let place = match &command {

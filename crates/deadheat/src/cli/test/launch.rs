@@ -1,8 +1,8 @@
 //! `deadheat launch`: runs one test for a harness, and then hunts in what it started.
 
 use super::{TestOptions, command};
-use crate::cli::hunting::Refusal;
 use crate::cli::output;
+use crate::cli::refusal::Refusal;
 use clap::Args;
 use deadheat_campaign::confirm::{End, Program};
 use deadheat_campaign::input::shell_word;

@@ -12,7 +12,7 @@ use std::process::Command;
 use super::command_line::TARGET;
 use super::toolchain::Toolchain;
 use super::own_name;
-use crate::driver::DriverError;
+use crate::driver::error::DriverError;
 use crate::driver::installation::Parts;
 
 /// A cargo that builds with deadheat.
@@ -92,6 +92,16 @@ impl Cargo {
         command.envs(variables.iter().zip(runner)).arg("--config");
         command.arg(format!("target.{TARGET}.runner='env -S{}'", words.join(r"\_")));
     }
+}
+
+/// The variables with which another tool's calls of cargo build with deadheat, apart from the ordinary build.
+pub fn variables() -> Result<Vec<(&'static str, OsString)>, DriverError> {
+    let ordinary = PathBuf::from(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()));
+    Ok(vec![
+        ("RUSTC_WRAPPER", own_name("deadheat-rustc")?.into()),
+        ("CARGO_BUILD_TARGET", TARGET.into()),
+        ("CARGO_TARGET_DIR", ordinary.join("deadheat").into()),
+    ])
 }
 
 /// The cargo that called us, else the one on the path.

@@ -9,7 +9,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
 use super::toolchain::Sites;
-use crate::driver::DriverError;
+use crate::driver::error::DriverError;
 use crate::driver::installation::Parts;
 
 /// The machine that is watched.

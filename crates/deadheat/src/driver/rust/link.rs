@@ -8,12 +8,14 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use super::command_line::{TARGET, WITH_SITES};
+use super::command_line::WITH_SITES;
 use super::standard_library::Library;
 use super::toolchain::Plugin;
 use crate::driver::clang::PREBUILT;
 use crate::driver::installation;
-use crate::driver::{DriverError, Language, invoke, response_file};
+use crate::driver::error::DriverError;
+use crate::driver::{invoke, response_file};
+use crate::driver::language::Language;
 
 /// The variable in which the linker gets the major version of rustc's LLVM.
 pub const LLVM_VARIABLE: &str = "DEADHEAT_RUSTC_LLVM";
@@ -56,15 +58,10 @@ fn has_lld() -> bool {
     beside || installation::which(OsStr::new("ld.lld")).is_some()
 }
 
-/// Whether a path is that of a library of a Rust toolchain.
-pub fn is_toolchain_library(path: &Path) -> bool {
-    let directory = Path::new("rustlib").join(TARGET).join("lib");
-    path.extension().is_some_and(|e| e == "rlib") && path.parent().is_some_and(|p| p.ends_with(&directory))
-}
-
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::super::toolchain::is_toolchain_library;
+    use std::path::Path;
 
     #[test]
     fn toolchain_libraries_are_known_by_their_place() {

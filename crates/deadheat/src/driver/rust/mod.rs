@@ -21,7 +21,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
-use super::DriverError;
+use super::error::DriverError;
 use super::frontend::Frontend;
 use super::installation::{self, Parts};
 use command_line::RustcLine;

@@ -22,10 +22,10 @@ use object::read::archive::ArchiveFile;
 use object::{Object, ObjectSection};
 use rustix::fs::{FlockOperation, flock};
 
-use super::link::is_toolchain_library;
+use super::toolchain::is_toolchain_library;
 use super::pruning;
 use super::toolchain::{Plugin, Toolchain};
-use crate::driver::DriverError;
+use crate::driver::error::DriverError;
 use crate::driver::installation;
 
 /// What nearly every program or test links, made ahead so that the wait is explained; others are made when a

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::command_line::TARGET;
-use crate::driver::DriverError;
+use crate::driver::error::DriverError;
 use crate::driver::clang::{Clang, SUPPORTED};
 use crate::driver::frontend::Frontend;
 use crate::driver::llvm_parts::{self, Unavailable};
@@ -133,6 +133,12 @@ fn parse(text: &str) -> Toolchain {
         llvm: field("LLVM version:"),
         libraries: PathBuf::new(),
     }
+}
+
+/// Whether a path is that of a library of a Rust toolchain.
+pub fn is_toolchain_library(path: &Path) -> bool {
+    let directory = Path::new("rustlib").join(TARGET).join("lib");
+    path.extension().is_some_and(|e| e == "rlib") && path.parent().is_some_and(|p| p.ends_with(&directory))
 }
 
 #[cfg(test)]

@@ -56,6 +56,11 @@ pub fn serve(main: &Thread) {
         return;
     };
     file_changes::set_checkpoint(false);
+    // Python code expects forks, and asks again.
+    if crate::base::python::is_on() {
+        KNOWS_PROCESS_ID.store(false, Relaxed);
+        KNOWS_THREAD_ID.store(false, Relaxed);
+    }
     let path = |name: &str| [&directory, name.as_bytes(), b"\0"].concat();
     let outputs = ["stdout", "stderr"].map(|name| status(libc::AT_FDCWD, &path(name)));
     let Some(files) = open_files(&outputs).filter(|_| can_be_forked()) else {

@@ -34,7 +34,12 @@ impl Scheduler {
         if !is_deadlock && !is_served {
             return;
         }
-        let unseen = if inside::has_unseen_code() { LONG_WAIT } else { 0 };
+        // Every Python program has unseen code, and its waits are modelled.
+        let unseen = if inside::has_unseen_code() && !crate::base::python::is_on() {
+            LONG_WAIT
+        } else {
+            0
+        };
         descriptors::poll(inside::on_its_way(reach).max(unseen));
         signals::collect();
         match (self.list(false), is_deadlock) {

@@ -6,10 +6,11 @@
 
 use crate::findings::bad_end;
 use crate::findings::describe::Names;
+use crate::options::Extent;
 use crate::predict::phase_one::PhaseOne;
 use crate::session::hunt::proving::Trials;
 use crate::session::hunt::results::{Found, Judged, proven_ends};
-use crate::session::hunt::{Extent, Work};
+use crate::session::hunt::work::Work;
 use deadheat_confirm::candidate::{BadRun, Shown};
 use deadheat_confirm::ends::stalled::{Search, StalledFailure, has_long_stall};
 use deadheat_confirm::minimise::Minimiser;

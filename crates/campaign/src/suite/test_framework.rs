@@ -1,0 +1,18 @@
+//! The test frameworks that deadheat knows.
+
+/// A test framework.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Framework {
+    /// GoogleTest.
+    GoogleTest,
+    /// Catch2, version 2.
+    Catch2V2,
+    /// Catch2, version 3.
+    Catch2V3,
+    /// doctest.
+    Doctest,
+    /// Rust's own.
+    Libtest,
+    /// A cargo target with `harness = false`, which may imitate libtest.
+    CustomRustHarness,
+}

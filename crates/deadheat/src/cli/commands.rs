@@ -1,0 +1,127 @@
+//! The list of commands.
+
+use super::arguments::{Confirm, Detect, Explore, Hunt, Replay, Report, Scan, Select, Table, help};
+use clap::{Parser, Subcommand};
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+/// Finds, proves, explains and replays concurrency bugs in C, C++ and Rust programs.
+#[derive(Debug, Parser)]
+#[command(name = "deadheat", version, after_help = help::DEADHEAT, max_term_width = 100)]
+pub struct Deadheat {
+    /// What to do.
+    #[command(subcommand)]
+    pub command: Command,
+}
+
+/// The commands.
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Find, prove and report the concurrency bugs of one program
+    #[command(after_help = help::HUNT)]
+    #[command(override_usage = "deadheat hunt [OPTIONS] -- PROGRAM [ARGS]...")]
+    Hunt(Hunt),
+    /// Hunt in every test of a suite: CMake, Meson, cargo, a test executable, or any test command
+    #[command(after_help = super::test::EXAMPLES)]
+    Test(super::test::Test),
+    /// Find out what the failure of a flaky test depends on, and reproduce it
+    #[command(after_help = super::test::flaky::EXAMPLES)]
+    Flaky(super::test::flaky::Flaky),
+    /// Run one test for a harness such as Bazel, Automake or nextest, and hunt in it
+    #[command(after_help = super::test::launch::EXAMPLES)]
+    #[command(override_usage = "deadheat launch [OPTIONS] PROGRAM [ARGS]...")]
+    Launch(super::test::launch::Launch),
+    /// Generate inputs by symbolic execution, and list the candidate races of each
+    #[command(after_help = help::EXPLORE)]
+    #[command(override_usage = "deadheat explore [OPTIONS] -- PROGRAM [ARGS]...")]
+    Explore(Explore),
+    /// Choose a small set of inputs that covers all pairs of concurrent functions
+    #[command(after_help = help::SELECT)]
+    #[command(override_usage = "deadheat select [OPTIONS] -- PROGRAM [ARGS]...")]
+    Select(Select),
+    /// List the candidate races of one run, without proving them
+    #[command(after_help = help::DETECT)]
+    #[command(override_usage = "deadheat detect [OPTIONS] -- PROGRAM [ARGS]...")]
+    Detect(Detect),
+    /// Try to prove the candidates that `detect` or `hunt` has stored
+    #[command(after_help = help::CONFIRM)]
+    Confirm(Confirm),
+    /// Repeat the run of a finding, with the same schedule
+    #[command(after_help = help::REPLAY)]
+    Replay(Replay),
+    /// Pack a finding with its program and input, for a replay on another machine
+    #[command(after_help = super::bundle::EXAMPLES)]
+    Bundle(super::bundle::Bundle),
+    /// Check whether a rebuilt program still has a finding
+    #[command(after_help = super::verify::EXAMPLES)]
+    Verify(super::verify::Verify),
+    /// Print the findings of earlier hunts
+    #[command(after_help = help::REPORT)]
+    Report(Report),
+    /// Combine the stores of shards into one store and one report
+    #[command(after_help = super::merge::EXAMPLES)]
+    Merge(super::merge::Merge),
+    /// Run one shard of `--engine slurm` on a node
+    #[command(hide = true)]
+    SlurmTask {
+        /// The directory of the submitted command
+        directory: PathBuf,
+    },
+    /// Hunt in each program of a list, and print a table of times and findings
+    #[command(after_help = help::TABLE)]
+    Table(Table),
+    /// Analyse a program's bitcode, without running it
+    #[command(after_help = help::SCAN)]
+    Scan(Scan),
+    /// Check this machine, and say how to get what is missing
+    #[command(after_help = help::DOCTOR)]
+    Doctor,
+    /// Print a completion script for a shell
+    #[command(after_help = help::COMPLETIONS)]
+    Completions {
+        /// The shell
+        shell: clap_complete::Shell,
+    },
+    /// Write the man pages and completion scripts below a directory such as /usr/share
+    #[command(hide = true)]
+    WriteManual {
+        /// The directory
+        directory: PathBuf,
+    },
+    /// Compile C: takes clang's command line
+    #[command(disable_help_flag = true)]
+    Cc {
+        /// Compiler arguments
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
+    },
+    /// Compile C++: takes clang++'s command line
+    #[command(name = "c++", disable_help_flag = true)]
+    Cxx {
+        /// Compiler arguments
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
+    },
+    /// Compile Rust: takes rustc's command line
+    #[command(disable_help_flag = true)]
+    Rustc {
+        /// Compiler arguments
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
+    },
+    /// Build, run, hunt and test with cargo; also called as cargo deadheat
+    #[command(disable_help_flag = true)]
+    Cargo {
+        /// A command of cargo deadheat and its arguments
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
+    },
+    /// Run a build command with deadheat's compilers in place of the usual ones
+    #[command(after_help = help::BUILD)]
+    #[command(override_usage = "deadheat build [--bitcode-only] -- COMMAND [ARGS]...")]
+    Build {
+        /// The build command
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
+    },
+}

@@ -1,0 +1,194 @@
+//! Python programs: finds out about the user's interpreter, and builds and caches its launcher (`python/` in this crate).
+
+use crate::driver::cache;
+use deadheat_campaign::confirm::Program;
+use deadheat_campaign::input::hash_file;
+use serde::Deserialize;
+use std::ffi::{OsStr, OsString};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+const LAUNCHER: &str = deadheat_campaign::confirm::PYTHON_LAUNCHER;
+/// The script beside the launcher that runs pytest.
+pub const PYTEST_SCRIPT: &str = "deadheat_pytest.py";
+const VERSIONS: std::ops::RangeInclusive<(u32, u32)> = (3, 11)..=(3, 14);
+/// The launcher's frames count as the system's.
+const SOURCE_DIRECTORY: &str = "/usr/share/deadheat/python";
+
+macro_rules! sources {
+    ($($name:literal),*) => { [$(($name, include_str!(concat!("../../python/", $name)))),*] };
+}
+const UNINSTRUMENTED: [(&str, &str); 6] =
+    sources!("main.c", "frames.c", "locks.c", "loops.c", "methods.c", "objects.c");
+const OTHERS: [(&str, &str); 4] = sources!("lists.c", "hooks.h", "launcher.h", "deadheat_pytest.py");
+
+/// Why an interpreter cannot run under deadheat.
+#[derive(Debug, thiserror::Error)]
+pub enum PythonError {
+    #[error("`{0}` does not start as a Python interpreter: {1}")]
+    Start(String, String),
+    #[error("{0} is {1}; deadheat supports CPython 3.11 to 3.14. Make a virtual environment with one of those")]
+    Version(PathBuf, String),
+    #[error(
+        "{0} has no shared library {1}, which deadheat needs to run it. Install that (on Debian: apt-get install libpython3-dev), \
+         or use an interpreter that was configured with --enable-shared, such as conda-forge's"
+    )]
+    NoLibrary(PathBuf, String),
+    #[error("the headers of {0} are not in {1}. Install them (on Debian: apt-get install python3-dev)")]
+    NoHeaders(PathBuf, PathBuf),
+    #[error("the launcher for {0} cannot be built: {1}")]
+    Build(PathBuf, io::Error),
+}
+
+/// What `describe.py` prints.
+#[derive(Debug, Deserialize, Hash)]
+struct Interpreter {
+    implementation: String,
+    version: (u32, u32),
+    build: String,
+    executable: PathBuf,
+    include: PathBuf,
+    abi: String,
+    directories: Vec<PathBuf>,
+}
+
+/// Whether a command's name is that of a Python interpreter, such as `python3.14t`.
+fn is_interpreter(name: &OsStr) -> bool {
+    let name = Path::new(name).file_name().unwrap_or_default().to_string_lossy();
+    let version = name.strip_prefix("python").or(name.strip_prefix("pypy"));
+    version.is_some_and(|version| {
+        version
+            .trim_end_matches(['t', 'd'])
+            .chars()
+            .all(|c| c.is_ascii_digit() || c == '.')
+    })
+}
+
+/// Finds a program as a shell would. A Python interpreter is replaced by its launcher, unless deadheat has linked it.
+pub fn find(name: &OsStr, arguments: Vec<OsString>) -> Result<Program, String> {
+    let mut program = Program::find(name, arguments).map_err(|error| error.to_string())?;
+    if is_interpreter(name) && program.check().is_err() {
+        program.file = launcher(name).map_err(|error| error.to_string())?;
+    }
+    // OpenBLAS starts its threads when numpy is imported, and runs can be forked only before the first thread.
+    if program.is_python()
+        && program
+            .environment
+            .iter()
+            .all(|(name, _)| name != "OPENBLAS_NUM_THREADS")
+    {
+        program.environment.push(("OPENBLAS_NUM_THREADS".into(), "1".into()));
+    }
+    Ok(program)
+}
+
+fn launcher(name: &OsStr) -> Result<PathBuf, PythonError> {
+    let cannot_start = |why: String| PythonError::Start(name.to_string_lossy().into_owned(), why);
+    let described = output(Command::new(name).args(["-I", "-c", include_str!("../../python/describe.py")]));
+    let described = described.map_err(|error| cannot_start(error.to_string()))?;
+    let python: Interpreter = serde_json::from_slice(&described).map_err(|error| cannot_start(error.to_string()))?;
+    let executable = python.executable.clone();
+    if python.implementation != "cpython" || !VERSIONS.contains(&python.version) {
+        let (major, minor) = python.version;
+        return Err(PythonError::Version(
+            executable,
+            format!("{} {major}.{minor}", python.implementation),
+        ));
+    }
+    let file = format!("libpython{}.so.1.0", python.abi);
+    let mut libraries = python.directories.iter().map(|directory| directory.join(&file));
+    let Some(library) = libraries.find(|library| library.is_file()) else {
+        return Err(PythonError::NoLibrary(executable, file));
+    };
+    if !python.include.join("Python.h").is_file() {
+        return Err(PythonError::NoHeaders(executable, python.include));
+    }
+    let parts = crate::driver::installation::directory();
+    let built_with = ["deadheat_rt.o", "libdeadheat_pass.so"].map(|part| hash_file(&parts.join(part)).ok());
+    let key = (&python, built_with, UNINSTRUMENTED, OTHERS);
+    let entry = cache::entry("python", key, |directory| build(&python, &library, directory));
+    Ok(entry
+        .map_err(|error| PythonError::Build(executable, error))?
+        .join(LAUNCHER))
+}
+
+fn build(python: &Interpreter, library: &Path, directory: &Path) -> io::Result<()> {
+    for (name, text) in UNINSTRUMENTED.iter().chain(&OTHERS) {
+        std::fs::write(directory.join(name), text)?;
+    }
+    let escaped = python
+        .executable
+        .as_os_str()
+        .as_encoded_bytes()
+        .iter()
+        .map(|byte| format!("\\{byte:03o}"));
+    let common = |compiler: &mut Command| {
+        compiler.args([
+            "-g",
+            "-O1",
+            "-fPIC",
+            "-DNDEBUG",
+            "-fno-omit-frame-pointer",
+            "-fno-optimize-sibling-calls",
+        ]);
+        compiler.arg(format!("-ffile-prefix-map={}={SOURCE_DIRECTORY}", directory.display()));
+        compiler.arg(format!(
+            "-DPYTHON_EXECUTABLE=\"{}\"",
+            String::from_iter(escaped.clone())
+        ));
+        compiler
+            .arg("-I")
+            .arg(&python.include)
+            .arg("-I")
+            .arg(python.include.join("internal"));
+        output(compiler.current_dir(directory)).map(drop)
+    };
+    let clang = crate::driver::uninstrumented_compiler().map_err(io::Error::other)?;
+    common(
+        Command::new(clang)
+            .args(["-c", "-fvisibility=hidden"])
+            .args(UNINSTRUMENTED.map(|(name, _)| name)),
+    )?;
+    let mut linker = Command::new(std::env::current_exe()?);
+    linker
+        .arg("cc")
+        .arg(directory.join("lists.c"))
+        .args(UNINSTRUMENTED.map(|(name, _)| name.replace(".c", ".o")));
+    linker
+        .arg(library)
+        .args(["-Xlinker", "-rpath", "-Xlinker"])
+        .args(library.parent());
+    common(linker.args(["-Wl,--export-dynamic-symbol=Py*", "-o", LAUNCHER]))
+}
+
+/// The standard output of a command. If it fails, the error has its standard error.
+fn output(command: &mut Command) -> io::Result<Vec<u8>> {
+    let output = command.stdin(Stdio::null()).output()?;
+    match output.status.success() {
+        true => Ok(output.stdout),
+        false => Err(io::Error::other(
+            String::from_utf8_lossy(&output.stderr).trim().to_owned(),
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_interpreter_is_known_by_its_name() {
+        let names = [
+            "python",
+            ".venv/bin/python3.14t",
+            "pypy3",
+            "./python_test",
+            "python3-config",
+        ];
+        assert_eq!(
+            names.map(|name| is_interpreter(name.as_ref())),
+            [true, true, true, false, false]
+        );
+    }
+}

@@ -1,0 +1,50 @@
+//! How a command ends that cannot do its work.
+
+use deadheat_campaign::HuntError;
+use deadheat_campaign::report::exit;
+use deadheat_campaign::report::reading::printable_lines;
+use std::process::ExitCode;
+
+/// Tells an error and what it means for the exit status.
+pub(super) fn failed(error: &dyn std::fmt::Display) -> ExitCode {
+    let error = printable_lines(&error.to_string());
+    anstream::eprintln!("deadheat: error: {error}");
+    ExitCode::from(exit::FAILED)
+}
+
+/// Tells that the command was used wrongly.
+pub(super) fn misused(error: &dyn std::fmt::Display) -> ExitCode {
+    let error = printable_lines(&error.to_string());
+    anstream::eprintln!("deadheat: error: {error}\n\nFor more information, try '--help'.");
+    ExitCode::from(exit::USAGE)
+}
+
+/// Why a hunt did not begin.
+#[derive(Debug, thiserror::Error)]
+pub enum Refusal {
+    /// The command was used wrongly.
+    #[error("{0}")]
+    Usage(String),
+    /// It could not be done.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl Refusal {
+    /// Prints it and gives the exit status.
+    pub fn exit(&self) -> ExitCode {
+        match self {
+            Refusal::Usage(text) => misused(text),
+            Refusal::Failed(text) => failed(text),
+        }
+    }
+}
+
+impl From<HuntError> for Refusal {
+    fn from(error: HuntError) -> Refusal {
+        match error {
+            HuntError::TsanOptions(_) => Refusal::Usage(error.to_string()),
+            _ => Refusal::Failed(error.to_string()),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! `deadheat test --pytest`: each node id is a test.
+
+use crate::cli::python;
+use crate::cli::refusal::Refusal;
+use deadheat_campaign::confirm::{PYTEST_OPTION, Program};
+use deadheat_campaign::suite::discovery::Discovery;
+use deadheat_campaign::suite::test_case::Test;
+use std::ffi::{OsStr, OsString};
+use std::process::{Command, Stdio};
+
+/// The exit status of `deadheat_pytest.py` for a test that skips itself.
+const SKIPPED: i32 = 77;
+/// pytest's exit status if it has collected no test.
+const NO_TESTS: i32 = 5;
+
+/// The command that collects the tests. Without `interpreter`, that is the first of `python` and `python3` on `PATH`.
+pub fn command(interpreter: Option<&OsStr>, threads: u32, arguments: &[OsString]) -> Result<Program, Refusal> {
+    let usual = if Program::find("python".as_ref(), Vec::new()).is_ok() {
+        "python"
+    } else {
+        "python3"
+    };
+    let mut program = python::find(interpreter.unwrap_or(usual.as_ref()), Vec::new()).map_err(Refusal::Failed)?;
+    if !program.is_python() {
+        return Err(Refusal::Usage(format!(
+            "{} is not named like a Python interpreter",
+            program.name.display()
+        )));
+    }
+    let script = program.file.with_file_name(python::PYTEST_SCRIPT);
+    program.args = [
+        &[script.into()],
+        arguments,
+        &[format!("--deadheat-threads={threads}").into()],
+    ]
+    .concat();
+    Ok(program)
+}
+
+/// Collects the tests in a native run, which also lets Python cache its bytecode.
+pub fn discover(command: &Program, discovery: &mut Discovery) -> Result<(), Refusal> {
+    let failed = |why: &dyn std::fmt::Display| Refusal::Failed(format!("pytest cannot collect the tests: {why}"));
+    let list = tempfile::NamedTempFile::new().map_err(|error| failed(&error))?;
+    let mut option = OsString::from("--deadheat-list=");
+    option.push(list.path());
+    let mut pytest = Command::new(&command.file);
+    pytest.args(&command.args).arg(option).stdin(Stdio::null());
+    let output = pytest.output().map_err(|error| failed(&error))?;
+    if !matches!(output.status.code(), Some(0 | NO_TESTS)) {
+        let printed = [output.stdout, output.stderr].concat();
+        return Err(failed(&format!("\n{}", String::from_utf8_lossy(&printed).trim())));
+    }
+    let nodes: Vec<(String, Vec<String>)> =
+        serde_json::from_reader(std::io::BufReader::new(&list)).map_err(|error| failed(&error))?;
+    for (node, markers) in nodes {
+        let mut test = Test::new(&node, command.clone());
+        test.program.args.push(format!("{PYTEST_OPTION}{node}").into());
+        test.group = node.split("::").next().unwrap_or_default().into();
+        (test.labels, test.expected.skip_status) = (markers, Some(SKIPPED));
+        discovery.add_test(test);
+    }
+    Ok(())
+}

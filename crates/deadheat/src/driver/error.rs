@@ -1,0 +1,33 @@
+//! The errors of the compiler drivers.
+
+use std::path::PathBuf;
+
+/// Why a driver could not do its work; the text tells the user what to do.
+#[derive(Debug, thiserror::Error)]
+pub enum DriverError {
+    /// No compiler to call.
+    #[error("{0}")]
+    NoClang(String),
+    /// No Rust compiler to call, or not one that the plugin fits.
+    #[error("{0}")]
+    NoRustc(String),
+    /// A part of deadheat itself is missing.
+    #[error("{name} is not in {directory}: install deadheat (make install), or name its lib/deadheat by DEADHEAT_LIB", directory = directory.display())]
+    PartMissing {
+        /// File name of the part.
+        name: &'static str,
+        /// Where it was looked for.
+        directory: PathBuf,
+    },
+    /// The command line asks for what cannot be combined with deadheat.
+    #[error("{0}")]
+    Refused(String),
+    /// The compiler could not be started.
+    #[error("cannot run {program}: {source}", program = program.display())]
+    Start {
+        /// The program that was to be run.
+        program: PathBuf,
+        /// What the system said.
+        source: std::io::Error,
+    },
+}

@@ -1,0 +1,69 @@
+//! The Python interpreter that runs in this process, as its launcher describes it (`deadheat/python/hooks.h`).
+
+use crate::base::held::Shared;
+use core::cell::Cell;
+
+/// The characters of a `str`.
+#[derive(Clone, Copy)]
+#[repr(C)]
+pub struct Text {
+    pub data: *const u8,
+    pub len: u32,
+    /// The bytes of each character.
+    pub width: u32,
+}
+
+/// A frame of Python code.
+#[derive(Clone, Copy)]
+#[repr(C)]
+pub struct PythonFrame {
+    /// An address in the C frame of the evaluation loop that runs it.
+    pub anchor: u64,
+    pub function: Text,
+    pub file: Text,
+    pub line: u32,
+}
+
+/// What the launcher passes to the runtime.
+#[derive(Clone, Copy)]
+#[repr(C)]
+pub struct Interpreter {
+    /// The start and the length of the code of `libpython`, and of the launcher.
+    pub code: [u64; 2],
+    pub launcher: [u64; 2],
+    /// The GIL's flag, and the mutex and the condition variable that protect it. All are 0 until it exists.
+    pub gil: u64,
+    pub gil_mutex: u64,
+    pub gil_condition: u64,
+    /// Writes the innermost Python frames of the thread with this stack, and returns their number. It does not enter the runtime.
+    pub frames: Option<unsafe extern "C" fn(low: u64, high: u64, frames: *mut PythonFrame, capacity: u32) -> u32>,
+}
+
+/// All zeroes in any other program.
+pub static INTERPRETER: Shared<Cell<Interpreter>> = Shared::cell(Interpreter {
+    code: [0; 2],
+    launcher: [0; 2],
+    gil: 0,
+    gil_mutex: 0,
+    gil_condition: 0,
+    frames: None,
+});
+
+/// Whether the program is a Python interpreter.
+#[inline(always)]
+pub fn is_on() -> bool {
+    INTERPRETER.get().code[1] != 0
+}
+
+/// Whether this code address is in `libpython`.
+#[inline(always)]
+pub fn is_interpreter(pc: u64) -> bool {
+    let [start, len] = INTERPRETER.get().code;
+    pc.wrapping_sub(start) < len
+}
+
+/// Whether it is there or in the launcher.
+pub fn is_internal(pc: u64) -> bool {
+    let [start, len] = INTERPRETER.get().launcher;
+    is_interpreter(pc) || pc.wrapping_sub(start) < len
+}

@@ -1,0 +1,60 @@
+//! The calls of the launcher of Python programs, which knows the interpreter's version (`deadheat/python/hooks.h` describes them).
+//!
+//! The interpreter is not instrumented, and its own calls are no scheduling points. These calls stand for what it does.
+
+/// `hook! { fn NAME(thread; arguments…) -> type { … } }`: nothing, or 0, in a thread that is not under control.
+macro_rules! hook {
+    ($(fn $name:ident($t:ident; $($p:ident: $ty:ty),*) $(-> $r:ty)? $body:block)*) => { $(
+        #[unsafe(no_mangle)]
+        unsafe extern "C" fn $name($($p: $ty),*) $(-> $r)? {
+            let Some($t) = crate::sched::running::me() else { return Default::default() };
+            $t.frame.set(crate::memory::python_frames::caller(crate::base::frames::frame!()));
+            $body
+        }
+    )* };
+}
+
+pub mod gil;
+mod locks;
+mod objects;
+
+use crate::base::python::{INTERPRETER, Interpreter};
+use crate::base::{report, settings};
+use crate::direct::unordered;
+use crate::memory::stacks;
+use crate::sched::token;
+use crate::thread::table;
+use deadheat_wire::python::{self, Label};
+use deadheat_wire::record::Record;
+
+hook! {
+    fn dh_python_attach(_t; interpreter: *const Interpreter) -> bool {
+        // SAFETY: the launcher's structure.
+        let interpreter = unsafe { *interpreter };
+        INTERPRETER.set(interpreter);
+        stacks::rules_changed();
+        // Stack walks call the interpreter, so its code cannot be trapped.
+        unordered::stop(python::INTERPRETER);
+        report::write(&Record::Label(interpreter.gil, Label::Gil));
+        true
+    }
+    fn dh_python_selected_test(t; buffer: *mut u8, capacity: usize) -> usize {
+        crate::events::before_request(t);
+        let Some(plan) = settings::plan() else { return 0 };
+        token::bound(plan.hang_yields, plan.extension.ending);
+        let node = python::selected(&plan.values).unwrap_or_default();
+        // SAFETY: the launcher's buffer.
+        unsafe { core::ptr::copy_nonoverlapping(node.as_ptr(), buffer, node.len().min(capacity)) };
+        node.len()
+    }
+    fn dh_python_loop(_t;) {
+        if table::live() > 1 {
+            token::yield_spin(None);
+        }
+    }
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn dh_python_is_threaded() -> bool {
+    table::me_unsettled().is_some() && table::all().count() > 1
+}

@@ -1,0 +1,43 @@
+//! The GIL as a lock. The interpreter changes its flag under a mutex, and waits for it on a condition variable.
+//!
+//! A wait has no timeout here, so the holder is never asked to release the GIL. The launcher releases it in long loops instead.
+
+use crate::base::objects;
+use crate::base::python::INTERPRETER;
+use crate::sched::token::{self, wait};
+use crate::thread::wait::Wait;
+use crate::thread::{NEVER, Thread};
+use deadheat_model::{LockMode, ObjectKind, Operation};
+
+const KIND: ObjectKind = ObjectKind::PythonLock;
+
+/// The thread is about to unlock this mutex. If that is the GIL's, it may have taken or released the GIL.
+#[inline]
+pub fn before_unlock(t: &Thread, mutex: u64) {
+    let interpreter = INTERPRETER.get();
+    if mutex != interpreter.gil_mutex || mutex == 0 {
+        return;
+    }
+    let is_free = Wait::Lock(KIND, interpreter.gil).holds(t);
+    let is_holder = t
+        .locks
+        .borrow()
+        .iter()
+        .any(|lock| (lock.0, lock.1) == (KIND, interpreter.gil));
+    match (is_free, is_holder) {
+        (true, true) => token::released(t, KIND, interpreter.gil),
+        (false, false) => token::acquired(t, KIND, interpreter.gil, LockMode::Write),
+        _ => {}
+    }
+}
+
+/// Takes the place of a wait on the GIL's condition variable.
+pub fn wait_until_free(t: &Thread) {
+    let gil = INTERPRETER.get().gil;
+    wait(
+        t,
+        Wait::Lock(KIND, gil),
+        Operation::Acquire(KIND, objects::object(gil)),
+        NEVER,
+    );
+}

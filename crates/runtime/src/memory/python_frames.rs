@@ -1,0 +1,108 @@
+//! Stacks of Python programs. Labels of Python frames take the place of the interpreter's own frames.
+
+use crate::base::frames::Frame;
+use crate::base::hash::FixedState;
+use crate::base::held::Held;
+use crate::base::python::{self, INTERPRETER, PythonFrame, Text};
+use crate::base::report;
+use crate::memory::unwind;
+use alloc::string::String;
+use core::mem::MaybeUninit;
+use deadheat_wire::python::{LABEL, Label};
+use deadheat_wire::record::Record;
+use hashbrown::HashSet;
+
+/// The most Python frames of a stack, and the most C frames that are followed.
+const PYTHON_FRAMES: usize = 16;
+const C_FRAMES: usize = 128;
+
+static RECORDED: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
+
+/// The label for these parts. It is the same in every run, and its meaning is recorded once.
+pub fn label(parts: [&[u8]; 2], number: u64, meaning: impl FnOnce() -> Label) -> u64 {
+    let mix = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+    let start = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let label = (parts.iter().copied().flatten().fold(start, mix) % LABEL) | LABEL;
+    if RECORDED.borrow_mut().insert(label) {
+        report::write(&Record::Label(label, meaning()));
+    }
+    label
+}
+
+impl Text {
+    fn bytes(&self) -> &[u8] {
+        // SAFETY: the characters of a string that a live frame refers to.
+        unsafe { core::slice::from_raw_parts(self.data, self.len as usize * self.width as usize) }
+    }
+
+    fn string(&self) -> String {
+        let code = |bytes: &[u8]| bytes.iter().rfold(0, |code, byte| code << 8 | u32::from(*byte));
+        let characters = self.bytes().chunks(self.width as usize).map(code);
+        characters
+            .map(|code| char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER))
+            .collect()
+    }
+}
+
+fn label_of(frame: &PythonFrame) -> u64 {
+    label([frame.function.bytes(), frame.file.bytes()], frame.line.into(), || {
+        Label::Frame {
+            function: frame.function.string(),
+            file: frame.file.string(),
+            line: frame.line,
+        }
+    })
+}
+
+/// The extension's call that has led to this frame of the launcher, or else that frame. Lock cycles and edges are known by their calls.
+pub fn caller(own: Frame) -> Frame {
+    let bounds = crate::memory::stack::bounds(own.stack);
+    let mut frames = core::iter::successors(Some(own), |at| unwind::up(*at, false, bounds));
+    let outside = frames.find(|at| python::is_interpreter(at.pc) || !python::is_internal(at.pc));
+    outside.filter(|at| !python::is_interpreter(at.pc)).unwrap_or(own)
+}
+
+/// See [`crate::memory::stack::frames`]. Of the interpreter's frames only the first is kept, and the function that an extension has called.
+#[inline(never)]
+pub fn walk(mut at: Frame, mut exact: bool, bounds: (u64, u64), most: usize, visit: &mut dyn FnMut(Frame)) {
+    visit(at);
+    let Some(list) = INTERPRETER.get().frames.filter(|_| at.pc & LABEL == 0 && most > 1) else {
+        return;
+    };
+    let mut buffer = [MaybeUninit::<PythonFrame>::uninit(); PYTHON_FRAMES];
+    // SAFETY: the launcher fills so many entries of the buffer.
+    let frames = unsafe {
+        let count = list(
+            bounds.0,
+            bounds.1,
+            buffer.as_mut_ptr().cast(),
+            PYTHON_FRAMES.min(most) as u32,
+        );
+        core::slice::from_raw_parts(buffer.as_ptr().cast::<PythonFrame>(), count as usize)
+    };
+    let (mut frames, mut left, mut is_visited) = (frames.iter().peekable(), most - 1, true);
+    let mut emit = |frame: Frame| {
+        if left > 0 {
+            left -= 1;
+            visit(frame);
+        }
+        left > 0
+    };
+    for _ in 0..C_FRAMES {
+        let Some(up) = unwind::up(at, exact, bounds) else { break };
+        while let Some(frame) = frames.next_if(|frame| frame.anchor < up.stack) {
+            if !emit(Frame {
+                pc: label_of(frame),
+                ..at
+            }) {
+                return;
+            }
+            is_visited = true;
+        }
+        let is_kept = !python::is_internal(up.pc);
+        if is_kept && (!is_visited && !emit(at) || !emit(up)) {
+            return;
+        }
+        (at, exact, is_visited) = (up, false, is_kept);
+    }
+}

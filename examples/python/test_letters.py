@@ -1,0 +1,5 @@
+import letters
+
+
+def test_banana():
+    assert letters.distinct(b"banana") == 3
