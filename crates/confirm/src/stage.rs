@@ -387,9 +387,11 @@ impl Stage {
                 .records
                 .notices
                 .iter()
-                .map(|notice| match notice {
-                    Notice::Text(text) => text.clone(),
-                    other => format!("{other:?}"),
+                .filter_map(|notice| match notice {
+                    Notice::Text(text) => Some(text.clone()),
+                    // The runtime has printed its reason.
+                    _ if run.stderr.text().contains("deadheat: ") => None,
+                    other => Some(format!("{other:?}")),
                 })
                 .collect();
             let told = if notices.is_empty() {

@@ -23,19 +23,28 @@ static struct dead *dying_at(void *address) { return &dying[(uintptr_t)address /
 
 static bool is_of_extension(PyTypeObject *type) {
     uintptr_t start = interpreter.code[0], len = interpreter.code[1];
-    return (uintptr_t)type->tp_dealloc - start >= len || (type->tp_new && (uintptr_t)type->tp_new - start >= len) ||
-           (type->tp_flags & Py_TPFLAGS_HEAPTYPE && type->tp_methods);
+    for (; type; type = type->tp_base)
+        if ((uintptr_t)type->tp_dealloc - start >= len || (type->tp_new && (uintptr_t)type->tp_new - start >= len) ||
+            (type->tp_flags & Py_TPFLAGS_HEAPTYPE && type->tp_methods))
+            return true;
+    return false;
 }
 
+// Of the objects that are older than the first thread, only those whose fields an extension accesses are known by their types.
 static int trace_object(PyObject *object, PyRefTracerEvent event, void *unused) {
     PyTypeObject *type = Py_TYPE(object);
-    if (event == PyRefTracer_CREATE && dying_at(object)->object == object)
-        dying_at(object)->object = NULL;
-    if (event == PyRefTracer_CREATE && (dh_python_is_threaded() || type == &PyList_Type || is_of_extension(type))) {
+    bool is_threaded = dh_python_is_threaded();
+    if (!is_threaded && type != &PyList_Type && !is_of_extension(type))
+        return 0;
+    if (event == PyRefTracer_CREATE) {
+        if (dying_at(object)->object == object)
+            dying_at(object)->object = NULL;
         dh_python_created(object, size_of(object), type->tp_name, type->tp_basicsize);
-    } else if (event == PyRefTracer_DESTROY && dh_python_is_threaded()) {
+    } else if (event == PyRefTracer_DESTROY && is_threaded) {
         dh_python_dies(object);
         *dying_at(object) = (struct dead){object, size_of(object)};
+    } else if (event == PyRefTracer_DESTROY) {
+        dh_python_created(object, 0, "", 0);
     }
     return 0;
 }

@@ -122,3 +122,13 @@ fn what_was_unloaded_gives_no_names_to_what_comes_after() {
         assert!(of_it.is_some_and(|l| l.matches(line).count() == 2), "{told}");
     }
 }
+
+#[test]
+fn a_c_program_can_load_a_cxx_library_that_keeps_an_exception() {
+    let place = Place::new("local-cxx");
+    let library = "#include <exception>\nextern \"C\" void bump() { try { throw 1; } catch (int) { std::current_exception(); } }\n";
+    place.build_with("c++", "liblib.cpp", library, &["-O1", "-shared", "-fPIC", "-o", "liblib.so"]);
+    place.build("loader", LOADER);
+    let (status, report) = place.run(&["hunt", "--fail-fast", "--", "./loader"]);
+    assert!(status == 1 && report.contains("global `own`"), "{report}");
+}

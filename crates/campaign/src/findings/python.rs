@@ -10,12 +10,10 @@ pub(super) fn frame(label: &Label) -> Option<Frame> {
     };
     Some(Frame {
         // Reports leave out what stands in angle brackets, as C++ has its template arguments there.
-        function: function
-            .replace(".<locals>", "")
-            .split('.')
-            .map(|part| part.trim_matches(['<', '>']))
-            .collect::<Vec<_>>()
-            .join("."),
+        function: match function.starts_with('<') {
+            true => function.clone(),
+            false => function.replace(".<locals>", "").replace(['<', '>'], ""),
+        },
         file: file.clone(),
         line: *line,
         ..Frame::default()

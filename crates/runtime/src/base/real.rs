@@ -88,10 +88,21 @@ fn current_version(name: &CStr) -> Option<usize> {
     (address != 0).then_some(address)
 }
 
+/// A C program may load a C++ library with `RTLD_LOCAL`. The C++ runtime is then in no scope that `RTLD_NEXT` searches.
+fn find_in_local_runtime(name: &CStr) -> Option<usize> {
+    type Dlopen = unsafe extern "C" fn(*const core::ffi::c_char, libc::c_int) -> *mut c_void;
+    let dlopen = Some(find(c"dlopen")).filter(|address| *address != 0)?;
+    [c"libstdc++.so.6", c"libc++.so.1", c"libgcc_s.so.1"].into_iter().find_map(|library| {
+        // SAFETY: the function has this type, and loads nothing. The handle is kept, since the address is.
+        let handle = unsafe { core::mem::transmute::<usize, Dlopen>(dlopen)(library.as_ptr(), libc::RTLD_LAZY | libc::RTLD_NOLOAD) };
+        (!handle.is_null()).then(|| look_up(handle, name)).filter(|address| *address != 0)
+    })
+}
+
 /// As [`find`], for functions that must exist.
 #[cold]
 pub fn resolve(name: &CStr) -> usize {
-    let address = find(name);
+    let address = Some(find(name)).filter(|address| *address != 0).or_else(|| find_in_local_runtime(name)).unwrap_or(0);
     if address == 0 {
         crate::base::sys::say(&alloc::format!(
             "deadheat: the C library has no function {}",

@@ -69,6 +69,17 @@ pub fn walk(mut at: Frame, mut exact: bool, bounds: (u64, u64), most: usize, vis
     let Some(list) = INTERPRETER.get().frames.filter(|_| at.pc & LABEL == 0 && most > 1) else {
         return;
     };
+    // Most short walks end inside the extension, and need no Python frames.
+    let mut most = most;
+    while let Some(up) =
+        unwind::up(at, exact, bounds).filter(|up| !python::is_internal(at.pc) && !python::is_internal(up.pc))
+    {
+        visit(up);
+        (at, exact, most) = (up, false, most - 1);
+        if most == 1 {
+            return;
+        }
+    }
     let mut buffer = [MaybeUninit::<PythonFrame>::uninit(); PYTHON_FRAMES];
     // SAFETY: the launcher fills so many entries of the buffer.
     let frames = unsafe {

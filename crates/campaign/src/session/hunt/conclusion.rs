@@ -97,7 +97,11 @@ impl Work<'_> {
                 !matches!(
                     notice,
                     Notice::FixedRandomness
-                        | Notice::Limit(Limit::UninstrumentedLibraries(_) | Limit::UninstrumentedFiles(_))
+                        | Notice::Limit(
+                            Limit::UninstrumentedLibraries(_)
+                                | Limit::UninstrumentedFiles(_)
+                                | Limit::LinkedFilesUnknown(_)
+                        )
                 )
             });
             let names = self

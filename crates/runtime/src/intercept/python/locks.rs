@@ -61,6 +61,8 @@ hook! {
             observe::acquire_edge(t.id, KIND, lock);
         } else {
             token::acquired(t, KIND, lock, LockMode::Write);
+            // No cycle is predicted through these locks, of which `concurrent.futures` holds one for each future.
+            lock_order::gave(t.id, KIND, lock);
         }
     }
     fn dh_python_gives(t; lock: u64) {
