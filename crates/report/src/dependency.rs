@@ -3,6 +3,7 @@
 use crate::call::{Call, is_statement};
 use crate::finding::{Event, Finding, Frame, Swap};
 use crate::frame::is_same_place;
+use crate::trace::Effect;
 use crate::{reading, words};
 
 /// A thread is preempted between two steps of one call.
@@ -20,10 +21,7 @@ impl<'a> Window<'a> {
     /// The window between two steps, if they are in one call of a dependency. One inside a lock says nothing about the cause.
     fn between(earlier: &'a [Frame], later: &'a [Frame], thread: u32) -> Option<Window<'a>> {
         let (call, earlier_call) = (Call::of(later, false)?, Call::of(earlier, false)?);
-        let is_users = |call: &Call| is_statement(&call.at);
-        if call.effect.is_some()
-            || (is_users(&call) || is_users(&earlier_call)) && !is_same_place(&call.at, &earlier_call.at)
-        {
+        if call.effect.is_some() || !is_same_place(&call.at, &earlier_call.at) {
             return None;
         }
         let mut pairs = inside(earlier).into_iter().zip(inside(later));
@@ -125,7 +123,10 @@ impl Finding {
         let (Some(swap), Some([first, second])) = (self.failure_swap(), self.decisive_events()) else {
             return [None, None];
         };
-        [(&swap.second_stack, second), (&swap.first_stack, first)]
-            .map(|(stack, event)| Some((statement(stack)?, event)))
+        let is_lock_call = |stack| {
+            Call::of(stack, false).is_some_and(|call| matches!(call.effect, Some(Effect::Locks | Effect::Unlocks)))
+        };
+        let steps = [(&swap.second_stack[..], second), (&swap.first_stack[..], first)];
+        steps.map(|(stack, event)| Some((statement(stack).filter(|_| !is_lock_call(stack))?, event)))
     }
 }

@@ -63,13 +63,15 @@ pub fn of(finding: &Finding) -> Vec<Mark> {
     let mut first = Marks::default();
     first.crate_accesses(&finding.accesses);
     first.dependency(finding);
+    let is_users_fault = finding.accesses.is_empty() && !is_decided_in_dependency(finding);
     if let Some(window) = finding.window_in_dependency() {
         marks.0.retain(|mark| !is_same_place(&mark.frame, &window.call));
     }
     marks
         .0
         .retain(|mark| !first.has(&mark.frame) || is_statement(&mark.frame));
-    marks.0.splice(0..0, first.0);
+    let place = usize::from(is_users_fault).min(marks.0.len());
+    marks.0.splice(place..place, first.0);
     marks.library_accesses(&finding.accesses);
     if marks.0.is_empty() {
         marks.add(finding.location().as_ref(), None, "the trace starts here".into());
@@ -151,24 +153,12 @@ impl Marks {
         }
     }
 
-    /// If a dependency fails itself, or a thread is preempted inside one: the failure, and one statement of each of the two threads.
+    /// The failure inside a dependency, and the statement of each of the two decisive threads there.
     fn dependency(&mut self, finding: &Finding) {
-        let ended = finding
-            .ended_at
-            .as_ref()
-            .and_then(|end| Some((dependency::statement(&end.stack)?.clone(), Some(end.thread.number))));
-        let panic = first_panic(finding).filter(|frame| frame.is_application() && !frame.of_user());
-        let failure = panic
-            .map(|frame| (frame, None))
-            .or(ended)
-            .filter(|_| finding.accesses.is_empty() && finding.freed.is_none());
+        if let Some((frame, thread)) = failure_in_dependency(finding) {
+            self.add(Some(&frame), thread, "the library fails here".into());
+        }
         let windows = [finding.window_in_dependency(), finding.other_window_in_dependency()];
-        if failure.is_none() && windows.iter().all(Option::is_none) {
-            return;
-        }
-        if let Some((frame, thread)) = &failure {
-            self.add(Some(frame), *thread, "the library fails here".into());
-        }
         let mut sides = Vec::from_iter(windows.iter().zip(finding.steps_in_dependency()));
         sides.sort_by_key(|(window, _)| window.is_none());
         for side in sides {
@@ -202,7 +192,7 @@ impl Marks {
                 false,
             );
             self.add(
-                Some(&window.call).filter(|call| is_statement(call)),
+                Some(&window.call),
                 window.thread,
                 format!("{thread} is inside this call"),
             );
@@ -366,6 +356,27 @@ impl Marks {
             self.add(at, event.thread, format!("step {number}: {} {does}", who(event.thread)));
         }
     }
+}
+
+/// The statement of a dependency that panics or crashes, and its thread if that is known.
+fn failure_in_dependency(finding: &Finding) -> Option<(Frame, Option<u32>)> {
+    let ended = finding.ended_at.as_ref();
+    let ended = ended.and_then(|end| Some((dependency::statement(&end.stack)?.clone(), Some(end.thread.number))));
+    let panic = first_panic(finding).filter(|frame| frame.is_application() && !frame.of_user());
+    let failure = panic.map(|frame| (frame, None)).or(ended);
+    failure.filter(|_| finding.accesses.is_empty() && finding.freed.is_none())
+}
+
+/// Whether a dependency fails itself, has a thread preempted inside one of its calls, or loses the wake-up of a thread of its own.
+fn is_decided_in_dependency(finding: &Finding) -> bool {
+    let is_librarys = |stack: &&[Frame]| !stack.iter().any(is_statement) && dependency::statement(stack).is_some();
+    let is_lost = finding.kind == FindingKind::LostWakeup && finding.tasks.is_empty();
+    failure_in_dependency(finding).is_some()
+        || finding
+            .window_in_dependency()
+            .or(finding.other_window_in_dependency())
+            .is_some()
+        || is_lost && finding.swapped_stacks().iter().any(is_librarys)
 }
 
 /// Where the first panic was. Only its message says that, since a panic unwinds before the program ends.
