@@ -242,6 +242,7 @@ pub fn thread_ended(t: ThreadId) {
 
 /// `t` has joined `child`.
 pub fn thread_joined(t: ThreadId, child: ThreadId) {
+    meeting::event(t);
     let observer = &*OBSERVER;
     observer.unjoined.set(observer.unjoined.get().saturating_sub(1));
     change_clocks(t, |clocks| {
