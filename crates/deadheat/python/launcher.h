@@ -10,6 +10,8 @@
 #define EXPORTED __attribute__((visibility("default")))
 
 extern struct dh_interpreter interpreter;
+// The end of libpython's data, which follows its code.
+extern uintptr_t library_end;
 extern bool is_controlled;
 // Whether pytest runs, and has not begun its test.
 extern bool is_collecting;

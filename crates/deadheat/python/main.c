@@ -4,6 +4,7 @@
 #include <link.h>
 
 struct dh_interpreter interpreter = {.frames = python_frames};
+uintptr_t library_end;
 bool is_controlled, is_collecting;
 
 static int find_code(struct dl_phdr_info *file, size_t size, void *unused) {
@@ -13,6 +14,8 @@ static int find_code(struct dl_phdr_info *file, size_t size, void *unused) {
             continue;
         if ((uintptr_t)Py_RunMain - start < len)
             interpreter.code[0] = start, interpreter.code[1] = len;
+        if ((uintptr_t)&PyBaseObject_Type - start < len)
+            library_end = start + len;
         if ((uintptr_t)find_code - start < len)
             interpreter.launcher[0] = start, interpreter.launcher[1] = len;
     }

@@ -24,8 +24,9 @@ static struct dead *dying_at(void *address) { return &dying[(uintptr_t)address /
 static bool is_of_extension(PyTypeObject *type) {
     uintptr_t start = interpreter.code[0], len = interpreter.code[1];
     for (; type; type = type->tp_base)
-        if ((uintptr_t)type->tp_dealloc - start >= len || (type->tp_new && (uintptr_t)type->tp_new - start >= len) ||
-            (type->tp_flags & Py_TPFLAGS_HEAPTYPE && type->tp_methods))
+        if (type->tp_flags & Py_TPFLAGS_HEAPTYPE
+                ? type->tp_methods || (uintptr_t)type->tp_dealloc - start >= len || (type->tp_new && (uintptr_t)type->tp_new - start >= len)
+                : (uintptr_t)type < start || (uintptr_t)type >= library_end)
             return true;
     return false;
 }

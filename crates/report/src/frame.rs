@@ -91,6 +91,7 @@ impl Frame {
     fn is_pythons(&self) -> bool {
         let is_installed = self.file.contains("-packages/");
         self.file.starts_with('<')
+            || self.file.ends_with("/deadheat_pytest.py")
             || self.file.contains("/include/python3")
             || self.file.contains("/lib/python3") && !is_installed
     }

@@ -222,7 +222,7 @@ fn order(finding: &Finding) -> Option<Hint> {
     };
     let events = finding
         .misordered_events()
-        .filter(|[early, late]| finding.passes_with_swapped(early, late));
+        .filter(|[early, late]| early.at != late.at && finding.passes_with_swapped(early, late));
     let [early, late] = events?.map(step);
     let (early, late) = (early?, late?);
     Some(tested(format!(

@@ -39,6 +39,8 @@ pub enum Label {
     },
     /// The GIL. The key of this label is its address.
     Gil,
+    /// The key of this label is a hash of the addresses of the objects that were made before the first thread.
+    Layout,
 }
 
 /// The entry of a plan's values that selects a test.

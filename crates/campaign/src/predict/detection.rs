@@ -9,6 +9,8 @@ use deadheat_confirm::{Outcome, Records, Run, RunError, Stage};
 use deadheat_model::search::{Prefix, Reversals};
 pub use deadheat_planner::Passes;
 use deadheat_wire::plan::{Base, Mode, Plan, Policy, Scheduling, Search};
+use deadheat_wire::python::Label;
+use deadheat_wire::record::Notice;
 use std::collections::HashMap;
 
 /// Flagged granules per signature.
@@ -198,9 +200,22 @@ impl Detection {
             Passes::ReadsFrom => Mode::ReadsFromStatements { granules, lock_words },
         };
         let follows_reads = passes == Passes::ReadsFrom;
-        let run = self.repeat(stage, mode)?;
+        let mut run = self.repeat(stage, mode)?;
+        if python_layout(&run)
+            .zip(python_layout(flagging))
+            .is_some_and(|(second, first)| second != first)
+        {
+            let what = "detection runs that were lost because Python objects had moved".into();
+            run.records.notices.push(Notice::Cut { what, count: 1 });
+        }
         Ok(Some(Listing { run, follows_reads }))
     }
+}
+
+/// A second run watches the addresses that the first one has flagged, so it sees nothing unless both agree in this.
+fn python_layout(run: &Run) -> Option<u64> {
+    let layouts = run.records.labels.iter().filter(|(_, label)| **label == Label::Layout);
+    layouts.map(|(hash, _)| *hash).min()
 }
 
 /// The time slices that a run recorded, as a policy. A run that recorded none is repeated by its own policy.

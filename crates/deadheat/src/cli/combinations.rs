@@ -9,7 +9,7 @@ use clap::{ArgMatches, Args, Command};
 use deadheat_campaign::report::Notice;
 
 /// Options that a command accepts and does not use, by their ids.
-const UNUSED: [(&str, &[&str]); 3] = [
+const UNUSED: [(&str, &[&str]); 5] = [
     (
         "detect",
         &[
@@ -26,6 +26,8 @@ const UNUSED: [(&str, &[&str]); 3] = [
         ],
     ),
     ("explore", &["tries", "walks", "switch", "effort", "cache", "no_reuse"]),
+    ("launch", &["concurrency_lcov"]),
+    ("table", &["concurrency_lcov"]),
     ("confirm", &["walks", "memory_model", "cache", "no_reuse"]),
 ];
 

@@ -135,7 +135,7 @@ fn the_locks_and_objects_of_a_free_threaded_interpreter_are_modelled() {
         ("field", &["data race on field `loans` of a `shelf.Book` object"]),
         ("borrowed", &["faulty_title_length", "use_shelf.py:"]),
         ("list", &["faulty_last", "`list`"]),
-        ("cycle", &["deadlock", "`desk`", "`archive`"]),
+        ("cycle", &["deadlock", "lock `desk", "lock `archive"]),
     ];
     for (case, parts) in bugs {
         let (status, report) = place.run(&["hunt", "--store", case, "--", python, "use_shelf.py", case]);
@@ -148,6 +148,32 @@ fn the_locks_and_objects_of_a_free_threaded_interpreter_are_modelled() {
             status <= 1 && replayed.matches("repeated exactly").count() == 2,
             "{case}: {replayed}"
         );
+    }
+    // Each kind of run has its own collection, which must leave the objects at the same addresses.
+    if Command::new(python)
+        .args(["-c", "import pytest"])
+        .output()
+        .unwrap()
+        .status
+        .success()
+    {
+        place.write(
+            "test_shelf.py",
+            "import shelf\nbook = shelf.Book()\ndef test_lend():\n    book.faulty_lend()\n",
+        );
+        let (status, report) = place.run(&[
+            "test",
+            "--pytest",
+            "--python",
+            python,
+            "--threads",
+            "2",
+            "--effort",
+            "quick",
+        ]);
+        assert!(status == 1 && report.contains("field `loans`"), "{report}");
+    } else {
+        writeln!(std::io::stderr(), "skipped: pytest on {python}, which does not have it").unwrap();
     }
     for case in ["section", "lock", "loop"] {
         let (status, report) = place.run(&["hunt", "--fail-on", "suspected", "--", python, "use_shelf.py", case]);

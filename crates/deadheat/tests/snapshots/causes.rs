@@ -121,7 +121,7 @@ fn coroutines_say_where_they_were_spawned_and_who_holds_their_locks() {
         "c++",
         "locks.cpp",
         include_str!("causes/coroutine_locks.cpp"),
-        &["-std=c++20", "-O1"],
+        &["-std=c++20", "-O1", "-fno-optimize-sibling-calls"],
     );
     let report = assert_finding(&place, "locks");
     assert!(

@@ -98,7 +98,9 @@ impl Details<'_> {
             }
         }
         for task in finding.running_tasks() {
-            self.place(format!("task {} was spawned", task.number), &task.spawned)?;
+            if task.spawned.iter().any(is_statement) {
+                self.place(format!("task {} was spawned", task.number), &task.spawned)?;
+            }
         }
         let blocked = finding.involved_threads();
         let others = finding.threads.iter().filter(|waiting| !blocked.contains(waiting));

@@ -421,6 +421,9 @@ pub fn allocated_within(t: ThreadId, at: Frame, ptr: u64, size: u64, whole: impl
             crate::detect::coverage::require(ptr, "a heap block");
             crate::detect::double_free::allocated(ptr);
             shadow::clear(ptr, whole());
+            if event_trace::on() {
+                heap::allocated(t, at, ptr, size);
+            }
         }
         Purpose::Statements => statements::allocated(t, at, ptr, size, whole()),
         Purpose::Confirm => {

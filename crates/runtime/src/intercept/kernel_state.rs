@@ -256,6 +256,9 @@ unsafe fn if_written(path: Path, mode: Path) -> Path {
 macro_rules! opens {
     ($($name:ident),*) => { interpose! { $(
         fn $name(t; path: Path, mode: Path) -> File {
+            // Python 3.14 collects garbage when the process has grown, and the runtime's own size depends on the kind of run.
+            let is_hidden = crate::base::python::is_interpreter(t.frame.get().pc) && c_string(path) == b"/proc/self/status";
+            let path = if is_hidden { c"".as_ptr() } else { path };
             super::thread_state::looks_at(t, path);
             usage::file(of_stream(mode), AT_FDCWD, path);
             if writes(mode) {

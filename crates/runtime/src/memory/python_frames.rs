@@ -2,11 +2,12 @@
 
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
-use crate::base::held::Held;
+use crate::base::held::{Held, Shared};
 use crate::base::python::{self, INTERPRETER, PythonFrame, Text};
 use crate::base::report;
 use crate::memory::unwind;
 use alloc::string::String;
+use core::cell::Cell;
 use core::mem::MaybeUninit;
 use deadheat_wire::python::{LABEL, Label};
 use deadheat_wire::record::Record;
@@ -17,6 +18,19 @@ const PYTHON_FRAMES: usize = 16;
 const C_FRAMES: usize = 128;
 
 static RECORDED: Held<HashSet<u64, FixedState>> = Held::new(HashSet::with_hasher(FixedState));
+
+/// See [`Label::Layout`].
+static LAYOUT: Shared<Cell<u64>> = Shared::cell(0);
+
+/// An object lies at this address.
+pub fn note_address(object: u64) {
+    LAYOUT.update(|hash| (hash ^ object).wrapping_mul(0x0100_0000_01b3));
+}
+
+/// The first thread is about to be created.
+pub fn record_layout() {
+    report::write(&Record::Label(LAYOUT.get() | LABEL, Label::Layout));
+}
 
 /// The label for these parts. It is the same in every run, and its meaning is recorded once.
 pub fn label(parts: [&[u8]; 2], number: u64, meaning: impl FnOnce() -> Label) -> u64 {

@@ -23,6 +23,7 @@ pub fn before_thread(t: &Thread) {
         checkpoint::serve(t);
         if crate::base::python::is_on() {
             token::restart(t);
+            crate::memory::python_frames::record_layout();
         }
         end();
     }

@@ -2,7 +2,7 @@
 
 use deadheat_wire::details::StepDetail;
 use deadheat_wire::record::{Held, Memory};
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 /// What is known about one step.
 #[derive(Clone, Debug, Default)]
@@ -21,7 +21,7 @@ pub struct StepFacts {
 #[derive(Clone, Debug, Default)]
 pub struct StepDetails {
     /// By the index of the step.
-    pub steps: HashMap<usize, StepFacts>,
+    pub steps: BTreeMap<usize, StepFacts>,
     /// The heap blocks of tasks, in order of their first steps.
     pub tasks: Vec<Memory>,
 }

@@ -56,6 +56,7 @@ hook! {
         point(Operation::Release(KIND, objects::object(lock)));
     }
     fn dh_python_took(t; lock: u64) {
+        crate::memory::python_frames::note_address(lock);
         let was_signalled = SIGNALLED.borrow_mut().remove(&lock);
         if was_signalled {
             observe::acquire_edge(t.id, KIND, lock);

@@ -52,6 +52,7 @@ hook! {
             name: String::from_utf8_lossy(name).into_owned(),
             size: type_size,
         });
+        python_frames::note_address(object);
         observe::destroyed(object, size);
         observe::allocated_within(t.id, Frame { pc, frame: 0, stack: 0 }, object, size, || size);
         state::progress();
