@@ -36,7 +36,7 @@ fn imports(source: &str, depth: usize) -> Vec<&str> {
     let mut found = Vec::new();
     let mut to_root = "super::".repeat(depth);
     for line in source.lines() {
-        if line.starts_with("mod ") && line.ends_with('{') {
+        if line.trim_start_matches("pub(crate) ").starts_with("mod ") && line.ends_with('{') {
             to_root = "super::".repeat(depth + 1);
         } else if line == "}" {
             to_root = "super::".repeat(depth);

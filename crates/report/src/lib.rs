@@ -10,15 +10,17 @@
 //! - [`verification`], [`flaky`], [`table`], [`selection`], [`debugger`]: the reports of other commands;
 //! - [`options`], [`exit`], [`baseline`], [`confidence`]: what is shown and what counts;
 //! - [`document`]: the whole report, which is the JSON format (`docs/schema/findings-1.json`);
-//! - [`test_result`], [`verdict`], [`stats`], [`merge`], [`notice`]: its tests, statistics and notes;
+//! - [`test_result`], [`verdict`], [`stats`], [`merge`]: its tests and statistics;
 //! - [`hint`], [`marks`], [`aliases`], [`story`], [`proof`]: advice, marked statements, and a trace's rows;
 //! - [`suppression`], [`cause`]: which findings are hidden, and which entries are one bug;
+//! - [`notice`]: the notes of a report;
 //! - [`words`], [`evidence`], [`dependency`], [`location`], [`reading`], [`freed_block`]: where a finding is, and its phrases;
-//! - [`symbol`], [`source`], [`text_file`]: readers of debug information, sources, and files that users write;
+//! - [`symbol`], [`text_file`]: readers of debug information, and of files that users write;
 //! - [`finding`]: one finding;
 //! - [`task`], [`weak`], [`scenario`], [`call`], [`trace`], [`order`], [`unproven`], [`interval`]: its parts;
 //! - [`accepted`], [`completeness`], [`concurrency`], [`coverage`], [`executions`], [`stop`]: parts of the statistics;
 //! - [`thread`], [`frame`], [`object_name`]: threads, places and names;
+//! - [`source`]: the lines of source files;
 //! - [`names`], [`schema`], [`text`], [`as_text`]: demangling, and names in JSON.
 //!
 //! Architecture invariant: only this crate formats; it judges nothing and starts nothing.

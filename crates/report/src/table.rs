@@ -92,7 +92,7 @@ impl Row {
             remaining: stats.remaining.clone(),
             probability: (!shares.is_empty()).then_some(mean),
             trouble: trouble
-                .map(crate::Stop::Trouble)
+                .map(crate::stop::Stop::Trouble)
                 .or_else(|| stats.stopped.clone())
                 .map(|stop| stop.to_string()),
         }
