@@ -145,7 +145,7 @@ const TEST_PACKAGES: &[Package] = &[
     },
     Package {
         name: "python3-venv",
-        shows: "/usr/share/doc/python3-venv",
+        shows: "/usr/lib/python3.11/ensurepip",
         purpose: "the tests of Python extensions",
     },
     Package {

@@ -179,6 +179,14 @@ fn courteous_yields_are_waited_for() {
     assert_eq!(met(&hundred(&program(&[worker, courteous]), 1, 2)), 100);
 }
 
+/// `PyMutex` yields 40 times before it parks.
+#[test]
+fn a_bounded_spin_of_yields_releases_nobody() {
+    let worker: &[_] = &[(1, Write(DATA, 1))];
+    let spinner: &[_] = &[(0, Yield), (0, Again(1, 40)), (2, Read(DATA))];
+    assert_eq!(met(&hundred(&program(&[worker, spinner]), 1, 2)), 100);
+}
+
 /// A hot loop costs few postponements, and its last rounds can still be met.
 #[test]
 fn postponements_thin_out_in_a_hot_loop() {
