@@ -21,9 +21,9 @@ Live = dict[str, frozenset[Borrow]]
 SWITCH: Borrow = ("a thread switch", True)
 POINTER: Borrow = ("a call through a pointer", True)
 SWITCHES = {"sched::switching::pass", "sched::switching::give", "sched::switching::await_turn"}
-# These have no effects: the first marks the end of the process, and the second calls only `dl_iterate_phdr`.
+# These have no effects: the first marks the end of the process, and the others call only code that does not enter the runtime.
 ABANDON = "base::held::abandon_borrows"
-LIST_IMAGES = "base::images::each"
+LISTINGS = {"base::images::each", "base::python::list_frames"}
 
 CALL = re.compile(r"(\S.*?) = (.*\)) -> (\[|unwind|bb)")
 BORROW = re.compile(r"base::held::Held::<(.*)>::(borrow|borrow_mut|some_mut)$")
@@ -148,7 +148,7 @@ class Checker:
         while before != (size := sum(len(f.effects) + len(f.returned) + len(f.around_callback) for f in self.functions)):
             before = size
             for function in self.functions:
-                if ABANDON not in function.calls and function.name != LIST_IMAGES:
+                if ABANDON not in function.calls and function.name not in LISTINGS:
                     function.effects.update(*map(self.effects, function.calls))
                 if function.guards or any(map(CALLBACK.search, function.calls)):
                     for call, live in self.calls_with_borrows(function):

@@ -2,6 +2,7 @@
 
 use crate::base::held::Shared;
 use core::cell::Cell;
+use core::mem::MaybeUninit;
 
 /// The characters of a `str`.
 #[derive(Clone, Copy)]
@@ -66,4 +67,16 @@ pub fn is_interpreter(pc: u64) -> bool {
 pub fn is_internal(pc: u64) -> bool {
     let [start, len] = INTERPRETER.get().launcher;
     is_interpreter(pc) || pc.wrapping_sub(start) < len
+}
+
+/// The innermost Python frames of the thread with this stack. The launcher lists them without entering the runtime.
+pub fn list_frames((low, high): (u64, u64), buffer: &mut [MaybeUninit<PythonFrame>]) -> &[PythonFrame] {
+    let Some(list) = INTERPRETER.get().frames else {
+        return &[];
+    };
+    // SAFETY: the launcher fills so many entries of the buffer.
+    unsafe {
+        let count = list(low, high, buffer.as_mut_ptr().cast(), buffer.len() as u32);
+        core::slice::from_raw_parts(buffer.as_ptr().cast(), count as usize)
+    }
 }

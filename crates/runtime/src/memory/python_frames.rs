@@ -3,7 +3,7 @@
 use crate::base::frames::Frame;
 use crate::base::hash::FixedState;
 use crate::base::held::{Held, Shared};
-use crate::base::python::{self, INTERPRETER, PythonFrame, Text};
+use crate::base::python::{self, PythonFrame, Text};
 use crate::base::report;
 use crate::memory::unwind;
 use alloc::string::String;
@@ -80,9 +80,9 @@ pub fn caller(own: Frame) -> Frame {
 #[inline(never)]
 pub fn walk(mut at: Frame, mut exact: bool, bounds: (u64, u64), most: usize, visit: &mut dyn FnMut(Frame)) {
     visit(at);
-    let Some(list) = INTERPRETER.get().frames.filter(|_| at.pc & LABEL == 0 && most > 1) else {
+    if at.pc & LABEL != 0 || most <= 1 {
         return;
-    };
+    }
     // Most short walks end inside the extension, and need no Python frames.
     let mut most = most;
     while let Some(up) =
@@ -95,16 +95,7 @@ pub fn walk(mut at: Frame, mut exact: bool, bounds: (u64, u64), most: usize, vis
         }
     }
     let mut buffer = [MaybeUninit::<PythonFrame>::uninit(); PYTHON_FRAMES];
-    // SAFETY: the launcher fills so many entries of the buffer.
-    let frames = unsafe {
-        let count = list(
-            bounds.0,
-            bounds.1,
-            buffer.as_mut_ptr().cast(),
-            PYTHON_FRAMES.min(most) as u32,
-        );
-        core::slice::from_raw_parts(buffer.as_ptr().cast::<PythonFrame>(), count as usize)
-    };
+    let frames = python::list_frames(bounds, &mut buffer[..PYTHON_FRAMES.min(most)]);
     let (mut frames, mut left, mut is_visited) = (frames.iter().peekable(), most - 1, true);
     let mut emit = |frame: Frame| {
         if left > 0 {
