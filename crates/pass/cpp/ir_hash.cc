@@ -4,6 +4,7 @@
 // virtual tables that every user emits. Functions and all other variables are referred to by name. LLVM's own
 // `StructuralHash` is not enough, since it ignores memory orders, attributes and most data.
 #include "llvm/ADT/SetVector.h"
+#include "llvm/ADT/StringExtras.h"
 #include "llvm/IR/InlineAsm.h"
 #include "llvm/IR/Instructions.h"
 #include "llvm/IR/Operator.h"
