@@ -213,31 +213,28 @@ fn stop() {
     }
 }
 
-/// The least restful of the tasks of a process and of its descendants. Of several tasks one may have woken another that was
-/// seen asleep: none may have run since it was looked at, nor be about to.
+/// The least restful of the tasks of a process and of its descendants.
 fn look(pid: u32) -> Rest {
+    rest::confirmed(|seen| look_once(pid, seen))
+}
+
+fn look_once(pid: u32, seen: &mut rest::Seen) -> Rest {
     if rest::is_gone(pid) {
         // The tool is about to say so.
         return Rest::Runs;
     }
     let mut least = Rest::Waits;
-    let mut seen = Vec::new();
     let mut pending = Vec::from([pid]);
     while let Some(process) = pending.pop() {
         for id in rest::tasks(process) {
             let (own, slices) = rest::task(process, id, false);
             least = least.max(own);
-            seen.push((process, id, slices));
+            seen.push((id, slices));
             if least == Rest::Runs || seen.len() > MOST_TASKS {
                 return Rest::Runs;
             }
             pending.extend(rest::children(process, id));
         }
     }
-    let stayed = |(process, id, slices)| rest::stays(process, id, slices);
-    if seen.len() <= 1 || seen.into_iter().all(stayed) {
-        least
-    } else {
-        Rest::Runs
-    }
+    least
 }

@@ -30,22 +30,43 @@ pub fn is_gone(pid: u32) -> bool {
     matches!(fields.next(), Some("" | "Z" | "X")) && matches!(fields.nth(BEFORE_THREAD_COUNT), None | Some("0" | "1"))
 }
 
+/// Whether the process is gone and its parent has waited for it.
+pub fn is_reaped(pid: u32) -> bool {
+    text(&format!("/proc/{pid}/stat\0")).is_empty()
+}
+
 /// Tasks of a process, ascending; none if it is gone.
 pub fn tasks(pid: u32) -> Vec<u32> {
     numbers_in(&format!("/proc/{pid}/task\0"))
+}
+
+/// The tasks that a look has visited, each with a counter that changes when it runs.
+pub type Seen = Vec<(u32, u64)>;
+
+/// The result of a look at several tasks, if it held for all of them at one moment.
+///
+/// The kernel's tables cannot be read at once, and this process may be preempted for long between two reads. A task that
+/// was seen asleep may have been woken by one that was read later, or may have started a thread after the tasks were
+/// listed. So a second look must find the same tasks, and none of them may have run.
+pub fn confirmed(look: impl Fn(&mut Seen) -> Rest) -> Rest {
+    let (mut first, mut second) = (Seen::new(), Seen::new());
+    match look(&mut first) {
+        Rest::Runs => Rest::Runs,
+        rest if look(&mut second) == rest && first == second => rest,
+        _ => Rest::Runs,
+    }
 }
 
 /// How one task of a process rests, and how often it ran so far. A wait with a time limit is one for time only if
 /// `limits` says so.
 pub fn task(pid: u32, id: u32, limits: bool) -> (Rest, u64) {
     let place = format!("/proc/{pid}/task/{id}");
-    (rests(&place, limits), slices(&place))
-}
-
-/// Whether a task that rested and had run so often has not run since, and is not about to.
-pub fn stays(pid: u32, id: u32, ran: u64) -> bool {
-    let place = format!("/proc/{pid}/task/{id}");
-    matches!(state(&place), Some(b'S' | b'Z' | b'X' | b'T')) && slices(&place) == ran
+    // The count is read on both sides of the state, so that equal counts in two looks cover the time between their states.
+    let before = slices(&place);
+    match rests(&place, limits) {
+        rest if rest != Rest::Runs && slices(&place) == before => (rest, before),
+        _ => (Rest::Runs, before),
+    }
 }
 
 fn slices(place: &str) -> u64 {

@@ -88,12 +88,15 @@ pub fn forked() {
 }
 
 /// Entry of a process, a free one if it has none.
+///
+/// The entry of a child that nobody has waited for is taken last. Whether that child has ended yet depends on its speed,
+/// and its parent still needs its clock.
 pub fn entry_of(id: u32) -> Option<usize> {
     let own = |number: &usize| process(*number).is_some_and(|entry| entry.id.load(Acquire) == id);
-    let free = |number: &usize| {
+    let free = |number: &usize, has_left: fn(u32) -> bool| {
         let take = |entry: Process| {
             let known = entry.id.load(Acquire);
-            let usable = known == 0 || known != RESERVED && rest::is_gone(known);
+            let usable = known == 0 || known != RESERVED && has_left(known);
             let taken = usable && entry.id.compare_exchange(known, RESERVED, AcqRel, Relaxed).is_ok();
             if taken {
                 entry.does.store(FOREIGN, Release);
@@ -106,7 +109,11 @@ pub fn entry_of(id: u32) -> Option<usize> {
         };
         process(*number).is_some_and(take)
     };
-    (0..PROCESSES).find(own).or_else(|| (0..PROCESSES).find(free))
+    let first_free = |has_left| (0..PROCESSES).find(|number| free(number, has_left));
+    (0..PROCESSES)
+        .find(own)
+        .or_else(|| first_free(rest::is_reaped))
+        .or_else(|| first_free(rest::is_gone))
 }
 
 /// This process has started a program, whose name it leaves for it.

@@ -10,8 +10,7 @@ use core::sync::atomic::Ordering::*;
 /// Tasks of others that are looked at.
 const MOST_TASKS: usize = 4096;
 
-/// The least restful of the others. Of several tasks one may have woken another that was seen asleep: a second look must
-/// find that none has run since the first.
+/// The least restful of the others.
 pub fn look(waiting: &Waiting) -> Rest {
     let says = |does: u32| {
         if let Some(entry) = waiting.own.get().and_then(entries::process) {
@@ -19,23 +18,9 @@ pub fn look(waiting: &Waiting) -> Rest {
         }
     };
     says(waiting.said.get() | LOOKS_AROUND);
-    let rest = twice(waiting);
+    let rest = rest::confirmed(|seen| all(waiting, seen));
     says(waiting.said.get());
     rest
-}
-
-fn twice(waiting: &Waiting) -> Rest {
-    let mut first = Vec::new();
-    let rest = all(waiting, &mut first);
-    if rest == Rest::Runs || first.len() <= 1 {
-        return rest;
-    }
-    let mut second = Vec::new();
-    if all(waiting, &mut second) == rest && first == second {
-        rest
-    } else {
-        Rest::Runs
-    }
 }
 
 fn all(waiting: &Waiting, runs: &mut Vec<(u32, u64)>) -> Rest {
