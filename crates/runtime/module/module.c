@@ -7,6 +7,10 @@
 
 #include <stdint.h>
 
+// `object::VERSION` and `unseen::SIZE` of the crate `wire`. A test there compares them.
+#define DEADHEAT_OBJECT_VERSION 6
+#define DEADHEAT_UNSEEN_SIZE 8192
+
 // dh_ctx: the running thread's context, in all lanes, for 4-byte and 16-byte compares.
 // dh_budget: back edges until the runtime is asked again.
 // One block, in one cache line: the runtime updates each module's on every switch.
@@ -55,7 +59,7 @@ struct dh_module {
 };
 
 static const struct dh_module module = {
-    .version = DEADHEAT_OBJECT_VERSION, // given by the build
+    .version = DEADHEAT_OBJECT_VERSION,
     .descs = __start_dh_descs,
     .descs_end = __stop_dh_descs,
     .sites = __start_dh_sites,

@@ -22,7 +22,7 @@ pub struct Extension {
     pub second: Second,
 }
 
-/// The settings that plans gained after layout 24. Once a release has them, further ones need a third extension.
+/// The settings that plans gained after layout 24. They are released, so further ones need a third extension.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Second {
     /// Freed blocks stay in quarantine until allocations of their size need them. A run of `Mode::Statements` then records

@@ -9,7 +9,11 @@ use deadheat_wire::plan::{MAGIC, Plan, PlanError};
 use deadheat_wire::{VERSION, channel, released};
 
 /// The samples of each released layout, the oldest first.
-const LAYOUTS: [&str; 2] = [include_str!("layout_23.txt"), include_str!("layout_24.txt")];
+const LAYOUTS: [&str; 3] = [
+    include_str!("layout_23.txt"),
+    include_str!("layout_24.txt"),
+    include_str!("layout_25.txt"),
+];
 
 /// The bytes and `Debug` text of all samples of one kind.
 fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
@@ -28,6 +32,9 @@ fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
 /// The `Debug` text of the fields that a plan had in its own layout.
 fn released_text(plan: &Plan) -> String {
     let text = format!("{plan:?}");
+    if plan.version >= released::FIRST_WITH_SECOND_EXTENSION {
+        return text;
+    }
     let (first_fields, _) = text.split_once(", extension: ").expect("an extension");
     let extension = &plan.extension;
     if plan.version == 23 {
@@ -78,6 +85,14 @@ fn the_record_file_header_keeps_its_offsets() {
     let tables = [FAMILY_AT, PROCESSES, PROCESS_SIZE, MODULES_AT, MODULES];
     assert_eq!(tables, [1024, 96, 32, 4096, 512]);
     assert_eq!([NO_PEER, PEER_AWAITED, PEER_ENDED], [0, 1, u32::MAX]);
+}
+
+#[test]
+fn the_module_object_has_the_current_constants() {
+    use deadheat_wire::{object, unseen};
+    let source = include_str!("../../runtime/module/module.c");
+    assert!(source.contains(&format!("#define DEADHEAT_OBJECT_VERSION {}\n", object::VERSION)));
+    assert!(source.contains(&format!("#define DEADHEAT_UNSEEN_SIZE {}\n", unseen::SIZE)));
 }
 
 #[test]

@@ -51,7 +51,7 @@ impl Stage {
             exchanges: None,
             ..self.given(plan)
         };
-        plan.extension.second.is_debugged = plan.version == deadheat_wire::VERSION;
+        plan.extension.second.is_debugged = plan.version >= released::FIRST_WITH_SECOND_EXTENSION;
         self.files(&directory, Some(&plan))?;
         self.copy_files(&directory)?;
         let plan = released::decode_plan(&fs::read(directory.join("plan"))?);

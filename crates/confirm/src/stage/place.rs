@@ -168,7 +168,7 @@ impl Stage {
             set(RECORD_VARIABLE, run.join("record"));
         }
         // An execution of an earlier release is replayed at the addresses that it had.
-        match layout == Some(deadheat_wire::VERSION) {
+        match layout >= Some(deadheat_wire::released::FIRST_WITH_PADDING) {
             true => command::padded(&self.program, environment),
             false => environment,
         }

@@ -12,7 +12,7 @@ work=/tmp/deadheat-fixture
 mkdir "$out" "$work"
 trap 'rm -rf "$work"' EXIT
 cp -a "$installation" "$work/dist"
-cp "$here/subject.c" "$work"
+cp "$here/subject.c" "$here/generated.cpp" "$work"
 cd "$work"
 
 # The store keeps the environment. Exit status 1 means that something was found.
@@ -20,15 +20,26 @@ deadheat() {
     env -i PATH=/usr/bin:/bin HOME="$work" dist/bin/deadheat "$@" </dev/null || [ $? -eq 1 ]
 }
 
-deadheat cc -g -O1 -pthread -fdebug-compilation-dir=. -Wl,--gc-sections subject.c -o subject
-# Replay does not need the runtime's internal symbols. Its panic messages name the home directory of whoever built it.
-llvm-objcopy-22 --wildcard --strip-symbol='_ZN*' --strip-symbol='_R*' --strip-symbol='.L*' subject
-python3 - <<'PYTHON'
-import os
+# The runtime's panic messages name the home directory of whoever built it.
+hide_home() {
+    python3 - "$1" <<'PYTHON'
+import os, sys
 home = os.environb[b"HOME"] + b"/"
-program = open("subject", "rb").read()
-open("subject", "wb").write(program.replace(home, b"/" + b"_" * (len(home) - 2) + b"/"))
+program = open(sys.argv[1], "rb").read()
+open(sys.argv[1], "wb").write(program.replace(home, b"/" + b"_" * (len(home) - 2) + b"/"))
 PYTHON
+}
+
+archive() {
+    file=$1
+    shift
+    tar -c --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 --exclude=lock "$@" | zstd -q -19 -o "$out/$file"
+}
+
+deadheat cc -g -O1 -pthread -fdebug-compilation-dir=. -Wl,--gc-sections subject.c -o subject
+# Replay does not need the runtime's internal symbols.
+llvm-objcopy-22 --wildcard --strip-symbol='_ZN*' --strip-symbol='_R*' --strip-symbol='.L*' subject
+hide_home subject
 
 for bug in races deadlock atomicity free misuse; do
     deadheat hunt -j 1 --suspected --format json -o "$out/hunt-$bug.json" -- ./subject $bug
@@ -62,8 +73,22 @@ for shard in 1 2; do
     suite --shard $shard/2 --store shards/$shard -o /dev/null
 done
 deadheat merge --store merged --format json -o "$out/merge.json" shards
-tar -c --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 --exclude=lock suite shards |
-    zstd -q -19 -o "$out/suite-stores.tar.zst"
+archive suite-stores.tar.zst suite shards
+
+deadheat test --command './subject races; ./subject deadlock; ./subject none' -j 1 --budget 10m --store command \
+    --format json -o "$out/command.json"
+for bug in races free none; do
+    deadheat launch --results launched --budget 10m ./subject $bug || true
+done
+deadheat merge --store launched-merged --format json -o "$out/launched.json" launched
+deadheat c++ -std=c++17 -O1 -pthread -fdebug-compilation-dir=. -Wl,--gc-sections generated.cpp -o generated
+llvm-objcopy-22 --strip-debug --remove-section=.dh.bc generated
+hide_home generated
+deadheat test ./generated -j 1 --budget 10m --store scenarios --format json -o "$out/generated.json"
+archive harness-stores.tar.zst command launched scenarios generated
+# Users commit copies of the crate and of the headers.
+archive api.tar.zst -C "$installation" include -C "$installation/../crates" deadheat-api/Cargo.toml deadheat-api/src
+
 chmod 644 "$out"/*.zst "$out"/*.gz
 mkdir "$out/schema"
 cp "$installation"/../docs/schema/*.json "$out/schema"
