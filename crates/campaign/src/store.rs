@@ -305,7 +305,7 @@ impl Store {
         let body: Option<String> = statement
             .query_row([&finding.fingerprint], |row| row.get(0))
             .optional()?;
-        if let Some(known) = body.and_then(|body| serde_json::from_str(&body).ok()) {
+        if let Some(known) = body.and_then(|body| serde_json::from_slice(body.as_bytes()).ok()) {
             finding.separate_from(&known);
         }
         finding.id = self.label(&finding.fingerprint)?;
@@ -477,14 +477,14 @@ impl Store {
             .connection
             .query_row(sql, params![fingerprint, key(program), key(input)], |r| r.get(0))
             .optional()?;
-        Ok(body.and_then(|b| serde_json::from_str(&b).ok()))
+        Ok(body.and_then(|b| serde_json::from_slice(b.as_bytes()).ok()))
     }
 
     /// The findings of all programs and inputs.
     pub fn all_findings(&self) -> Result<Vec<Finding>, StoreError> {
         let mut statement = self.connection.prepare("SELECT body FROM findings ORDER BY body")?;
         let rows = statement.query_map([], |r| r.get::<_, String>(0))?;
-        Ok(rows.flatten().filter_map(|b| serde_json::from_str(&b).ok()).collect())
+        Ok(rows.flatten().filter_map(|b| serde_json::from_slice(b.as_bytes()).ok()).collect())
     }
 
     /// All findings of a program with an input.
@@ -493,7 +493,7 @@ impl Store {
             .connection
             .prepare("SELECT body FROM findings WHERE program = ?1 AND input = ?2")?;
         let rows = statement.query_map(params![key(program), key(input)], |r| r.get::<_, String>(0))?;
-        Ok(rows.flatten().filter_map(|b| serde_json::from_str(&b).ok()).collect())
+        Ok(rows.flatten().filter_map(|b| serde_json::from_slice(b.as_bytes()).ok()).collect())
     }
 
     /// The same, or an error if one of them is damaged. A report must not pass over such a finding.
@@ -549,7 +549,7 @@ impl Store {
             .connection
             .query_row(sql, params![number, program.map(key)], |r| r.get(0))
             .optional()?;
-        Ok(body.and_then(|b| serde_json::from_str(&b).ok()))
+        Ok(body.and_then(|b| serde_json::from_slice(b.as_bytes()).ok()))
     }
 
     /// Keeps a candidate, for `confirm`.

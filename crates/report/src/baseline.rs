@@ -50,9 +50,11 @@ impl Baseline {
 
     /// Parses the text of such a file.
     pub fn parse(text: &str) -> serde_json::Result<Baseline> {
-        let mut reports = serde_json::Deserializer::from_str(text).into_iter::<Saved>();
+        let mut reports = serde_json::Deserializer::from_slice(text.as_bytes()).into_iter::<Saved>();
         // An empty file is what a failed job leaves behind; parsing it alone gives the error.
-        let first = reports.next().unwrap_or_else(|| serde_json::from_str(text));
+        let first = reports
+            .next()
+            .unwrap_or_else(|| serde_json::from_slice(text.as_bytes()));
         let mut baseline = Baseline::default();
         for report in std::iter::once(first).chain(reports) {
             let Saved { program, findings } = report?;

@@ -1,12 +1,12 @@
 //! How far the search of a hunt got, and what is left if it is incomplete.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::mem::discriminant;
 
 /// Coverage of the schedule search. An edge is a pair of places, one of which reads what the other wrote under
 /// synchronisation.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Search {
     /// Distinct edges that runs showed.
@@ -40,7 +40,8 @@ pub struct Search {
 }
 
 /// How far a hunt was asked to search.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Effort {
     /// One detection run, and proofs of what it showed.
@@ -54,7 +55,8 @@ pub enum Effort {
 }
 
 /// How many of several inputs were hunted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct InputCoverage {
     /// Inputs that were listed or explored.
     pub known: u32,
@@ -63,7 +65,8 @@ pub struct InputCoverage {
 }
 
 /// One reason why a hunt is incomplete.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "reason", rename_all = "kebab-case")]
 pub enum Remaining {
     /// Candidates that are not proven, not resolved by a hand-off, and have not had their directed tries.

@@ -6,7 +6,6 @@ use crate::notice::Notice;
 use crate::stats::Stats;
 use crate::test_result::TestResult;
 use deadheat_model::Verdict;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -14,7 +13,8 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 pub const VERSION: u32 = 1;
 
 /// Everything that one command reports.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Report {
     /// Version of this format: 1.
     pub version: u32,
@@ -25,7 +25,7 @@ pub struct Report {
     /// What the work amounted to.
     pub stats: Stats,
     /// What limits these results.
-    #[schemars(with = "Vec<String>")]
+    #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub notices: Vec<Notice>,
     /// The tests, in the report of a suite.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -33,7 +33,8 @@ pub struct Report {
 }
 
 /// What was run.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Program {
     /// The executable.
     pub file: String,
@@ -96,6 +97,7 @@ impl Report {
 }
 
 /// The schema of [`Report`] as JSON text, as it stands in `docs/schema/findings-1.json`.
+#[cfg(feature = "schema")]
 pub fn schema() -> String {
     let schema = schemars::schema_for!(Report);
     serde_json::to_string_pretty(&schema).unwrap_or_default() + "\n"

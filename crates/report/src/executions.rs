@@ -1,11 +1,11 @@
 //! What the exhaustive search has covered, and why that is not everything.
 
 use crate::text::count;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A memory model.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum MemoryModel {
@@ -25,7 +25,8 @@ impl From<deadheat_model::weak::MemoryModel> for MemoryModel {
 }
 
 /// Why a search is not exhaustive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Shortfall {
     /// The effort or the budget did not cover all executions.
@@ -72,7 +73,8 @@ impl Shortfall {
 }
 
 /// The executions that were enumerated. For several tests or shards, the numbers are sums.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Executions {
     /// The different executions that were made.
     pub count: u64,

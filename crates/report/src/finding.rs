@@ -14,20 +14,20 @@ use crate::interval::Interval;
 use crate::schema;
 use crate::task::Task;
 use deadheat_model::{AccessKind, Evidence, FindingKind, Harm, MisuseKind, Verdict};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// One finding.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Finding {
     /// Label in the store, `F1`; never reused.
     pub id: String,
     /// Kind of bug.
-    #[schemars(schema_with = "schema::finding_kind")]
+    #[cfg_attr(feature = "schema", schemars(schema_with = "schema::definitions::finding_kind"))]
     pub kind: FindingKind,
     /// How far it is established.
-    #[schemars(schema_with = "schema::verdict")]
+    #[cfg_attr(feature = "schema", schemars(schema_with = "schema::definitions::verdict"))]
     pub verdict: Verdict,
     /// With the verdict `timing`: the shortest stall that was found to cause the failure, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -36,7 +36,7 @@ pub struct Finding {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unproven: Option<crate::unproven::Unproven>,
     /// On what ground; null while suspected.
-    #[schemars(schema_with = "schema::evidence")]
+    #[cfg_attr(feature = "schema", schemars(schema_with = "schema::definitions::evidence"))]
     pub evidence: Option<Evidence>,
     /// Which process it is in, in words; absent if that is the program's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -70,7 +70,7 @@ pub struct Finding {
     #[serde(default)]
     pub story: Option<Story>,
     /// What the bug does.
-    #[schemars(schema_with = "schema::harm")]
+    #[cfg_attr(feature = "schema", schemars(schema_with = "schema::definitions::harm"))]
     pub harm: Option<Harm>,
     /// What the program printed about its failure, beyond `harm`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -130,7 +130,8 @@ pub struct Finding {
 }
 
 /// What identifies an entry in another build. The keys are opaque hashes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Origin {
     /// The `cause` that the entry has when it stands alone.
     pub key: String,
@@ -148,7 +149,8 @@ pub struct Origin {
 }
 
 /// A statement of the user's code.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Site {
     /// Hash of its file name, function and text.
     pub key: String,
@@ -158,7 +160,8 @@ pub struct Site {
 }
 
 /// One thread unlocks, and another then locks and reads what the first wrote.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct HandOff {
     /// Stack of the unlock, innermost frame first.
     pub release: Vec<Frame>,
@@ -169,7 +172,8 @@ pub struct HandOff {
 }
 
 /// An input that an exploration chose.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ChosenInput {
     /// Its name in the store, for `--input`.
     pub id: String,
@@ -178,7 +182,8 @@ pub struct ChosenInput {
 }
 
 /// One access of a finding.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Access {
     /// Its part: `first` or `second` of a pair.
     pub role: String,
@@ -194,7 +199,7 @@ pub struct Access {
     #[serde(serialize_with = "crate::names::serialize")]
     pub function: String,
     /// What the statement does.
-    #[schemars(schema_with = "schema::access_kind")]
+    #[cfg_attr(feature = "schema", schemars(schema_with = "schema::definitions::access_kind"))]
     #[serde(with = "schema::access_kind_name")]
     pub kind: AccessKind,
     /// Whether it is atomic.
@@ -216,7 +221,8 @@ pub struct Access {
 }
 
 /// What is raced for.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Object {
     /// `global`, `heap`, `stack`, `thread-local`, `mapping` or `unknown`.
     pub kind: String,
@@ -241,7 +247,8 @@ pub struct Object {
 }
 
 /// A variable without the private members of libraries' types.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SourceName {
     /// Name with the user's members and indices: `cache.log`.
     pub name: String,
@@ -258,10 +265,11 @@ fn is_false(flag: &bool) -> bool {
 }
 
 /// A synchronisation call that breaks its contract.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Misuse {
     /// The way in which it does, `unlock-by-another` for one.
-    #[schemars(schema_with = "schema::misuse_kind")]
+    #[cfg_attr(feature = "schema", schemars(schema_with = "schema::definitions::misuse_kind"))]
     pub kind: MisuseKind,
     /// What the thread does: `unlocks mutex `m`, which thread T2 holds`.
     pub what: String,
@@ -283,7 +291,8 @@ pub struct Misuse {
 }
 
 /// A freed block, and what is done with it.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FreedBlock {
     /// Its size in bytes; 0 unknown.
     pub size: u64,

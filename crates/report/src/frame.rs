@@ -1,11 +1,11 @@
 //! Frames of stacks, and which of them are in the user's code.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
 /// A place on a stack.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Frame {
     /// Function, demangled; or the address if nothing is known.
     #[serde(serialize_with = "crate::names::serialize")]

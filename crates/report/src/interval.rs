@@ -5,14 +5,14 @@
 //! mostly lie here. The tries of a finding are taken as independent draws; seeds differ, the stopping rule of the
 //! judge (which ends early once a finding is settled) is not corrected for.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The normal distribution's quantile of 0.975: two-sided, 95 %.
 const QUANTILE: f64 = 1.959_963_984_540_054;
 
 /// A 95 % confidence interval of a probability.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Interval {
     /// Lower bound, from 0 to 1.
     pub low: f64,

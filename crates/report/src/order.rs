@@ -1,7 +1,6 @@
 //! One order of two racing accesses. Older stores and reports lack `fails` and `torn`, so these are recovered here, once, from
 //! the sentences that those versions wrote.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// How JSON's `outcome` begins if a statement that reads and writes came apart.
@@ -10,7 +9,8 @@ const TORN: &str = "between the other's read and its write: ";
 const NO_FAILURE: [&str; 3] = ["the program exits", "the program is ended", "the run was stopped"];
 
 /// What one order of the accesses does.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(from = "StoredOrder", into = "StoredOrder")]
 pub struct Order {
     /// Role of the access that goes first.
@@ -28,7 +28,8 @@ pub struct Order {
 }
 
 /// What one order of the accesses does.
-#[derive(Serialize, Deserialize, JsonSchema)]
+#[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 struct StoredOrder {
     /// Role of the access that goes first.
     first: String,

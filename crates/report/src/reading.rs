@@ -17,7 +17,8 @@ pub fn sanitised(finding: &Finding) -> Finding {
     }
     let mut value = serde_json::to_value(finding).unwrap_or_default();
     sanitise(&mut value);
-    serde_json::from_value(value).unwrap_or_else(|_| finding.clone())
+    // Not `from_value`: each kind of reader compiles the deserialiser of findings again.
+    serde_json::from_slice(value.to_string().as_bytes()).unwrap_or_else(|_| finding.clone())
 }
 
 /// The crate or the fetched project that a frame is in: `tokio 1.55.0`, `fmt`.

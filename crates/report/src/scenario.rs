@@ -8,11 +8,11 @@ pub use library::mark_library;
 pub use source::regression_test;
 
 use crate::text::count;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The scenario of a generated test that shows a finding.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Scenario {
     /// As the test's `scenario` method takes it.
     pub text: String,
@@ -35,7 +35,8 @@ pub struct Scenario {
 }
 
 /// One call of a scenario.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Call {
     /// 0 for the prefix, then the number of its thread, and one more for the suffix.
     pub part: usize,
@@ -46,7 +47,8 @@ pub struct Call {
 }
 
 /// How far a call came.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "state", content = "result", rename_all = "kebab-case")]
 pub enum Outcome {
     /// It was not reached.
@@ -60,7 +62,8 @@ pub enum Outcome {
 }
 
 /// How an execution differs from all serial runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Violation {
     /// In its results.
@@ -72,7 +75,8 @@ pub enum Violation {
 }
 
 /// A rule that a test can state.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "rule", rename_all = "kebab-case")]
 pub enum Exemption {
     /// The operation may give a result that begins with this text, without a reason or an effect.
@@ -94,7 +98,8 @@ pub enum Exemption {
 }
 
 /// What the search of generated tests has covered.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Scenarios {
     /// The scenarios that were searched.
     pub tried: u32,

@@ -2,7 +2,6 @@
 
 use crate::document::Program;
 use crate::words;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
 use std::fmt::Write;
@@ -11,7 +10,8 @@ use std::fmt::Write;
 pub const VERSION: u32 = 1;
 
 /// A selection.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SelectionReport {
     /// Version of this format.
     pub version: u32,
@@ -39,7 +39,8 @@ pub struct SelectionReport {
 }
 
 /// A function.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FunctionName {
     /// Its name, demangled.
     pub name: String,
@@ -50,7 +51,8 @@ pub struct FunctionName {
 }
 
 /// Functions of the program's file that need not be measured.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NotMeasured {
     /// Of so many that could be.
     pub of: u32,
@@ -62,7 +64,8 @@ pub struct NotMeasured {
 }
 
 /// A function that need not be measured.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Unmeasured {
     /// It.
     pub function: FunctionName,
@@ -74,7 +77,8 @@ pub struct Unmeasured {
 }
 
 /// An input of a selection.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SelectedInput {
     /// Its name in the store, for `--input`.
     pub id: String,
@@ -120,7 +124,8 @@ pub struct SelectedInput {
 }
 
 /// The difference to an earlier selection; functions are the same if name and file are.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Difference {
     /// Pairs that were not there.
     pub new: Vec<(FunctionName, FunctionName)>,
@@ -131,7 +136,7 @@ pub struct Difference {
 impl SelectionReport {
     /// Reads one.
     pub fn from_json(text: &str) -> Result<SelectionReport, String> {
-        serde_json::from_str(text).map_err(|e| format!("not what `select --format json` writes: {e}"))
+        serde_json::from_slice(text.as_bytes()).map_err(|e| format!("not what `select --format json` writes: {e}"))
     }
 
     /// As JSON text.
@@ -140,6 +145,7 @@ impl SelectionReport {
     }
 
     /// The schema of [`SelectionReport::json`], as it stands in `docs/schema/selection-1.json`.
+    #[cfg(feature = "schema")]
     pub fn schema() -> String {
         let schema = schemars::schema_for!(SelectionReport);
         serde_json::to_string_pretty(&schema).unwrap_or_default() + "\n"

@@ -5,11 +5,11 @@ use crate::completeness::{InputCoverage, Remaining, Search};
 use crate::frame::Frame;
 use crate::stop::Stop;
 use crate::suppression::Suppressions;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What the work amounted to.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Stats {
     /// Runs of the program.
     pub runs: u64,
@@ -33,7 +33,7 @@ pub struct Stats {
     #[serde(default)]
     pub suppressed: u32,
     /// Whether the work was cut short, and by what.
-    #[schemars(with = "Option<String>")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub stopped: Option<Stop>,
     /// Whether a hunt finished its search. Always false for commands that do not hunt.
     #[serde(default)]
@@ -105,7 +105,8 @@ pub struct Stats {
 }
 
 /// Locks or atomics to which a thread comes more than once, and others too: its visits may be meant to be one step.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AtomicityCandidate {
     /// Where a thread came to one of them again, innermost frame first.
     pub stack: Vec<Frame>,
@@ -114,7 +115,8 @@ pub struct AtomicityCandidate {
 }
 
 /// An exploration of inputs, in figures.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Exploration {
     /// Inputs that were run.
     pub inputs: u64,
@@ -139,7 +141,8 @@ pub struct Exploration {
 }
 
 /// Turns of paths that were not asked for.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Pruning {
     /// `off`, `branch` or `race-safe`.
     pub mode: String,

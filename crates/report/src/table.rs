@@ -6,7 +6,6 @@ use crate::document::Report;
 use crate::stats::Stats;
 use crate::{verdict, words};
 use deadheat_model::Verdict;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt::Write;
 
@@ -14,7 +13,8 @@ use std::fmt::Write;
 pub const VERSION: u32 = 1;
 
 /// The table.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Table {
     /// Version of this format.
     pub version: u32,
@@ -23,7 +23,8 @@ pub struct Table {
 }
 
 /// What a hunt in one program came to.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Row {
     /// The program's name and arguments.
     pub program: String,
@@ -132,7 +133,7 @@ const HEADINGS: [&str; 11] = [
 impl Table {
     /// Reads one.
     pub fn from_json(text: &str) -> Result<Table, String> {
-        serde_json::from_str(text).map_err(|e| e.to_string())
+        serde_json::from_slice(text.as_bytes()).map_err(|e| e.to_string())
     }
 
     /// As JSON text.
@@ -141,6 +142,7 @@ impl Table {
     }
 
     /// The schema of [`Table::json`], as it stands in `docs/schema/table-1.json`.
+    #[cfg(feature = "schema")]
     pub fn schema() -> String {
         let schema = schemars::schema_for!(Table);
         serde_json::to_string_pretty(&schema).unwrap_or_default() + "\n"

@@ -3,14 +3,14 @@
 use crate::call::is_statement;
 use crate::frame::Frame;
 use crate::text::who;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Types whose async functions wait for a lock.
 const LOCKS: [&str; 3] = ["mutex", "rwlock", "semaphore"];
 
 /// A suspended task. Tasks that were spawned at one place and are suspended at the same stack are listed once.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Task {
     /// The user's outermost async function or coroutine.
     pub function: String,
@@ -30,7 +30,8 @@ pub struct Task {
 }
 
 /// The holder of an async lock.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Holder {
     /// The number of its task; null for a thread's own future, or a thread that runs none.
     pub task: Option<u32>,

@@ -9,13 +9,13 @@ use crate::verdict;
 use crate::words::{self, count};
 use anstyle::{AnsiColor, Style};
 use deadheat_model::{Harm, Verdict};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Write};
 use std::time::Duration;
 
 /// The result of one test case.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TestResult {
     /// Its name, unique in the report. A name that several groups have is prefixed with `GROUP::`.
     pub name: String,
@@ -50,7 +50,7 @@ pub struct TestResult {
     /// Why it is incomplete. Empty if nothing is left to do.
     pub remaining: Vec<Remaining>,
     /// Why it failed, was skipped or could not be hunted.
-    #[schemars(with = "Option<String>")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub reason: Option<Reason>,
     /// Ids of its real findings, one for each cause.
     pub findings: Vec<String>,
@@ -62,7 +62,7 @@ pub struct TestResult {
     /// Wall-clock seconds.
     pub seconds: f64,
     /// Notices that concern this test only.
-    #[schemars(with = "Vec<String>")]
+    #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub notices: Vec<Notice>,
     /// The end of its output, if it fails by itself.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -76,7 +76,8 @@ pub struct TestResult {
 }
 
 /// What a test took from the cache.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Reused {
     /// Its search was complete and nothing has changed, so it had only its first run.
@@ -86,7 +87,8 @@ pub enum Reused {
 }
 
 /// The outcome of a test.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum TestStatus {
     /// The hunt is complete and found nothing real.

@@ -2,11 +2,11 @@
 
 use crate::frame::Frame;
 use crate::object_name::{Name, Wanted};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A thread, named by how it came to be.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Thread {
     /// Number in its run, in order of creation; 0 is the main thread.
     pub number: u32,
@@ -23,24 +23,26 @@ pub struct Thread {
 }
 
 /// A lock held or wanted.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Lock {
     /// `mutex`, `rwlock`, and so on.
     pub kind: String,
     /// Its name, if it has one.
-    #[schemars(with = "String")]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub name: Name,
     /// Whether it is held for reading only.
     pub shared: bool,
 }
 
 /// A thread that waits for ever.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Waiting {
     /// Who.
     pub thread: Thread,
     /// What for.
-    #[schemars(with = "String")]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub wants: Wanted,
     /// The thread that has it.
     pub holder: Option<u32>,
@@ -51,7 +53,8 @@ pub struct Waiting {
 }
 
 /// A place in a run.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Place {
     /// Which thread.
     pub thread: Thread,

@@ -3,11 +3,11 @@
 use crate::frame::Frame;
 use crate::object_name::Name;
 use crate::thread::{Lock, Thread};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What happens in a minimised run, as far as it matters.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Story {
     /// Times that a thread lost the turn though it could have gone on.
     pub preemptions: u32,
@@ -30,7 +30,8 @@ pub struct Story {
 }
 
 /// An async task or coroutine of a trace.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TracedTask {
     /// From 1, in order of the tasks' first steps in the run.
     pub number: u32,
@@ -39,7 +40,8 @@ pub struct TracedTask {
 }
 
 /// Something that a thread does.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Event {
     /// From 1, those that are left out counted.
     pub number: u32,
@@ -52,7 +54,7 @@ pub struct Event {
     pub effect: Option<Effect>,
     /// What it works on: a name in backticks, an address, or a thread.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<String>")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub object: Option<Name>,
     /// The scalar that it finds, as a little-endian number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -77,7 +79,8 @@ pub struct Event {
 }
 
 /// Two events and what comes of it the other way round.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Swap {
     /// Number of the event that comes first in the story.
     pub first: u32,
@@ -112,7 +115,8 @@ pub struct Swap {
 }
 
 /// The run passes if a thread is preempted before one event, and fails if it is preempted after it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Window {
     /// That event.
     pub opens: Event,
@@ -121,7 +125,8 @@ pub struct Window {
 }
 
 /// What a step of a trace does to its object.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Effect {
     /// It acquires a lock.
@@ -137,7 +142,8 @@ pub enum Effect {
 }
 
 /// Where an event of a trace lies in its run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Position {
     /// Identifies the process; 0 is the program's own.
     pub process: u64,

@@ -1,12 +1,12 @@
 //! What kept a race from being proven, and which kinds of search had to stay off.
 
 use crate::text::{listed, printable};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// Why a race that a run left unordered is only suspected.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "reason", rename_all = "kebab-case")]
 pub enum Unproven {
     /// Code whose synchronisation deadheat cannot see may order the accesses.
@@ -23,7 +23,8 @@ pub enum Unproven {
 }
 
 /// A kind of search that was off for a whole program, or from some point of its runs on.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DisabledSearch {
     /// Which one.
     pub search: SearchKind,
@@ -32,7 +33,8 @@ pub struct DisabledSearch {
 }
 
 /// A kind of search that unseen code can turn off.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum SearchKind {
     /// Proving a race by one run in which nothing orders its accesses.

@@ -5,11 +5,11 @@ use crate::object_name::Name;
 use crate::text::who;
 use deadheat_model::MemoryOrder;
 use deadheat_model::weak::AtomicAction;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The weak behaviour of the run that shows a finding.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct WeakMemory {
     /// The fewest stale reads and spurious failures that were found to be enough.
     pub stale_reads: Vec<StaleRead>,
@@ -21,10 +21,11 @@ pub struct WeakMemory {
 
 /// A load that does not read the newest store, a store that takes effect before an earlier one, or a weak compare-exchange that fails although the values are equal.
 /// With the action `wait` it is a spurious wake-up, and with `signal` a signal that does not wake the oldest waiter.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StaleRead {
     /// The atomic variable's name in backticks, or its address.
-    #[schemars(with = "String")]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub variable: Name,
     /// The load, store or compare-exchange.
     pub load: Operation,
@@ -37,7 +38,8 @@ pub struct StaleRead {
 }
 
 /// An atomic operation or a fence.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Operation {
     /// The number of its thread.
     pub thread: u32,
@@ -50,7 +52,8 @@ pub struct Operation {
 }
 
 /// A stronger ordering for an operation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Change {
     /// The operation.
     pub operation: Operation,
@@ -59,7 +62,8 @@ pub struct Change {
 }
 
 /// What an atomic operation does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum Action {
@@ -72,7 +76,8 @@ pub enum Action {
 }
 
 /// A memory ordering.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 #[allow(missing_docs)]
 pub enum Ordering {

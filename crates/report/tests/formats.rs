@@ -1,8 +1,6 @@
 //! What readers of each format rely on.
 
-mod json_schema;
-mod sample;
-
+use crate::{json_schema, sample};
 use deadheat_model::Verdict;
 use deadheat_report::format::{Options, write};
 use deadheat_report::{Format, Report, exit};

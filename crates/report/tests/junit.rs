@@ -1,8 +1,7 @@
 //! JUnit is valid XML, and passes only what was checked completely.
 
 #[allow(dead_code)]
-mod sample;
-
+use crate::sample;
 use deadheat_model::Verdict;
 use deadheat_report::exit::Threshold;
 use deadheat_report::format::{Options, write};

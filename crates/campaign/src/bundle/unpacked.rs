@@ -218,11 +218,11 @@ fn parse_manifest(bytes: Vec<u8>) -> Result<Manifest, BundleError> {
     }
     let in_manifest = |error: &dyn std::fmt::Display| damaged(format_args!("{MANIFEST}: {error}"));
     let text = text_file::decode(bytes).map_err(|error| in_manifest(&error))?;
-    let Version { format } = serde_json::from_str(&text).map_err(|error| in_manifest(&error))?;
+    let Version { format } = serde_json::from_slice(text.as_bytes()).map_err(|error| in_manifest(&error))?;
     if format > FORMAT {
         return Err(BundleError::Newer(format!("bundle format {format}")));
     }
-    serde_json::from_str(&text).map_err(|error| in_manifest(&error))
+    serde_json::from_slice(text.as_bytes()).map_err(|error| in_manifest(&error))
 }
 
 /// Runs a bundle until a run is the recorded execution. `unpack` gives a fresh copy for each run after the first.

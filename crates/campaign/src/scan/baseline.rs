@@ -30,7 +30,7 @@ impl Baseline {
     /// If the text is anything else.
     pub fn read(text: &str) -> Result<Baseline, NoReport> {
         let mut baseline = Baseline::default();
-        for report in serde_json::Deserializer::from_str(text).into_iter::<Report>() {
+        for report in serde_json::Deserializer::from_slice(text.as_bytes()).into_iter::<Report>() {
             for finding in report?.findings {
                 let has_own_cause = finding.cause.is_empty() || finding.cause == finding.fingerprint;
                 baseline.is_ungrouped |= has_own_cause && !finding.accesses.is_empty();

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashSet};
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 
 /// The directory of the records in a store.
@@ -165,12 +165,12 @@ pub fn save(directory: &Path, part: &Part, hunt: &Hunt) -> Result<(), StoreError
 }
 
 fn write(store: &Path, header: &Header, body: &Body<'_>) -> io::Result<()> {
-    let mut packed = BufWriter::with_capacity(1 << 16, GzEncoder::new(Vec::new(), Compression::fast()));
-    serde_json::to_writer(&mut packed, header)?;
+    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
+    packed.write_all(&serde_json::to_vec(header)?)?;
     packed.write_all(b"\n")?;
-    serde_json::to_writer(&mut packed, body)?;
+    packed.write_all(&serde_json::to_vec(body)?)?;
     packed.write_all(b"\n")?;
-    let bytes = packed.into_inner()?.finish()?;
+    let bytes = packed.finish()?;
     let Shard { index, count } = header.shard;
     let name = format!("{index}-of-{count}-{}{SUFFIX}", Fnv::default().bytes(&bytes).hex());
     place(store, Path::new(&name), &bytes)

@@ -85,7 +85,7 @@ impl Store {
             else {
                 return Ok(());
             };
-            let Ok(mut finding) = serde_json::from_str::<Finding>(body) else {
+            let Ok(mut finding) = serde_json::from_slice::<Finding>(body.as_bytes()) else {
                 return Ok(());
             };
             self.identify(&mut finding)?;

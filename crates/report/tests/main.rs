@@ -1,0 +1,7 @@
+//! The integration tests of symbolisation and the output formats.
+
+mod formats;
+mod json_schema;
+mod junit;
+mod sample;
+mod symbols;
