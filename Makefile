@@ -22,34 +22,21 @@ demo: all
 	@dist/bin/deadheat hunt -- target/bank; status=$$?; \
 	  if [ $$status -ne 1 ]; then echo "demo: expected a proven race (exit status 1), got $$status"; exit 1; fi
 
-# Before a commit: lint, unit tests, compatibility, and one case of each kind. It installs the debug build of the tool
-# into target/check, since the release build takes minutes after each change.
-QUICK_TESTS = $(CARGO) test --workspace --exclude deadheat-pass --lib --bins --test released_layouts --test compatibility
-BUILD_DIR = $(abspath $(or $(CARGO_TARGET_DIR),target))
-
-check: export DEADHEAT_DIST = $(BUILD_DIR)/check
+# Before a commit: lint, unit tests, compatibility, and one case of each kind, with the debug build of the tool.
 check:
 	$(XTASK) deps
-	$(XTASK) lint
-	$(QUICK_TESTS) --no-run
-	$(XTASK) build --dist $(DEADHEAT_DIST) --tool $(BUILD_DIR)/debug/deadheat
-	$(QUICK_TESTS) --quiet
-	$(XTASK) cases --smoke
+	$(XTASK) test --quick
 
-# Lint, every test, and a cross-section of the cases.
-test: export XTASK_QUICK_TOOL = 1
+# Lint, every test, and a cross-section of the cases, with the build that we ship.
 test:
 	$(XTASK) deps --tests
 	$(XTASK) test
-	$(XTASK) cases --cross-section
 
-# The same, with every case at every optimisation level and with nine seeds.
-test-full: all
-	$(XTASK) deps --tests
-	$(XTASK) lint
-	$(CARGO) test --workspace
+# The same, then the tests with the debug build of the tool, the slow tests, and every case at every optimisation level
+# and with nine seeds.
+test-full: test
 	$(XTASK) deps --full
-	$(CARGO) test --workspace --test suites --test search --test footprint --test html --test exploring --test durability -- --ignored
+	$(CARGO) test --workspace -- --include-ignored
 	$(XTASK) cases --full
 
 install: all

@@ -6,11 +6,6 @@
 use std::process::Command;
 
 fn main() {
-    println!("cargo:rerun-if-env-changed=DEADHEAT_CLIPPY_LINKS");
-    // Clippy links nothing, unless it is the compiler of the tests.
-    if cfg!(clippy) && std::env::var_os("DEADHEAT_CLIPPY_LINKS").is_none() {
-        return;
-    }
     println!("cargo:rerun-if-changed=cpp");
     println!("cargo:rerun-if-env-changed=LLVM_CONFIG");
     let config = std::env::var("LLVM_CONFIG").unwrap_or_else(|_| "llvm-config-22".into());

@@ -3,12 +3,11 @@
 use std::process::Command;
 
 fn main() {
-    println!("cargo:rerun-if-env-changed=DEADHEAT_CLIPPY_LINKS");
-    // Clippy links nothing, unless it is the compiler of the tests.
-    if cfg!(clippy) && std::env::var_os("DEADHEAT_CLIPPY_LINKS").is_none() {
+    println!("cargo:rerun-if-changed=cpp");
+    // Other builds only check the Rust code: the tests load the installed plugin.
+    if !std::env::var("PROFILE").is_ok_and(|profile| profile == "release") {
         return;
     }
-    println!("cargo:rerun-if-changed=cpp");
     println!("cargo:rerun-if-env-changed=LLVM_CONFIG");
     let config = std::env::var("LLVM_CONFIG").unwrap_or_else(|_| "llvm-config-22".into());
     let include = match Command::new(&config).arg("--includedir").output() {
@@ -21,7 +20,7 @@ fn main() {
     cc::Build::new()
         .cpp(true)
         .std("c++17")
-        .opt_level(u32::from(std::env::var("PROFILE").is_ok_and(|profile| profile == "release")))
+        .opt_level(1)
         .debug(false)
         .flag("-fno-rtti")
         .flag("-fno-exceptions")

@@ -2,7 +2,7 @@
 //!
 //! The runtime is made one relocatable object whose only global names are its interface, so that it links
 //! into C, C++ and Rust programs without a clash: the archive is linked with `ld.lld -r` from the names in
-//! `crates/runtime/exports.txt` on, then all other names become local. The libc calls among them become
+//! `crates/runtime/exports.txt` on, with its sections joined, then all other names become local. The libc calls among them become
 //! weak, so that a program that defines one itself (an allocator, say) still links and gets its own.
 //! Files are put in place by renaming, so that a compiler that runs meanwhile sees the old or the new one.
 
@@ -10,42 +10,55 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::thread;
 
 use crate::layout::{self, part};
+use crate::miscompilation::Flags;
 use crate::{Outcome, dependencies, process};
+
+/// Cargo's profile for all that is shipped.
+const PROFILE: &str = "dist";
 
 /// Parses the arguments and builds.
 pub fn run(arguments: &[String]) -> Outcome {
-    let (dist, tool) = match arguments {
-        [] => (layout::dist(), None),
-        [option, directory] if option == "--parts" => return parts(&std::path::absolute(directory)?, &[]),
-        [option, directory] if option == "--dist" => (std::path::absolute(directory)?, None),
-        // An installation around a tool that is already built, such as the debug build.
-        [option, directory, tool, file] if option == "--dist" && tool == "--tool" => {
-            (std::path::absolute(directory)?, Some(PathBuf::from(file)))
-        }
-        _ => return Err("usage: cargo xtask build [--dist DIR [--tool FILE] | --parts DIR]".into()),
-    };
-    parts(&dist, if tool.is_none() { &["-p", "deadheat"] } else { &[] })?;
-    let tool = tool.unwrap_or_else(|| layout::target().join("release/deadheat"));
-    place(&tool, &dist.join(part::TOOL))?;
+    match arguments {
+        [] => installation(&layout::dist()),
+        [option, directory] if option == "--parts" => parts(&std::path::absolute(directory)?, &[]),
+        [option, directory] if option == "--dist" => installation(&std::path::absolute(directory)?),
+        _ => Err("usage: cargo xtask build [--dist DIR | --parts DIR]".into()),
+    }
+}
+
+/// Builds a whole installation.
+pub fn installation(dist: &Path) -> Outcome {
+    parts(dist, &["-p", "deadheat"])?;
+    place(&output_directory().join("deadheat"), &dist.join(part::TOOL))?;
     eprintln!("built: {}", dist.display());
     Ok(())
 }
 
+/// Builds an example of a package as the tool is built, and returns its path.
+pub fn example(package: &str, name: &str) -> Result<PathBuf, Box<dyn std::error::Error>> {
+    cargo(&Flags::for_optimised_code()?, name, "build", &["-p", package, "--example", name])?;
+    Ok(output_directory().join("examples").join(name))
+}
+
+fn output_directory() -> PathBuf {
+    layout::target().join(PROFILE)
+}
+
 /// Installs everything but the tool. `more` names further packages to build.
 pub fn parts(dist: &Path, more: &[&str]) -> Outcome {
-    let mut packages = [&["-p", "deadheat-pass", "-p", "deadheat-lowering"], more].concat();
-    // For `make test`, where compiling takes longer than running. The runtime is optimised as always.
-    if std::env::var_os("XTASK_QUICK_TOOL").is_some() {
-        packages.extend(["--config", "profile.release.opt-level=1"]);
-    }
-    // The runtime is built apart: cargo would give the crates that it shares the features of all, and the runtime
-    // has no room for the standard library.
-    cargo("the tool and the compiler pass", "build", &packages)?;
-    // Stacks are followed by frame pointers, from the runtime's own frames on.
-    cargo("the runtime", "rustc", &["-p", "deadheat-runtime", "--", "-Cforce-frame-pointers=yes"])?;
-    let release = layout::target().join("release");
+    let flags = Flags::for_optimised_code()?;
+    let packages = [&["-p", "deadheat-pass", "-p", "deadheat-lowering"], more].concat();
+    let (built, runtime_built) = thread::scope(|scope| {
+        let runtime = scope.spawn(|| runtime_library(&flags));
+        let built = cargo(&flags, "the tool and the compiler pass", "build", &packages);
+        (built, runtime.join().expect("the build does not panic"))
+    });
+    built?;
+    let runtime_directory = runtime_built?;
+    let release = output_directory();
     for directory in ["bin", part::LIB, part::COMPILERS] {
         fs::create_dir_all(dist.join(directory))?;
     }
@@ -64,18 +77,31 @@ pub fn parts(dist: &Path, more: &[&str]) -> Outcome {
         let entry = entry?;
         place(&entry.path(), &dist.join(part::API_HEADERS).join(entry.file_name()))?;
     }
-    runtime(&release, dist)?;
+    runtime(&runtime_directory, dist)?;
     crate::llvm_sources::install(&release, dist)?;
     links(dist)
 }
 
-fn cargo(what: &str, job: &str, arguments: &[&str]) -> Result<(), String> {
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
+/// Builds the runtime's archive, and returns its directory.
+///
+/// It is built apart: cargo would give the crates that it shares the features of all, and the runtime has no room for the
+/// standard library. In a directory of its own, it does not wait for the lock of the other build.
+fn runtime_library(flags: &Flags) -> Result<PathBuf, String> {
+    let target = layout::target().join("runtime");
+    let option = format!("--target-dir={}", target.display());
+    // Stacks are followed by frame pointers, from the runtime's own frames on.
+    let arguments = ["-p", "deadheat-runtime", &option, "--", "-Cforce-frame-pointers=yes"];
+    cargo(flags, "the runtime", "rustc", &arguments)?;
+    Ok(target.join(PROFILE))
+}
+
+fn cargo(flags: &Flags, what: &str, job: &str, arguments: &[&str]) -> Result<(), String> {
+    let mut command = process::cargo();
     command
-        .current_dir(layout::root())
-        .args([job, "--release"])
+        .args([job, "--profile", PROFILE])
         .args(arguments)
         .env("DEADHEAT_SEPARATE_PARTS", "1");
+    flags.apply_to(&mut command);
     if process::is_quiet() {
         eprintln!("building {what}");
         command.env("CARGO_TERM_QUIET", "true");
@@ -112,8 +138,6 @@ fn module(dist: &Path) -> Outcome {
     ]);
     clang.args(["-Wall", "-Wextra", "-Werror"]);
     clang
-        .arg(format!("-DDEADHEAT_OBJECT_VERSION={}", deadheat_wire::object::VERSION))
-        .arg(format!("-DDEADHEAT_UNSEEN_SIZE={}", deadheat_wire::unseen::SIZE))
         .arg(layout::root().join("crates/runtime/module/module.c"))
         .arg("-o")
         .arg(&object);
@@ -158,7 +182,9 @@ fn runtime(release: &Path, dist: &Path) -> Outcome {
     let names = exports()?;
     let (whole, object) = (release.join("deadheat_rt.whole.o"), beside(&dist.join(part::RUNTIME)));
     let mut link = Command::new("ld.lld-22");
-    link.args(["-r", "--force-group-allocation"]);
+    // Not `--gc-sections`, which would drop the unwind tables.
+    link.args(["-r", "--force-group-allocation", "-T"]);
+    link.arg(layout::root().join("crates/runtime/sections.ld"));
     for name in &names {
         link.args(["-u", name]);
     }
@@ -177,6 +203,7 @@ fn runtime(release: &Path, dist: &Path) -> Outcome {
     localise.arg(format!("--weaken-symbols={}", weak.display()));
     // Its debug information would be ten times the rest in every program; the whole object keeps it.
     localise.arg("--strip-debug");
+    localise.args(["--remove-section=.llvmbc", "--remove-section=.llvmcmd"]);
     process::run(localise.arg(&whole).arg(&object))?;
     check(&object, &names)?;
     fs::rename(&object, dist.join(part::RUNTIME))?;

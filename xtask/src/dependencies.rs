@@ -11,6 +11,7 @@ use crate::{Outcome, process};
 pub const LLVM: &str = "/usr/lib/llvm-22";
 
 /// A Debian package, a file that shows that it is there, and what it is for.
+#[derive(Clone, Copy)]
 struct Package {
     name: &'static str,
     shows: &'static str,
@@ -94,20 +95,40 @@ const FULL_PACKAGES: &[Package] = &[
         shows: "/usr/bin/chromium",
         purpose: "the browser test of the HTML report",
     },
-    Package {
-        name: "libc++-22-dev",
-        shows: "/usr/lib/llvm-22/lib/libc++.so",
-        purpose: "explored cases with libc++",
-    },
-    Package {
-        name: "libcli11-dev",
-        shows: "/usr/include/CLI/CLI.hpp",
-        purpose: "an explored case with CLI11",
-    },
+];
+
+/// What some cases need, each with a part of their names.
+const CASE_PACKAGES: &[(&str, Package)] = &[
+    (
+        "_libcxx.",
+        Package {
+            name: "libc++-22-dev",
+            shows: "/usr/lib/llvm-22/lib/libc++.so",
+            purpose: "explored cases with libc++",
+        },
+    ),
+    (
+        "/cli11.",
+        Package {
+            name: "libcli11-dev",
+            shows: "/usr/include/CLI/CLI.hpp",
+            purpose: "an explored case with CLI11",
+        },
+    ),
 ];
 
 /// What only `make test` needs.
 const TEST_PACKAGES: &[Package] = &[
+    Package {
+        name: "clang-19",
+        shows: "/usr/bin/clang-19",
+        purpose: "cases with the oldest supported LLVM",
+    },
+    Package {
+        name: "llvm-19-dev",
+        shows: "/usr/lib/llvm-19/include/llvm/IR/Module.h",
+        purpose: "cases with the oldest supported LLVM",
+    },
     Package {
         name: "libjemalloc2",
         shows: "/usr/lib/x86_64-linux-gnu/libjemalloc.so.2",
@@ -223,6 +244,18 @@ pub fn run(arguments: &[String]) -> Outcome {
 /// Installs what lint needs, if it is missing.
 pub fn for_lint() -> Outcome {
     provide(&[LINT_PACKAGES], false)
+}
+
+/// Whether a case needs a package that `make test` does not install.
+pub fn needs_more(case: &str) -> bool {
+    CASE_PACKAGES.iter().any(|(part, _)| case.contains(part))
+}
+
+/// Installs what the cases with these names need, if it is missing.
+pub fn for_cases(cases: &[&str]) -> Outcome {
+    let needed = CASE_PACKAGES.iter().filter(|(part, _)| cases.iter().any(|case| case.contains(part)));
+    let needed: Vec<Package> = needed.map(|(_, package)| *package).collect();
+    provide(&[PACKAGES, &needed], false)
 }
 
 /// Installs Slurm, if it is missing.

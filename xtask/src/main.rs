@@ -1,72 +1,63 @@
 //! Developer commands: `cargo xtask COMMAND`.
 #![forbid(unsafe_code)]
 
-mod bench;
-mod build;
-mod cases;
-mod cluster;
-#[cfg(test)]
-mod cycles;
-mod dependencies;
-#[cfg(test)]
-mod edges;
-mod figures;
-mod install;
-#[cfg(test)]
-mod layers;
-mod layout;
-mod licences;
-#[cfg(test)]
-mod links;
-mod lint;
-mod llvm_sources;
-mod matrix;
-mod package;
-mod process;
-mod real;
-mod symbols;
-mod test;
-
+use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
 
-/// What a command comes to; the error is told to the user as it stands.
-pub type Outcome = Result<(), Box<dyn std::error::Error>>;
+use xtask::{Outcome, build, dependencies, install, miscompilation, process};
+
+/// Where a command is implemented.
+enum Home {
+    Here(fn(&[String]) -> Outcome),
+    /// In a package with dependencies, which is compiled when it is needed.
+    Package(&'static str),
+}
+
+use Home::Here;
+const CHECKS: Home = Home::Package("xtask-checks");
+const BENCH: Home = Home::Package("xtask-bench");
 
 /// A command: its name, its arguments and purpose for the usage text, and what runs it.
-type Command = (&'static str, &'static str, fn(&[String]) -> Outcome);
+type Command = (&'static str, &'static str, Home);
 
 const COMMANDS: &[Command] = &[
     (
         "deps",
         "[--check|--tests|--full]: says what this machine lacks and, as root on Debian, installs it",
-        dependencies::run,
+        Here(dependencies::run),
     ),
     (
         "build",
-        "[--dist DIR [--tool FILE]]: builds the tool, the pass and the runtime into ./dist",
-        build::run,
+        "[--dist DIR]: builds the tool, the pass and the runtime into ./dist",
+        Here(build::run),
+    ),
+    (
+        "check-rustc",
+        "LEVEL: fails if rustc miscompiles code at this optimisation level",
+        Here(miscompilation::run),
     ),
     (
         "lint",
         "[--update]: rustfmt and clippy on the files that are new since the first release, mypy, and the runtime's borrows; \
          --update records moves and deletions of older files",
-        lint::run,
+        CHECKS,
     ),
     (
         "test",
-        "builds ./dist, lints, and runs all Rust tests against that build",
-        test::run,
+        "[--quick] [--no-cases] [--filter S] [-j N]: builds ./dist, lints, and runs the Rust tests and a cross-section of \
+         the cases against that build",
+        CHECKS,
     ),
     (
         "install",
         "PREFIX: copies ./dist below PREFIX (DESTDIR is honoured)",
-        install::run,
+        Here(install::run),
     ),
-    ("uninstall", "PREFIX: removes that copy", install::uninstall),
+    ("uninstall", "PREFIX: removes that copy", Here(install::uninstall)),
     (
         "package",
         "writes a .deb and a tarball of ./dist to target/package",
-        package::run,
+        CHECKS,
     ),
     (
         "bench",
@@ -74,57 +65,58 @@ const COMMANDS: &[Command] = &[
          `bench select`: detection over many inputs with a selection against all; \
          `bench verdict`: whole hunts of real programs against ThreadSanitizer; \
          `bench differential`: mutants that ThreadSanitizer reports must be proven",
-        bench::run,
+        BENCH,
     ),
     (
         "cases",
-        "[--smoke|--cross-section|--sample|--full] [--restricted] [--opaque] [--filter S] [--level O1] [--seeds N] [-j N]: hunts the annotated programs",
-        cases::run,
+        "[--smoke|--cross-section|--sample|--full] [--restricted] [--opaque] [--clang NAME] [--filter S] [--level O1] [--seeds N] [-j N]: hunts the annotated programs",
+        CHECKS,
     ),
     (
         "matrix",
         "[ROW...] [OPTIONS OF cases]: a sample of the cases with other releases of Debian, clangs and allocators",
-        matrix::run,
+        CHECKS,
     ),
     (
         "cluster",
         "[-- COMMAND...]: starts Slurm with three nodes on this machine and checks `--engine slurm`, or runs a command there",
-        cluster::run,
+        BENCH,
     ),
     (
         "symbols",
         "LIBRARY...: lists the functions of a glibc or libstdc++ that are not classified",
-        symbols::run,
+        CHECKS,
     ),
     (
         "real",
         "[PROGRAM...] [--budget D] [--keep]: builds, checks and hunts programs from Debian's sources",
-        real::run,
+        BENCH,
     ),
     (
         "figures",
         "[--dist DIR]: the paper's figures 1 and 2 over 100 seeds",
-        figures::run,
+        BENCH,
     ),
 ];
 
 fn main() -> ExitCode {
-    let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let command = arguments
-        .first()
-        .and_then(|name| COMMANDS.iter().find(|(known, ..)| known == name));
-    let Some((name, _, run)) = command else {
+    let name = std::env::args().nth(1).unwrap_or_default();
+    let Some((.., home)) = COMMANDS.iter().find(|(known, ..)| *known == name) else {
         eprintln!("usage: cargo xtask COMMAND\n");
         COMMANDS
             .iter()
-            .for_each(|(name, text, _)| eprintln!("  {name:9} {text}"));
+            .for_each(|(name, text, _)| eprintln!("  {name:11} {text}"));
         return ExitCode::from(2);
     };
-    match run(&arguments[1..]) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("xtask {name}: {error}");
-            ExitCode::FAILURE
+    xtask::main(|name, arguments| match home {
+        Here(run) => run(arguments),
+        Home::Package(package) => {
+            let mut cargo = process::cargo();
+            cargo.args(["run", "--quiet", "--manifest-path"]);
+            cargo.arg(xtask::layout::root().join("Cargo.toml"));
+            cargo.args(["--package", package, "--", name]).args(arguments);
+            // Arguments may be relative paths.
+            Err(cargo.current_dir(".").exec().into())
         }
-    }
+    })
 }

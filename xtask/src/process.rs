@@ -7,6 +7,13 @@ pub fn is_quiet() -> bool {
     std::env::var_os("XTASK_QUIET").is_some()
 }
 
+/// Cargo, in the repository.
+pub fn cargo() -> Command {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
+    cargo.current_dir(crate::layout::root());
+    cargo
+}
+
 /// Runs a command to its end; an error names the command and how it ended.
 pub fn run(command: &mut Command) -> Result<(), String> {
     let text = shown(command);

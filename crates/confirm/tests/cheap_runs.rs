@@ -2,12 +2,12 @@
 //! over very many threads.
 //!
 //! Needs an installation in `dist` (`cargo xtask build`).
-#![cfg(test)]
 
 use deadheat_confirm::{Copied, End, Isolation, Program, Run, Stage, StageOptions, replay};
 use deadheat_model::{SiteId, ThreadId};
 use deadheat_wire::plan::{Mode, Plan, Policy, ProcessName, Stop, Targets};
 use deadheat_wire::usage::Use;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -138,13 +138,19 @@ impl Built {
         Stage::new(program, StageOptions::default()).unwrap()
     }
 
-    /// A stage that starts each run by itself and one that forks; `None` if runs have no files of their own here.
+    /// A stage that starts each run by itself and one that forks; `None`, and the test is skipped, if runs have no files
+    /// of their own here.
     fn stages(&self) -> Option<[Stage; 2]> {
         let mut stages = [self.stage(), self.stage()];
         let baseline = stages[0].run(&Plan::new(Mode::Schedule, Policy::Fifo)).unwrap().records;
         stages.iter_mut().for_each(|stage| stage.leave_network(&baseline));
         stages[1].serve(&baseline);
-        stages[1].isolation.same_files().then_some(stages)
+        if !stages[1].isolation.same_files() {
+            // The harness would capture `eprintln!`.
+            let _ = writeln!(std::io::stderr(), "skipped: runs cannot be isolated on this machine");
+            return None;
+        }
+        Some(stages)
     }
 
     /// The same with working copies, as in a container.

@@ -1,7 +1,6 @@
 //! A run is the same whether repeated atomic operations take their fast path or not. A run that records a trace has no fast path.
 //!
 //! Needs an installation in `dist` (`cargo xtask build`).
-#![cfg(test)]
 
 use deadheat_confirm::{Program, Run, Stage, StageOptions};
 use deadheat_model::search::{FULL_STACK, Prefix, Reversals};

@@ -1,12 +1,10 @@
 //! `replay --gdb`: gdb stops at what the finding is about, and both threads' stacks show the program's lines.
 //!
-//! Needs gdb (`cargo xtask deps` installs it); without it the tests say so and check nothing.
+//! Needs gdb (`cargo xtask deps` installs it); without it the tests are skipped.
 
-mod programs;
-#[path = "debugger/stops.rs"]
 mod stops;
 
-use programs::{Place, text};
+use crate::programs::{Place, text};
 use std::io::Write;
 use std::process::{Command, Stdio};
 
@@ -21,7 +19,7 @@ fn gdb() -> bool {
         .output()
         .is_ok_and(|o| o.status.success());
     if !there {
-        eprintln!("SKIPPED: gdb is not installed (cargo xtask deps)");
+        crate::programs::skip("gdb is not installed (cargo xtask deps)");
     }
     there
 }

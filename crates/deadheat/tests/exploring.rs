@@ -1,10 +1,8 @@
 //! Explorations: every path, findings with their inputs, stored inputs used again, coverage.
 
-#[path = "exploring/ordinary_programs.rs"]
 mod ordinary_programs;
-mod programs;
 
-use programs::Place;
+use crate::programs::Place;
 use std::collections::BTreeSet;
 
 /// The shape of the example in Ibing's paper: two independent choices by `rand`, in a good function and a bad one.
@@ -357,13 +355,14 @@ fn an_exploration_goes_on() {
 /// A bad end that was met is told when the budget ends the exploration, too.
 #[test]
 fn the_end_of_the_budget_loses_no_bad_end() {
-    let place = Place::new("budget-ends");
+    let place = Place::with_clock("budget-ends");
+    // The budget ends in the first run of another input after the failure has shown in a detection run too.
     let source = "#include <stdlib.h>\n\
-        int main(int argc, char **argv) { for (volatile int i = 0; i < 3000000; i++) {}\n\
-        if (argc > 1 && argv[1][0] == 'Q') abort();\n\
+        int main(int argc, char **argv) { if (argc > 1 && argv[1][0] == 'Q') advance_clock(1), abort();\n\
+        if (advance_clock(0) > 1) advance_clock(HOUR);\n\
         return argc > 1 && (atoi(argv[1]) == 4321 || atoi(argv[1]) == 987654); }\n";
     place.build("slow", source);
-    let arguments = ["explore", "--quiet", "--format", "json", "--budget", "4s", "-j", "1"];
+    let arguments = ["explore", "--quiet", "--format", "json", "--budget", "30m", "-j", "1"];
     let (status, told) = place.run(&[&arguments[..], &["--", "./slow", "5"]].concat());
     let told = json(&told);
     assert_eq!((status, &told["findings"][0]["kind"]), (1, &"crash".into()), "{told}");

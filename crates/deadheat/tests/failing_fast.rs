@@ -1,8 +1,6 @@
 //! Hunts that end with their first finding.
 
-mod programs;
-
-use programs::Place;
+use crate::programs::Place;
 use serde_json::Value;
 
 const BANK: &str = include_str!("../../../examples/bank.c");

@@ -1,8 +1,6 @@
 //! Whole hunts: find, prove, replay, go on, stay out of the user's files.
 
-mod programs;
-
-use programs::{Place, text};
+use crate::programs::{Place, text};
 use std::process::Stdio;
 
 const BANK: &str = include_str!("../../../examples/bank.c");

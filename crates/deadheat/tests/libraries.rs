@@ -1,9 +1,7 @@
 //! Shared libraries: races in them are found; what is of another version of deadheat is said to be, and not watched.
 
-mod programs;
-
 use object::{Object, ObjectSection};
-use programs::Place;
+use crate::programs::Place;
 use std::path::Path;
 
 const LIBRARY: &str = "int counter;\nvoid bump(void) { counter++; }\n";

@@ -1,8 +1,6 @@
 //! Small limits of the system: each is told as such, or worked with.
 
-mod programs;
-
-use programs::{Place, text};
+use crate::programs::{Place, text};
 use std::process::Command;
 
 const RACE: &str = "#include <pthread.h>\nint x;\nstatic void *f(void *a) { x = 1; return a; }\n\

@@ -1,9 +1,7 @@
 //! Code without sites is known by what the linker read, however it came in: what it orders is not called a race, and a
 //! race beside it is still brought about.
 
-mod programs;
-
-use programs::{Place, text};
+use crate::programs::{Place, text};
 use std::process::Command;
 
 /// What orders two threads, seen only where it was built with deadheat.
@@ -123,20 +121,21 @@ fn a_program_whose_link_is_not_known_proves_by_meetings_alone() {
     assert!(told.contains("has no list of its linked files"), "{told}");
 }
 
-/// A lock of the C library that the program finds by itself.
-const BESIDE: &str = "#define _GNU_SOURCE\n#include <dlfcn.h>\n#include <pthread.h>\n\
+/// A lock of the C library that the program finds by itself. A run in which a thread waits for it does not end.
+const BESIDE: &str = "#define _GNU_SOURCE\n#include <dlfcn.h>\n#include <pthread.h>\n#include <stdlib.h>\n\
     static int (*take)(pthread_mutex_t *), (*give)(pthread_mutex_t *);\n\
     static pthread_mutex_t m = PTHREAD_MUTEX_INITIALIZER;\nint x, y;\n\
-    static void *f(void *a) { take(&m); x++; give(&m); y++; return a; }\n\
+    static void *f(void *a) { if (m.__data.__lock && getenv(\"DEADHEAT_PLAN\")) advance_clock(HOUR);\n\
+    take(&m); x++; give(&m); y++; return a; }\n\
     int main(void) { take = (int (*)(pthread_mutex_t *))dlsym(RTLD_NEXT, \"pthread_mutex_lock\");\n\
     give = (int (*)(pthread_mutex_t *))dlsym(RTLD_NEXT, \"pthread_mutex_unlock\");\n\
     pthread_t t; pthread_create(&t, 0, f, 0); f(0); pthread_join(t, 0); return 0; }\n";
 
 #[test]
 fn locks_that_the_program_finds_behind_the_runtime_order_unseen() {
-    let place = Place::new("beside");
+    let place = Place::with_clock("beside");
     place.build("beside", BESIDE);
-    let (_, told) = place.run(&["hunt", "--runs", "5", "--timeout", "1s", "--", "./beside"]);
+    let (_, told) = place.run(&["hunt", "-j1", "--runs", "5", "--timeout", "30m", "--", "./beside"]);
     assert!(!real(&told, "x") && real(&told, "y"), "{told}");
 }
 

@@ -1,8 +1,6 @@
 //! Broken use is answered clearly: what is wrong, what to do, and the right exit status.
 
-mod programs;
-
-use programs::Place;
+use crate::programs::Place;
 use std::os::unix::fs::PermissionsExt;
 
 const RACE: &str = "#include <pthread.h>\nint x;\nstatic void *f(void *a) { x++; return a; }\n\
@@ -96,12 +94,12 @@ fn a_crash_in_every_run_is_a_finding_of_its_own() {
 
 #[test]
 fn a_program_that_does_not_end_is_named() {
-    let place = Place::new("endless");
+    let place = Place::with_clock("endless");
     place.build(
         "endless",
-        "#include <unistd.h>\nint main(void) { for (;;) getppid(); }\n",
+        "#include <unistd.h>\nint main(void) { advance_clock(HOUR); for (;;) getppid(); }\n",
     );
-    let (status, told) = place.run(&["hunt", "--timeout", "300ms", "--", "./endless"]);
+    let (status, told) = place.run(&["hunt", "-j1", "--timeout=30m", "--budget=1000h", "--", "./endless"]);
     assert!(status == 3 && told.contains("did not end within"), "{told}");
 }
 

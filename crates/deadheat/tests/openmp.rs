@@ -1,8 +1,6 @@
 //! OpenMP needs no environment variables: what its constructs order is ordered, and the rest is proven to race.
 
-mod programs;
-
-use programs::{Place, text};
+use crate::programs::{Place, text};
 use std::process::Command;
 
 const PROGRAM: &str = "#include <omp.h>\n\

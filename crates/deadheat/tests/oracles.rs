@@ -1,8 +1,6 @@
 //! What the user says of a good run: harm that no crash shows.
 
-mod programs;
-
-use programs::Place;
+use crate::programs::Place;
 
 /// Ends well whatever happens; what it prints is wrong if an update is lost, which the pause keeps an ordinary run from.
 const COUNTER: &str = "#include <pthread.h>\n#include <stdio.h>\n#include <unistd.h>\nvolatile int sum;\n\

@@ -1,8 +1,6 @@
 //! What reports say of a finding: the locks that were held, the object's name, where threads were created.
 
-mod programs;
-
-use programs::Place;
+use crate::programs::Place;
 
 /// Hunts in a program and returns what is told.
 fn hunt(place: &Place, program: &str) -> String {

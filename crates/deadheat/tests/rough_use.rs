@@ -1,9 +1,7 @@
 //! Rough use: a hunt that is killed, limits of the shell, programs that go their own ways. What was found is not lost,
 //! nothing is left behind, and the answer says what to do.
 
-mod programs;
-
-use programs::{Place, text};
+use crate::programs::{Place, text};
 use std::path::PathBuf;
 
 /// Two races and, while there is a file `linger`, a process that leaves parent and session until somebody ends it.

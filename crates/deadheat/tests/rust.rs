@@ -1,13 +1,11 @@
 //! Rust programs and packages, from source to finding.
 
-mod programs;
-
-use programs::{Place, text};
+use crate::programs::{Place, text};
 use std::process::{Command, Stdio};
 
 /// A program of the installation, to be run in this directory. Only those know each other by name.
 fn installed(place: &Place, program: &str, arguments: &[&str]) -> (i32, String) {
-    let mut command = Command::new(programs::dist().join("bin").join(program));
+    let mut command = Command::new(crate::programs::dist().join("bin").join(program));
     command.args(arguments).current_dir(place.join("")).stdin(Stdio::null());
     command.env_remove("RUSTFLAGS").env("RUST_BACKTRACE", "0");
     let output = command.output().expect("it starts");
@@ -43,7 +41,7 @@ fn a_race_in_a_file_is_shown_with_its_functions_name() {
 fn without_the_plugin_a_race_is_shown_through_the_sanitizers_interface() {
     let place = Place::new("rust-sanitizer");
     place.write("racy.rs", RACY);
-    let mut rustc = Command::new(programs::dist().join("bin/deadheat-rustc"));
+    let mut rustc = Command::new(crate::programs::dist().join("bin/deadheat-rustc"));
     rustc.args(["--edition", "2024", "racy.rs"]).current_dir(place.join(""));
     let built = rustc.env("DEADHEAT_FRONTEND", "clang").output().expect("it starts");
     assert!(built.status.success(), "{}", text(&built));

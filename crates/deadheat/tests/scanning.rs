@@ -1,10 +1,8 @@
 //! `deadheat scan`: what it reads, what it makes of it, what it does with what it cannot read.
 
-#[path = "scanning/default_list.rs"]
 mod default_list;
-mod programs;
 
-use programs::Place;
+use crate::programs::Place;
 use std::process::Command;
 
 const LIST: &str = "#include <pthread.h>\n\
@@ -83,7 +81,7 @@ fn programs_archives_and_libraries_are_joined() {
     for (name, text) in sources {
         place.write(name, text);
         let output = place.tool(&["cc", "-O1", "-fPIC", "-c", name]).output().unwrap();
-        assert!(output.status.success(), "{}", programs::text(&output));
+        assert!(output.status.success(), "{}", crate::programs::text(&output));
     }
     let archive = Command::new("ar")
         .current_dir(place.join("."))
@@ -284,7 +282,7 @@ fn bitcode_alone_can_be_kept() {
     let mut compiler = place.tool(&["cc", "-O2", "list.c", "-o", "list"]);
     // What `deadheat build --bitcode-only` tells the drivers.
     let output = compiler.env("DEADHEAT_BITCODE_ONLY", "1").output().unwrap();
-    assert!(output.status.success(), "{}", programs::text(&output));
+    assert!(output.status.success(), "{}", crate::programs::text(&output));
     let bytes = std::fs::read(place.join("list")).unwrap();
     let holds = |bytes: &[u8], name: &[u8]| bytes.windows(name.len()).any(|window| window == name);
     for (name, kept) in [(&b".dh.bc\0"[..], true), (b"dh_sites\0", false), (b"dh_check_", false)] {

@@ -1,8 +1,6 @@
 //! Many inputs: what is measured, what is chosen, what is found where, and what is known the next time.
 
-mod programs;
-
-use programs::Place;
+use crate::programs::Place;
 
 /// Each letter of the argument is a function that two threads run; `l` runs under a lock throughout, `x` and `y` race.
 const LETTERS: &str = "#include <pthread.h>\n#include <string.h>\n\
@@ -633,15 +631,15 @@ fn verdicts(report: &serde_json::Value) -> Vec<&str> {
 const CUT_SHORT: &str = "#include <assert.h>\n#include <pthread.h>\n#include <unistd.h>\n\
     volatile int ready; static void *sets(void *p) { ready = 1; return p; }\n\
     int main(int argc, char **argv) { pthread_t t; char does = *argv[argc - 1];\n\
-    if (does == 'h') for (;;) getppid();\n\
+    if (does == 'h') for (advance_clock(HOUR);;) getppid();\n\
     pthread_create(&t, 0, sets, 0); assert(ready || does != 'a'); return 0; }\n";
 
 #[test]
 fn inputs_that_are_not_measured_to_their_end_are_hunted_whole() {
-    let place = Place::new("select-doubt");
+    let place = Place::with_clock("select-doubt");
     place.build("cut", CUT_SHORT);
     for (list, store) in [("a\n", "crash"), ("d\n", "no-turn"), ("h\nd\n", "endless")] {
-        let words = ["hunt", "--runs", "6", "--timeout", "2s", "--store", store];
+        let words = ["hunt", "-j1", "--runs", "6", "--timeout", "30m", "--store", store];
         let report = over(&place, list, &words, "./cut");
         assert!(verdicts(&report).iter().any(|v| *v != "suspected"), "{report}");
         assert!(

@@ -4,12 +4,11 @@
 
 #[path = "../../pairs/tests/log/mod.rs"]
 mod log;
-mod programs;
 
 use deadheat_model::LockMode;
 use log::program::{FUNCTIONS, LOCKS, Program, Statement, program};
 use log::{Event, THREADS, brute_force};
-use programs::Place;
+use crate::programs::Place;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::TestRunner;
 use std::collections::BTreeSet;

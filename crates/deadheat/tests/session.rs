@@ -1,8 +1,6 @@
 //! The session behind every hunting command: its verdict, its merged statistics, and combined options.
 
-mod programs;
-
-use programs::{Place, text};
+use crate::programs::{Place, text};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
@@ -24,7 +22,7 @@ static void both(void *(*work)(void *)) {
 int main(int argc, char **argv) {
   if (argc > 1 && argv[1][0] == 'r') both(racy);
   else if (argc > 1 && argv[1][0] == 'l') both(locked);
-  else if (argc > 1 && argv[1][0] == 'w') for (volatile unsigned long n = 0;; n++) fopen("/nonexistent", "r");
+  else if (argc > 1 && argv[1][0] == 'w') for (EXPIRE;;) fopen("/nonexistent", "r");
   else total = 2;
   printf("%d\n", total);
   return 0;
@@ -33,7 +31,7 @@ int main(int argc, char **argv) {
 
 fn place(name: &str) -> Place {
     let place = Place::new(name);
-    place.build("modes", MODES);
+    place.build("modes", &MODES.replace("EXPIRE", ""));
     place
 }
 
@@ -95,9 +93,10 @@ fn only_a_hunt_gives_a_verdict() {
 
 #[test]
 fn an_input_that_could_not_be_hunted_makes_the_whole_incomplete() {
-    let place = place("incomplete");
+    let place = Place::with_clock("incomplete");
+    place.build("modes", &MODES.replace("EXPIRE", "advance_clock(HOUR)"));
     place.write("inputs.txt", "single\nwaits\n");
-    let options = "--inputs inputs.txt --no-select --timeout 300ms";
+    let options = "--inputs inputs.txt --no-select -j 1 --effort normal --timeout 30m --budget 1000h";
     let (status, merged) = report(&place, &format!("hunt {options} -- ./modes"));
     assert_eq!((status, &merged["stats"]["complete"]), (0, &json!(false)), "{merged}");
     assert_eq!(merged["stats"]["inputs"], json!({ "known": 2, "hunted": 1 }));

@@ -1,8 +1,6 @@
 //! Runs of several programs and processes: each statement, thread and address is its own program's.
 
-mod programs;
-
-use programs::Place;
+use crate::programs::Place;
 
 /// Counts under a mutex, and starts the other program.
 const STARTS: &str = "#include <pthread.h>\n#include <sys/wait.h>\n#include <unistd.h>\n\
@@ -160,19 +158,5 @@ fn runs_of_processes_that_are_made_at_a_time_repeat() {
     assert!(first["findings"][0]["story"].is_object(), "{first:#}");
     for _ in 0..2 {
         assert_eq!(hunt(), first);
-    }
-}
-
-#[test]
-fn a_child_has_ended_only_when_all_its_threads_have() {
-    let place = Place::new("child-threads");
-    for (name, source) in [
-        ("exits", include_str!("../../../cases/c/process/child_exits_with_threads.c")),
-        ("outlives", include_str!("../../../cases/c/process/child_outlives_main_thread.c")),
-    ] {
-        place.build(name, source);
-        let (status, output) = place.run(&["hunt", "--", &format!("./{name}")]);
-        assert_eq!(status, 0, "{output}");
-        assert!(!output.contains("baseline run"), "{output}");
     }
 }

@@ -1,8 +1,6 @@
 //! Suppression files and the user's own exit status.
 
-mod programs;
-
-use programs::Place;
+use crate::programs::Place;
 
 /// A race in `counts`, called by two threads, and a mutex that is given back twice by `main`.
 const PROGRAM: &str = "#include <pthread.h>\n\

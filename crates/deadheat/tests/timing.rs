@@ -1,8 +1,6 @@
 //! What the commands make of a failed check that needs a long stall. The cases in `cases/*/timing` test which failures do.
 
-mod programs;
-
-use programs::Place;
+use crate::programs::Place;
 use serde_json::Value;
 
 const ASSUMES: &str = include_str!("../../../cases/c/timing/sleep_then_assume_done.c");

@@ -1,8 +1,6 @@
 //! The commands of `docs/tutorial.md` do what it says.
 
-mod programs;
-
-use programs::{Place, guide};
+use crate::programs::{Place, guide};
 
 #[test]
 fn the_tutorial_leads_to_a_verified_fix() {

@@ -1,8 +1,6 @@
 //! Uninstrumented code orders a thread only where a run enters it, and what it keeps from being proven is reported.
 
-mod programs;
-
-use programs::{Place, text};
+use crate::programs::{Place, text};
 use serde_json::{Value, json};
 use std::process::Command;
 

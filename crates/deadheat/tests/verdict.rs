@@ -1,8 +1,6 @@
 //! A hunt ends by itself with a verdict: hand-offs are resolved by testing edges, and races behind them are proven.
 
-mod programs;
-
-use programs::Place;
+use crate::programs::Place;
 use serde_json::Value;
 
 /// Buffers go from a producer to a consumer and back through two locked queues. `LATE` is what the producer does after

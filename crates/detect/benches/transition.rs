@@ -1,4 +1,4 @@
-//! Nanoseconds per call of what the runtime calls most. `cargo bench -p deadheat-detect`.
+//! Nanoseconds per call of what the runtime calls most. `cargo bench --profile dist -p deadheat-detect`.
 
 use deadheat_detect::*;
 use deadheat_model::*;

@@ -1,11 +1,9 @@
 //! Concurrent pairs of random executions against a computation over their complete event logs.
 
-mod log;
-
 use deadheat_detect::Limits;
 use deadheat_model::LockMode;
 use deadheat_pairs::pairs;
-use log::{Event, THREADS, brute_force, grouped};
+use crate::log::{Event, THREADS, brute_force, grouped};
 use proptest::prelude::*;
 
 const LOCKS: u32 = 3;

@@ -1,12 +1,10 @@
 //! Random programs under random schedules: each run's pairs are those of its complete log, repeated runs agree, and
 //! functions that are left out have the pairs that they would have been measured with.
 
-mod log;
-
 use deadheat_detect::Limits;
 use deadheat_pairs::{PairSet, inherited, pairs};
-use log::program::program;
-use log::{Event, brute_force, grouped};
+use crate::log::program::program;
+use crate::log::{Event, brute_force, grouped};
 use proptest::prelude::*;
 
 fn measured(log: &[(u32, Event)]) -> PairSet {

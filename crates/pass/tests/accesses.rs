@@ -1,8 +1,6 @@
 //! Ordinary accesses: each width, read-modify-writes, flags, and what is left alone.
 
-mod support;
-
-use support::{Language, build, expect, statements};
+use crate::support::{Language, build, expect, statements};
 
 const ALL: [&str; 3] = ["-O0", "-O1", "-O2"];
 const OPTIMISED: [&str; 2] = ["-O1", "-O2"];

@@ -1,11 +1,9 @@
 //! Two bodies per function, groups of checks, and the kept bitcode.
 
-mod support;
-
 use deadheat_model::SiteKind;
 use deadheat_wire::object::{BITCODE, BITCODE_MAGIC};
 use object::{Object, ObjectSection};
-use support::{Built, Language, build};
+use crate::support::{Built, Language, build};
 
 const NOP: [u8; 5] = [0x0f, 0x1f, 0x44, 0, 0];
 
@@ -80,7 +78,7 @@ fn repeated_checks_name_every_statement() {
             built
                 .group(n)
                 .iter()
-                .map(|(d, ..)| support::describe(&sites[*d as usize]))
+                .map(|(d, ..)| crate::support::describe(&sites[*d as usize]))
                 .collect()
         })
         .collect();

@@ -1,8 +1,6 @@
 //! Statements that the optimiser left without a line get the nearest one.
 
-mod support;
-
-use support::{Language, build};
+use crate::support::{Language, build};
 
 #[test]
 fn accesses_moved_out_of_a_loop_have_a_place() {

@@ -1,9 +1,7 @@
 //! Atomics, fences, loops, frees, library calls and inline assembly.
 
-mod support;
-
 use deadheat_wire::object::{UNIT_ASSEMBLY_ACCESSES, UNIT_UNSEEN_ASSEMBLY};
-use support::{Language, build, expect};
+use crate::support::{Language, build, expect};
 
 const ALL: [&str; 2] = ["-O0", "-O1"];
 
@@ -38,7 +36,7 @@ fn calls_of_libatomic() {
     let source =
         "_Atomic struct s { char c[7]; long x; } a; struct s f(void) {\nreturn a; }\nvoid g(struct s v) {\na = v; }";
     let built = build(Language::C, &["-O1"], source);
-    let found: Vec<_> = support::statements(&built)
+    let found: Vec<_> = crate::support::statements(&built)
         .into_iter()
         .filter(|s| s.contains("Atomic"))
         .collect();
@@ -86,7 +84,7 @@ fn frees() {
         &["-O1"],
         "struct s { int x; };\nvoid f(s *p) {\ndelete p; }",
     );
-    assert_eq!(support::statements(&built), ["3 Free"]);
+    assert_eq!(crate::support::statements(&built), ["3 Free"]);
 }
 
 #[test]
@@ -144,7 +142,7 @@ fn assembly(statement: &str, flags: &[&str]) -> (String, u32) {
          void f(long *p, long n, short s) {{ __asm__ volatile({statement}); }}"
     );
     let built = build(Language::C, &[&["-O1"], flags].concat(), &source);
-    let sites = support::statements(&built).join(", ").replace(" SequentiallyConsistent", "");
+    let sites = crate::support::statements(&built).join(", ").replace(" SequentiallyConsistent", "");
     (sites.replace(", 2 ", ", ").replacen("2 ", "", 1), built.unit().flags)
 }
 
@@ -226,7 +224,7 @@ fn only_sync_builtins_are_fences() {
         ("__atomic_compare_exchange_n(p, &n, 1, 0, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST)", false),
     ] {
         let source = format!("int f(int *p, int n) {{ int result = {call}; return result; }}");
-        let sites = support::statements(&build(Language::C, &["-O1"], &source));
+        let sites = crate::support::statements(&build(Language::C, &["-O1"], &source));
         assert_eq!(sites.iter().any(|site| site.contains("Fence")), is_fence, "{call}: {sites:?}");
     }
 }

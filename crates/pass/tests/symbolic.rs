@@ -4,7 +4,7 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 
 fn verify(source: &str) {
-    let plugin = std::env::current_exe().unwrap().with_file_name("libdeadheat_pass.so");
+    let plugin = crate::support::plugin();
     for level in ["-O0", "-O1"] {
         let mut clang = Command::new("clang-22")
             .arg(format!("-fpass-plugin={}", plugin.display()))

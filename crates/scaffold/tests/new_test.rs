@@ -1,5 +1,10 @@
 //! Writes tests into a temporary workspace whose members are `app` and its dependency `structures`.
 
+// This is only checked here, which is quicker than linking it.
+#[allow(dead_code)]
+#[path = "../examples/new_test.rs"]
+mod new_test_example;
+
 use deadheat_scaffold::{Error, NewTest, Options, new_test};
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,12 +1,10 @@
 //! The same seed gives the same schedule; a recorded schedule replays with its meetings; every policy ends
 //! every program.
 
-mod tiny;
-
 use deadheat_schedule::{AnyPolicy, Kind, RacingPair};
 use proptest::prelude::*;
-use tiny::oracle::conflicting;
-use tiny::{Outcome, Program, by_the_paper, pair, run};
+use crate::tiny::oracle::conflicting;
+use crate::tiny::{Outcome, Program, by_the_paper, pair, run};
 
 fn kinds(seed: u64) -> [Kind; 8] {
     let directed = |switch, postponements| {
@@ -38,7 +36,7 @@ fn once(program: &Program, kind: Kind, pair: &RacingPair) -> Outcome {
 
 proptest! {
     #[test]
-    fn same_seed_same_run_and_its_record_replays(program in tiny::generate::programs(), seed in any::<u64>()) {
+    fn same_seed_same_run_and_its_record_replays(program in crate::tiny::generate::programs(), seed in any::<u64>()) {
         let (first, second) = conflicting(&program).into_iter().next().unwrap_or((0, 0));
         let sides = pair(first, second);
         for kind in kinds(seed) {
@@ -52,8 +50,8 @@ proptest! {
 
     #[test]
     fn a_record_of_another_program_is_flagged_or_ends(
-        program in tiny::generate::programs(),
-        other in tiny::generate::programs(),
+        program in crate::tiny::generate::programs(),
+        other in crate::tiny::generate::programs(),
         seed in any::<u64>(),
     ) {
         let sides = RacingPair::default();

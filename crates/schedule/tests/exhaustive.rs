@@ -1,12 +1,10 @@
 //! Race-directed runs against all interleavings of random tiny programs: no race that some interleaving has
 //! is missed over enough seeds, and none is met that no interleaving has.
 
-mod tiny;
-
 use deadheat_schedule::{PATIENCE, Parameters};
 use proptest::prelude::*;
-use tiny::oracle::{co_enabled, conflicting};
-use tiny::{by_the_paper, directed, pair};
+use crate::tiny::oracle::{co_enabled, conflicting};
+use crate::tiny::{by_the_paper, directed, pair};
 
 /// Seeds tried on a pair that no interleaving has.
 const SEEDS: u64 = 100;
@@ -36,7 +34,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
 
     #[test]
-    fn meets_the_races_that_interleavings_have_and_no_others(program in tiny::generate::programs()) {
+    fn meets_the_races_that_interleavings_have_and_no_others(program in crate::tiny::generate::programs()) {
         let real = co_enabled(&program);
         for (first, second) in conflicting(&program) {
             let sides = pair(first, second);
@@ -62,7 +60,7 @@ fn the_paper_alone_meets_most() {
     let mut runner = TestRunner::deterministic();
     let (mut real, mut met, mut at_once) = (0, 0, 0);
     for _ in 0..1000 {
-        let program = tiny::generate::programs()
+        let program = crate::tiny::generate::programs()
             .new_tree(&mut runner)
             .expect("a program")
             .current();

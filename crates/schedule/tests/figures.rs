@@ -1,9 +1,7 @@
 //! The paper's two examples (figures 1 and 2).
 
-mod tiny;
-
-use tiny::Statement::*;
-use tiny::{Program, by_the_paper, co_enabled, directed, pair, program};
+use crate::tiny::Statement::*;
+use crate::tiny::{Program, by_the_paper, co_enabled, directed, pair, program};
 
 const X: u8 = 0;
 const Y: u8 = 1;

@@ -1,10 +1,8 @@
 //! What race-directed does where the paper's algorithm leaves it open, each a case of its own.
 
-mod tiny;
-
 use deadheat_schedule::{AnyPolicy, Kind, PATIENCE, Parameters};
-use tiny::Statement::*;
-use tiny::{Outcome, Program, by_the_paper, directed, pair, program};
+use crate::tiny::Statement::*;
+use crate::tiny::{Outcome, Program, by_the_paper, directed, pair, program};
 
 const DATA: u8 = 0;
 const FLAG: u8 = 1;
@@ -301,7 +299,7 @@ fn the_one_in_the_way_comes_last() {
                 ..by_the_paper(seed)
             };
             let mut policy = AnyPolicy::from_plan(Kind::RaceDirected(parameters), sides.clone());
-            let outcome = tiny::run(&program, &mut policy, &sides);
+            let outcome = crate::tiny::run(&program, &mut policy, &sides);
             (!outcome.met.is_empty(), policy.let_go())
         };
         let (met, let_go) = run(None);

@@ -1,10 +1,8 @@
 //! The undirected policies: repeatable, live, and better than a walk at what each is for.
 
-mod tiny;
-
 use deadheat_schedule::{Overtaken, Pct, Policy, Pos, Random, Stale, Surw};
-use tiny::Statement::*;
-use tiny::{Outcome, Program, Statement, pair, program, run};
+use crate::tiny::Statement::*;
+use crate::tiny::{Outcome, Program, Statement, pair, program, run};
 
 const X: u8 = 0;
 const Y: u8 = 1;

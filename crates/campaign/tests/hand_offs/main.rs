@@ -3,6 +3,17 @@
 mod execution;
 mod program;
 
+// These are only checked here, which is quicker than linking each.
+#[allow(dead_code)]
+#[path = "../../examples/baselines.rs"]
+mod baselines_example;
+#[allow(dead_code)]
+#[path = "../../examples/figures.rs"]
+mod figures_example;
+#[allow(dead_code)]
+#[path = "../../examples/schedules.rs"]
+mod schedules_example;
+
 use deadheat_model::search::{Prefix, Reversals};
 use deadheat_planner::frontier::{Frontier, Test};
 use deadheat_schedule::Kind;

@@ -19,7 +19,7 @@ const COMPLETIONS: [(Shell, &str); 3] = [
 const OPTIONS_PAGE_HEAD: &str = "\
 # Commands and options
 
-<!-- Generated from the command line's definition. To update: DEADHEAT_UPDATE=1 cargo test --workspace --test snapshots -->
+<!-- Generated from the command line's definition. To update: DEADHEAT_UPDATE=1 cargo test --workspace --test integration snapshots -->
 
 `deadheat help COMMAND` and `man deadheat-COMMAND` have the same text.
 ";

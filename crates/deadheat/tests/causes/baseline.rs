@@ -1,7 +1,7 @@
 //! `--baseline`: only new findings fail, and fixed ones are named.
 
+use super::{BUGS, distinct, hunt, proven};
 use crate::programs::Place;
-use crate::{BUGS, distinct, hunt, proven};
 use serde_json::Value;
 
 const ALL: &str = "--inputs inputs --no-select -- ./bugs";

@@ -1,6 +1,6 @@
 //! A report leads with the statements that cause a failure, under their source names.
 
-use super::programs::Place;
+use crate::programs::Place;
 
 #[test]
 fn a_window_inside_a_dependency_is_shown_there() {

@@ -1,6 +1,6 @@
 //! Concurrency coverage, as LCOV and on the page.
 
-use super::programs::Place;
+use crate::programs::Place;
 
 const SHELVES: &str = include_str!("subjects/shelves.c");
 

@@ -1,7 +1,7 @@
 //! Which entries share a cause, and which ids they get.
 
+use super::{BUGS, distinct, hunt, proven};
 use crate::programs::{Place, dist, text};
-use crate::{BUGS, distinct, hunt, proven};
 use serde_json::Value;
 use std::process::Command;
 

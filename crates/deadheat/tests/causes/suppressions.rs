@@ -1,7 +1,7 @@
 //! Suppressions match as ThreadSanitizer's do, and apply to every kind of finding.
 
+use super::{BUGS, hunt};
 use crate::programs::Place;
-use crate::{BUGS, hunt};
 
 const SUBJECT: &str = include_str!("subjects/tsan_suppressions.cc");
 

@@ -1,7 +1,7 @@
 //! JSON reports keep every key and every enumerated value of a release.
 
+use super::release::{BUGS, Release, SOURCE, read_json};
 use crate::programs::Place;
-use crate::release::{BUGS, Release, SOURCE, read_json};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,7 +1,8 @@
 //! Every command, option and option value of a release is still accepted.
 
+use super::release::Release;
 use crate::programs::{Place, dist, text};
-use crate::release::Release;
+use std::collections::BTreeSet;
 use std::process::{Command, Stdio};
 
 /// The values to try for the placeholder that an option had in `--help`.
@@ -22,9 +23,11 @@ fn values(command: &str, placeholder: &str) -> &'static [&'static str] {
         ("<P>", _) => &["0", "0.5", "1"],
         ("<I/N>", _) => &["1/2"],
         ("<ENGINE>", _) => &["local", "slurm"],
+        ("<EFFORT>", _) => &["quick", "normal", "thorough", "exhaustive"],
         ("<MODEL>", _) => &["sc", "tso", "c11"],
         ("<ARG>" | "<ARGUMENT>", _) => &["--flag"],
-        ("<FILE>" | "<DIR>" | "<PATH>" | "<STORE>" | "<REPORT>" | "<CMD>", _) => &["name"],
+        ("<FILE>" | "<DIR>" | "<PATH>" | "<STORE>" | "<REPORT>", _) => &["name"],
+        ("<CMD>" | "<COMMAND>", _) => &["name"],
         ("<ID>" | "<FUNCTION>" | "<NAME>" | "<SPEC>" | "<FEATURES>" | "<REGEX>", _) => &["name"],
         _ => panic!("no sample value for {placeholder}"),
     }
@@ -40,19 +43,19 @@ fn every_option_is_parsed() {
     };
     let (status, output) = place.run(&["hunt", "--search", "no-such-order", "--help"]);
     assert_eq!(status, 2, "`--help` must not hide a wrong value: {output}");
-    for release in Release::all() {
-        for line in std::fs::read_to_string(release.file("options.txt")).unwrap().lines() {
-            match line.split(' ').collect::<Vec<_>>()[..] {
-                // The compilers would pass `--help` on to clang or rustc.
-                [command] => assert_eq!(place.run(&["help", command]).0, 0, "{command}"),
-                [command, flag] => assert_parsed(&[command, flag]),
-                [command, option, placeholder] => {
-                    for value in values(command, placeholder) {
-                        assert_parsed(&[command, option, value]);
-                    }
+    let read = |release: &Release| std::fs::read_to_string(release.file("options.txt")).unwrap();
+    let all: String = Release::all().iter().map(read).collect();
+    for line in BTreeSet::from_iter(all.lines()) {
+        match line.split(' ').collect::<Vec<_>>()[..] {
+            // The compilers would pass `--help` on to clang or rustc.
+            [command] => assert_eq!(place.run(&["help", command]).0, 0, "{command}"),
+            [command, flag] => assert_parsed(&[command, flag]),
+            [command, option, placeholder] => {
+                for value in values(command, placeholder) {
+                    assert_parsed(&[command, option, value]);
                 }
-                _ => panic!("malformed line: {line}"),
             }
+            _ => panic!("malformed line: {line}"),
         }
     }
     assert_parsed(&["--version"]);

@@ -1,7 +1,7 @@
 //! Executions that a release recorded replay with the program as that release built it.
 
+use super::release::{BUGS, BUNDLE, Release, SOURCE};
 use crate::programs::{Place, text};
-use crate::release::{BUGS, BUNDLE, Release, SOURCE};
 use deadheat_campaign::Store;
 use std::io::Write;
 use std::os::unix::ffi::OsStringExt;

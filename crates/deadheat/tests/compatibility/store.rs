@@ -1,7 +1,7 @@
 //! A released store opens whole, and commands that fail leave it whole.
 
+use super::release::{DATABASE, Release, SOURCE, assert_contains, read_json};
 use crate::programs::Place;
-use crate::release::{DATABASE, Release, SOURCE, assert_contains, read_json};
 use deadheat_campaign::Store;
 use deadheat_campaign::explore::kept::KeptExploration;
 use rusqlite::Connection;
@@ -157,7 +157,7 @@ fn the_baseline_of_a_hunt_still_accepts_its_bugs() {
     place.build("subject", SOURCE);
     for (release, bug) in Release::all()
         .iter()
-        .flat_map(|release| crate::release::BUGS.map(|bug| (release, bug)))
+        .flat_map(|release| super::release::BUGS.map(|bug| (release, bug)))
     {
         let baseline = release.file(&format!("hunt-{bug}.json"));
         let (status, output) = place.run(&["hunt", "--baseline", baseline.to_str().unwrap(), "./subject", bug]);

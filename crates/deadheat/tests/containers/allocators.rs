@@ -1,7 +1,7 @@
 //! Programs that use another allocator than the C library's.
 
-use super::programs::{Place, text};
 use super::real;
+use crate::programs::{Place, text};
 use serde_json::Value;
 
 const ALLOCATORS: [&str; 3] = ["libjemalloc.so.2", "libmimalloc.so.2", "libtcmalloc_minimal.so.4"];

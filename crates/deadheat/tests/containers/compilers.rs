@@ -1,7 +1,7 @@
 //! Compilers for which there is no pass.
 
 use super::THREE_RACES;
-use super::programs::{Place, text};
+use crate::programs::{Place, text};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;

@@ -1,7 +1,7 @@
 //! Programs that use files by absolute paths, which lead out of a run's working copy.
 
+use super::{container, hunt, real, restricted};
 use crate::programs::{Place, text};
-use crate::{container, hunt, real, restricted};
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};

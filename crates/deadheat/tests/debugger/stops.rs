@@ -1,7 +1,7 @@
 //! gdb stops in the user's frame at the decisive step of each kind of finding, and moves through its trace.
 
+use super::{debug, gdb, line};
 use crate::programs::Place;
-use crate::{debug, gdb, line};
 
 const SOURCE: &str = include_str!("kinds.c");
 const PROMPT: &str = "(gdb) ";
@@ -16,7 +16,15 @@ impl Hunt {
     fn finds(bug: &str, title: &str) -> Option<Hunt> {
         let place = gdb().then(|| Place::new(&format!("gdb-stops-{bug}")))?;
         place.build_with("cc", "kinds.c", SOURCE, &["-O1", &format!("-DBUG={bug}")]);
-        let (status, report) = place.run(&["hunt", "-j1", "--budget", "10m", "--store", "s", "--", "./kinds"]);
+        let (status, report) = place.run(&[
+            "hunt",
+            "-j1",
+            "--effort=normal",
+            "--budget=10m",
+            "--store=s",
+            "--",
+            "./kinds",
+        ]);
         assert!(status == 1 && report.contains(title), "{report}");
         Some(Hunt(place))
     }

@@ -1,6 +1,6 @@
 //! Files of the store are cut, overwritten or deleted.
 
-use crate::project::{Project, Report, STATUSES, STORE};
+use super::project::{Project, Report, STATUSES, STORE};
 use std::fs;
 
 #[test]

@@ -1,7 +1,7 @@
 //! A suite is killed, or its disk fills, at seeded moments. A moment is the number of a write to the store.
 
+use super::project::{Project, Report, STATUSES, STORE};
 use crate::programs::text;
-use crate::project::{Project, Report, STATUSES, STORE};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;

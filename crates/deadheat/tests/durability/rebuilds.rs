@@ -1,6 +1,6 @@
 //! `--filter` after a rebuild keeps the results of the other tests.
 
-use crate::project::{Project, STATUSES};
+use super::project::{Project, STATUSES};
 
 fn of_an_earlier_build(project: &Project) -> Vec<String> {
     let stored = project.stored();

@@ -1,7 +1,7 @@
 //! `deadheat test` reuses a search only as long as it would find the same.
 
+use super::project::Project;
 use crate::programs::text;
-use crate::project::Project;
 use serde_json::Value;
 
 const BUILD: &str = "deadheat cc -g -O1 -pthread rare.c table.c -L. -lshared -Wl,-rpath,$PWD -o rare";

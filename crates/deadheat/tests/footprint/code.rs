@@ -1,6 +1,6 @@
 //! Changes to code and constants.
 
-use crate::project::{Project, Test, stage, with_variable};
+use super::project::{Project, Test, stage, with_variable};
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
 
 const COMPILE: &str = "deadheat cc -g -O1 -c";

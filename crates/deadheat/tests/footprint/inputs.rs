@@ -1,6 +1,6 @@
 //! Changes to files, arguments and the environment.
 
-use crate::project::{Project, with_variable};
+use super::project::{Project, with_variable};
 use deadheat_campaign::confirm::{Program, Stage, StageOptions};
 use deadheat_wire::plan::{Mode, Plan, Policy};
 

@@ -1,7 +1,7 @@
 //! What the page does in a browser. `make test-full` runs these.
 
-use crate::chromium::{Chromium, View};
-use crate::{ATOMICITY, odd_suite, page, suite};
+use super::chromium::{Chromium, View};
+use super::{ATOMICITY, odd_suite, page, suite};
 
 const PHONE: View = View {
     width: 400,

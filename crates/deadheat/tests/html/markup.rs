@@ -1,7 +1,7 @@
 //! What the page says, without a browser.
 
+use super::{ATOMICITY, DEADLOCK, RACE, odd_suite, odd_text, page, suite};
 use crate::programs::Place;
-use crate::{ATOMICITY, DEADLOCK, RACE, odd_suite, odd_text, page, suite};
 use deadheat_campaign::report::coverage::{Branch, Coverage};
 use deadheat_campaign::report::format::Options;
 use deadheat_campaign::report::{Remaining, Report, html};

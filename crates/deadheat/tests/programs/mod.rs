@@ -1,22 +1,33 @@
 //! Programs built with the installation in `./dist` (or `$DEADHEAT_DIST`), and the tool run on them.
-// Each test program uses a part of this.
-#![allow(dead_code)]
 
+mod clock;
 pub mod guide;
 
+use clock::Clock;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 /// A directory of one test, removed at its end.
-pub struct Place(PathBuf);
+pub struct Place(PathBuf, Option<Clock>);
 
 impl Place {
     /// A fresh directory.
     pub fn new(name: &str) -> Place {
-        let path = std::env::temp_dir().join(format!("dh-test-{}-{name}", std::process::id()));
+        static MADE: AtomicU32 = AtomicU32::new(0);
+        let (process, number) = (std::process::id(), MADE.fetch_add(1, Relaxed));
+        let path = std::env::temp_dir().join(format!("dh-test-{process}-{number}-{name}"));
         let _ = std::fs::remove_dir_all(&path);
         std::fs::create_dir_all(&path).expect("a directory");
-        Place(path)
+        Place(path, None)
+    }
+
+    /// The same, where programs advance the tool's [`Clock`].
+    pub fn with_clock(name: &str) -> Place {
+        let mut place = Place::new(name);
+        place.1 = Some(Clock::new(&place.0));
+        place
     }
 
     /// A file in it.
@@ -42,6 +53,9 @@ impl Place {
         let name = file.split('.').next().unwrap_or(file);
         let mut compiler = self.tool(&[compiler, "-g", "-pthread", file, "-o", name]);
         compiler.args(flags);
+        if let Some(clock) = &self.1 {
+            clock.include_in(&mut compiler);
+        }
         let output = compiler.output().expect("the compiler driver starts");
         assert!(output.status.success(), "{}", text(&output));
         self.join(name)
@@ -49,11 +63,12 @@ impl Place {
 
     /// The tool, to be run in this directory, with an empty standard input.
     pub fn tool(&self, arguments: &[&str]) -> Command {
-        // `cargo xtask test` names the release build.
-        let tool = std::env::var_os("DEADHEAT_TEST_TOOL").unwrap_or(env!("CARGO_BIN_EXE_deadheat").into());
-        let mut command = Command::new(tool);
+        let mut command = Command::new(tool());
         command.args(arguments).current_dir(&self.0).stdin(Stdio::null());
         command.env("DEADHEAT_LIB", dist().join("lib/deadheat"));
+        if let Some(clock) = &self.1 {
+            clock.preload_into(&mut command);
+        }
         command
     }
 
@@ -68,6 +83,17 @@ impl Drop for Place {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
+}
+
+/// The tool under test: the installed one under `cargo xtask test`, else the one that cargo has built.
+pub fn tool() -> PathBuf {
+    std::env::var_os("DEADHEAT_TEST_TOOL").map_or(env!("CARGO_BIN_EXE_deadheat").into(), PathBuf::from)
+}
+
+/// Says that the test cannot run on this machine. `cargo xtask test` counts it as skipped.
+pub fn skip(reason: &str) {
+    // The harness would capture `eprintln!`.
+    writeln!(std::io::stderr(), "skipped: {reason}").expect("standard error is open");
 }
 
 /// Standard output, then standard error.

@@ -1,6 +1,6 @@
 //! `bundle` and `replay FILE`.
 
-use crate::expect;
+use super::expect;
 use crate::programs::{Place, text};
 use std::fs;
 use std::os::unix::process::CommandExt;
@@ -76,7 +76,7 @@ fn a_bundle_replays_elsewhere_as_another_user() {
 
     // The build directory may be closed to other users.
     let mut copy = Command::new("cp");
-    copy.arg(env!("CARGO_BIN_EXE_deadheat")).arg(place.join("deadheat"));
+    copy.arg(crate::programs::tool()).arg(place.join("deadheat"));
     assert!(copy.status().unwrap().success());
     for isolation in [&[][..], &["--no-isolation"]] {
         let mut replay = Command::new(place.join("deadheat"));

@@ -1,6 +1,6 @@
 //! Which files are part of an input, and the limits on lists of inputs.
 
-use crate::expect;
+use super::expect;
 use crate::programs::Place;
 
 const COPIER: &str = r#"

@@ -3,7 +3,7 @@
 #[path = "../../../report/tests/json_schema/mod.rs"]
 mod json_schema;
 
-use crate::expect;
+use super::expect;
 use crate::programs::Place;
 use serde_json::Value;
 use std::fs;

@@ -1,6 +1,6 @@
 //! `verify` tells a real fix from a wrong one.
 
-use crate::expect;
+use super::expect;
 use crate::programs::Place;
 
 const HEAD: &str = "#include <assert.h>\n#include <pthread.h>\n\

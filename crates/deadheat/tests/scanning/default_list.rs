@@ -1,7 +1,7 @@
 //! The scan's default list: which warnings are confident, how they are shown, and what hunts add.
 
-use super::programs::Place;
 use super::{BOOKING, clang};
+use crate::programs::Place;
 use deadheat_campaign::report::{Finding, Report};
 use std::collections::BTreeSet;
 

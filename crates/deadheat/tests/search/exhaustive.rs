@@ -1,7 +1,7 @@
 //! The exhaustive search: its counts, its verdict, and a search that is stopped or split.
 
+use super::report;
 use crate::programs::Place;
-use crate::report;
 use serde_json::{Value, json};
 
 /// Each thread increments a counter under a lock, so each order of the critical sections is one execution.
@@ -115,19 +115,15 @@ fn a_stopped_search_continues_and_shards_divide_it() {
     place.build("counter", &counter(3, 3));
     // 9! / (3! 3! 3!) orders.
     let all = json!(1680);
-    let mut stops = 0;
-    for budget in (0..).map(|round| format!("{}ms", 700 + 300 * round)) {
-        let stats = stats(
-            &place,
-            &["--effort", "exhaustive", "--budget", &budget, "-j", "1"],
-            "./counter",
-        );
+    // At any speed, some of these budgets end within the search.
+    for budget in (0..).map(|round| format!("{}ms", 50 << round)) {
+        let options = ["--effort", "exhaustive", "--budget", &budget, "-j", "1"];
+        let stats = stats(&place, &options, "./counter");
         if stats["exhaustive"] == true {
-            assert_eq!(stats["executions"]["count"], all, "after {stops} stops");
+            assert_eq!(stats["executions"]["count"], all, "{stats}");
+            assert!(stats["runs"].as_u64() < all.as_u64(), "it began again: {stats}");
             break;
         }
-        stops += 1;
-        assert!(stops < 40, "{stats}");
     }
     for (shard, store) in [("1/2", "shards/1"), ("2/2", "shards/2")] {
         let stats = stats(

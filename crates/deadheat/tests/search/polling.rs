@@ -1,7 +1,7 @@
 //! A thread that polls under a lock does not keep a test from its detection run.
 
+use super::report;
 use crate::programs::Place;
-use crate::report;
 
 /// Two threads pass a turn back and forth. With a full time slice for each pass, a run would have 1,000 million scheduling points.
 const SOURCE: &str = r#"

@@ -1,7 +1,7 @@
 //! The clock may stop a hunt, and never steers it.
 
+use super::report;
 use crate::programs::Place;
-use crate::report;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -90,7 +90,8 @@ fn check(place: &Place, program: &str) -> u64 {
         "{program} under load"
     );
     let mut reused = 0;
-    for budget in (0..).map(|round| format!("{}ms", 40 << round)) {
+    // At any speed, some of these budgets end within the search.
+    for budget in (0..).map(|round| format!("{}ms", 2 << round)) {
         let Some(report) = hunt(place, program, &["--budget", &budget, "-j", "1"]) else {
             continue;
         };

@@ -1,7 +1,7 @@
 //! Efforts, shared coverage and the cache in a suite of many tests of one library.
 
+use super::report;
 use crate::programs::Place;
-use crate::report;
 use serde_json::Value;
 
 const TESTS: usize = 12;

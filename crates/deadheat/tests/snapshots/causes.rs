@@ -1,6 +1,6 @@
 //! Fresh hunts of bugs whose symptom is far from their cause.
 
-use crate::assert_snapshot;
+use super::assert_snapshot;
 use crate::programs::{Place, dist, text};
 use regex_lite::Regex;
 use std::process::Command;

@@ -1,6 +1,6 @@
 //! The terminal report of recorded findings.
 
-use crate::{assert_snapshot, file};
+use super::{assert_snapshot, file};
 use deadheat_campaign::report::cause::{Group, Sources};
 use deadheat_campaign::report::format::Options;
 use deadheat_campaign::report::{Finding, schema, terminal};

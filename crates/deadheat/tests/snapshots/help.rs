@@ -1,6 +1,6 @@
 //! Help texts, and what is generated from them.
 
-use crate::assert_snapshot;
+use super::assert_snapshot;
 use crate::programs::{Place, text};
 use std::process::Command;
 

@@ -1,7 +1,7 @@
 //! Runs that leave deadheat's control by `exec`, and helpers that do not count as that.
 
+use super::{has_reason, hunt};
 use crate::programs::Place;
-use crate::{has_reason, hunt};
 use serde_json::Value;
 use std::process::Command;
 

@@ -1,13 +1,12 @@
 //! Bugs in runs that do not reach their end.
 
+use super::{HEAD, LIMITS, has_reason, hunt};
 use crate::programs::Place;
-use crate::{HEAD, has_reason, hunt};
 use serde_json::Value;
 
-/// `WORK` runs in a second thread and `BEFORE` in the main one. Then the program computes for hours without a scheduling
-/// point, or does what `END` says.
+/// `WORK` runs in a second thread and `BEFORE` in the main one. Then the program does what `END` says, and computes for
+/// hours without a scheduling point.
 const PROGRAM: &str = r#"#include <signal.h>
-#include <stdlib.h>
 int shared;
 long *volatile block;
 pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -24,10 +23,11 @@ int main(void) {
     return state == 0;
 }
 "#;
-const LIMITS: [&str; 4] = ["--timeout", "1s", "--budget", "1m"];
+const EXPIRE: &str = "advance_clock(HOUR)";
+const LONG_WAIT: &str = "advance_clock(HOUR); system(\"sleep 600\")";
 
 fn build(name: &str, work: &str, before: &str, end: &str) -> Place {
-    let place = Place::new(name);
+    let place = Place::with_clock(name);
     let source = PROGRAM.replace("WORK", work).replace("BEFORE", before);
     place.build("program", &format!("{HEAD}{}", source.replace("END", end)));
     place
@@ -47,7 +47,7 @@ fn proven(place: &Place) -> Value {
 
 #[test]
 fn a_race_before_a_long_computation_is_proven() {
-    let place = build("stopped-race", "shared++", "shared++", "");
+    let place = build("stopped-race", "shared++", "shared++", EXPIRE);
     assert_eq!(proven(&place)["object"]["name"], "shared");
 }
 
@@ -59,39 +59,29 @@ fn a_race_before_an_end_that_the_runtime_cannot_see_is_proven() {
 
 #[test]
 fn a_misuse_before_a_long_wait_is_proven() {
-    let place = build(
-        "stopped-misuse",
-        "",
-        "pthread_mutex_unlock(&lock)",
-        "system(\"sleep 600\")",
-    );
+    let place = build("stopped-misuse", "", "pthread_mutex_unlock(&lock)", LONG_WAIT);
     assert_eq!(proven(&place)["kind"], "sync-misuse");
 }
 
 #[test]
 fn a_use_after_free_before_a_long_wait_is_proven() {
     let before = "pthread_join(t, 0); shared = block[5]";
-    let place = build("stopped-freed", "free(block)", before, "system(\"sleep 600\")");
+    let place = build("stopped-freed", "free(block)", before, LONG_WAIT);
     assert_eq!(proven(&place)["harm"]["kind"], "use-after-free");
 }
 
 #[test]
 fn a_correct_program_that_does_not_end_is_an_error() {
-    let place = build(
-        "stopped-correct",
-        "shared++",
-        "pthread_join(t, 0); shared++",
-        "system(\"sleep 600\")",
-    );
-    let (status, output) = place.run(&["hunt", "--timeout", "300ms", "--", "./program"]);
+    let place = build("stopped-correct", "shared++", "pthread_join(t, 0); shared++", LONG_WAIT);
+    let (status, output) = place.run(&["hunt", "-j1", "--timeout=30m", "--budget=1000h", "./program"]);
     assert!(status == 3 && output.contains("did not end within"), "{output}");
 }
 
 #[test]
 fn a_test_whose_first_run_is_stopped_has_its_race() {
-    let place = build("stopped-test", "shared++", "shared++", "system(\"sleep 600\")");
+    let place = build("stopped-test", "shared++", "shared++", LONG_WAIT);
     place.write("CTestTestfile.cmake", "add_test(slow program)\n");
-    let (status, output) = place.run(&["test", ".", "--timeout", "1s"]);
+    let (status, output) = place.run(&[&["test", "."], &LIMITS[..]].concat());
     assert!(status == 1 && output.contains("`shared`"), "{output}");
 }
 

@@ -1,7 +1,7 @@
 //! `cargo deadheat test` with the options, runners and harnesses that `cargo test` has.
 
+use super::project::{BUDGET, Project, Report};
 use crate::programs::{dist, text};
-use crate::project::{BUDGET, Project, Report};
 use std::process::Command;
 
 const TARGET: &str = "x86_64-unknown-linux-gnu";

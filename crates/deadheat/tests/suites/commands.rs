@@ -1,6 +1,6 @@
 //! `--command`, scripts and wrappers: the programs that a real run starts are the tests.
 
-use crate::project::{BUDGET, Project, Report};
+use super::project::{BUDGET, Project, Report};
 use serde_json::Value;
 
 /// The project `commands` with these targets built.

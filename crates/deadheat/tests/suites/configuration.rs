@@ -1,6 +1,6 @@
 //! `deadheat.toml`.
 
-use crate::project::{BUDGET, Project};
+use super::project::{BUDGET, Project};
 
 #[test]
 fn overrides_beat_defaults_and_the_command_line_beats_both() {

@@ -1,6 +1,6 @@
 //! A test counts as checked only if it ran, and whatever part of it runs is hunted.
 
-use crate::project::{BUDGET, Project};
+use super::project::{BUDGET, Project};
 
 #[test]
 fn googletest_cases_run_alone_whatever_their_names() {

@@ -1,7 +1,7 @@
 //! Test executables are split into their test cases, whatever characters the names have.
 
+use super::project::{BUDGET, Project};
 use crate::programs::dist;
-use crate::project::{BUDGET, Project};
 
 fn assert_split(test: &str, flags: &[&str], selection: &str) {
     let project = Project::copy("frameworks", test);

@@ -1,6 +1,6 @@
 //! Every run is judged as CTest or Meson would judge it.
 
-use crate::project::{BUDGET, Project, Report};
+use super::project::{BUDGET, Project, Report};
 use serde_json::Value;
 
 fn finding<'a>(report: &'a Report, test: &str) -> &'a Value {

@@ -1,8 +1,8 @@
 //! `deadheat launch`, called as Bazel, Automake and nextest call it.
 
-use crate::commands::built;
+use super::commands::built;
+use super::project::BUDGET;
 use crate::programs::text;
-use crate::project::BUDGET;
 
 #[test]
 fn a_launched_test_fails_on_a_finding_and_its_results_are_merged() {

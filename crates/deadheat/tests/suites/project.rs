@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// Hunts end by themselves, so a generous budget only matters on a busy machine.
+/// Hunts end by themselves, long before this. A longer budget would select the thorough effort.
 pub const BUDGET: &str = "--budget=60s";
 
 pub struct Project(pub Place);

@@ -1,6 +1,6 @@
 //! The test properties of CTest and Meson, and suites in which nothing can be tested.
 
-use crate::project::{BUDGET, Project};
+use super::project::{BUDGET, Project};
 
 #[test]
 fn a_fixture_is_set_up_for_its_test_and_its_replay() {

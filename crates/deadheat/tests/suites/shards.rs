@@ -1,7 +1,7 @@
 //! `--shard` and `deadheat merge`.
 
+use super::project::{Project, Report};
 use crate::programs::Place;
-use crate::project::{Project, Report};
 use serde_json::Value;
 use std::collections::BTreeSet;
 

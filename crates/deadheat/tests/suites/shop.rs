@@ -1,7 +1,7 @@
 //! Whole projects with known bugs: `shop` (GoogleTest) and `service` (cargo).
 
+use super::project::{BUDGET, Project, Report};
 use crate::programs::dist;
-use crate::project::{BUDGET, Project, Report};
 
 const BUGGY: &str = "Account.CrossTransfer|Account.ParallelWithdraw|Cache.ParallelNote";
 

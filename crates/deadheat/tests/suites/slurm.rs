@@ -1,7 +1,7 @@
 //! `--engine slurm` against stand-ins for Slurm's commands. `cargo xtask cluster` uses the real ones.
 
-use crate::project::{Project, Report};
-use crate::shards::{QUICK, TESTS, findings, project, statuses, suite};
+use super::project::{Project, Report};
+use super::shards::{QUICK, TESTS, findings, project, statuses, suite};
 use std::os::unix::fs::PermissionsExt;
 
 /// Runs each task at once. A file `kill-I` kills task I once, and `hold-I` keeps it from starting.

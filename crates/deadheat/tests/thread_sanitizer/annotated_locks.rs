@@ -1,6 +1,6 @@
 //! Misuse of locks that only annotations describe.
 
-use crate::{copy_of, run, shell};
+use super::{copy_of, run, shell};
 
 #[test]
 fn each_misuse_has_its_kind_and_correct_use_has_none() {

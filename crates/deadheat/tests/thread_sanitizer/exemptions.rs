@@ -1,6 +1,6 @@
 //! `no_sanitize("thread")`, ignorelists and `called_from_lib` hide what they hide in ThreadSanitizer, and no more.
 
-use crate::{copy_of, run, shell};
+use super::{copy_of, run, shell};
 
 const CMAKE: &str = "cmake -G Ninja -B build -DCMAKE_BUILD_TYPE=RelWithDebInfo";
 

@@ -1,7 +1,7 @@
 //! The compiler and linker options of a ThreadSanitizer build.
 
+use super::{copy_of, run, shell};
 use crate::programs::Place;
-use crate::{copy_of, run, shell};
 
 /// Prints `__has_feature(thread_sanitizer)`, then whether `__SANITIZE_THREAD__` is defined.
 const MACROS: &str = r#"#include <stdio.h>

@@ -1,7 +1,7 @@
 //! Where a ThreadSanitizer build takes its suppressions from.
 
+use super::{copy_of, run, shell};
 use crate::programs::text;
-use crate::{copy_of, run, shell};
 
 const HITS: &[&str] = &["./race", "hits"];
 

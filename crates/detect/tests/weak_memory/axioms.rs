@@ -1,6 +1,6 @@
 //! Whether an execution is consistent, by the axioms of C++20 ([atomics.order], [intro.races]) and of x86-TSO.
 
-use crate::execution::Event;
+use super::execution::Event;
 use deadheat_model::MemoryOrder::SequentiallyConsistent;
 use deadheat_model::weak::AtomicAction::{Fence, Load, Store, Update};
 

@@ -1,5 +1,4 @@
 //! Compiles small sources with the plugin, links them and reads their tables.
-#![allow(dead_code)] // each test file uses its part
 
 use deadheat_model::{MemoryOrder, SiteKind};
 use deadheat_wire::object::*;
@@ -27,10 +26,13 @@ pub struct Built {
     pub object: Vec<u8>,
 }
 
-fn plugin() -> PathBuf {
-    let test = std::env::current_exe().expect("this test's own path");
-    // Cargo leaves what it builds for tests beside them, in target/PROFILE/deps.
-    test.with_file_name("libdeadheat_pass.so")
+/// The plugin of the installation in `./dist` (or `$DEADHEAT_DIST`).
+pub fn plugin() -> PathBuf {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let dist = std::env::var_os("DEADHEAT_DIST").map_or_else(|| root.join("dist"), PathBuf::from);
+    let plugin = dist.join("lib/deadheat/libdeadheat_pass.so");
+    assert!(plugin.exists(), "run `cargo xtask build` first");
+    plugin
 }
 
 fn run(command: &mut Command) {

@@ -57,7 +57,6 @@ pub fn start() -> bool {
         sys!(libc::SYS_madvise, ROWS, SPAN / 2, libc::MADV_DONTDUMP);
         got as u64
     };
-    // Not `set(got == ROWS)`: rustc 1.95 drops a comparison that is both stored and branched on (rust-lang/rust#158206).
     if got != ROWS {
         return false;
     }

@@ -1,8 +1,0 @@
-//! The store never turns a bug into "clean": not after a kill, a full disk, damage or a rebuild.
-
-mod damage;
-mod faults;
-#[path = "../programs/mod.rs"]
-mod programs;
-mod project;
-mod rebuilds;

@@ -1,0 +1,74 @@
+//! Generated tests that use `deadheat_api.hpp`.
+
+use crate::programs::{Place, dist, text};
+use std::process::Command;
+
+const STRICT: [&str; 5] = ["-std=c++17", "-Wall", "-Wextra", "-Wpedantic", "-Werror"];
+
+/// Each test of the suite `Faulty`, and parts of its report.
+const FAULTS: [(&str, &[&str]); 6] = [
+    (
+        "WrongResult",
+        &[
+            "harmful linearizability violation",
+            "increment() | increment()",
+            "`.ignore_result(\"get\")`",
+            // The test to paste begins at the constructor's line, and ends at that of `run`.
+            "    deadheat::Test([] { return std::atomic<int>(0); })\n        .op(\"increment\"",
+            ".scenario(\"increment() | increment() [get()]\")\n        .run();",
+        ],
+    ),
+    ("LostWakeUp", &["harmful lost wakeup", "wait(), does not return"]),
+    ("Leak", &["harmful leak", "`.may_leak()`"]),
+    ("DoubleDestruction", &["a payload is destroyed twice"]),
+    ("WrongModel", &["harmful linearizability violation"]),
+    ("BrokenInvariant", &["the invariant `small` does not hold"]),
+];
+
+/// They share one program, because compiling takes longer than the searches.
+#[test]
+fn correct_structures_are_clean_and_each_bug_is_found() {
+    let place = Place::new("generated-cxx");
+    let flags = [&STRICT[..], &["-lgtest_main", "-lgtest"]].concat();
+    place.build_with("c++", "structures.cpp", include_str!("inputs/structures.cpp"), &flags);
+    let test = |filter: &str, effort: &str| {
+        let store = format!("store-{filter}");
+        let options = ["--filter", filter, "--effort", effort, "--store", &store];
+        place.run(&[&["test", "./structures"], &options[..]].concat())
+    };
+
+    let (status, report) = test("Correct", "quick");
+    assert!(status == 0 && report.contains("5 tests:"), "{report}");
+    assert!(report.contains("7 scenarios of up to 3 threads"), "{report}");
+
+    for (name, parts) in FAULTS {
+        let (status, report) = test(name, "normal");
+        assert_eq!(status, 1, "{name}: {report}");
+        for part in parts {
+            assert!(report.contains(part), "{name}: no {part:?} in {report}");
+        }
+    }
+}
+
+#[test]
+fn without_deadheat_it_is_a_stress_test() {
+    let place = Place::new("generated-cxx-native");
+    let source = place.write("native.cpp", include_str!("inputs/native.cpp"));
+    let program = place.join("native");
+    let mut compiler = Command::new("g++");
+    compiler
+        .args(STRICT)
+        .args(["-pthread", "-I"])
+        .arg(dist().join("include"));
+    let built = compiler.arg(source).arg("-o").arg(&program).output().unwrap();
+    assert!(built.status.success(), "{}", text(&built));
+
+    let passed = Command::new(&program).output().unwrap();
+    assert!(passed.status.success() && text(&passed).is_empty(), "{}", text(&passed));
+
+    let failed = Command::new(&program).arg("queue").output().unwrap();
+    let report = text(&failed);
+    assert_eq!(failed.status.code(), Some(1), "{report}");
+    assert!(report.contains("no serial order of the calls gives"), "{report}");
+    assert!(report.contains("add: .scenario(\""), "{report}");
+}

@@ -1,0 +1,159 @@
+//! Generated tests that use `deadheat-api`.
+
+use crate::programs::{Place, dist, text};
+use serde_json::Value;
+use std::process::{Command, Stdio};
+
+const SOURCE: &str = include_str!("inputs/structures.rs");
+
+/// Each faulty test, and parts of its report.
+const FAULTS: [(&str, &[&str]); 4] = [
+    (
+        "lost_update",
+        &[
+            "harmful linearizability violation",
+            "increment() | increment()\n    after   get() -> 1\n  serial runs allow:\n    after: get() -> 2\n",
+            "            .scenario(\"increment() | increment() [get()]\")\n            .run();",
+        ],
+    ),
+    ("contended", &["`.may_fail(\"try_increment\", \"false\")`"]),
+    ("lost_wake_up", &["harmful lost wakeup", "does not return"]),
+    ("leak", &["harmful leak", "fill(1)  | fill(2)", "`.may_leak()`"]),
+];
+
+fn cargo(place: &Place, arguments: &[&str]) -> (i32, String) {
+    let mut command = Command::new(dist().join("bin/cargo-deadheat"));
+    command
+        .arg("deadheat")
+        .args(arguments)
+        .current_dir(place.join(""))
+        .stdin(Stdio::null());
+    let output = command
+        .env_remove("RUSTFLAGS")
+        .env_remove("CARGO_TARGET_DIR")
+        .output()
+        .unwrap();
+    (output.status.code().unwrap_or(-1), text(&output))
+}
+
+/// They share one package, because compiling takes longer than the searches.
+#[test]
+fn from_a_new_test_to_a_verified_fix() {
+    let place = Place::new("generated-rust");
+    place.write(
+        "Cargo.toml",
+        "[package]\nname = \"ticket\"\nversion = \"0.1.0\"\nedition = \"2024\"\n[workspace]\n",
+    );
+    std::fs::create_dir_all(place.join("src")).unwrap();
+    place.write("src/lib.rs", include_str!("inputs/ticket.rs"));
+    let (status, output) = cargo(&place, &["new-test", "Tickets", "--offline"]);
+    assert_eq!(status, 0, "{output}");
+    let (status, report) = cargo(&place, &["test", "--test", "tickets_concurrent"]);
+    assert!(status == 1 && report.contains("take() -> 0 | take() -> 0"), "{report}");
+    assert!(
+        report.contains("--> src/lib.rs:"),
+        "the trace is inside the library: {report}"
+    );
+    a_finding_can_be_repeated_and_accepted(&place);
+    place.write(
+        "src/lib.rs",
+        &include_str!("inputs/ticket.rs").replace(
+            "self.0.store(next + 1, SeqCst);\n        next",
+            "_ = next;\n        self.0.fetch_add(1, SeqCst)",
+        ),
+    );
+    assert_eq!(cargo(&place, &["build", "--tests"]).0, 0);
+    let (status, report) = cargo(&place, &["verify", "F1", "--runs", "20"]);
+    assert!(status != 1 && report.contains("not reproduced"), "{report}");
+
+    place.write("tests/structures.rs", SOURCE);
+    correct_structures_are_clean(&place);
+    each_bug_is_found(&place);
+}
+
+fn a_finding_can_be_repeated_and_accepted(place: &Place) {
+    let (status, replay) = cargo(place, &["replay", "F1"]);
+    assert!(status == 0 && replay.contains("no serial order"), "{replay}");
+    assert!(cargo(place, &["report"]).1.contains("take() -> 0 | take() -> 0"));
+    assert_eq!(cargo(place, &["verify", "F1"]).0, 1);
+    assert_eq!(cargo(place, &["bundle", "F1", "-o", "f1.bundle"]).0, 0);
+    let (status, replay) = place.run(&["replay", "f1.bundle"]);
+    assert!(status == 0 && replay.contains("no serial order"), "{replay}");
+
+    cargo(place, &["report", "--format", "json", "-o", "accepted.json"]);
+    let options = [
+        "--baseline",
+        "accepted.json",
+        "--effort",
+        "quick",
+        "--seed",
+        "7",
+        "--store",
+        "other",
+    ];
+    let (status, report) = cargo(
+        place,
+        &[&["test", "--test", "tickets_concurrent"], &options[..]].concat(),
+    );
+    assert!(status == 0 && report.contains("in the baseline"), "{report}");
+}
+
+fn correct_structures_are_clean(place: &Place) {
+    let report = |jobs: &str| {
+        let options = [
+            "--effort",
+            "quick",
+            "-j",
+            jobs,
+            "--format",
+            "json",
+            "-o",
+            "correct.json",
+            "--",
+            "correct",
+        ];
+        let (status, output) = cargo(place, &[&["test", "--test", "structures"], &options[..]].concat());
+        assert_eq!(status, 0, "{output}");
+        serde_json::from_slice::<Value>(&std::fs::read(place.join("correct.json")).unwrap()).unwrap()
+    };
+    let (alone, together) = (report("1"), report("8"));
+    let tests = alone["tests"].as_array().unwrap();
+    assert_eq!(tests.len(), 6);
+    for (test, again) in tests.iter().zip(together["tests"].as_array().unwrap()) {
+        assert!(
+            test["status"] == "clean" && test["scenarios"]["exhaustive"].as_u64() > Some(0),
+            "{test}"
+        );
+        assert_eq!(test["scenarios"], again["scenarios"]);
+    }
+}
+
+fn each_bug_is_found(place: &Place) {
+    let test = |name, effort| {
+        cargo(
+            place,
+            &[
+                "test",
+                "--test",
+                "structures",
+                "--effort",
+                effort,
+                "--",
+                "--exact",
+                name,
+            ],
+        )
+    };
+    for (name, parts) in FAULTS {
+        let (status, report) = test(name, "normal");
+        assert_eq!(status, 1, "{name}: {report}");
+        for part in parts {
+            assert!(report.contains(part), "{name}: no {part:?} in {report}");
+        }
+    }
+    let (_, report) = test("serial_panic", "quick");
+    assert!(
+        report.contains("1 failed by itself") && report.contains("`pop()` panics: it is empty"),
+        "{report}"
+    );
+}

@@ -1,0 +1,173 @@
+//! Python extension modules, on Debian's interpreter and on a free-threaded one if that is on `PATH`.
+
+use crate::programs::{Place, guide, skip};
+use serde_json::Value;
+use std::process::Command;
+
+const DEBIAN: &str = "/usr/bin/python3";
+const LETTERS: &str = include_str!("../../../../examples/python/letters.c");
+
+fn assert_has(report: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(report.contains(part), "no {part:?} in {report}");
+    }
+}
+
+fn build(place: &Place, python: &str, module: &str, source: &str) {
+    let include = Command::new(python)
+        .args(["-c", "import sysconfig; print(sysconfig.get_path('include'), end='')"])
+        .output();
+    let include = String::from_utf8(include.unwrap().stdout).unwrap();
+    let built = place.build_with(
+        "cc",
+        &format!("{module}.c"),
+        source,
+        &["-O1", "-DNDEBUG", "-shared", "-fPIC", "-I", &include],
+    );
+    std::fs::rename(&built, built.with_extension("so")).unwrap();
+}
+
+#[test]
+fn the_guide_leads_to_a_verified_fix() {
+    let place = Place::new("python-guide");
+    place.write("letters.c", LETTERS);
+    place.write("setup.py", include_str!("../../../../examples/python/setup.py"));
+    place.write(
+        "test_letters.py",
+        include_str!("../../../../examples/python/test_letters.py"),
+    );
+    // pytest and setuptools are Debian's. For pip, 0 means no isolation.
+    let setup = format!(
+        "{DEBIAN} -m venv --system-site-packages .venv; . .venv/bin/activate; export PIP_NO_INDEX=1 PIP_NO_BUILD_ISOLATION=0\n"
+    );
+    let printed = guide::run(
+        &place,
+        &(setup + &guide::script(include_str!("../../../../docs/python.md"))),
+    );
+    assert_has(
+        &printed,
+        &[
+            "harmful",
+            "write at letters.c:6:5",
+            "test_banana",
+            "test_letters.py:5",
+            "Races inside the Python interpreter and in other wheels are not detected",
+            "1 real, of these 1 harmful",
+            "repeated exactly",
+            "F1: not reproduced",
+        ],
+    );
+}
+
+#[test]
+fn each_node_is_a_test_and_an_edited_one_is_searched_again() {
+    let place = Place::new("python-nodes");
+    build(&place, DEBIAN, "letters", LETTERS);
+    let tests = include_str!("inputs/test_kinds.py");
+    let statuses = |source: &str| {
+        place.write("test_kinds.py", source);
+        let (_, printed) = place.run(&[
+            "test",
+            "--pytest",
+            "--python",
+            DEBIAN,
+            "--threads",
+            "2",
+            "--format",
+            "json",
+            "-o",
+            "r.json",
+        ]);
+        let report: Value = serde_json::from_slice(&std::fs::read(place.join("r.json")).expect(&printed)).unwrap();
+        let status = |test: &Value| format!("{} {}\n", test["name"], test["status"]).replace('"', "");
+        String::from_iter(report["tests"].as_array().unwrap().iter().map(status))
+    };
+    assert_has(
+        &statuses(tests),
+        &[
+            "test_kinds.py::test_locked[a b] clean",
+            "test_kinds.py::test_locked[[c]] clean",
+            "test_marked single-threaded",
+            "test_with_a_process_wide_fixture single-threaded",
+        ],
+    );
+    assert_has(
+        &statuses(&tests.replace("with LOCK:", "if LOCK:")),
+        &["test_locked[a b] findings"],
+    );
+}
+
+#[test]
+fn an_unusable_interpreter_or_an_uninstrumented_program_is_refused() {
+    let place = Place::new("python-refused");
+    let description = r#"{"implementation":"cpython","version":[3,9],"build":"","executable":"old","include":"","abi":"","directories":[]}"#;
+    place.write("python3.9", &format!("#!/bin/sh\necho '{description}'\n"));
+    guide::run(&place, "chmod +x python3.9");
+    for (command, reason) in [
+        ("./python3.9", "supports CPython 3.11 to 3.14"),
+        (DEBIAN, "deadheat build -- pip install"),
+    ] {
+        let (status, printed) = place.run(&["hunt", "--", command, "-c", "pass"]);
+        assert_eq!(status, 3, "{printed}");
+        assert_has(&printed, &[reason]);
+    }
+}
+
+#[test]
+fn the_locks_and_objects_of_a_free_threaded_interpreter_are_modelled() {
+    let starts = |name: &&str| Command::new(name).arg("--version").output().is_ok();
+    let Some(python) = ["python3.14t", "python3.13t"].into_iter().find(starts) else {
+        return skip("neither python3.14t nor python3.13t is on PATH");
+    };
+    let place = Place::new("python-free-threaded");
+    build(&place, python, "shelf", include_str!("inputs/shelf.c"));
+    place.write("use_shelf.py", include_str!("inputs/use_shelf.py"));
+    let bugs: [(&str, &[&str]); 4] = [
+        ("field", &["data race on field `loans` of a `shelf.Book` object"]),
+        ("borrowed", &["faulty_title_length", "use_shelf.py:"]),
+        ("list", &["faulty_last", "`list`"]),
+        ("cycle", &["deadlock", "lock `desk", "lock `archive"]),
+    ];
+    for (case, parts) in bugs {
+        let (status, report) = place.run(&["hunt", "--store", case, "--", python, "use_shelf.py", case]);
+        assert!(status == 1 && !report.contains("F2"), "{case}: {report}");
+        assert_has(&report, parts);
+        // A native run adds `.pyc` files.
+        guide::run(&place, &format!("{python} -m compileall -q ."));
+        let (status, replayed) = place.run(&["replay", "--store", case, "F1"]);
+        assert!(
+            status <= 1 && replayed.matches("repeated exactly").count() == 2,
+            "{case}: {replayed}"
+        );
+    }
+    // Each kind of run has its own collection, which must leave the objects at the same addresses.
+    if Command::new(python)
+        .args(["-c", "import pytest"])
+        .output()
+        .unwrap()
+        .status
+        .success()
+    {
+        place.write(
+            "test_shelf.py",
+            "import shelf\nbook = shelf.Book()\ndef test_lend():\n    book.faulty_lend()\n",
+        );
+        let (status, report) = place.run(&[
+            "test",
+            "--pytest",
+            "--python",
+            python,
+            "--threads",
+            "2",
+            "--effort",
+            "quick",
+        ]);
+        assert!(status == 1 && report.contains("field `loans`"), "{report}");
+    } else {
+        skip(&format!("{python} has no pytest"));
+    }
+    for case in ["section", "lock", "loop"] {
+        let (status, report) = place.run(&["hunt", "--fail-on", "suspected", "--", python, "use_shelf.py", case]);
+        assert_eq!(status, 0, "{case}: {report}");
+    }
+}

@@ -1,0 +1,19 @@
+//! The search as users meet it: it repeats under any load, continues where it was stopped, and is shared within a suite.
+
+mod exhaustive;
+mod polling;
+mod repeating;
+mod suite;
+
+use crate::programs::Place;
+use serde_json::Value;
+
+/// The JSON report of a command, or none if it ended with an error before it had one.
+fn report(place: &Place, arguments: &[&str]) -> Option<Value> {
+    let (command, rest) = arguments.split_first().unwrap();
+    let output = place
+        .tool(&[&[*command, "--format", "json", "--quiet"], rest].concat())
+        .output()
+        .unwrap();
+    serde_json::from_slice(&output.stdout).ok()
+}

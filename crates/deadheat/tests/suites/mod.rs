@@ -1,0 +1,14 @@
+//! `deadheat test` on the projects in `inputs`. The ignored tests compile a lot; `make test-full` runs them.
+
+mod cargo;
+mod commands;
+mod configuration;
+mod executed;
+mod frameworks;
+mod harness;
+mod launcher;
+mod project;
+mod properties;
+mod shards;
+mod shop;
+mod slurm;

@@ -1,0 +1,4 @@
+//! The integration tests of the points-to analysis.
+
+mod andersen;
+mod programs;

@@ -1,0 +1,150 @@
+//! `cargo xtask lint`: rustfmt and clippy on every Rust file that is new since the first release, mypy on the
+//! Python, and the check of the runtime's borrows.
+//!
+//! rustfmt and clippy work on whole crates, which mix old and new files. So rustfmt gets each new file on standard input, and
+//! clippy's warnings are filtered by file: any warning in a new file is an error, as under `-D warnings`.
+
+mod borrows;
+mod clippy;
+mod exempt;
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::queue::{self, Queue, Status, Task};
+use crate::{Outcome, dependencies, layout, process};
+use exempt::Exempt;
+
+pub use clippy::cargo_with_clippy;
+
+/// The Python package of `replay --gdb`.
+const GDB_PACKAGE: &str = "crates/confirm/src/stage/debugger";
+
+/// The scripts of the launcher of Python programs.
+const LAUNCHER_SCRIPTS: &str = "crates/deadheat/python";
+
+/// Lints, or updates the list of exempt files.
+pub fn run(arguments: &[String]) -> Outcome {
+    let root = layout::root();
+    match arguments {
+        [] => {
+            let lint = Lint::new()?;
+            queue::run(queue::default_workers(), |queue| {
+                queue.add(lint.tasks());
+                lint.build_tests(queue).map(drop)
+            })
+        }
+        [option] if option == "--update" => Exempt::read(&root)?.update(&root),
+        _ => Err("usage: cargo xtask lint [--update]".into()),
+    }
+}
+
+/// The checks, with the files that they apply to.
+pub struct Lint {
+    new_files: BTreeSet<String>,
+    rustfmt: PathBuf,
+}
+
+impl Lint {
+    /// Lists the new files, and installs the linters if they are missing.
+    pub fn new() -> Result<Lint, Box<dyn std::error::Error>> {
+        let root = layout::root();
+        let mut files = BTreeSet::new();
+        collect_rust_files(&root, &root, &mut files)?;
+        install_components()?;
+        dependencies::for_lint()?;
+        let new_files = Exempt::read(&root)?.new_files(files)?;
+        // It is started for each file, and rustup's proxy would take longer than the formatting.
+        let direct = Path::new(env!("CARGO")).with_file_name("rustfmt");
+        let rustfmt = if direct.is_file() { direct } else { "rustfmt".into() };
+        Ok(Lint { new_files, rustfmt })
+    }
+
+    /// All checks but clippy.
+    pub fn tasks(&self) -> Vec<Task<'_>> {
+        vec![
+            Task::new("lint rustfmt", || {
+                let problem = |file: &String| check_format(&self.rustfmt, file).err();
+                Status::of_problems(self.new_files.iter().filter_map(problem))
+            }),
+            Task::new("lint mypy", || Status::of_command(&mut mypy())),
+            Task::new("lint borrows", borrows::check),
+        ]
+    }
+
+    /// Builds the tests with clippy as the compiler, so that nothing is compiled twice. Its warnings become a task, and
+    /// do not keep the tests from running. Returns cargo's JSON output.
+    pub fn build_tests(&self, queue: &Queue<'_>) -> Result<String, Box<dyn std::error::Error>> {
+        let (warnings, output) = clippy::warnings(clippy::build(), &self.new_files)?;
+        queue.add([Task::new("lint clippy", || Status::of_problems(warnings))]);
+        Ok(output)
+    }
+}
+
+/// Adds the Rust files below a directory, relative to `root`. It does not ask git, so it works in an export too.
+fn collect_rust_files(root: &Path, directory: &Path, files: &mut BTreeSet<String>) -> std::io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let path = entry.path();
+        if entry.file_type()?.is_dir() {
+            let hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
+            let generated = path == layout::target() || path == layout::dist() || path.join("CACHEDIR.TAG").exists();
+            if !hidden && !generated {
+                collect_rust_files(root, &path, files)?;
+            }
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            files.insert(path.strip_prefix(root).unwrap_or(&path).display().to_string());
+        }
+    }
+    Ok(())
+}
+
+fn check_format(rustfmt: &Path, file: &str) -> Result<(), String> {
+    let path = layout::root().join(file);
+    let unreadable = |error: std::io::Error| format!("{file}: {error}\n");
+    let mut rustfmt = Command::new(rustfmt);
+    rustfmt.args(["--edition", "2024"]).current_dir(layout::root());
+    let formatted = process::output(rustfmt.stdin(File::open(&path).map_err(unreadable)?));
+    match formatted == Ok(fs::read_to_string(&path).map_err(unreadable)?) {
+        true => Ok(()),
+        false => Err(format!("{file} is not formatted; run: rustfmt --edition 2024 {file}\n")),
+    }
+}
+
+/// Debian's mypy is named by its path, because another on `PATH` would not see Debian's type stubs for gdb.
+fn mypy() -> Command {
+    let mut mypy = Command::new(dependencies::MYPY);
+    mypy.args(["--strict", "--no-warn-unused-ignores", "--no-error-summary"]);
+    mypy.arg("--cache-dir").arg(layout::target().join("mypy"));
+    mypy.args([GDB_PACKAGE, borrows::SCRIPT, LAUNCHER_SCRIPTS]);
+    mypy.current_dir(layout::root());
+    mypy
+}
+
+/// Installs rustfmt and clippy if the toolchain lacks them, as rustup's minimal profile does.
+fn install_components() -> Result<(), String> {
+    for (component, program) in [("rustfmt", "rustfmt"), ("clippy", "cargo-clippy")] {
+        let version = Command::new(program).arg("--version").output();
+        if !version.is_ok_and(|output| output.status.success()) {
+            process::run(Command::new("rustup").args(["component", "add", component]))
+                .map_err(|error| format!("{component} is missing; install it for this Rust toolchain ({error})"))?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sources_are_found_and_build_output_is_not() {
+        let root = layout::root();
+        let mut files = BTreeSet::new();
+        collect_rust_files(&root, &root, &mut files).unwrap();
+        assert!(files.contains("xtask/checks/src/lint.rs") && files.contains("crates/wire/tests/released_layouts.rs"));
+        assert!(!files.iter().any(|file| file.starts_with("target/")));
+    }
+}

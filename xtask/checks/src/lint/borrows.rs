@@ -1,0 +1,40 @@
+//! Runs `xtask/borrows.py` on the runtime's MIR.
+
+use std::process::{Command, Stdio};
+
+use crate::queue::Status;
+use crate::{layout, process};
+
+/// The script, relative to the root.
+pub const SCRIPT: &str = "xtask/borrows.py";
+
+/// Checks that no borrow of the runtime's state can conflict with another, or outlive a thread switch.
+pub fn check() -> Status {
+    let mut cargo = process::cargo();
+    cargo.args([
+        "rustc",
+        "--quiet",
+        "--profile=check",
+        "--package=deadheat-runtime",
+        "--target-dir",
+    ]);
+    cargo.arg(layout::target().join("mir")).arg("--");
+    // Unoptimised MIR says where each variable ends. This run leaves no output file, so cargo repeats it every time.
+    cargo.args([
+        "-Cpanic=abort",
+        "-Zmir-opt-level=0",
+        "-Ztrim-diagnostic-paths=no",
+        "-Zunpretty=mir",
+    ]);
+    cargo.env("RUSTC_BOOTSTRAP", "deadheat_rt");
+    let mut compiler = match cargo.stdout(Stdio::piped()).spawn() {
+        Ok(compiler) => compiler,
+        Err(error) => return Status::Failed(format!("cargo: {error}\n")),
+    };
+    let mir = compiler.stdout.take().map_or_else(Stdio::null, Stdio::from);
+    let checked = Status::of_command(Command::new("python3").arg(layout::root().join(SCRIPT)).stdin(mir));
+    match compiler.wait() {
+        Ok(status) if status.success() => checked,
+        _ => Status::Failed("the runtime's MIR could not be made\n".into()),
+    }
+}

@@ -1,0 +1,33 @@
+//! The commands of `cargo xtask` that check and package deadheat.
+#![forbid(unsafe_code)]
+
+mod cases;
+#[cfg(test)]
+mod cycles;
+#[cfg(test)]
+mod edges;
+#[cfg(test)]
+mod layers;
+mod licences;
+#[cfg(test)]
+mod links;
+mod lint;
+mod matrix;
+mod package;
+mod queue;
+mod symbols;
+mod test;
+
+use xtask::{Outcome, build, dependencies, install, layout, process};
+
+fn main() -> std::process::ExitCode {
+    xtask::main(|name, arguments| match name {
+        "cases" => cases::run(arguments),
+        "lint" => lint::run(arguments),
+        "matrix" => matrix::run(arguments),
+        "package" => package::run(arguments),
+        "symbols" => symbols::run(arguments),
+        "test" => test::run(arguments),
+        _ => Err("unknown command; `cargo xtask` lists them".into()),
+    })
+}

@@ -1,0 +1,119 @@
+//! `cargo xtask test`: the installation that we ship, lint, every Rust test and a cross-section of the cases.
+//!
+//! There are two builds, side by side: the installation, exactly as `make` builds it, and the test programs. Each test then
+//! runs in a process of its own, in one queue with the cases. `--quick` is for `make check`: it installs the debug build of
+//! the tool, and runs the unit tests, the compatibility tests and one case of each kind.
+
+mod programs;
+
+use std::error::Error;
+use std::path::Path;
+use std::thread;
+
+use crate::cases::{self, Case};
+use crate::layout::{self, part};
+use crate::lint::{self, Lint};
+use crate::queue::{self, Status, Task};
+use crate::{Outcome, build};
+
+const USAGE: &str = "usage: cargo xtask test [--quick] [--no-cases] [--filter TEXT] [-j N]";
+
+/// Debian 13's default compiler, and the oldest that has a pass.
+const OLDEST_CLANG: &str = "clang-19";
+/// The cases for it: C and C++, and each stage that needs the pass.
+const OLDEST_CLANG_CASES: [&str; 3] = [
+    "c/paper/figure1.c",
+    "cpp/guards/scope_ended.cpp",
+    "c/juliet/global_12.c",
+];
+
+/// Parts of the names of the tests that `--quick` runs.
+const QUICK_TESTS: [&str; 3] = [" unit ", " released_layouts ", " compatibility::"];
+
+#[derive(Default)]
+struct Options {
+    is_quick: bool,
+    has_no_cases: bool,
+    /// Only tasks whose name contains this run.
+    filter: String,
+    workers: Option<usize>,
+}
+
+impl Options {
+    fn parse(arguments: &[String]) -> Option<Options> {
+        let (mut options, mut rest) = (Options::default(), arguments.iter());
+        while let Some(argument) = rest.next() {
+            match argument.as_str() {
+                "--quick" => options.is_quick = true,
+                "--no-cases" => options.has_no_cases = true,
+                "--filter" => options.filter = rest.next()?.clone(),
+                "-j" => options.workers = Some(rest.next()?.parse().ok().filter(|workers| *workers > 0)?),
+                _ => return None,
+            }
+        }
+        Some(options)
+    }
+
+    fn chosen<'a>(&self, mut tasks: Vec<Task<'a>>) -> Vec<Task<'a>> {
+        tasks.retain(|task| task.name.contains(&self.filter));
+        tasks
+    }
+}
+
+/// Builds, lints and tests.
+pub fn run(arguments: &[String]) -> Outcome {
+    let options = Options::parse(arguments).ok_or(USAGE)?;
+    let dist = match options.is_quick {
+        true => layout::target().join("check"),
+        false => layout::dist(),
+    };
+    let (lint, cases, tool) = (Lint::new()?, cases::all()?, dist.join(part::TOOL));
+    queue::run(options.workers.unwrap_or_else(queue::default_workers), |queue| {
+        let add_cases = || case_tasks(&options, &cases, &tool).map(|tasks| queue.add(options.chosen(tasks)));
+        let install = || match options.is_quick {
+            true => build::parts(&dist, &[]),
+            false => build::installation(&dist).and_then(|()| add_cases()),
+        };
+        let (installed, built) = thread::scope(|scope| {
+            let installing = scope.spawn(|| install().map_err(|error| error.to_string()));
+            let built = lint.build_tests(queue);
+            queue.add(options.chosen(lint.tasks()));
+            (installing.join().expect("the build does not panic"), built)
+        });
+        let cargo_output = built?;
+        installed?;
+        let mut tests = programs::tasks(&cargo_output, &dist)?;
+        if options.is_quick {
+            build::place(&layout::target().join("debug/deadheat"), &tool)?;
+            add_cases()?;
+            tests.retain(|test| QUICK_TESTS.iter().any(|part| test.name.contains(part)));
+        } else {
+            tests.push(doc_tests());
+        }
+        queue.add(options.chosen(tests));
+        Ok(())
+    })
+}
+
+fn case_tasks<'a>(options: &Options, cases: &'a [Case], tool: &'a Path) -> Result<Vec<Task<'a>>, Box<dyn Error>> {
+    let choices = match (options.has_no_cases, options.is_quick) {
+        (true, _) => Vec::new(),
+        (false, true) => vec![vec!["--smoke"]],
+        (false, false) => {
+            let with_oldest = OLDEST_CLANG_CASES.map(|case| vec!["--clang", OLDEST_CLANG, "--filter", case]);
+            [&[vec!["--cross-section"]], &with_oldest[..]].concat()
+        }
+    };
+    let mut tasks = Vec::new();
+    for words in choices {
+        let choice = cases::Options::parse(&Vec::from_iter(words.into_iter().map(String::from)))?;
+        tasks.extend(cases::tasks(cases, &choice, tool)?);
+    }
+    Ok(tasks)
+}
+
+fn doc_tests() -> Task<'static> {
+    Task::new("doc tests", || {
+        Status::of_command(lint::cargo_with_clippy().args(["test", "--workspace", "--doc", "--quiet"]))
+    })
+}

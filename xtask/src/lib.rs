@@ -1,0 +1,30 @@
+//! Builds and installs deadheat. The other developer commands, in `checks` and `bench`, use these modules too.
+#![forbid(unsafe_code)]
+
+pub mod build;
+pub mod dependencies;
+pub mod install;
+pub mod layout;
+mod llvm_sources;
+pub mod miscompilation;
+pub mod process;
+
+use std::process::ExitCode;
+
+/// What a command comes to; the error is printed as it stands.
+pub type Outcome = Result<(), Box<dyn std::error::Error>>;
+
+/// Calls `run` with the command's name and its arguments, and prints its error.
+pub fn main(run: impl FnOnce(&str, &[String]) -> Outcome) -> ExitCode {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let (name, rest) = arguments
+        .split_first()
+        .map_or(("", &[][..]), |(name, rest)| (name, rest));
+    match run(name, rest) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("xtask {name}: {error}");
+            ExitCode::FAILURE
+        }
+    }
+}
