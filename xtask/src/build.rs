@@ -16,8 +16,9 @@ use crate::layout::{self, part};
 use crate::miscompilation::Flags;
 use crate::{Outcome, dependencies, process};
 
-/// Cargo's profile for all that is shipped.
+/// Cargo's profiles for what is shipped.
 const PROFILE: &str = "dist";
+const RUNTIME_PROFILE: &str = "dist-runtime";
 
 /// Parses the arguments and builds.
 pub fn run(arguments: &[String]) -> Outcome {
@@ -39,7 +40,7 @@ pub fn installation(dist: &Path) -> Outcome {
 
 /// Builds an example of a package as the tool is built, and returns its path.
 pub fn example(package: &str, name: &str) -> Result<PathBuf, Box<dyn std::error::Error>> {
-    cargo(&Flags::for_optimised_code()?, name, "build", &["-p", package, "--example", name])?;
+    cargo(&Flags::for_optimised_code()?, name, ["build", PROFILE], &["-p", package, "--example", name])?;
     Ok(output_directory().join("examples").join(name))
 }
 
@@ -53,7 +54,7 @@ pub fn parts(dist: &Path, more: &[&str]) -> Outcome {
     let packages = [&["-p", "deadheat-pass", "-p", "deadheat-lowering"], more].concat();
     let (built, runtime_built) = thread::scope(|scope| {
         let runtime = scope.spawn(|| runtime_library(&flags));
-        let built = cargo(&flags, "the tool and the compiler pass", "build", &packages);
+        let built = cargo(&flags, "the tool and the compiler pass", ["build", PROFILE], &packages);
         (built, runtime.join().expect("the build does not panic"))
     });
     built?;
@@ -85,20 +86,18 @@ pub fn parts(dist: &Path, more: &[&str]) -> Outcome {
 /// Builds the runtime's archive, and returns its directory.
 ///
 /// It is built apart: cargo would give the crates that it shares the features of all, and the runtime has no room for the
-/// standard library. In a directory of its own, it does not wait for the lock of the other build.
+/// standard library. With a profile of its own, it does not wait for the lock of the other build.
 fn runtime_library(flags: &Flags) -> Result<PathBuf, String> {
-    let target = layout::target().join("runtime");
-    let option = format!("--target-dir={}", target.display());
     // Stacks are followed by frame pointers, from the runtime's own frames on.
-    let arguments = ["-p", "deadheat-runtime", &option, "--", "-Cforce-frame-pointers=yes"];
-    cargo(flags, "the runtime", "rustc", &arguments)?;
-    Ok(target.join(PROFILE))
+    let arguments = ["-p", "deadheat-runtime", "--", "-Cforce-frame-pointers=yes"];
+    cargo(flags, "the runtime", ["rustc", RUNTIME_PROFILE], &arguments)?;
+    Ok(layout::target().join(RUNTIME_PROFILE))
 }
 
-fn cargo(flags: &Flags, what: &str, job: &str, arguments: &[&str]) -> Result<(), String> {
+fn cargo(flags: &Flags, what: &str, [job, profile]: [&str; 2], arguments: &[&str]) -> Result<(), String> {
     let mut command = process::cargo();
     command
-        .args([job, "--profile", PROFILE])
+        .args([job, "--profile", profile])
         .args(arguments)
         .env("DEADHEAT_SEPARATE_PARTS", "1");
     flags.apply_to(&mut command);

@@ -116,7 +116,7 @@ mod tests {
         assert!(!Flags(Vec::new()).compile_correctly("3").unwrap());
     }
 
-    /// Only `cargo xtask build` applies the cure, and it uses the profile `dist`.
+    /// Only `cargo xtask build` applies the cure, and it uses the profiles whose names begin with `dist`.
     #[test]
     fn no_other_profile_goes_above_level_1() {
         let manifest = fs::read_to_string(layout::root().join("Cargo.toml")).unwrap();
