@@ -7,6 +7,7 @@
 use std::ffi::OsString;
 use std::fs;
 use std::process::Command;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 use crate::{Outcome, layout, process};
 
@@ -65,7 +66,9 @@ impl Flags {
 
     /// Whether the probe works when it is compiled with these flags at an optimisation level.
     fn compile_correctly(&self, level: &str) -> Result<bool, Box<dyn std::error::Error>> {
-        let directory = layout::target().join(format!("probe-{}", std::process::id()));
+        static PROBES: AtomicU32 = AtomicU32::new(0);
+        let number = PROBES.fetch_add(1, Relaxed);
+        let directory = layout::target().join(format!("probe-{}-{number}", std::process::id()));
         fs::create_dir_all(&directory)?;
         let program = directory.join("probe");
         let mut rustc = Command::new(std::env::var_os("RUSTC").unwrap_or(OsString::from("rustc")));
