@@ -244,12 +244,16 @@ fn panicked(info: &core::panic::PanicInfo<'_>) -> ! {
     exit_group(REFUSED)
 }
 
-/// The compiler's own parts name this symbol in their unwind tables; nothing of ours unwinds.
+/// The unwinder calls this for our frames that have an exception table. They have nothing to clean up, so the program's
+/// exceptions and cancellations pass through them.
 #[cfg(not(test))]
 #[unsafe(no_mangle)]
-extern "C" fn rust_eh_personality() {}
+extern "C" fn rust_eh_personality() -> core::ffi::c_int {
+    const URC_CONTINUE_UNWIND: core::ffi::c_int = 8;
+    URC_CONTINUE_UNWIND
+}
 
-/// As above: named by the compiler's own parts, never reached.
+/// Named by the compiler's own parts, never reached.
 #[cfg(not(test))]
 #[unsafe(no_mangle)]
 extern "C" fn _Unwind_Resume() -> ! {
