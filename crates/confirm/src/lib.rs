@@ -30,6 +30,7 @@ pub use outcome::Outcome;
 pub use outcome::{bad_end, ends, freed_use, misuse, shown};
 pub use program::{Chosen, Program, ProgramError};
 pub use records::Records;
+pub use run::TraceBytes;
 pub use run::output::Output;
 pub use run::per_file::PerFile;
 pub use run::working_copy::Copied;

@@ -103,6 +103,18 @@ fn way_out(error: &io::Error) -> &'static str {
     }
 }
 
+/// The used parts of a symbolic trace. The default is empty.
+#[derive(Clone, Debug, Default)]
+pub struct TraceBytes(pub(crate) Option<std::sync::Arc<memmap2::MmapMut>>);
+
+impl std::ops::Deref for TraceBytes {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        self.0.as_deref().map_or(&[], |bytes| bytes)
+    }
+}
+
 /// One run that took place.
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -117,7 +129,7 @@ pub struct Run {
     /// Wall-clock time.
     pub elapsed: Duration,
     /// The symbolic trace, if the plan asked for one.
-    pub trace: Option<Vec<u8>>,
+    pub trace: Option<TraceBytes>,
     /// How the client ended, if there was one.
     pub client: Option<ClientEnd>,
     /// What an oracle has against it.

@@ -15,7 +15,7 @@ use crate::program::known_code;
 use crate::program::site_index::SiteIndex;
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::records::Records;
-use deadheat_confirm::{BadEnd, End, Isolation, Outcome, Program, Run, RunError, Stage, StopReason};
+use deadheat_confirm::{BadEnd, End, Isolation, Outcome, Program, Run, RunError, Stage, StopReason, TraceBytes};
 use deadheat_explore::{Next, Path, Prune};
 use deadheat_report::notice::InputsNotice;
 use deadheat_wire::plan::{Mode, Plan, Policy, Symbolic};
@@ -38,7 +38,7 @@ pub(super) type Traced = Result<Option<TracedRun>, RunError>;
 
 /// What a run of the symbolic flavour has left.
 pub(super) struct TracedRun {
-    pub bytes: Vec<u8>,
+    pub bytes: TraceBytes,
     /// Whether it had one thread and ended with a status: then detection has nothing to look at.
     is_sequential: bool,
     /// Whether it ended with status 0.
