@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use serde::Deserialize;
 
-use crate::process;
+use crate::{layout, process};
 
 /// A line of cargo's JSON output that carries a diagnostic.
 #[derive(Deserialize)]
@@ -55,10 +55,13 @@ fn normalized(path: &str) -> String {
     parts.join("/")
 }
 
-/// Cargo with clippy as the compiler of the workspace's crates, set up as `cargo clippy` does it.
+/// Cargo with clippy as the compiler of the workspace's crates.
 pub fn cargo_with_clippy() -> Command {
     let mut cargo = process::cargo();
-    cargo.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
+    cargo.env(
+        "RUSTC_WORKSPACE_WRAPPER",
+        layout::root().join("xtask/clippy-wrapper.sh"),
+    );
     // Without the cap, a deny-by-default lint in an exempt file would stop the build.
     cargo.env("CLIPPY_ARGS", "--cap-lints=warn");
     cargo
