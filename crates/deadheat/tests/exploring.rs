@@ -459,7 +459,7 @@ fn what_has_no_expressions_is_counted_and_the_rest_is_explored() {
         ("loop", Some(2)),
     ] {
         let _ = std::fs::hard_link(&program, place.join(name));
-        let command = format!("explore --anew -q --most-inputs 8 --format json -- ./{name} ab");
+        let command = format!("explore --anew -q --fail-fast --most-inputs 8 --format json -- ./{name} ab");
         let report = json(&place.run(&command.split(' ').collect::<Vec<_>>()).1);
         let told = notes.map(|note| report["notices"].to_string().contains(note));
         assert_eq!(told, [0, 1, 2].map(|n| note == Some(n)), "{name}: {report}");

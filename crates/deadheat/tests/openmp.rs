@@ -43,7 +43,7 @@ const SHARED_WORK: &str = "int dynamic, guided, singles, reduced, own[50];\n\
 fn work_that_the_first_thread_could_take_alone_is_spread() {
     let place = Place::new("openmp-shared-work");
     place.build_with("cc", "shared.c", SHARED_WORK, &["-O1", "-fopenmp"]);
-    let (status, text) = place.run(&["hunt", "--", "./shared"]);
+    let (status, text) = place.run(&["hunt", "--effort", "quick", "--", "./shared"]);
     for variable in ["dynamic", "guided", "singles"] {
         assert!(text.contains(&format!("real data race on global `{variable}`")), "{text}");
     }

@@ -73,6 +73,7 @@ fn each_node_is_a_test_and_an_edited_one_is_searched_again() {
             DEBIAN,
             "--threads",
             "2",
+            "--fail-fast",
             "--format",
             "json",
             "-o",
