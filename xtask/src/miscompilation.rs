@@ -1,7 +1,7 @@
 //! Keeps a miscompilation by rustc out of optimised builds.
 //!
 //! The MIR pass `SimplifyComparisonIntegral` of rustc 1.95 deletes a comparison whose result is both branched on and used
-//! otherwise (rust-lang/rust#158206). The pattern comes from MIR inlining, which starts at optimisation level 2. No version
+//! otherwise (rust-lang/rust#158206). The pattern comes from MIR inlining, which runs at optimisation levels 2 and 3. No version
 //! is named here: `probe/stored_comparison.rs` shows whether a compiler needs the pass turned off, and that this helps.
 
 use std::ffi::OsString;
@@ -107,7 +107,9 @@ mod tests {
         for level in ["2", "3", "s"] {
             assert!(optimised.compile_correctly(level).unwrap(), "{level}");
         }
-        assert!(Flags(Vec::new()).compile_correctly("1").unwrap());
+        for level in ["1", "s"] {
+            assert!(Flags(Vec::new()).compile_correctly(level).unwrap(), "{level}");
+        }
     }
 
     #[test]
@@ -121,12 +123,12 @@ mod tests {
 
     /// Only `cargo xtask build` applies the cure, and it uses the profiles whose names begin with `dist`.
     #[test]
-    fn no_other_profile_goes_above_level_1() {
+    fn no_other_profile_has_a_level_that_needs_the_cure() {
         let manifest = fs::read_to_string(layout::root().join("Cargo.toml")).unwrap();
         assert!(manifest.contains("[profile.release]\nopt-level = 1\n"));
         for table in manifest.split("\n[").filter(|table| !table.starts_with("profile.dist")) {
             for line in table.lines().filter(|line| line.contains("opt-level =")) {
-                assert!(line.ends_with(['0', '1']), "{line}");
+                assert!(line.ends_with(['0', '1']) || line.ends_with("\"s\""), "{line}");
             }
         }
     }
