@@ -3,6 +3,7 @@
 #include "llvm-c/Core.h"
 #include "llvm/Config/llvm-config.h"
 #include "llvm/IR/Instructions.h"
+#include "llvm/IR/Module.h"
 
 extern "C" {
 unsigned __real_LLVMGetInstructionOpcode(LLVMValueRef);
@@ -27,6 +28,21 @@ unsigned __wrap_LLVMGetTypeKind(LLVMTypeRef Type) {
 // Only integer operations are told apart, and the newer ones are on floating-point numbers.
 unsigned __wrap_LLVMGetAtomicRMWBinOp(LLVMValueRef Instruction) {
   return std::min<unsigned>(__real_LLVMGetAtomicRMWBinOp(Instruction), LLVMAtomicRMWBinOpUDecWrap);
+}
+
+// From LLVM 23 on, the assembly of a module is a list, and the real function aborts if that has several parts.
+// The text is valid until the next call.
+const char *__wrap_LLVMGetModuleInlineAsm(LLVMModuleRef Module, size_t *Length) {
+  static thread_local std::string Text;
+#if LLVM_VERSION_MAJOR >= 23
+  Text.clear();
+  for (const auto &Fragment : llvm::unwrap(Module)->getModuleInlineAsm())
+    Text += Fragment.Asm;
+#else
+  Text = llvm::unwrap(Module)->getModuleInlineAsm();
+#endif
+  *Length = Text.size();
+  return Text.c_str();
 }
 
 #if LLVM_VERSION_MAJOR < 21

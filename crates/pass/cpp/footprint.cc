@@ -1,5 +1,6 @@
 // What the footprints of tests need of an object: a hash of each function, a mark that is set when it is entered, and hashes
 // of everything else. `crates/wire/src/usage.rs` has the layouts.
+#include "llvm-c/Core.h"
 #include "llvm/ADT/StringExtras.h"
 #include "llvm/IR/IRBuilder.h"
 #include "llvm/Transforms/Utils/ModuleUtils.h"
@@ -74,7 +75,10 @@ class Footprint {
     collectUsedGlobalVariables(M, Kept, /*CompilerUsed=*/true);
     SmallPtrSet<const GlobalValue *, 8> IsKept(Kept.begin(), Kept.end());
 
-    StringRef Assembly = M.getModuleInlineAsm();
+    // The C API is the same for every version of LLVM (c_api.cc).
+    size_t Length = 0;
+    const char *Text = LLVMGetModuleInlineAsm(wrap(&M), &Length);
+    std::string Assembly(Text, Length);
     APInt Sum(128, 0);
     HashInput Ordered;
     Hashed Unit = {};

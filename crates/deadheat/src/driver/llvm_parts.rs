@@ -13,7 +13,8 @@ use super::clang::{Clang, PREBUILT, SUPPORTED};
 use super::{cache, installation};
 
 /// See `c_api.cc`.
-const WRAPPED: &str = "-Wl,--wrap=LLVMGetInstructionOpcode,--wrap=LLVMGetTypeKind,--wrap=LLVMGetAtomicRMWBinOp";
+const WRAPPED: &str = "-Wl,--wrap=LLVMGetInstructionOpcode,--wrap=LLVMGetTypeKind,--wrap=LLVMGetAtomicRMWBinOp,\
+                       --wrap=LLVMGetModuleInlineAsm";
 
 /// The file in a cache entry that holds the compiler's errors.
 const ERRORS: &str = "errors.txt";
