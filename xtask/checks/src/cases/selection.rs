@@ -10,7 +10,7 @@ use super::stage::{Level, Stage};
 pub struct Options {
     /// Everything instead of the default choice.
     pub full: bool,
-    /// Only the first case of each expectation and set of stages.
+    /// Only one case of each expectation and set of stages.
     pub smoke: bool,
     /// Only a few cases of each folder.
     pub cross_section: bool,
@@ -45,7 +45,7 @@ const ALL_SEEDS: u64 = 9;
 /// Most seeds of a case that is explored, by choice: an exploration is long, and the same with each.
 const EXPLORED: [u64; 2] = [1, 3];
 
-/// Cases that take as long as ten others, which the cross-section leaves out.
+/// Cases that take as long as ten others. The cross-section and `--smoke` choose others where they can.
 const SLOW: [&str; 6] = [
     "c/environments/sscanf_guards_a_race.c",
     "c/harm/hang.c",
@@ -149,13 +149,16 @@ impl Options {
     }
 }
 
-/// The jobs that the options ask for, in order of the cases' names.
+/// The jobs that the options ask for.
 pub fn jobs<'a>(cases: &'a [Case], options: &Options) -> Vec<Job<'a>> {
     let mut jobs = Vec::new();
     let is_skipped = |case: &Case| options.skip.as_ref().is_some_and(|text| case.name.contains(text));
     let mut wanted: Vec<&Case> = cases.iter().filter(|c| c.name.contains(&options.filter) && !is_skipped(c)).collect();
     if options.cross_section {
         wanted = cross_section(&wanted);
+    }
+    if options.smoke {
+        wanted.sort_by_key(|case| SLOW.contains(&case.name.as_str()));
     }
     let mut kinds = Vec::new();
     for case in wanted {
