@@ -7,6 +7,7 @@
 mod borrows;
 mod clippy;
 mod exempt;
+mod passed;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -16,6 +17,7 @@ use std::process::Command;
 use crate::queue::{self, Queue, Status, Task};
 use crate::{Outcome, dependencies, layout, process};
 use exempt::Exempt;
+use passed::Passed;
 
 pub use clippy::cargo_with_clippy;
 
@@ -66,11 +68,15 @@ impl Lint {
     pub fn tasks(&self) -> Vec<Task<'_>> {
         vec![
             Task::new("lint rustfmt", || {
-                let problem = |file: &String| check_format(&self.rustfmt, file).err();
+                let passed = match Passed::open("rustfmt", &mut Command::new(&self.rustfmt), "rustfmt.toml") {
+                    Ok(passed) => passed,
+                    Err(error) => return Status::Failed(format!("{error}\n")),
+                };
+                let problem = |file: &String| check_format(&self.rustfmt, &passed, file).err();
                 Status::of_problems(self.new_files.iter().filter_map(problem))
             }),
             Task::new("lint mypy", || Status::of_command(&mut mypy())),
-            Task::new("lint borrows", borrows::check),
+            Task::new("lint borrows", || Status::of_problems(borrows::check().err())),
         ]
     }
 
@@ -101,16 +107,17 @@ fn collect_rust_files(root: &Path, directory: &Path, files: &mut BTreeSet<String
     Ok(())
 }
 
-fn check_format(rustfmt: &Path, file: &str) -> Result<(), String> {
+fn check_format(rustfmt: &Path, passed: &Passed, file: &str) -> Result<(), String> {
     let path = layout::root().join(file);
     let unreadable = |error: std::io::Error| format!("{file}: {error}\n");
     let mut rustfmt = Command::new(rustfmt);
     rustfmt.args(["--edition", "2024"]).current_dir(layout::root());
-    let formatted = process::output(rustfmt.stdin(File::open(&path).map_err(unreadable)?));
-    match formatted == Ok(fs::read_to_string(&path).map_err(unreadable)?) {
+    rustfmt.stdin(File::open(&path).map_err(unreadable)?);
+    let text = fs::read_to_string(&path).map_err(unreadable)?;
+    passed.check(&text, || match process::output(&mut rustfmt).as_ref() == Ok(&text) {
         true => Ok(()),
         false => Err(format!("{file} is not formatted; run: rustfmt --edition 2024 {file}\n")),
-    }
+    })
 }
 
 /// Debian's mypy is named by its path, because another on `PATH` would not see Debian's type stubs for gdb.

@@ -14,7 +14,7 @@ use crate::{Outcome, cases, layout, process, symbols};
 const RELEASES: [(&str, &str); 3] = [
     ("bullseye", "make"),
     // Its libc++.so is version 19, whichever headers are installed.
-    ("trixie", "clang-22,lld-22,libc++-dev,libc++abi-dev"),
+    ("trixie", "clang-22,lld-22,libc++-dev,libc++abi-dev,libcli11-dev"),
     ("sid", "clang-22,lld-22,clang-21,llvm-21-dev,clang-23,llvm-23-dev"),
 ];
 
@@ -81,6 +81,10 @@ pub fn run(arguments: &[String]) -> Outcome {
             if matches!(factor, Factor::Sysroot("bullseye")) {
                 // Its libstdc++ has no `std::barrier`.
                 cases.args(["--skip", "cpp/sync/barrier"]);
+            }
+            if matches!(factor, Factor::Allocator(_)) {
+                // Only glibc's allocator notices a double free of a large block.
+                cases.args(["--skip", "c/free/large_twice"]);
             }
             if matches!(factor, Factor::Libcxx) {
                 // No load is stale beside it.

@@ -2,7 +2,7 @@
 
 use super::release::Release;
 use crate::programs::{Place, dist, text};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Command, Stdio};
 
 /// The values to try for the placeholder that an option had in `--help`.
@@ -45,18 +45,31 @@ fn every_option_is_parsed() {
     assert_eq!(status, 2, "`--help` must not hide a wrong value: {output}");
     let read = |release: &Release| std::fs::read_to_string(release.file("options.txt")).unwrap();
     let all: String = Release::all().iter().map(read).collect();
+    // One command line has the nth value of every long option. A short option would repeat its long form.
+    let mut lines = BTreeMap::<_, Vec<&str>>::new();
     for line in BTreeSet::from_iter(all.lines()) {
-        match line.split(' ').collect::<Vec<_>>()[..] {
+        let (command, uses) = match line.split(' ').collect::<Vec<_>>()[..] {
             // The compilers would pass `--help` on to clang or rustc.
-            [command] => assert_eq!(place.run(&["help", command]).0, 0, "{command}"),
-            [command, flag] => assert_parsed(&[command, flag]),
+            [command] => ("help", vec![vec![command]]),
+            [command, flag] => (command, vec![vec![flag]]),
             [command, option, placeholder] => {
-                for value in values(command, placeholder) {
-                    assert_parsed(&[command, option, value]);
-                }
+                let uses = values(command, placeholder).iter().map(|value| vec![option, *value]);
+                (command, uses.collect())
             }
             _ => panic!("malformed line: {line}"),
+        };
+        for (nth, words) in uses.into_iter().enumerate() {
+            match words[..] {
+                [name] if command == "help" => assert_eq!(place.run(&["help", name]).0, 0, "{name}"),
+                [option, ..] if option.starts_with("--") && option != "--help" => {
+                    lines.entry((command, nth)).or_default().extend(words);
+                }
+                _ => assert_parsed(&[&[command], &words[..]].concat()),
+            }
         }
+    }
+    for ((command, _), words) in lines {
+        assert_parsed(&[&[command], &words[..]].concat());
     }
     assert_parsed(&["--version"]);
 }

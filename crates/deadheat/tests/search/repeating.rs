@@ -5,7 +5,7 @@ use crate::programs::Place;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::thread;
 
 /// Cases with each kind of finding, and correct ones.
 const CASES: [&str; 10] = [
@@ -52,43 +52,31 @@ fn from_scratch(place: &Place, program: &str, jobs: &str) -> Value {
     report
 }
 
-fn beside_busy_loops<T>(work: impl FnOnce() -> T) -> T {
-    struct Done<'a>(&'a AtomicBool);
-    impl Drop for Done<'_> {
-        fn drop(&mut self) {
-            self.0.store(true, Relaxed);
-        }
-    }
-    let is_done = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        let _done = Done(&is_done);
-        for _ in 0..2 {
-            scope.spawn(|| {
-                while !is_done.load(Relaxed) {
-                    std::hint::spin_loop()
-                }
-            });
-        }
-        work()
-    })
-}
-
 fn findings(report: &Value) -> BTreeSet<String> {
     let all = report["findings"].as_array().unwrap().iter();
     all.map(|finding| format!("{} {}", finding["fingerprint"], finding["verdict"]))
         .collect()
 }
 
-/// Returns the schedules that the hunts after the stopped ones reused.
-fn check(place: &Place, program: &str) -> u64 {
-    let whole = from_scratch(place, program, "1");
-    assert_eq!(whole["stats"]["complete"], true, "{program}: {}", whole["stats"]);
-    assert_eq!(from_scratch(place, program, "2"), whole, "{program} with two jobs");
-    assert_eq!(
-        beside_busy_loops(|| from_scratch(place, program, "2")),
-        whole,
-        "{program} under load"
+/// Hunts each program alone, then all at once so that each is under load, then with stops. Returns the schedules that the
+/// hunts after the stopped ones reused.
+fn check(programs: &[(Place, String)]) -> u64 {
+    let alone = Vec::from_iter(
+        programs
+            .iter()
+            .map(|(place, program)| from_scratch(place, program, "1")),
     );
+    thread::scope(|scope| {
+        for ((place, program), whole) in programs.iter().zip(&alone) {
+            assert_eq!(whole["stats"]["complete"], true, "{program}: {}", whole["stats"]);
+            scope.spawn(move || assert_eq!(&from_scratch(place, program, "4"), whole, "{program} under load"));
+        }
+    });
+    let stopped = |((place, program), whole): (&(Place, String), &Value)| check_stops(place, program, whole);
+    programs.iter().zip(&alone).map(stopped).sum()
+}
+
+fn check_stops(place: &Place, program: &str, whole: &Value) -> u64 {
     let mut reused = 0;
     // At any speed, some of these budgets end within the search.
     for budget in (0..).map(|round| format!("{}ms", 2 << round)) {
@@ -101,7 +89,7 @@ fn check(place: &Place, program: &str) -> u64 {
             .to_string()
             .contains("time ran out during minimisation");
         if report["stats"]["complete"] == true && !is_cut {
-            assert_eq!(findings(&report), findings(&whole), "{program} after stops");
+            assert_eq!(findings(&report), findings(whole), "{program} after stops");
             break;
         }
     }
@@ -110,15 +98,15 @@ fn check(place: &Place, program: &str) -> u64 {
 
 #[test]
 fn a_hunt_is_the_same_under_any_load_and_after_a_stop() {
-    let mut reused = 0;
+    let mut programs = Vec::new();
     for (number, case) in CASES.iter().enumerate() {
         let place = Place::new(&format!("search-repeats-{number}"));
         let source =
             std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cases").join(case)).unwrap();
         let program = place.build(&case.replace(['/', '.'], "_"), &source);
-        reused += check(&place, program.to_str().unwrap());
+        programs.push((place, program.to_str().unwrap().to_owned()));
     }
-    assert!(reused > 0);
+    assert!(check(&programs) > 0);
 }
 
 #[test]
@@ -138,5 +126,5 @@ fn so_is_the_hunt_of_a_tokio_test() {
         .unwrap();
     let suite: Value =
         serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", crate::programs::text(&output)));
-    check(&place, suite["tests"][0]["command"][0].as_str().unwrap());
+    check(&[(place, suite["tests"][0]["command"][0].as_str().unwrap().to_owned())]);
 }

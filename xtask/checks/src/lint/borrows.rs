@@ -1,10 +1,10 @@
 //! Runs `xtask/borrows.py` on the runtime's MIR.
 
 use std::collections::BTreeSet;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::process::{Command, Stdio};
 use std::{fs, io};
 
+use super::passed::Passed;
 use crate::queue::Status;
 use crate::{layout, process};
 
@@ -13,31 +13,21 @@ pub const SCRIPT: &str = "xtask/borrows.py";
 
 /// Checks that no borrow of the runtime's state can conflict with another, or outlive a thread switch.
 /// Sources that passed the last time are not checked again.
-pub fn check() -> Status {
-    let record = layout::target().join("mir/passed");
-    let hash = match hash_of_sources() {
-        Ok(hash) => hash.to_string(),
-        Err(error) => return Status::Failed(format!("the runtime's sources: {error}\n")),
-    };
-    if fs::read_to_string(&record).is_ok_and(|passed| passed == hash) {
-        return Status::Passed;
-    }
-    let status = check_mir();
-    if status == Status::Passed {
-        // Without the record, the check only runs again.
-        let _ = fs::write(record, hash);
-    }
-    status
+pub fn check() -> Result<(), String> {
+    let sources = sources().map_err(|error| format!("the runtime's sources: {error}\n"))?;
+    Passed::open("borrows", &mut Command::new("rustc"), SCRIPT)?.check(sources, || match check_mir() {
+        Status::Failed(output) => Err(output),
+        _ => Ok(()),
+    })
 }
 
-fn hash_of_sources() -> io::Result<u64> {
-    let (root, mut hasher) = (layout::root(), DefaultHasher::new());
-    let mut files = BTreeSet::from([SCRIPT.to_owned()]);
+fn sources() -> io::Result<Vec<(Vec<u8>, String)>> {
+    let (root, mut files) = (layout::root(), BTreeSet::new());
     super::collect_rust_files(&root, &root.join("crates/runtime/src"), &mut files)?;
-    for file in files {
-        (fs::read(root.join(&file))?, file).hash(&mut hasher);
-    }
-    Ok(hasher.finish())
+    files
+        .into_iter()
+        .map(|file| Ok((fs::read(root.join(&file))?, file)))
+        .collect()
 }
 
 fn check_mir() -> Status {
