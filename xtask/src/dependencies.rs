@@ -160,6 +160,16 @@ const TEST_PACKAGES: &[Package] = &[
         purpose: "the tests of Python extensions",
     },
     Package {
+        name: "python3-pytest-xdist",
+        shows: "/usr/lib/python3/dist-packages/xdist",
+        purpose: "the test of pytest's settings",
+    },
+    Package {
+        name: "python3-pytest-cov",
+        shows: "/usr/lib/python3/dist-packages/pytest_cov",
+        purpose: "the test of pytest's settings",
+    },
+    Package {
         name: "python3-pytest",
         shows: "/usr/lib/python3/dist-packages/pytest",
         purpose: "the tests of Python extensions",

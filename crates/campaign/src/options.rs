@@ -108,6 +108,10 @@ pub struct Options {
     pub scenario_budget: Option<Duration>,
     /// The request for a scenario that its generated test gets before any other.
     pub first_scenario: Option<deadheat_wire::scenario::Values>,
+    /// The input was generated, so the program may well reject it in every run.
+    pub may_fail: bool,
+    /// A run that follows the baseline runs: the schedule of a finding in an earlier build.
+    pub first_schedule: Option<deadheat_wire::plan::Plan>,
     /// The hunt is of one scenario.
     pub scenario: Option<ScenarioHunt>,
 }
@@ -175,7 +179,7 @@ impl Options {
     /// A hash of all that decides what a search finds, beside the program and its input.
     pub fn search_settings(&self) -> String {
         // Raise it when the planner or the detector finds more than before.
-        const SEARCH_VERSION: u32 = 2;
+        const SEARCH_VERSION: u32 = 3;
         let version = (env!("CARGO_PKG_VERSION"), deadheat_wire::VERSION, SEARCH_VERSION);
         let search = (
             self.effort,

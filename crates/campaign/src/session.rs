@@ -129,6 +129,7 @@ impl<'a> Session<'a> {
         if left + failed > 0 {
             totals.leave(Remaining::InputsNotHunted { count: left + failed });
         }
+        totals.conclude_if_empty();
         if self.collector.has_enough() {
             totals.stats.stopped = Some(Stop::FailFast);
         } else if skipped > 0 {
@@ -160,6 +161,7 @@ impl<'a> Session<'a> {
         let options = Options {
             budget: self.shares.next(&self.budget, task.shares),
             functions: task.functions,
+            may_fail: task.may_fail,
             walks: self.options.walks.or(task.walks),
             warnings: task.warnings.unwrap_or_else(|| self.options.warnings.clone()),
             earlier: self.earlier.clone(),

@@ -51,6 +51,8 @@ pub struct Task {
     pub shares_work: bool,
     /// Whether this hunt searches in full, skipping only what earlier inputs proved.
     pub searches_in_full: bool,
+    /// See [`crate::options::Options::may_fail`].
+    pub may_fail: bool,
 }
 
 impl Task {
@@ -65,6 +67,7 @@ impl Task {
             warnings: None,
             shares_work: false,
             searches_in_full: false,
+            may_fail: false,
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Verification of a fix: a hunt in the rebuilt program, with the input of a stored finding and aimed at that finding.
 //!
-//! A schedule does not carry over to another build, and a wrong fix often only moves a bug, so the whole hunt runs. On top
-//! of it, the statements of a race are looked up in the new build and get directed runs even if nothing predicts them. A
+//! The finding's own runs come first: its schedule, and directed runs at the statements of a race in the new build. Without
+//! them there is no answer. A schedule carries over only roughly, and a wrong fix often only moves a bug, so a whole hunt follows. A
 //! failure that nothing predicts gets the full search whatever a run costs, with further seeds until the runs are several
 //! times as many as found it.
 
-use crate::options::{HuntError, Options};
+use crate::options::{Extent, HuntError, Options};
 use crate::program::input::{Input, hash_file};
 use crate::program::site_index::SiteIndex;
 use crate::program::statement::Statement;
@@ -13,7 +13,7 @@ use crate::session::Session;
 use crate::store::replay::pair_met;
 use crate::store::{Execution, Store, StoreError, Verified};
 use deadheat_confirm::candidate::Rules;
-use deadheat_confirm::{Outcome, Program, Stage, StageOptions};
+use deadheat_confirm::{Baseline, Outcome, Program, Stage, StageOptions, replay};
 use deadheat_model::{AccessKind, HarmKind, SiteKind, Verdict};
 use deadheat_report::finding::Access;
 use deadheat_report::names;
@@ -51,6 +51,16 @@ pub enum VerifyError {
     /// The finding is a run that an oracle rejected.
     #[error("{0} is a run that --check or --expect-output rejected; give `verify` the same option")]
     NoOracle(String),
+}
+
+impl VerifyError {
+    fn is_lack_of_time(&self) -> bool {
+        matches!(
+            self,
+            VerifyError::Hunt(HuntError::Spent)
+                | VerifyError::Trouble(Trouble::BudgetBeforeDetection | Trouble::NoDetectionRunEnded { .. })
+        )
+    }
 }
 
 /// A stored finding to verify.
@@ -224,7 +234,6 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
         setup: target.input.setup.clone(),
         client: target.input.client.clone(),
         follow: target.input.follow,
-        warnings: target.aims(&program).into(),
         // A number of tries lifts the limits that the price of a run sets.
         tries: options
             .tries
@@ -260,9 +269,37 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
     record(&verified, &old)?;
 
     let mut aims = Vec::new();
-    let mut result = round(target, &program, &options, &mut aims)?;
+    let time_left = || options.budget.map(|budget| budget.saturating_sub(begun.elapsed()));
+    let own = own_runs(target, &program, &options, &mut aims)?;
+    let whole = Options {
+        budget: time_left(),
+        ..options.clone()
+    };
+    let mut result = match (round(target, &program, &whole, &mut aims), own) {
+        (Ok(mut result), Some(own)) => {
+            result.stats.runs += own.stats.runs;
+            result.notices.extend(
+                own.notices
+                    .into_iter()
+                    .filter(|notice| *notice == Notice::StatementsNotReached),
+            );
+            if own.answer == Answer::Unknown && result.answer == Answer::NotReproduced {
+                (result.answer, result.complete) = (Answer::Unknown, false);
+            }
+            result
+        }
+        (Ok(result), None)
+            if result.answer == Answer::NotReproduced && result.stats.scenarios.is_none_or(|all| all.tried == 0) =>
+        {
+            Verification::unknown(finding, target.runs)
+        }
+        (Err(error), own) if error.is_lack_of_time() => {
+            own.unwrap_or_else(|| Verification::unknown(finding, target.runs))
+        }
+        (result, _) => result?,
+    };
     for number in 1..MAX_ROUNDS {
-        let left = options.budget.map(|budget| budget.saturating_sub(begun.elapsed()));
+        let left = time_left();
         let has_time = options.runs.is_none() && left.is_some_and(|left| left.as_secs_f64() > result.stats.seconds);
         let wants_more = by_failure_only && result.stats.runs < RUN_FACTOR * target.runs;
         if !(wants_more && has_time && result.complete && result.answer == Answer::NotReproduced) {
@@ -283,6 +320,35 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
     verified.fixed_after = (result.complete && result.answer == Answer::NotReproduced).then_some(result.stats.runs);
     record(&verified, &aims.iter().map(String::as_str).collect::<Vec<_>>())?;
     Ok(result)
+}
+
+/// Makes the finding's own runs. The answer is unknown unless all are finished. None for a finding of a generated test,
+/// whose scenario is the first of the hunt.
+fn own_runs(
+    target: &Target,
+    program: &Program,
+    options: &Options,
+    aims: &mut Vec<String>,
+) -> Result<Option<Verification>, VerifyError> {
+    if options.first_scenario.is_some() {
+        return Ok(None);
+    }
+    let schedule = |execution: &Execution| match execution.switches.is_empty() {
+        true => execution.plan.clone(),
+        false => replay::schedule_plan(&execution.plan, &execution.switches),
+    };
+    let options = Options {
+        extent: Extent::Confirm(Vec::new()),
+        warnings: target.aims(program).into(),
+        first_schedule: Some(target.execution.as_ref().map_or_else(Baseline::plan, schedule)),
+        ..options.clone()
+    };
+    let is_finished = |own: &Verification| own.stats.stopped.is_none() && own.stats.inconclusive == 0;
+    Ok(Some(match round(target, program, &options, aims) {
+        Ok(own) if is_finished(&own) || own.answer != Answer::NotReproduced => own,
+        Err(error) if !error.is_lack_of_time() => return Err(error),
+        _ => Verification::unknown(&target.entries[0], target.runs),
+    }))
 }
 
 /// One hunt. The fingerprints of aims that it stored as candidates are added to `aims`.

@@ -256,6 +256,13 @@ impl Baseline {
         self.harm(outcome).or_else(|| always.and_then(Outcome::as_harm))
     }
 
+    /// Whether a baseline run ends in this way.
+    pub fn shows(&self, outcome: &Outcome) -> bool {
+        let judged = matches!(outcome, Outcome::Client(_) | Outcome::Check(_)) && !self.has_harness();
+        let native = judged.then_some(&self.native);
+        self.ordinary().chain(native).any(|o| o.alike(outcome))
+    }
+
     /// The exit status that the ordinary runs agree on.
     pub fn status(&self) -> Option<i32> {
         let mut statuses = self
@@ -270,9 +277,7 @@ impl Baseline {
     /// oracle has against a run only if they do. An oracle, or a client, may mind what differs from run to run (a time
     /// that the program prints): what it has against the run without deadheat it has against any.
     pub fn harm(&self, outcome: &Outcome) -> Option<Harm> {
-        let judged = matches!(outcome, Outcome::Client(_) | Outcome::Check(_)) && !self.has_harness();
-        let native = judged.then_some(&self.native);
-        if self.ordinary().chain(native).any(|o| o.alike(outcome)) {
+        if self.shows(outcome) {
             return None;
         }
         let harm = outcome.as_harm();

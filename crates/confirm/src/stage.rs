@@ -25,8 +25,7 @@ pub use scenarios::{Executed, GeneratedTest};
 use serving::Serving;
 use shared_files::SharedFiles;
 
-use crate::outcome::Outcome;
-use crate::outcome::ends::Ends;
+use crate::outcome::ends::{Ends, Note};
 use crate::outcome::freed_use::OrdinaryUses;
 use crate::outcome::misuse::Sightings;
 use crate::outcome::ordinary_ends::OrdinaryEnds;
@@ -336,9 +335,7 @@ impl Stage {
             self.freed_uses.leave_out(&mut run.records);
         }
         self.check_shared_files(&run)?;
-        // A timing assumption is no first failure, which would postpone the search for others.
-        let is_stalled = crate::outcome::ends::stalled::is_stalled_failure(&run);
-        self.ends.note(if is_stalled { Outcome::Exit(0) } else { Outcome::of(&run) });
+        self.ends.note(Note::of(plan, &run, || self.visible(&run)));
         Ok(run)
     }
 
@@ -514,7 +511,7 @@ impl Stage {
         let trace = plan
             .and_then(|p| p.symbolic.as_ref())
             .and_then(|_| traced::read(&place.directory).ok());
-        let judgement = self.judgement(end, &stdout, &stderr).filter(|_| !records.ended_early);
+        let judgement = self.judgement(end, &stdout, &stderr, place).filter(|_| !records.ended_early);
         let stdout = stdout.finish();
         let judged = match records.ended_early {
             true => Ok(None),

@@ -7,6 +7,7 @@ import functools
 import gc
 import importlib
 import inspect
+import itertools
 import json
 import os
 import sys
@@ -14,6 +15,7 @@ import threading
 import traceback
 import types
 import unittest
+import zlib
 from typing import Any, Callable, Iterator, NoReturn
 
 pytest: Any = importlib.import_module("pytest")
@@ -24,10 +26,18 @@ HARNESS = ["/_pytest/", "/pluggy/", __file__]
 LISTS = ["thread_unsafe_fixtures", "thread_unsafe_functions"]
 # These change the state of the whole process. pytest-run-parallel does not run them in threads either.
 UNSAFE_FIXTURES = {"capsys", "capsysbinary", "capfd", "capfdbinary", "caplog", "monkeypatch", "recwarn", "pytester"}
-UNSAFE_NAMES = {
-    *("warns", "deprecated_call", "catch_warnings", "assertWarns", "assertWarnsRegex", "subTest"),
-    *("mock", "patch", "setrecursionlimit", "chdir", "collect", "getrefcount"),
+UNSAFE_METHODS = {"assertWarns", "assertWarnsRegex", "subTest"}
+UNSAFE_FUNCTIONS = {
+    "gc": ["collect"],
+    "os": ["chdir"],
+    "pytest": ["warns", "deprecated_call"],
+    "sys": ["setrecursionlimit", "getrefcount"],
+    "warnings": ["catch_warnings"],
+    "unittest.mock": ["patch"],
+    "mock": ["patch"],
 }
+# The characters that are kept of a long node id.
+MAX_ID = 1000
 
 
 def names_in(code: types.CodeType) -> Iterator[str]:
@@ -37,40 +47,79 @@ def names_in(code: types.CodeType) -> Iterator[str]:
             yield from names_in(constant)
 
 
-def is_thread_unsafe(item: Any) -> bool:
+def unsafe_call(function: Any, names: set[str]) -> str | None:
+    """A function that changes the whole process, and that a test names in its module or as one of its globals."""
+    named = [function.__globals__.get(name) for name in names]
+    for module, members in UNSAFE_FUNCTIONS.items():
+        loaded = sys.modules.get(module)
+        has_module = module in names or module.rpartition(".")[2] in names or loaded and any(loaded is own for own in named)
+        for member in members:
+            unsafe = getattr(loaded, member, None)
+            if has_module and member in names or unsafe and any(unsafe is own for own in named):
+                return f"{module}.{member}"
+    return None
+
+
+def thread_unsafety(item: Any) -> str | None:
+    """Why the body of a test cannot run in several threads at once."""
     function = getattr(item, "function", None)
-    code = getattr(inspect.unwrap(function), "__code__", None) if function else None
-    words = {word.rpartition(".")[2] for option in LISTS for word in item.config.getini(option)}
-    return (
-        code is None
-        or inspect.iscoroutinefunction(function)
-        or any(hasattr(function, name) for name in ["hypothesis", "patchings"])
-        or item.get_closest_marker("thread_unsafe") is not None
-        or not (UNSAFE_FIXTURES | words).isdisjoint(item.fixturenames)
-        or not (UNSAFE_NAMES | words).isdisjoint(names_in(code))
-    )
+    body = inspect.unwrap(function) if function else None
+    if not body or not hasattr(body, "__code__"):
+        return "it is no Python function"
+    names = set(names_in(body.__code__))
+    listed = {word.rpartition(".")[2] for option in LISTS for word in item.config.getini(option)}
+    methods = UNSAFE_METHODS if isinstance(item.instance, unittest.TestCase) else set()
+    used = sorted((UNSAFE_FIXTURES | listed).intersection(item.fixturenames) | (methods | listed) & names)
+    call = used[0] if used else unsafe_call(body, names)
+    reasons = [
+        (item.get_closest_marker("thread_unsafe"), "it is marked thread_unsafe"),
+        (inspect.iscoroutinefunction(function), "it is async"),
+        (hasattr(function, "hypothesis"), "it is a Hypothesis test"),
+        (hasattr(function, "patchings"), "it uses mock.patch"),
+        (call, f"it uses {call}"),
+    ]
+    return next((reason for applies, reason in reasons if applies), None)
 
 
-def threads_for(item: Any, wanted: int) -> int:
-    if wanted == 1 or is_thread_unsafe(item):
-        return 1
+def threads_for(item: Any, wanted: int) -> tuple[int, str | None]:
+    """The threads of a test, and the reason if that is one although more are wanted."""
+    if wanted == 1:
+        return 1, None
+    if reason := thread_unsafety(item):
+        return 1, reason
     for name in MARKERS[1:]:
         marker = item.get_closest_marker(name)
         if marker and marker.args and isinstance(marker.args[0], int):
+            if marker.args[0] <= 1:
+                return 1, f"it is marked {name}({marker.args[0]})"
             wanted = min(wanted, marker.args[0])
-    return wanted
+    return wanted, None
+
+
+def by_id(items: list[Any]) -> dict[str, Any]:
+    """The tests by unique ids that a command line can hold. Most are their node ids."""
+    found: dict[str, Any] = {}
+    for item in items:
+        name = item.nodeid.encode(errors="backslashreplace").decode().replace("\0", "\\x00")
+        if len(name) > MAX_ID:
+            name = f"{name[:MAX_ID]}...{zlib.crc32(name.encode()):08x}"
+        names = (f"{name} #{number}" if number > 1 else name for number in itertools.count(1))
+        found[next(unique for unique in names if unique not in found)] = item
+    return found
 
 
 def in_threads(body: Callable[..., object], count: int) -> Callable[..., None]:
     @functools.wraps(body)
     def run_all(*arguments: object, **fixtures: Any) -> None:
         errors: list[BaseException] = []
+        start = threading.Barrier(count)
 
         def run(index: int) -> None:
             own: dict[str, Any] = {"thread_index": index, "num_parallel_threads": count}
             for name in fixtures.keys() & {"tmp_path", "tmpdir"}:
                 own[name] = fixtures[name] / f"thread_{index}"
-                os.mkdir(own[name])
+                os.makedirs(own[name], exist_ok=True)
+            start.wait()
             try:
                 body(*arguments, **{name: own.get(name, value) for name, value in fixtures.items()})
             except BaseException as error:
@@ -99,6 +148,18 @@ class Plugin:
     def __init__(self) -> None:
         self.status = 0
         self.message = ""
+        self.threads = 1
+
+    @pytest.hookimpl(hookwrapper=True, tryfirst=True)  # type: ignore[misc]
+    def pytest_load_initial_conftests(self, early_config: Any, args: list[str]) -> Iterator[None]:
+        """A run is one test in this process, so the project's workers and coverage are turned off."""
+        known = early_config.known_args_namespace
+        own = ["--numprocesses=0", "--dist=no"] if hasattr(known, "numprocesses") else []
+        if hasattr(known, "no_cov"):
+            known.no_cov = True
+            own.append("--no-cov")
+        args.extend(own)
+        yield
 
     def pytest_addoption(self, parser: Any) -> None:
         parser.addoption("--deadheat-list")
@@ -106,6 +167,8 @@ class Plugin:
         parser.addoption("--deadheat-threads", type=int, default=1)
         for name in LISTS:
             parser.addini(name, "see pytest-run-parallel", type="linelist", default=[])
+        for name in ["faulthandler_timeout", "faulthandler_exit_on_timeout"]:
+            parser.addini(name, "ignored")
 
     def pytest_configure(self, config: Any) -> None:
         for name in MARKERS:
@@ -114,22 +177,30 @@ class Plugin:
     @pytest.hookimpl(tryfirst=True)  # type: ignore[misc]
     def pytest_runtestloop(self, session: Any) -> bool:
         option = session.config.option
+        items = by_id(session.items)
         if option.deadheat_list:
-            markers = [sorted({marker.name for marker in item.iter_markers()}) for item in session.items]
+            nodes = []
+            for node, item in items.items():
+                threads, reason = threads_for(item, option.deadheat_threads)
+                markers = sorted({marker.name for marker in item.iter_markers()})
+                nodes.append({"id": node, "markers": markers, "threads": threads, "one_thread": reason})
             with open(option.deadheat_list, "w") as listing:
-                json.dump(list(zip((item.nodeid for item in session.items), markers)), listing)
+                json.dump(nodes, listing)
             return True
-        items = {item.nodeid: item for item in session.items}
         # A collection in a forked run would copy every page.
         gc.freeze()
-        node = option.deadheat_test or os.fsdecode(importlib.import_module("_deadheat").selected_test())
+        node = option.deadheat_test or importlib.import_module("_deadheat").selected_test().decode()
         if node not in items:
             self.finish(NOT_FOUND, f"pytest has collected no test {node}\n")
-        count = threads_for(items[node], option.deadheat_threads)
-        if count > 1:
-            items[node].obj = in_threads(items[node].obj, count)
+        self.threads = threads_for(items[node], option.deadheat_threads)[0]
         items[node].ihook.pytest_runtest_protocol(item=items[node], nextitem=None)
         self.finish(self.status, self.message)
+
+    @pytest.hookimpl(tryfirst=True)  # type: ignore[misc]
+    def pytest_runtest_call(self, item: Any) -> None:
+        """Not earlier, because the set-up of a unittest case replaces its body."""
+        if self.threads > 1:
+            item.obj = in_threads(item.obj, self.threads)
 
     @pytest.hookimpl(tryfirst=True)  # type: ignore[misc]
     def pytest_runtest_makereport(self, item: Any, call: Any) -> None:
@@ -154,7 +225,8 @@ class Plugin:
 
 if __name__ == "__main__":
     # As under the `pytest` command, neither this directory nor the working one is searched for modules.
-    del sys.path[0]
+    if not sys.flags.safe_path:
+        del sys.path[0]
     # Capturing by descriptors opens files that forked runs would share. The runtime itself reports faults.
     own = ["--capture=sys", "--tb=native", "-qq", "-p", "no:faulthandler"]
     sys.exit(pytest.main(own + sys.argv[1:], plugins=[Plugin()]))

@@ -7,6 +7,7 @@ mod debugger;
 mod driver_forms;
 mod driver_plan;
 mod durability;
+mod evidence;
 mod exploring;
 mod failing_fast;
 mod flaky;

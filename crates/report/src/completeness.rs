@@ -181,6 +181,28 @@ pub enum Remaining {
         /// How many.
         count: u32,
     },
+    /// Every run of the program failed.
+    NoPassingRun,
+    /// Failures that a run showed, and that are no findings. The notices say how to replay them.
+    UnprovenFailures {
+        /// How many.
+        count: u32,
+    },
+    /// Tests that ran in fewer threads than `--threads` asks for.
+    TooFewThreads {
+        /// How many.
+        count: u32,
+    },
+    /// Tests with a library that their test command has changed since they ran.
+    ChangedLibraries {
+        /// How many.
+        count: u32,
+    },
+    /// Tests whose output or exit status depends on the schedule, and is judged by rules that deadheat does not know.
+    UncheckedOutput {
+        /// How many.
+        count: u32,
+    },
 }
 
 impl Remaining {
@@ -208,6 +230,10 @@ impl Remaining {
             | (Some(NotExhaustive { count }), NotExhaustive { count: more })
             | (Some(FailingScenarios { count }), FailingScenarios { count: more })
             | (Some(UnprovenScenarios { count }), UnprovenScenarios { count: more })
+            | (Some(UnprovenFailures { count }), UnprovenFailures { count: more })
+            | (Some(TooFewThreads { count }), TooFewThreads { count: more })
+            | (Some(ChangedLibraries { count }), ChangedLibraries { count: more })
+            | (Some(UncheckedOutput { count }), UncheckedOutput { count: more })
             | (Some(UnprovenRaces { count }), UnprovenRaces { count: more })
             | (Some(UnexploredBranches { count }), UnexploredBranches { count: more }) => {
                 *count = count.saturating_add(more);

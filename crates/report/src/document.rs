@@ -74,10 +74,10 @@ impl Report {
 
     /// Gives each test the ids of the findings that name it, once findings are merged and the baseline is applied.
     pub fn link_tests(&mut self) {
-        let (mut real, mut timing) = (self.ids_by_test(Verdict::Real), self.ids_by_test(Verdict::Timing));
+        let (real, timing) = (self.ids_by_test(Verdict::Real), self.ids_by_test(Verdict::Timing));
         for test in &mut self.tests {
-            test.set_findings(real.remove(&test.name).unwrap_or_default());
-            test.timing = timing.remove(&test.name).unwrap_or_default();
+            test.set_findings(real.get(&test.name).cloned().unwrap_or_default());
+            test.timing = timing.get(&test.name).cloned().unwrap_or_default();
             test.timing.retain(|id| !test.findings.contains(id));
         }
     }

@@ -36,7 +36,7 @@ pub fn if_complete(status: u8, complete: bool, required: bool) -> u8 {
 /// The status if some test, or with `all` every test, is required to be exhaustive. A shard answers for its own part.
 pub fn if_exhaustive(status: u8, stats: &Stats, all: bool) -> u8 {
     let is_lacking = stats.remaining.iter().any(|left| matches!(left, Remaining::NotExhaustive { .. }));
-    let falls_short = !stats.complete || stats.executions.is_some_and(|executions| executions.shortfall.is_some());
+    let falls_short = !stats.complete.get() || stats.executions.is_some_and(|executions| executions.shortfall.is_some());
     if_complete(status, !(is_lacking || all && falls_short), true)
 }
 

@@ -174,7 +174,7 @@ fn without_findings(report: &Report) -> Option<TestCase> {
         return Some(TestCase::new("deadheat", skipped(why)));
     }
     // A report from the store has the runs of a hunt, but neither its schedules nor its verdict.
-    if !stats.complete && stats.runs > 0 && stats.schedules == 0 && report.findings.is_empty() {
+    if !stats.complete.get() && stats.runs > 0 && stats.schedules == 0 && report.findings.is_empty() {
         let why = "nothing found, but it is not known whether the search was complete";
         return Some(TestCase::new("deadheat", skipped(why.into())));
     }

@@ -21,6 +21,7 @@ impl Stats {
             suppressed,
             stopped,
             complete,
+            record,
             exhaustive: _,
             executions,
             scenarios,
@@ -74,7 +75,7 @@ impl Stats {
         self.disabled.dedup();
         self.commands.extend(commands);
         self.suppressions.extend(&suppressions);
-        self.complete &= complete;
+        (self.complete, self.record) = (self.complete.and(complete), self.record.or(record));
         self.executions = self.executions.into_iter().chain(executions).reduce(Executions::plus);
         self.scenarios = self.scenarios.into_iter().chain(scenarios).reduce(Scenarios::plus);
         self.update_exhaustive();
@@ -143,7 +144,7 @@ mod tests {
             search,
             ..Stats::default()
         };
-        stats.conclude(remaining);
+        stats.conclude(crate::run_record::tests::PASSED, remaining);
         stats
     }
 
@@ -152,14 +153,14 @@ mod tests {
         let untried = |count| Remaining::UntriedCandidates { count };
         let mut sum = part(vec![], 20);
         sum.take_in(part(vec![], 0));
-        assert!(sum.complete && sum.search.quiet_schedules == 20);
+        assert!(sum.complete.get() && sum.search.quiet_schedules == 20);
         sum.take_in(part(vec![untried(2), Remaining::NotQuiet { quiet: 7 }], 7));
         sum.take_in(Stats {
             first_failure: Some(4),
             ..part(vec![untried(3)], 20)
         });
         sum.take_in(part(vec![], 20));
-        assert!(!sum.complete);
+        assert!(!sum.complete.get());
         assert_eq!(sum.remaining, [untried(5), Remaining::NotQuiet { quiet: 7 }]);
         assert_eq!(
             (sum.search.edges, sum.search.quiet_schedules, sum.first_failure),

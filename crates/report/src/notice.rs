@@ -2,6 +2,7 @@
 
 mod generated;
 mod inputs;
+mod runs;
 mod sanitizer;
 mod shards;
 mod store;
@@ -9,6 +10,7 @@ mod suites;
 
 pub use generated::GeneratedNotice;
 pub use inputs::{AimedWarnings, InputsNotice, Loss};
+pub use runs::{OddRun, Oddity};
 pub use sanitizer::SanitizerNotice;
 pub use shards::{Mismatch, ShardNotice, Work};
 pub use store::StoreNotice;
@@ -43,6 +45,8 @@ pub enum Notice {
     Suite(SuiteNotice),
     /// About a generated test.
     Generated(GeneratedNotice),
+    /// A run that showed something, and is no finding.
+    Run(Box<OddRun>),
     /// An option that was given has no effect.
     UnusedOption {
         /// Its name, with dashes.
@@ -90,8 +94,6 @@ pub enum Notice {
     PythonExtensions(Vec<String>),
     /// The test cases of this command could not be listed.
     TestsNotListed(String),
-    /// The scripts of these tests may judge the output of their programs.
-    ScriptsJudgeOutput(Vec<String>),
     /// Meson could not be asked for the private test data of a build directory.
     MesonDataUnread,
     /// This pattern of the configuration file matches no test.
@@ -390,12 +392,6 @@ impl fmt::Display for Notice {
                 f,
                 "`{test}` is hunted as a whole: its test cases cannot be listed, or not selected with its arguments"
             ),
-            Notice::ScriptsJudgeOutput(tests) => write!(
-                f,
-                "a script reads the program's output in {}. A schedule that changes only that output is not noticed; \
-                 --whole-scripts hunts in each script as a whole",
-                crate::text::listed(tests)
-            ),
             Notice::MesonDataUnread => f.write_str(
                 "`should_fail` is ignored, because the `meson` that configured the build directory cannot be run; install it, or configure the directory again",
             ),
@@ -444,6 +440,7 @@ impl fmt::Display for Notice {
             Notice::Sanitizer(notice) => notice.fmt(f),
             Notice::Store(notice) => notice.fmt(f),
             Notice::Suite(notice) => notice.fmt(f),
+            Notice::Run(notice) => notice.fmt(f),
             Notice::Generated(notice) => notice.fmt(f),
             Notice::Counter(text) => write!(f, "{COUNTER}{text}"),
             Notice::Text(text) => f.write_str(text),

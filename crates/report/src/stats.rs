@@ -3,6 +3,7 @@
 use crate::accepted::Accepted;
 use crate::completeness::{InputCoverage, Remaining, Search};
 use crate::frame::Frame;
+use crate::run_record::{Complete, RunRecord};
 use crate::stop::Stop;
 use crate::suppression::Suppressions;
 use serde::{Deserialize, Serialize};
@@ -37,7 +38,11 @@ pub struct Stats {
     pub stopped: Option<Stop>,
     /// Whether a hunt finished its search. Always false for commands that do not hunt.
     #[serde(default)]
-    pub complete: bool,
+    #[cfg_attr(feature = "schema", schemars(with = "bool"))]
+    pub complete: Complete,
+    /// What the verdict of a single hunt rests on.
+    #[serde(skip)]
+    pub record: Option<RunRecord>,
     /// Whether it is complete, and every execution within the bounds of `executions` was made and passed.
     #[serde(default)]
     pub exhaustive: bool,
@@ -159,15 +164,29 @@ pub struct Pruning {
 }
 
 impl Stats {
-    /// Records the verdict of a hunt: it is complete if nothing remains.
-    pub fn conclude(&mut self, remaining: Vec<Remaining>) {
-        self.complete = remaining.is_empty();
+    /// Records the verdict of a hunt: it is complete if its record lacks nothing, and nothing else remains.
+    pub fn conclude(&mut self, record: RunRecord, mut remaining: Vec<Remaining>) {
+        record.add_gaps(&mut remaining);
+        (self.complete, self.record) = (Complete::new(remaining.is_empty()), Some(record));
         self.remaining = remaining;
         self.update_exhaustive();
     }
 
+    /// Records that a job without any hunt had nothing to hunt in, as an empty shard has.
+    pub fn conclude_if_empty(&mut self) {
+        if self.complete.is_open() {
+            self.complete = Complete::new(self.remaining.is_empty());
+        }
+    }
+
+    /// Adds a reason why the job is incomplete.
+    pub fn leave(&mut self, reason: Remaining) {
+        (self.complete, self.exhaustive) = (Complete::new(false), false);
+        reason.add_to(&mut self.remaining);
+    }
+
     /// Derives `exhaustive` from `complete` and `executions`.
     pub fn update_exhaustive(&mut self) {
-        self.exhaustive = self.complete && self.executions.is_some_and(|executions| executions.are_all());
+        self.exhaustive = self.complete.get() && self.executions.is_some_and(|executions| executions.are_all());
     }
 }

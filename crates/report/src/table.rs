@@ -89,7 +89,7 @@ impl Row {
             plain_runs: stats.plain_runs,
             plain_failures: stats.plain_failures,
             first_failure: stats.first_failure,
-            complete: stats.complete,
+            complete: stats.complete.get(),
             remaining: stats.remaining.clone(),
             probability: (!shares.is_empty()).then_some(mean),
             trouble: trouble

@@ -5,6 +5,8 @@ use crate::completeness::{Remaining, Search};
 use crate::executions::Executions;
 use crate::notice::Notice;
 use crate::reading::printable;
+use crate::run_record::{Complete, RunRecord};
+use crate::stats::Stats;
 use crate::verdict;
 use crate::words::{self, count};
 use anstyle::{AnsiColor, Style};
@@ -87,11 +89,13 @@ pub enum Reused {
 }
 
 /// The outcome of a test.
+// Other crates cannot construct the variants that pass. They call `TestResult::conclude`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum TestStatus {
     /// The hunt is complete and found nothing real.
+    #[non_exhaustive]
     Clean,
     /// It has real findings.
     Findings,
@@ -101,6 +105,7 @@ pub enum TestStatus {
     /// It fails without any change to its schedule.
     FailedByItself,
     /// It passed and started no thread.
+    #[non_exhaustive]
     SingleThreaded,
     /// It is disabled, skips itself, or is skipped by the configuration.
     Skipped,
@@ -145,6 +150,12 @@ pub enum Reason {
     NotStarted,
     /// The total budget left time for detection only.
     DetectionOnly,
+    /// A race was proven in the beginning of its first run, which did not end.
+    OnlyBeginning,
+    /// It does not run in the threads that were asked for, for this reason.
+    OneThread(String),
+    /// Its harness has split its test cases into shards, and this one has none.
+    OtherShards,
     /// All of its findings are in the baseline.
     Accepted,
     /// It was hunted outside a suite, so the store has no verdict.
@@ -199,9 +210,12 @@ impl fmt::Display for Reason {
             Reason::NotInstrumented(name) => write!(f, "`{name}` was not built with deadheat"),
             Reason::NotStarted => f.write_str("the suite ended before this test started"),
             Reason::DetectionOnly => f.write_str("it had detection only; raise --total-budget"),
+            Reason::OnlyBeginning => f.write_str("only its beginning was checked"),
+            Reason::OneThread(why) => write!(f, "--threads does not apply, because {why}"),
+            Reason::OtherShards => f.write_str("its test cases belong to other shards"),
             Reason::Accepted => f.write_str("its findings are in the baseline"),
             Reason::VerdictNotStored => f.write_str("it was hunted outside a suite, so no verdict is stored"),
-            Reason::Observed => f.write_str("checked once, while the command ran"),
+            Reason::Observed => f.write_str("checked once for data races, while the command ran"),
             Reason::NotRepeatable(why) => f.write_str(match why {
                 Unrepeatable::Peer => "it talks to another process of the command, so it cannot be repeated",
                 Unrepeatable::Fails => {
@@ -239,6 +253,16 @@ impl TestStatus {
         }
     }
 
+    /// Whether the test was checked completely, and nothing was found.
+    pub fn has_passed(self) -> bool {
+        matches!(self, TestStatus::Clean | TestStatus::SingleThreaded)
+    }
+
+    /// Whether it passed and started no thread.
+    pub fn is_single_threaded(self) -> bool {
+        self == TestStatus::SingleThreaded
+    }
+
     fn style(self) -> Style {
         match self {
             TestStatus::Clean => AnsiColor::Green.on_default().bold(),
@@ -256,7 +280,50 @@ impl TestStatus {
     }
 }
 
+impl Stats {
+    /// Records the verdict of a suite. It is complete if each of its tests is.
+    pub fn conclude_tests(&mut self, tests: &[TestResult]) {
+        self.remaining.clear();
+        self.complete = Complete::new(tests.iter().all(TestResult::is_complete));
+        self.update_exhaustive();
+        let unfinished = Remaining::UnfinishedTests { count: 1 };
+        for test in tests {
+            test.remaining.iter().for_each(|reason| self.leave(*reason));
+            if test.earlier_build && !test.remaining.contains(&unfinished) {
+                self.leave(unfinished);
+            }
+        }
+    }
+}
+
 impl TestResult {
+    /// Gives it the status that its runs have earned, before its findings are set. It passes only if their record lacks
+    /// nothing, and nothing else remains.
+    pub fn conclude(&mut self, record: RunRecord, mut remaining: Vec<Remaining>) {
+        record.add_gaps(&mut remaining);
+        let fails = |left: &Remaining| matches!(left, Remaining::FailingScenarios { .. });
+        self.status = match &remaining[..] {
+            [] if self.threaded => TestStatus::Clean,
+            [] => TestStatus::SingleThreaded,
+            left if left.iter().any(fails) => TestStatus::FailedByItself,
+            _ => TestStatus::Incomplete,
+        };
+        self.remaining = remaining;
+    }
+
+    /// Adds a reason why it is incomplete.
+    pub fn leave(&mut self, reason: Remaining) {
+        reason.add_to(&mut self.remaining);
+        if self.status.has_passed() {
+            (self.status, self.exhaustive) = (TestStatus::Incomplete, false);
+        }
+    }
+
+    fn is_complete(&self) -> bool {
+        let has_verdict = self.status.has_passed() || matches!(self.status, TestStatus::Findings | TestStatus::Skipped);
+        has_verdict && self.remaining.is_empty() && self.reason != Some(Reason::VerdictNotStored)
+    }
+
     /// Replaces its findings. If it had some and none is left, the baseline has accepted them.
     pub fn set_findings(&mut self, ids: Vec<String>) {
         let fails = |left: &Remaining| matches!(left, Remaining::FailingTests { .. });
@@ -265,11 +332,11 @@ impl TestResult {
             self.reason.take_if(|reason| *reason == Reason::Accepted);
         } else if self.status == TestStatus::Findings {
             self.status = match &self.remaining[..] {
-                [] => TestStatus::Clean,
+                _ if self.is_complete() => TestStatus::Clean,
                 left if left.iter().any(fails) => TestStatus::FailedByItself,
                 _ => TestStatus::Incomplete,
             };
-            if self.remaining.is_empty() {
+            if self.status == TestStatus::Clean {
                 self.reason = Some(Reason::Accepted);
             }
         }
@@ -383,6 +450,7 @@ fn repeats_the_reason(left: &Remaining) -> bool {
             | Remaining::TestsNotExecuted { .. }
             | Remaining::UnfinishedTests { .. }
             | Remaining::UnrepeatableTests { .. }
+            | Remaining::TooFewThreads { .. }
             | Remaining::InputsNotHunted { .. }
             | Remaining::NotQuiet { quiet: 0 }
             | Remaining::Error

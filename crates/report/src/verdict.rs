@@ -13,7 +13,7 @@ pub fn line(stats: &Stats) -> Option<String> {
 /// The verdict line; without `verbose` it does not say how edges were tested.
 pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> {
     let disabled = crate::unproven::disabled_sentences(&stats.disabled);
-    if let Some(executions) = stats.executions.filter(|_| stats.exhaustive && stats.complete) {
+    if let Some(executions) = stats.executions.filter(|_| stats.exhaustive && stats.complete.get()) {
         let rest = if verbose {
             format!("; {}", coverage(stats, verbose))
         } else {
@@ -21,7 +21,7 @@ pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> 
         };
         return Some(format!("exhaustive: {}{rest}", executions.all()));
     }
-    if stats.complete {
+    if stats.complete.get() {
         let more = match stats.effort {
             Some(Effort::Quick) if stats.scenarios.is_some() => ". Only a few schedules were checked (--effort quick).",
             Some(Effort::Quick) => ". Only the default schedule was checked (--effort quick).",
@@ -182,6 +182,18 @@ pub(crate) fn left(remaining: &[Remaining]) -> String {
         Remaining::UnfinishedTests { count: n } => count(n.into(), "unfinished test"),
         Remaining::UnrepeatableTests { count: n } => format!("{} that cannot be repeated", count(n.into(), "test")),
         Remaining::UnprovenRaces { count: n } => format!("{} not proven", count(n.into(), "unordered race")),
+        Remaining::NoPassingRun => "a run that passes".into(),
+        Remaining::UnprovenFailures { count: n } => format!("{} not proven", count(n.into(), "failure")),
+        Remaining::TooFewThreads { count: n } => format!("{} in too few threads", count(n.into(), "test")),
+        Remaining::ChangedLibraries { count: n } => {
+            format!(
+                "{} with a library that the command has since changed",
+                count(n.into(), "test")
+            )
+        }
+        Remaining::UncheckedOutput { count: n } => {
+            format!("{} whose output varies and was not checked", count(n.into(), "test"))
+        }
         Remaining::UncontrolledExec => "what the program does after exec".into(),
         Remaining::Executions => "further executions".into(),
         Remaining::Scenarios => "further scenarios".into(),
@@ -212,12 +224,19 @@ fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::UnrepeatableTests { .. } => "hunt in those programs by themselves, or skip them in deadheat.toml",
         Remaining::UnprovenRaces { .. } => "build the code that the suspected races name with deadheat, or annotate it",
         Remaining::UncontrolledExec => "build the executed program with deadheat, and pass the environment on to it",
+        Remaining::TooFewThreads { .. } => "make those tests safe to run in threads, or skip them in deadheat.toml",
+        Remaining::ChangedLibraries { .. } => "test each configuration with a command of its own",
+        Remaining::UncheckedOutput { .. } => {
+            "let the test's own check judge every run (hunt --check, or --whole-scripts for CTest and Meson)"
+        }
         Remaining::ScenariosAfterFinding => "fix or exempt the finding, and run the test again",
         Remaining::FailingScenarios { .. } => "correct the operation that the notes name",
         Remaining::UnprovenScenarios { .. } => "run the test again with another --seed",
         // Whatever else is left then may well be a consequence.
         _ if has(Remaining::Interrupted) => "run the command again",
         _ if has(Remaining::FailFast) => "hunt without --fail-fast",
+        Remaining::NoPassingRun => "fix the failure or the program's arguments; --check can accept another exit status",
+        Remaining::UnprovenFailures { .. } => "replay the runs that the notes name",
         Remaining::MissingShards { .. } => "run the missing shards and merge again",
         Remaining::StoppedRuns { .. } => "raise --timeout and --budget",
         Remaining::InputLost => {
@@ -258,7 +277,7 @@ mod tests {
             },
             ..Stats::default()
         };
-        stats.conclude(remaining);
+        stats.conclude(crate::run_record::tests::PASSED, remaining);
         stats
     }
 

@@ -28,6 +28,8 @@ pub enum Answer {
     Replaced,
     /// No run showed it.
     NotReproduced,
+    /// No run showed it, but the runs of its own statements and schedule were not finished.
+    Unknown,
 }
 
 /// The result of a verification. This is also its JSON format.
@@ -77,6 +79,16 @@ impl Verification {
         }
     }
 
+    /// The result if no run could be finished.
+    pub fn unknown(finding: &Finding, runs_before: u64) -> Verification {
+        Verification {
+            answer: Answer::Unknown,
+            complete: false,
+            now: None,
+            ..Verification::unchanged(finding, runs_before)
+        }
+    }
+
     /// Compares a hunt in the new build with the old build's findings: `entries` are those of the bug, with the one that the
     /// user named first, and `unrelated` are the others.
     pub fn of(entries: &[Finding], unrelated: &[Finding], runs_before: u64, report: Report) -> Verification {
@@ -118,7 +130,7 @@ impl Verification {
         let left_out = by_failure_only && report.notices.iter().any(is_cut);
         Verification {
             answer,
-            complete: report.stats.complete && hiding.is_none() && !left_out,
+            complete: report.stats.complete.get() && hiding.is_none() && !left_out,
             before: before.clone(),
             runs_before,
             hidden_by: hiding
@@ -135,6 +147,7 @@ impl Verification {
     pub fn status(&self, require_complete: bool) -> u8 {
         match self.answer {
             Answer::NotReproduced => exit::if_complete(exit::NOTHING, self.complete, require_complete),
+            Answer::Unknown => exit::FAILED,
             _ => exit::FOUND,
         }
     }
@@ -172,6 +185,10 @@ impl Verification {
             Answer::StillThere => writeln!(text, "{id}: still there"),
             Answer::FailsAlways => writeln!(text, "{id}: still there: the program now fails in every baseline run"),
             Answer::Replaced => writeln!(text, "{id}: {missed}. But the same code has a new finding"),
+            Answer::Unknown => writeln!(
+                text,
+                "{id}: unknown: the runs of its own statements and schedule were not finished; raise --budget and --timeout"
+            ),
             Answer::NotReproduced => writeln!(text, "{id}: {missed}\n{}", self.coverage()),
         };
         if let Some(now) = &self.now {
@@ -187,10 +204,12 @@ impl Verification {
             Some(other) => {
                 format!("incomplete: the search for failures stopped at {other}. Fix that, then verify again.")
             }
-            None if self.stats.complete && !self.complete => {
+            None if self.stats.complete.get() && !self.complete => {
                 "incomplete: some locks and atomics got no directed runs. Verify with a smaller input.".into()
             }
-            None => verdict::line(&self.stats).unwrap_or_default(),
+            None => verdict::line(&self.stats).unwrap_or_else(|| {
+                "incomplete: only its own statements and schedule were tried. Verify with a larger --budget.".into()
+            }),
         }
     }
 }

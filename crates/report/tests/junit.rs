@@ -7,7 +7,24 @@ use deadheat_report::exit::Threshold;
 use deadheat_report::format::{Options, write};
 use deadheat_report::stats::Stats;
 use deadheat_report::test_result::{Reason, TestResult, TestStatus};
-use deadheat_report::{Format, Notice, Remaining, Report};
+use deadheat_report::{Format, Notice, Remaining, Report, RunRecord};
+
+const PASSED: RunRecord = RunRecord {
+    has_ended: true,
+    has_passed: true,
+    has_all_threads: true,
+    has_same_libraries: true,
+    has_checked_output: true,
+};
+
+fn clean() -> TestResult {
+    let mut test = TestResult {
+        threaded: true,
+        ..TestResult::default()
+    };
+    test.conclude(PASSED, Vec::new());
+    test
+}
 
 fn junit(report: &Report) -> String {
     write(report, Format::Junit, &Options::default())
@@ -19,7 +36,7 @@ fn hunt(remaining: Vec<Remaining>) -> Report {
         schedules: 3,
         ..Stats::default()
     };
-    stats.conclude(remaining);
+    stats.conclude(PASSED, remaining);
     Report {
         findings: Vec::new(),
         stats,
@@ -41,16 +58,15 @@ fn only_a_complete_hunt_passes() {
     assert!(incomplete.contains("<skipped message=\"incomplete: 2 edges not tested\""));
     assert_eq!(incomplete.matches("<testcase ").count(), 1);
     let mut stored = hunt(Vec::new());
-    (stored.stats.complete, stored.stats.schedules) = (false, 0);
+    (stored.stats.complete, stored.stats.schedules) = Default::default();
     assert!(junit(&stored).contains("<skipped"));
 }
 
 #[test]
 fn a_result_of_an_earlier_build_is_no_pass() {
     let text = junit(&suite(TestResult {
-        status: TestStatus::Clean,
         earlier_build: true,
-        ..TestResult::default()
+        ..clean()
     }));
     assert!(text.contains("<skipped message=\"clean: result of an earlier build\""));
 }
@@ -92,8 +108,7 @@ fn no_field_holds_a_character_that_xml_forbids() {
 fn a_timing_finding_fails_its_test_only_on_request() {
     let mut report = suite(TestResult {
         name: "sleeps".into(),
-        status: TestStatus::Clean,
-        ..TestResult::default()
+        ..clean()
     });
     let mut finding = sample::report().findings.remove(0);
     (finding.verdict, finding.tests) = (Verdict::Timing, vec!["sleeps".into()]);
@@ -101,7 +116,7 @@ fn a_timing_finding_fails_its_test_only_on_request() {
     report.findings.push(finding);
     report.link_tests();
     let test = &report.tests[0];
-    assert!(test.status == TestStatus::Clean && test.line().ends_with(&format!("(timing: {id})")));
+    assert!(test.status.has_passed() && test.line().ends_with(&format!("(timing: {id})")));
     for (least, fails) in [
         (Verdict::Real, false),
         (Verdict::Timing, true),

@@ -13,13 +13,12 @@ pub mod sources;
 pub mod steps;
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Instant;
 
 use programs::PROGRAMS;
 use recipe::Program;
 
-use crate::{Outcome, layout, process};
+use crate::{Outcome, layout};
 
 const USAGE: &str = "usage: cargo xtask real [PROGRAM...] [--budget DURATION] [--keep]";
 

@@ -93,7 +93,9 @@ pub(super) fn hunt(
     }
     let stats = &mut hunt.report.stats;
     stats.runs += stage.runs();
-    stats.conclude(stats.remaining.clone());
+    if let Some(record) = stats.record {
+        stats.conclude(record, stats.remaining.clone());
+    }
     hunt.interrupted |= stage.interrupted();
     hunt.report.sort();
     Ok((hunt, searched))

@@ -3,6 +3,7 @@
 //! The planner reads no clock, so the same program and seed give the same findings at any number of jobs. Whatever stops the
 //! hunt (budget, interrupt, a full disk), what was found is reported.
 
+mod accounting;
 mod always;
 mod conclusion;
 mod executions;

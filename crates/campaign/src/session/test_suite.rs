@@ -3,6 +3,7 @@
 //! Every test gets its first run, with detection, before any test gets more. The searches then follow in waves, each of which
 //! shares the coverage of those before it.
 
+mod beginning;
 mod examination;
 mod first_run;
 mod fixtures;
@@ -109,14 +110,15 @@ impl Session<'_> {
         let trouble = trouble(&suite, &examinations).filter(|_| !was_cut);
         let all = suite.tests.iter().zip(&suite.settings);
         let selected = all.filter_map(|(test, settings)| Some((test, settings.as_ref()?)));
-        let tests = selected
+        let tests: Vec<TestResult> = selected
             .zip(examinations)
             .map(|((test, settings), result)| self.take_test(result, test, settings))
             .collect();
+        self.totals.stats.conclude_tests(&tests);
         self.totals.put_first(suite.notices.clone());
         let stopped = self.collector.has_enough().then_some(Stop::FailFast);
         self.totals.stats.stopped = stopped.or(trouble.clone().map(Stop::Trouble));
-        if trouble.is_some() && self.totals.stats.complete {
+        if trouble.is_some() && self.totals.stats.complete.get() {
             self.totals.leave(Remaining::Error);
         }
         let mut hunt = self.conclude(document::Program {
@@ -142,15 +144,10 @@ impl Session<'_> {
             ..
         } = examination;
         let lacking = Remaining::NotExhaustive { count: 1 };
-        let is_threaded = !matches!(result.status, TestStatus::SingleThreaded | TestStatus::Skipped);
+        let is_threaded = !result.status.is_single_threaded() && result.status != TestStatus::Skipped;
         // A test that had no hunt has not been told that yet.
         if settings.requires_exhaustive && is_threaded && result.executions.is_none() {
-            result.remaining.push(lacking);
-            result.status = if result.status == TestStatus::Clean {
-                TestStatus::Incomplete
-            } else {
-                result.status
-            };
+            result.leave(lacking);
         }
         let stats = &mut self.totals.stats;
         stats.schedules += u32::from(has_only_first_run);
@@ -160,7 +157,7 @@ impl Session<'_> {
             .into_iter()
             .chain([super::hunt::reported(settings.effort)])
             .min();
-        if let (TestStatus::SingleThreaded, [file, arguments @ ..]) = (result.status, &result.command[..]) {
+        if let (true, [file, arguments @ ..]) = (result.status.is_single_threaded(), &result.command[..]) {
             // So that a finding of the baseline counts as fixed if its test no longer has threads.
             let command = cause::command(file, arguments, &test.program.stdin);
             self.totals.stats.commands.push((command, true));
@@ -178,11 +175,9 @@ impl Session<'_> {
                 });
             }
             hunt.report.stats.runs = 0;
-            hunt.report.stats.conclude(Vec::new());
             self.totals.take_in(hunt, Some(&as_input(&result.name)));
         }
         self.totals.stats.runs += result.runs;
-        result.remaining.iter().for_each(|reason| self.totals.leave(*reason));
         result
     }
 }

@@ -24,13 +24,8 @@ pub(super) struct Totals {
 
 impl Totals {
     pub fn new(has_verdict: bool) -> Totals {
-        let stats = Stats {
-            complete: has_verdict,
-            ..Stats::default()
-        };
         Totals {
             has_verdict,
-            stats,
             ..Totals::default()
         }
     }
@@ -69,8 +64,14 @@ impl Totals {
     /// Records a reason why the session is incomplete.
     pub fn leave(&mut self, reason: Remaining) {
         if self.has_verdict {
-            (self.stats.complete, self.stats.exhaustive) = (false, false);
-            reason.add_to(&mut self.stats.remaining);
+            self.stats.leave(reason);
+        }
+    }
+
+    /// Records the verdict of a session whose source had no input that needs a hunt.
+    pub fn conclude_if_empty(&mut self) {
+        if self.has_verdict {
+            self.stats.conclude_if_empty();
         }
     }
 }

@@ -129,8 +129,7 @@ fn note_missing(count: u32, present: &BTreeSet<u32>, report: &mut Report) -> usi
     let shards: Vec<u32> = (1..=count).filter(|index| !present.contains(index)).collect();
     let missing = shards.len();
     if missing > 0 {
-        report.stats.complete = false;
-        Remaining::MissingShards { count: missing as u32 }.add_to(&mut report.stats.remaining);
+        report.stats.leave(Remaining::MissingShards { count: missing as u32 });
         report.notices.insert(0, ShardNotice::Missing { shards, count }.into());
     }
     missing

@@ -142,7 +142,7 @@ pub fn save(directory: &Path, part: &Part, hunt: &Hunt) -> Result<(), StoreError
         shard: part.shard,
         job: part.job.clone(),
         interrupted: hunt.interrupted,
-        complete: report.stats.complete,
+        complete: report.stats.complete.get(),
         error: hunt.trouble.as_ref().map(Trouble::to_string),
         verdict: report.findings.iter().map(|finding| finding.verdict).max(),
         times: Times(times.collect()),

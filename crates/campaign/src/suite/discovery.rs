@@ -167,8 +167,19 @@ impl Discovery {
         let Some(framework) = framework.filter(|_| may_split) else {
             return self.found.tests.push(command);
         };
+        let shard = shard_of(&command.program).filter(|_| origin == Origin::Recording);
         framework.prepare(&mut command);
-        match framework.cases(&command.program) {
+        let mut cases = framework.cases(&command.program);
+        if let (Cases::Several(cases), Some((index, count))) = (&mut cases, shard) {
+            let had_cases = !cases.is_empty();
+            // GoogleTest deals the cases that it runs out in turn. For another framework the shards still cover each case once.
+            let mut positions = 0..;
+            cases.retain(|case| (!case.is_disabled).then(|| positions.next()).flatten().unwrap_or(0) % count == index);
+            if had_cases && cases.is_empty() {
+                command.obstacle = Some(Reason::OtherShards);
+            }
+        }
+        match cases {
             // A cargo target without tests is usual, but a test of a build system must not vanish.
             Cases::Several(cases) if cases.is_empty() && matches!(origin, Origin::BuildSystem | Origin::Recording) => {
                 framework.expect_one_case(&mut command);
@@ -199,6 +210,25 @@ impl Discovery {
             }
         }
     }
+}
+
+/// The index of the shard that a harness has given to a command, and the number of shards.
+fn shard_of(program: &Program) -> Option<(usize, usize)> {
+    let number = |name: String| {
+        program
+            .environment
+            .iter()
+            .find(|(known, _)| *known == *name)?
+            .1
+            .to_str()?
+            .parse()
+            .ok()
+    };
+    let shard = |prefix: &str| number(format!("{prefix}_SHARD_INDEX")).zip(number(format!("{prefix}_TOTAL_SHARDS")));
+    ["GTEST", "TEST"]
+        .into_iter()
+        .find_map(shard)
+        .filter(|(index, count)| index < count)
 }
 
 /// Whether these arguments make a test framework list its tests or print its help.

@@ -2,6 +2,7 @@
 
 use crate::suite::test_case::Test;
 use deadheat_confirm::harness::{Judgement, Printed, Rejection};
+use deadheat_confirm::run::tied;
 use deadheat_confirm::{End, Outcome, Program, StopReason};
 use deadheat_report::test_result::Reason;
 use std::io::{self, Read, Seek};
@@ -32,7 +33,7 @@ pub struct Finished {
 /// wait, because output goes to files.
 pub fn run(program: &Program, must_stop: &dyn Fn() -> bool) -> io::Result<Finished> {
     let (stdout, stderr) = (tempfile::tempfile()?, tempfile::tempfile()?);
-    let child = Command::new(&program.file)
+    let child = tied::supervised(&mut Command::new(&program.file))
         .arg0(&program.name)
         .args(&program.args)
         .current_dir(&program.directory)
@@ -49,7 +50,7 @@ pub fn run(program: &Program, must_stop: &dyn Fn() -> bool) -> io::Result<Finish
     })
 }
 
-/// Waits for a command that runs on the real file system, and kills it when `must_stop` returns true.
+/// Waits for a [`tied::supervised`] command that runs on the real file system, and ends it when `must_stop` returns true.
 pub fn wait(mut child: Child, must_stop: &dyn Fn() -> bool) -> io::Result<End> {
     let mut poll = Duration::from_micros(500);
     let end = loop {
@@ -59,8 +60,7 @@ pub fn wait(mut child: Child, must_stop: &dyn Fn() -> bool) -> io::Result<End> {
                 .map_or(End::Signal(status.signal().unwrap_or(0)), End::Exit);
         }
         if must_stop() {
-            child.kill()?;
-            child.wait()?;
+            tied::end(&mut child)?;
             break End::Stopped(StopReason::TimeLimit);
         }
         std::thread::sleep(poll);

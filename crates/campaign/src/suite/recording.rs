@@ -13,7 +13,7 @@ pub use snapshot::Snapshot;
 use crate::suite::native;
 use crate::suite::test_case::Test;
 use deadheat_confirm::run::tied;
-use deadheat_confirm::{End, Program};
+use deadheat_confirm::{End, Harness, Program};
 use deadheat_report::test_result::Reason;
 use deadheat_wire::channel;
 use deadheat_wire::invocation::{self as layout, Mark};
@@ -36,6 +36,7 @@ pub struct Recording {
     directory: tempfile::TempDir,
     /// A program whose environment was cleared finds the directory by this descriptor.
     descriptor: File,
+    _janitor: tied::Janitor,
 }
 
 /// What the real run of a command has left for one test.
@@ -71,15 +72,17 @@ pub struct Context<'a> {
     pub has_passed: bool,
     /// Where programs are kept that it has built and then deleted or rebuilt.
     pub programs: &'a Path,
+    /// The device and inode of its own outputs. Any other output of a program is read by something inside the command.
+    pub outputs: &'a [(u64, u64)],
+    /// The rules by which a harness judges the command. A launched test has none that are known.
+    pub rules: Option<&'a Harness>,
 }
 
-/// The tests of a command, sorted by name, so that a parallel command gives the same list each time.
-#[derive(Debug, Default)]
-pub struct Started {
-    /// One for each distinct invocation. None is split into test cases yet.
-    pub tests: Vec<Test>,
-    /// The device and inode of the standard output of each invocation that had a file or a pipe.
-    pub outputs: Vec<(u64, u64)>,
+impl Recorded {
+    /// Whether a file has changed since the real run began.
+    pub fn has_changed(&self, file: &Path) -> bool {
+        matches!(self, Recorded::Repeatable(snapshot) if snapshot.has_changed(file))
+    }
 }
 
 impl Recording {
@@ -99,7 +102,12 @@ impl Recording {
         fs::write(path(layout::HEADER), channel::MAGIC)?;
         fs::write(path(layout::PLAN), plan.encode())?;
         let descriptor = File::open(directory.path())?;
-        Ok(Arc::new(Recording { directory, descriptor }))
+        let _janitor = tied::Janitor::of(directory.path());
+        Ok(Arc::new(Recording {
+            directory,
+            descriptor,
+            _janitor,
+        }))
     }
 
     /// Runs the command on the real file system, until it ends or `must_stop` returns true.
@@ -122,23 +130,21 @@ impl Recording {
         process.env_clear().envs(command.environment.iter().cloned());
         process.env(layout::VARIABLE, std::path::absolute(self.directory.path())?);
         process.stdin(stdin).stdout(stdout).stderr(stderr);
-        native::wait(tied::mark(&mut process, mark.encode()).spawn()?, must_stop)
+        native::wait(
+            tied::supervised(tied::mark(&mut process, mark.encode())).spawn()?,
+            must_stop,
+        )
     }
 
-    /// The tests of the command that has run.
-    pub fn started(self: &Arc<Recording>, context: Context<'_>) -> io::Result<Started> {
+    /// The tests of the command that has run: one for each distinct invocation, not yet split into test cases. They are sorted
+    /// by name, so that a parallel command gives the same list each time.
+    pub fn started(self: &Arc<Recording>, context: Context<'_>) -> io::Result<Vec<Test>> {
         let mut invocations = Vec::new();
         for entry in fs::read_dir(self.directory.path().join(layout::INVOCATIONS))? {
             invocations.extend(Invocation::read(entry?.path())?);
         }
         invocations.sort_by_key(|invocation| invocation.command.started);
-        Ok(Started {
-            outputs: invocations
-                .iter()
-                .filter_map(|invocation| invocation.command.stdout)
-                .collect(),
-            tests: family::tests(self, &invocations, context)?,
-        })
+        family::tests(self, &invocations, context)
     }
 
     /// Where the copy of this version of a file is, if there is one.

@@ -32,6 +32,10 @@ pub struct Test {
     pub relations: Relations,
     /// Its harness runs the test's body in a thread of its own, which does not make it a threaded test.
     pub has_harness_thread: bool,
+    /// The threads that it must start, if the user has asked for some.
+    pub threads: Option<usize>,
+    /// Why it does not start them.
+    pub one_thread: Option<String>,
     /// Why it cannot be hunted.
     pub obstacle: Option<Reason>,
     /// What is left of its real run, if a command or a script has started it.
@@ -82,6 +86,8 @@ impl Test {
             locks: Vec::new(),
             relations: Relations::default(),
             has_harness_thread: false,
+            threads: None,
+            one_thread: None,
             obstacle: None,
             recorded: None,
             script: None,

@@ -150,7 +150,7 @@ impl Overlays {
 
     fn mount(&self, index: usize) -> io::Result<Mount> {
         let string = |string: String| text(OsStr::new(&string));
-        let xattr = if self.has_user_namespace { ",userxattr" } else { "" };
+        let xattr = launch::overlay_options(self.has_user_namespace);
         Ok(Mount {
             directory: text(self.all[index].directory.as_os_str())?,
             replaces: self.all[index].is_renewed,

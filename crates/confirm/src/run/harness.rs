@@ -18,6 +18,8 @@ use std::fmt;
 /// The environment variable that holds the rules, as JSON.
 pub const VARIABLE: &str = "DEADHEAT_TEST_RULES";
 
+/// Bazel's variable. It names a file that a test framework creates at its start, and removes at its proper end.
+pub const PREMATURE_EXIT_FILE: &str = "TEST_PREMATURE_EXIT_FILE";
 /// Meson's exit status for an error in a test's setup.
 const HARD_ERROR: i32 = 99;
 
@@ -46,6 +48,15 @@ pub struct Harness {
     /// Its standard output is in the Test Anything Protocol.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tap: Option<Tap>,
+    /// A harness may read its output as TAP. If that has a plan, a failed test point is a failure.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub may_print_tap: bool,
+    /// A script reads its output, and may judge that by rules of its own.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_output_read: bool,
+    /// Each run gets a [`PREMATURE_EXIT_FILE`], and fails if it leaves that behind.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub notices_premature_exit: bool,
 }
 
 /// Which failures satisfy a test that must fail.
@@ -84,6 +95,8 @@ pub enum Rejection {
     TestPoint(String),
     /// Its TAP is not valid, or ends the test run.
     Protocol(TapError),
+    /// It exited before its test framework had finished.
+    PrematureExit,
 }
 
 impl fmt::Display for Rejection {
@@ -100,6 +113,7 @@ impl fmt::Display for Rejection {
             }
             Rejection::TestPoint(line) => write!(f, "the test prints `{}`", short(line)),
             Rejection::Protocol(error) => error.fmt(f),
+            Rejection::PrematureExit => f.write_str("the test exits before its test framework has finished"),
         }
     }
 }
@@ -137,7 +151,12 @@ impl Harness {
 
     /// Whether a run that exits with status 0 can fail.
     pub fn can_reject(&self) -> bool {
-        self.failure.is_some() || !self.pass_output.is_empty() || !self.fail_output.is_empty() || self.tap.is_some()
+        let has_patterns = !self.pass_output.is_empty() || !self.fail_output.is_empty();
+        self.failure.is_some()
+            || has_patterns
+            || self.tap.is_some()
+            || self.may_print_tap
+            || self.notices_premature_exit
     }
 
     /// Whether the rules apply to the whole command only, so that it cannot be split into test cases.
@@ -175,6 +194,8 @@ impl Harness {
             Judgement::Failed
         } else if let Some(pattern) = self.fail_output.iter().find(matches) {
             Judgement::Rejected(Rejection::ForbiddenOutput(pattern.clone()))
+        } else if let Some(line) = self.may_print_tap.then(|| tap::failed_point(printed)).flatten() {
+            Judgement::Rejected(Rejection::TestPoint(line))
         } else if needs_output && printed.is_whole && !self.pass_output.iter().any(|pattern| matches(&pattern)) {
             Judgement::Rejected(Rejection::MissingOutput(self.pass_output.clone()))
         } else {

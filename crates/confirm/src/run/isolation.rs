@@ -10,6 +10,7 @@ use crate::run::launch::{self, Namespaces};
 use crate::run::program::Program;
 pub use crate::run::working_copy::Copied;
 use crate::run::restored;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
 /// How runs are kept apart.
@@ -34,9 +35,27 @@ impl Isolation {
         if program.directory == Path::new("/") {
             return Isolation::Shared("the working directory is the root directory".into());
         }
-        overlays(directories(program)).unwrap_or_else(|why| {
-            Copied::choose(&program.directory, &program.args).map_or(Isolation::Shared(why), Isolation::Copy)
-        })
+        let copy = || Copied::choose(&program.directory, &program.args).map(Isolation::Copy);
+        match overlays(directories(program)) {
+            Ok(overlay) if overlay.refuses_writes(&program.directory) => copy().unwrap_or(overlay),
+            Ok(overlay) => overlay,
+            Err(why) => copy().unwrap_or(Isolation::Shared(why)),
+        }
+    }
+
+    /// A user namespace knows only the user and the primary group. An overlay there cannot copy what has another owner or
+    /// group, so nothing below it can be written. This looks at the working directory, its ancestors and its entries.
+    fn refuses_writes(&self, working_directory: &Path) -> bool {
+        let Isolation::Overlay { directories, namespaces: Namespaces { user: true, .. } } = self else {
+            return false;
+        };
+        let own = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
+        let is_foreign = |path: &Path| path.metadata().is_ok_and(|file| (file.uid(), file.gid()) != own);
+        let is_writable = |path: &Path| rustix::fs::access(path, rustix::fs::Access::WRITE_OK).is_ok();
+        let mut copied = working_directory.ancestors().take_while(|path| !directories.iter().any(|top| top == path));
+        let mut entries = std::fs::read_dir(working_directory).into_iter().flatten().flatten().map(|entry| entry.path());
+        is_writable(working_directory) && copied.any(is_foreign)
+            || entries.any(|path| !path.is_symlink() && is_foreign(&path) && is_writable(&path))
     }
 
     /// Overlays of as many of the `wanted` directories as can have one, or why the working directory cannot. `probe` is a
@@ -105,7 +124,7 @@ impl Isolation {
                 Some("network namespaces are refused here: programs that listen are run one at a time".into())
             }
             Isolation::Copy(_) => Some(
-                "namespaces are refused here (or the limit on open files, ulimit -n, is below 230): each run works in a copy of the working directory; files elsewhere, or named by an absolute path, are shared"
+                "namespaces are refused here (or the limit on open files, ulimit -n, is below 230, or files have another owner or group): each run works in a copy of the working directory; files elsewhere, or named by an absolute path, are shared"
                     .into(),
             ),
             Isolation::Shared(why) => {

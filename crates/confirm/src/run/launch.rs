@@ -130,7 +130,7 @@ impl Setup {
 
 impl Private {
     fn new(namespaces: Namespaces, directories: &[PathBuf], run: &Path, keeps_lowers: bool) -> io::Result<Private> {
-        let xattr = if namespaces.user { ",userxattr" } else { "" };
+        let xattr = overlay_options(namespaces.user);
         let overlays = directories
             .iter()
             .take(MOST_OVERLAYS)
@@ -223,6 +223,11 @@ impl Overlay {
         }
         mount(c"overlay", &self.directory, c"overlay", 0, &self.options)
     }
+}
+
+/// Without redirects, a directory of the real file system cannot be renamed. The kernel refuses them in a user namespace.
+pub(super) fn overlay_options(has_user_namespace: bool) -> &'static str {
+    if has_user_namespace { ",userxattr" } else { ",redirect_dir=on" }
 }
 
 /// Bytes that a run may write to files: a quarter of the machine's memory, in which they lie, and no more than
@@ -358,7 +363,7 @@ impl Child0 {
             unsafe { libc::personality(libc::ADDR_NO_RANDOMIZE as _) };
         }
         if self.supervised {
-            crate::run::processes::supervise()?;
+            crate::run::processes::supervise(false)?;
         }
         Ok(())
     }

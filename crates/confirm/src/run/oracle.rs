@@ -37,7 +37,7 @@ impl Oracle {
 }
 
 /// How a run differs from the one that it must be like, if it does.
-pub(crate) fn difference(expected: &(End, Output), end: End, output: &Output) -> Option<String> {
+pub fn difference(expected: &(End, Output), end: End, output: &Output) -> Option<String> {
     if let (End::Exit(usual), End::Exit(status)) = (expected.0, end)
         && usual != status
     {

@@ -11,11 +11,11 @@ const MOST: usize = 4096;
 /// Rounds of ending what runs: a process may fork while the others are ended.
 const ROUNDS: usize = 8;
 /// Tells the supervisor that the tool was killed. A real-time signal that hardly a program sends to its group.
-const TOOL_ENDED: i32 = 63;
+pub(crate) const TOOL_ENDED: i32 = 63;
 
 /// Makes this process, a child that is about to replace itself, the supervisor of one that does so in its place.
-/// Returns in that one only.
-pub(crate) fn supervise() -> io::Result<()> {
+/// Returns in that one only. With `spares_daemons`, it ends as soon as that one has exited by itself.
+pub(crate) fn supervise(spares_daemons: bool) -> io::Result<()> {
     // SAFETY: system calls on plain values in a single-threaded child.
     unsafe {
         libc::prctl(libc::PR_SET_CHILD_SUBREAPER, 1);
@@ -56,6 +56,12 @@ pub(crate) fn supervise() -> io::Result<()> {
             let gone = libc::waitpid(-1, &mut status, 0);
             if gone == pid {
                 first = status;
+                if spares_daemons && libc::WIFSIGNALED(status) {
+                    kill_descendants();
+                }
+                if spares_daemons {
+                    break;
+                }
             } else if gone < 0 && *libc::__errno_location() != libc::EINTR {
                 break;
             }
@@ -69,8 +75,14 @@ pub(crate) fn supervise() -> io::Result<()> {
     }
 }
 
-/// Ends all that descends from this process, and this process: what loses its parent becomes a child of this one.
 extern "C" fn tool_ended(_signal: i32) {
+    kill_descendants();
+    // SAFETY: the process ends here.
+    unsafe { libc::_exit(1) }
+}
+
+/// Ends all that descends from this process: what loses its parent becomes a child of this one.
+fn kill_descendants() {
     // SAFETY: system calls on buffers of ours, in a process of one thread that was forked from one of many: no memory
     // is asked for.
     unsafe {
@@ -90,7 +102,7 @@ extern "C" fn tool_ended(_signal: i32) {
                 }
             }
             if libc::waitpid(-1, std::ptr::null_mut(), 0) < 0 && *libc::__errno_location() == libc::ECHILD {
-                libc::_exit(1);
+                return;
             }
         }
     }

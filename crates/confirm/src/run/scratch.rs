@@ -2,8 +2,9 @@
 //!
 //! It lies in `/dev/shm`, which is memory, or in the temporary directory where that is too small.
 //! Names have constant length: they are in the program's environment, which shifts its stack.
-//! A process that is killed leaves its directory; it holds a lock in it, so that the next one knows.
+//! If the process is killed, its janitor removes the directory. If both are, the next process does: the owner holds a lock in it.
 
+use super::tied::Janitor;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
@@ -28,6 +29,7 @@ pub struct Scratch {
     next: AtomicU32,
     /// Locked as long as this process lives.
     _owner: File,
+    _janitor: Janitor,
     /// Bytes for one record file.
     pub record_size: u64,
 }
@@ -85,6 +87,7 @@ impl Scratch {
         // Under its name it is locked from the first.
         std::fs::rename(root.join("new"), root.join(OWNER))?;
         Ok(Scratch {
+            _janitor: Janitor::of(&root),
             root,
             _owner: owner,
             next: AtomicU32::new(0),

@@ -1,8 +1,68 @@
-//! Helper processes that must not outlive the tool.
+//! Processes and directories that must not outlive the tool.
 #![allow(unsafe_code)]
 
+use super::processes;
 use std::os::unix::process::CommandExt;
-use std::process::Command;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// The time that a command has to end by itself after SIGTERM.
+const GRACE: Duration = Duration::from_secs(1);
+/// Waits for the end of its input. The second attempt removes what dying processes have written meanwhile.
+const REMOVE: &str = r#"read line; rm -rf "$1"; sleep 1; rm -rf "$1""#;
+
+/// A process that removes a directory if the tool is killed before this is dropped.
+#[derive(Debug)]
+pub struct Janitor(Option<Child>);
+
+impl Janitor {
+    /// Without a shell, the directory only stays behind.
+    pub fn of(directory: &Path) -> Janitor {
+        let start = |directory| {
+            let mut shell = Command::new("/bin/sh");
+            shell.args(["-c", REMOVE, "sh"]).arg(directory).current_dir("/");
+            shell.env_clear().env("PATH", "/usr/bin:/bin").process_group(0);
+            shell
+                .stdin(Stdio::piped())
+                .stdout(Stdio::null())
+                .stderr(Stdio::null())
+                .spawn()
+        };
+        Janitor(std::path::absolute(directory).and_then(start).ok())
+    }
+}
+
+impl Drop for Janitor {
+    fn drop(&mut self) {
+        if let Some(shell) = &mut self.0 {
+            // It may have ended already.
+            let _ = shell.kill().and_then(|()| shell.wait());
+        }
+    }
+}
+
+/// Starts the command below a supervisor, which kills all that descends from it if the starting thread ends first. That thread
+/// must wait for it. Daemons stay alive if the command exits by itself.
+pub fn supervised(command: &mut Command) -> &mut Command {
+    // SAFETY: only system calls on plain values, which are safe between fork and exec.
+    unsafe { command.pre_exec(|| processes::supervise(true)) }
+}
+
+/// Ends a [`supervised`] command and all that descends from it.
+pub fn end(supervisor: &mut Child) -> std::io::Result<()> {
+    let (begun, id) = (Instant::now(), supervisor.id());
+    // While it is stopped, it cannot exit with the command and leave the other processes without a parent.
+    processes::signal(id, libc::SIGSTOP);
+    processes::end(id, libc::SIGTERM);
+    let is_alive = |process: &u32| Path::new(&format!("/proc/{process}/cwd")).exists();
+    while begun.elapsed() < GRACE && processes::descendants(id).iter().any(is_alive) {
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    processes::signal(id, processes::TOOL_ENDED);
+    processes::signal(id, libc::SIGCONT);
+    supervisor.wait().map(drop)
+}
 
 /// Has the command's process killed when the thread that starts it ends, however it ends. That thread must wait for it.
 pub fn tie_to_this_thread(command: &mut Command) -> &mut Command {

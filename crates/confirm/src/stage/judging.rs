@@ -2,16 +2,43 @@
 
 use super::Stage;
 use super::place::Prepared;
-use crate::run::harness::{Judgement, Printed};
+use crate::outcome::ends::Visible;
+use crate::run::harness::{Judgement, PREMATURE_EXIT_FILE, Printed, Rejection};
 use crate::run::oracle::{self, Checked};
 use crate::run::output::{Growing, Output};
-use crate::run::{End, RunError, StopReason};
+use crate::run::{End, Run, RunError, StopReason};
 use std::time::Instant;
 
 impl Stage {
-    /// See [`Run::judgement`](crate::run::Run::judgement).
-    pub(super) fn judgement(&self, end: End, stdout: &Growing, stderr: &Growing) -> Option<Judgement> {
+    /// What a script judges of a run by its own rules, if the test has such a script.
+    pub fn visible(&self, run: &Run) -> Option<Visible> {
         let harness = self.harness.as_ref()?;
+        let read = |output: &Output| {
+            if harness.is_output_read {
+                output.clone()
+            } else {
+                Output::default()
+            }
+        };
+        (harness.is_output_read || harness.pass_status.is_some()).then(|| Visible {
+            end: run.end,
+            outputs: [read(&run.stdout), read(&run.stderr)],
+        })
+    }
+
+    /// See [`Run::judgement`](crate::run::Run::judgement).
+    pub(super) fn judgement(
+        &self,
+        end: End,
+        stdout: &Growing,
+        stderr: &Growing,
+        place: &Prepared,
+    ) -> Option<Judgement> {
+        let harness = self.harness.as_ref()?;
+        let is_left = || std::fs::remove_file(place.directory.join(PREMATURE_EXIT_FILE)).is_ok();
+        if harness.notices_premature_exit && is_left() && end == End::Exit(0) {
+            return Some(Judgement::Rejected(Rejection::PrematureExit));
+        }
         if matches!(end, End::Stopped(_)) || end == End::Exit(0) && !harness.can_reject() {
             return None;
         }

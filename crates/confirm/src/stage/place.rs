@@ -3,6 +3,7 @@
 use super::{RunError, Stage};
 use crate::run::client::Peer;
 use crate::run::command;
+use crate::run::harness::PREMATURE_EXIT_FILE;
 use crate::run::isolation::Isolation;
 use crate::run::launch::{self, Launch};
 use crate::run::scratch::RunDirectory;
@@ -162,6 +163,9 @@ impl Stage {
         }
         if !self.has_files_in_tmpdir() {
             set("TMPDIR", run.join("tmp"));
+        }
+        if self.harness.as_ref().is_some_and(|harness| harness.notices_premature_exit) {
+            set(PREMATURE_EXIT_FILE, run.join(PREMATURE_EXIT_FILE));
         }
         if layout.is_some() {
             set(PLAN_VARIABLE, run.join("plan"));

@@ -327,6 +327,8 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         previous_run: None,
         scenario_budget: None,
         first_scenario: None,
+        may_fail: false,
+        first_schedule: None,
         scenario: None,
     })
 }

@@ -116,7 +116,7 @@ fn status_of(hunt: &Hunt, output: &Output, completeness: Completeness, written: 
         exit::FOUND if output.exit_code == exit::NOTHING => exit::NOTHING,
         status => status,
     };
-    let status = exit::if_complete(status, hunt.report.stats.complete, completeness.require_complete);
+    let status = exit::if_complete(status, hunt.report.stats.complete.get(), completeness.require_complete);
     let status = exit::if_exhaustive(status, &hunt.report.stats, completeness.require_exhaustive);
     ExitCode::from(exit::with_code(status, output.exit_code))
 }

@@ -69,6 +69,8 @@ pub fn select(select: Select) -> ExitCode {
         previous_run: None,
         scenario_budget: None,
         first_scenario: None,
+        may_fail: false,
+        first_schedule: None,
         scenario: None,
     };
     let list = match deadheat_campaign::inputs::read(&select.inputs, &program) {

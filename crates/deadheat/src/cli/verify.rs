@@ -21,13 +21,14 @@ Examples:
   deadheat verify --store build/.deadheat F3
   deadheat verify F3 -- ./bank-fixed         if the new build has another path
 
-The new build is hunted with the finding's input, and the search is aimed at the finding.
+The finding's own statements and schedule are tried first, and then the new build is hunted.
 The answer is \"still there\", with a new replay, or \"not reproduced in N runs\", with how
 often it showed before and whether the search was complete. After a complete search the
 next hunt reports the finding as fixed.
 
 Exit status: 0 not reproduced, 1 still there or a new finding in the same functions,
-2 wrong usage, 3 the search failed or, with --require-complete, is incomplete.";
+2 wrong usage, 3 the finding's own runs were not finished (\"unknown\"), the search failed
+or, with --require-complete, it is incomplete.";
 
 /// Arguments of `verify`.
 #[derive(Debug, Args)]

@@ -102,9 +102,9 @@ fn only_a_complete_hunt_without_findings_looks_clean() {
         findings: Vec::new(),
         ..RACE.clone()
     };
-    report.stats.conclude(Vec::new());
+    assert!(report.stats.complete.get());
     assert!(page(&report).contains("<span class=\"pill clean\">"));
-    report.stats.conclude(vec![Remaining::Interrupted]);
+    report.stats.leave(Remaining::Interrupted);
     let page = page(&report);
     assert!(!page.contains("pill clean") && page.contains("<span class=\"pill incomplete\">"));
 }

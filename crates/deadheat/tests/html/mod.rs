@@ -43,7 +43,7 @@ fn suite() -> Report {
     let mut suite = Report {
         findings: Vec::new(),
         tests: vec![
-            test("adds", "numbers", TestStatus::Clean),
+            test("adds", "numbers", serde_json::from_str("\"clean\"").unwrap()),
             test("sorts", "numbers", TestStatus::Incomplete),
             test("prints", "text", TestStatus::Skipped),
         ],

@@ -88,8 +88,8 @@ fn each_node_is_a_test_and_an_edited_one_is_searched_again() {
         &[
             "test_kinds.py::test_locked[a b] clean",
             "test_kinds.py::test_locked[[c]] clean",
-            "test_marked single-threaded",
-            "test_with_a_process_wide_fixture single-threaded",
+            "test_marked incomplete",
+            "test_with_a_process_wide_fixture incomplete",
         ],
     );
     assert_has(
@@ -171,4 +171,40 @@ fn the_locks_and_objects_of_a_free_threaded_interpreter_are_modelled() {
         let (status, report) = place.run(&["hunt", "--fail-on", "suspected", "--", python, "use_shelf.py", case]);
         assert_eq!(status, 0, "{case}: {report}");
     }
+}
+
+/// The lines of a suite at the quick effort, in a project with these settings.
+fn quick_lines(place: &Place, settings: &str) -> String {
+    place.write("pytest.ini", &format!("[pytest]\n{settings}\n"));
+    let mut tool = place.tool(&["test", "--pytest", "--python", DEBIAN, "--threads=2", "--effort=quick"]);
+    let output = tool
+        .env("PYTHONPATH", place.join("lib"))
+        .env("PYTHONSAFEPATH", "1")
+        .output()
+        .unwrap();
+    let printed = crate::programs::text(&output);
+    let without_time = |line: &str| match (line.split_once(" ["), line.split_once("s] ")) {
+        (Some((status, _)), Some((_, rest))) => format!("{} {rest}\n", status.trim()),
+        _ => format!("{line}\n"),
+    };
+    printed.lines().map(without_time).collect()
+}
+
+#[test]
+fn threads_are_used_under_any_settings_or_dropped_with_a_reason() {
+    let place = Place::new("python-threads");
+    build(&place, DEBIAN, "letters", LETTERS);
+    guide::run(&place, "mkdir lib; mv letters.so lib");
+    place.write("test_threads.py", include_str!("inputs/test_threads.py"));
+    let settings = "addopts = -n 2 --cov=. --cov-fail-under=100 --strict-config --strict-markers\nfaulthandler_timeout = 60\n\
+                    disable_test_id_escaping_and_forfeit_all_rights_to_community_support = true";
+    assert_has(
+        &quick_lines(&place, settings),
+        &[
+            "findings test_threads.py::test_with_a_method_named_collect",
+            "findings test_threads.py::Case::test_of_unittest",
+            "incomplete test_threads.py::test_collects_garbage (--threads does not apply, because it uses gc.collect)",
+            "6 tests: 3 clean, 2 with findings, 1 incomplete",
+        ],
+    );
 }

@@ -52,18 +52,14 @@ fn scripts_and_wrappers_of_ctest_are_looked_through() {
     let report = project.test(&["build", BUDGET]);
     assert_eq!(report.with("findings"), "from_script|through_wrapper", "{report:#?}");
     assert!(report.real_text().contains("words") && report.real_text().contains("lines"));
-    let notices = report.json["notices"].to_string();
-    assert!(
-        notices.contains("output in from_script.") && notices.contains("--whole-scripts"),
-        "{notices}"
-    );
     assert_eq!(project.test(&["build", BUDGET, "--filter=^from"]).tests().count(), 1);
 }
 
 #[test]
 fn a_whole_script_judges_every_schedule() {
     let project = Project::copy("judging-script", "judging-script").cmake();
-    assert_eq!(project.test(&["build", BUDGET]).status, 0);
+    let (status, output) = project.0.run(&["test", "build", BUDGET, "--require-complete"]);
+    assert!(status == 3 && output.contains("--whole-scripts"), "{output}");
     let report = project.test(&["build", BUDGET, "--whole-scripts"]);
     assert_eq!(
         (report.status, &*report.with("findings")),
@@ -227,7 +223,7 @@ fn a_server_is_checked_in_its_real_run() {
     );
 
     assert_eq!(
-        (locked.status, &*locked.with("clean")),
+        (locked.status, &*locked.with("incomplete")),
         (0, "server (observed)"),
         "{locked:#?}"
     );
@@ -235,6 +231,9 @@ fn a_server_is_checked_in_its_real_run() {
         (unseen.status, &*unseen.with("incomplete")),
         (0, "server (observed)"),
         "{unseen:#?}"
+    );
+    assert!(
+        locked.json["findings"][0].is_null() && locked.json["stats"]["remaining"][0]["reason"] == "unrepeatable-tests"
     );
     assert!(first_finding(&unseen)["unproven"].to_string().contains("libspin"));
 }

@@ -35,12 +35,11 @@ fn a_launched_test_fails_on_a_finding_and_its_results_are_merged() {
 }
 
 #[test]
-fn skips_and_uninstrumented_tests_keep_their_own_status() {
+fn a_skip_keeps_its_status_and_an_uninstrumented_test_cannot_pass() {
     let project = built("launcher-status", &["count"]);
     let status = |arguments: &[&str]| project.0.run(&[&["launch"], arguments].concat()).0;
     assert_eq!(status(&["sh", "-c", "exit 77"]), 77);
-    assert_eq!(status(&["true"]), 0);
-    assert_eq!(status(&["--require-complete", "true"]), 3);
+    assert_eq!((status(&["true"]), status(&["false"])), (3, 1));
     assert_eq!(status(&["--no-such-option", "true"]), 2);
     let merged = project.json("merge", &[".deadheat/launched"]);
     assert!(!merged.is_complete(), "{merged:#?}");

@@ -7,6 +7,7 @@ mod executed;
 mod frameworks;
 mod harness;
 mod launcher;
+mod planted;
 mod project;
 mod properties;
 mod shards;

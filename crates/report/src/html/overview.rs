@@ -93,7 +93,7 @@ impl<'a> Overview<'a> {
     /// Only a complete search that found nothing is shown as a success.
     fn nothing_found(&self) -> Option<(&'static str, &'static str)> {
         let stats = &self.report.stats;
-        let class = if stats.complete && self.options.trouble.is_none() {
+        let class = if stats.complete.get() && self.options.trouble.is_none() {
             "clean"
         } else {
             ""
@@ -109,7 +109,7 @@ impl<'a> Overview<'a> {
         let stats = &self.report.stats;
         // A store keeps the verdict of each test, but not its coverage.
         if stats.schedules == 0 && self.tests.iter().any(|test| test.threaded) {
-            return Some(verdict::short(stats.complete, &stats.remaining));
+            return Some(verdict::short(stats.complete.get(), &stats.remaining));
         }
         verdict::line_for_terminal(stats, self.options.verbose)
     }

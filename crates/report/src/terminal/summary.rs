@@ -34,7 +34,7 @@ pub fn write(out: &mut String, report: &Report, shown: &[&Finding], options: &Op
     let stats = &report.stats;
     // A store keeps the verdict of each test, but not its coverage.
     let last_line = match stats.schedules == 0 && report.tests.iter().any(|test| test.threaded) {
-        true => Some(verdict::short(stats.complete, &stats.remaining)),
+        true => Some(verdict::short(stats.complete.get(), &stats.remaining)),
         false => verdict::line_for_terminal(stats, options.verbose),
     };
     totals(out, report, options)?;
@@ -97,7 +97,7 @@ fn work(out: &mut String, stats: &Stats, with_candidates: bool) -> Result {
     let Some(why) = stats.stopped.as_ref().map(|stop| printable_lines(&stop.for_terminal())) else {
         return Ok(());
     };
-    if stats.complete {
+    if stats.complete.get() {
         writeln!(out, "{why}; only steps that the verdict does not need were cut")
     } else if with_candidates && stats.untried > 0 {
         writeln!(out, "{why}: {} of the candidates were not tried", stats.untried)

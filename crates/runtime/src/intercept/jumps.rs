@@ -22,6 +22,7 @@ unsafe fn jumps(t: &Thread, buffer: *const c_void) {
         }
     }
     t.interrupted.set(false);
+    crate::os::ending::expect_time_limit(false);
     t.wait.set(Wait::None);
     t.deadline.set(NEVER);
 }

@@ -121,6 +121,14 @@ unsafe fn connect_to(t: &Thread, fd: c_int, address: *const c_void, len: u32) ->
     }
 }
 
+/// Notes the result of `accept`, and returns it.
+fn connection(result: isize) -> c_int {
+    if result >= 0 {
+        crate::os::invocation::note_accepted();
+    }
+    accepted(result as c_int)
+}
+
 interpose! {
     fn recv(t; fd: c_int, buffer: *mut c_void, len: usize, flags: c_int) -> isize {
         if flags & libc::MSG_WAITALL != 0 && flags & libc::MSG_DONTWAIT == 0 && stream(fd) && !nonblocking(fd) {
@@ -180,11 +188,11 @@ interpose! {
         writes(t, fd, 1, false, |_, _| sys!(libc::SYS_sendmmsg, fd, messages, count, flags)) as c_int
     }
     fn accept(t; fd: c_int, address: *mut c_void, len: *mut u32) -> c_int {
-        accepted(reads(t, fd, || sys!(libc::SYS_accept, fd, address, len)) as c_int)
-    }
+        connection(reads(t, fd, || sys!(libc::SYS_accept, fd, address, len)))
+    } recorded { crate::os::invocation::note_accepted() }
     fn accept4(t; fd: c_int, address: *mut c_void, len: *mut u32, flags: c_int) -> c_int {
-        accepted(reads(t, fd, || sys!(libc::SYS_accept4, fd, address, len, flags)) as c_int)
-    }
+        connection(reads(t, fd, || sys!(libc::SYS_accept4, fd, address, len, flags)))
+    } recorded { crate::os::invocation::note_accepted() }
     fn shutdown(t; fd: c_int, how: c_int) -> c_int {
         point(Operation::External);
         tells(t, fd);

@@ -146,7 +146,17 @@ pub fn finish(how: EndKind, place: Option<Place>) {
     if ENDED.swap(true, AcqRel) {
         return;
     }
-    events::run_ends(how, place);
+    match how {
+        EndKind::Exit(1..) | EndKind::Signal(_) if IS_AT_TIME_LIMIT.load(Relaxed) => events::run_ends(EndKind::Deadlock, None),
+        _ => events::run_ends(how, place),
+    }
+}
+
+static IS_AT_TIME_LIMIT: AtomicBool = AtomicBool::new(false);
+
+/// Says whether an alarm's handler runs while all threads are stuck. If the process then fails, it ends as their deadlock.
+pub fn expect_time_limit(is_expected: bool) {
+    IS_AT_TIME_LIMIT.store(is_expected, Relaxed);
 }
 
 static ASSERTION: Held<Option<String>> = Held::new(None);

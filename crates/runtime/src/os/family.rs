@@ -287,6 +287,11 @@ fn are_many() -> bool {
     report::header(PROCESSES_AT).is_some_and(|live| live.load(Acquire) > MOST_SETTLING)
 }
 
+/// Whether all other processes of the run wait without a deadline.
+pub fn others_wait_for_ever() -> bool {
+    !has_foreign() && others().all(|(_, id, process)| rest::is_gone(id) || process.until.load(Acquire) > u64::MAX / 2)
+}
+
 /// Whether a process of the run is not under control, as far as that can be told: what it does takes real time.
 pub fn has_foreign() -> bool {
     if are_many() {

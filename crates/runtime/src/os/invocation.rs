@@ -159,6 +159,14 @@ pub fn note_thread() {
     }
 }
 
+/// The program accepts a connection.
+pub fn note_accepted() {
+    static IS_NOTED: AtomicBool = AtomicBool::new(false);
+    if is_recorded() && !IS_NOTED.swap(true, Relaxed) {
+        mark(marker::ACCEPTED, None);
+    }
+}
+
 /// The process exits.
 pub fn note_exit(status: c_int) {
     if is_recorded() && getpid() == invocation().process {

@@ -489,6 +489,7 @@ fn run(t: &Thread, signal: i32) {
         None => switching::keeping(|| function(signal, info, context)),
     }
     t.alternate_stack.set(before);
+    ending::expect_time_limit(false);
     t.handlers.update(|old| old - 1);
     t.interrupted.set(interrupted);
     if any_time && errno() != error {

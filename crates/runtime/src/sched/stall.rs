@@ -86,6 +86,18 @@ pub fn blocked_threads() -> Option<Vec<ThreadId>> {
     if (quiet..DISTANT).contains(&alarm.saturating_sub(now)) {
         return None;
     }
+    blocked_beside_repeating(stall, now)
+}
+
+/// The same when an alarm is about to kill the process, so that there is no more time to wait.
+pub fn blocked_at_time_limit() -> Option<Vec<ThreadId>> {
+    let (stall, now) = (&*STALL.borrow(), clock::now());
+    let quiet = now.checked_sub(stall.since)?;
+    // Most of the run must have gone by without anything new.
+    (quiet >= stall.since.max(stall.baseline_ns.saturating_mul(2))).then(|| blocked_beside_repeating(stall, now))?
+}
+
+fn blocked_beside_repeating(stall: &Stall, now: u64) -> Option<Vec<ThreadId>> {
     let mut blocked = Vec::new();
     for t in table::threads() {
         let (waits, can_run) = (stall.waits_of.get(&t.id).copied().unwrap_or(0), t.enabled(now));

@@ -13,6 +13,7 @@ mod loads;
 mod pick;
 mod preemption;
 mod stall_time;
+mod watchdog;
 
 pub use pick::is_near;
 pub use preemption::without_preemption;

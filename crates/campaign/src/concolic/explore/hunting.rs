@@ -91,6 +91,7 @@ impl Explorer<'_> {
             shares,
             walks: (number > 0 && self.wakeless.contains(&number)).then_some(WALKS),
             warnings: Some(self.aims.of(number).into()),
+            may_fail: true,
             ..Task::new(program)
         })))
     }

@@ -61,9 +61,18 @@ pub(super) struct Code {
 struct Definitions {
     functions: FxHashSet<Key>,
     reaches: FxHashMap<Key, Reach>,
+    look_ups: [Key; 2],
+    /// The hashes of what each file exports.
+    exports: Vec<u128>,
 }
 
 impl Definitions {
+    /// The exports, if this code looks symbols up by name.
+    fn looked_up(&self, description: &Description) -> Option<&[u128]> {
+        let looks_up = description.symbols.iter().any(|key| self.look_ups.contains(key));
+        looks_up.then_some(&self.exports)
+    }
+
     /// Which of the symbols are described functions. That changes when a program starts to define what it took from a
     /// library, or a weak symbol that was missing.
     fn defined(&self, description: &Description) -> impl Iterator<Item = Key> {
@@ -85,6 +94,8 @@ impl Code {
         let definitions = Definitions {
             functions: functions.map(|function| function.key).collect(),
             reaches: reaches.collect(),
+            look_ups: linked_file::LOOK_UPS.map(linked_file::key),
+            exports: files.iter().map(|file| file.exports).collect(),
         };
         Code {
             common: common(files, &definitions),
@@ -113,10 +124,14 @@ fn common(files: &[Arc<LinkedFile>], definitions: &Definitions) -> (u128, Reach)
     let exports = described.iter().flat_map(|file| &file.dynamic_symbols);
     let mut bound: Vec<Key> = exports.filter(is_interposed).copied().collect();
     for file in files {
-        digest.add(file.common);
+        digest.add((file.common, file.looks_up.then_some(&definitions.exports)));
         reach = reach.max(file.reach);
         for unit in &file.units {
             bound.extend(definitions.defined(unit));
+            definitions
+                .looked_up(unit)
+                .iter()
+                .for_each(|exports| _ = digest.add(exports));
             reach = reach.max(definitions.reach(unit));
         }
     }
@@ -141,6 +156,7 @@ fn buckets(files: &[Arc<LinkedFile>], definitions: &Definitions) -> FxHashMap<Bu
         let (mut digest, mut reach) = (Digest::default(), Reach::Recorded);
         for ((key, number, _, hash), description) in members {
             digest.add((key, number, hash, definitions.defined(description).collect::<Vec<_>>()));
+            digest.add(definitions.looked_up(description));
             reach = reach.max(definitions.reach(description));
         }
         (bucket(members[0].0.0), (digest.value(), reach))

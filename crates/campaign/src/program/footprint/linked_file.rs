@@ -16,6 +16,9 @@ const DT_RUNPATH: u64 = 29;
 /// Sections whose size shows that the link took in a further archive member with a constructor or destructor.
 const CONSTRUCTORS: [&str; 3] = [".preinit_array", ".init_array", ".fini_array"];
 
+/// Code that calls these depends on which symbols all files export.
+pub(super) const LOOK_UPS: [&[u8]; 2] = [b"dlsym", b"dlvsym"];
+
 /// The hash of a symbol's name.
 pub(super) type Key = u64;
 
@@ -73,6 +76,10 @@ pub(super) struct LinkedFile {
     pub units: Vec<Description>,
     /// Described: the functions that it exports. Otherwise: all its dynamic symbols.
     pub dynamic_symbols: FxHashSet<Key>,
+    /// The hash of the names of all that it exports, if it is described.
+    pub exports: u128,
+    /// Whether it is not described, and looks symbols up by name.
+    pub looks_up: bool,
     /// Its `DT_RPATH` and `DT_RUNPATH`.
     pub search_paths: Vec<OsString>,
 }
@@ -89,8 +96,18 @@ impl LinkedFile {
         };
         let names = elf.dynamic_symbols().filter(is_listed);
         let keys: Vec<Key> = names.filter_map(|symbol| symbol.name_bytes().ok().map(key)).collect();
+        let names = |is_undefined: bool| {
+            let symbols = elf
+                .dynamic_symbols()
+                .filter(move |symbol| symbol.is_undefined() == is_undefined);
+            symbols.filter_map(|symbol| symbol.name_bytes().ok())
+        };
+        match file.is_described {
+            true => file.exports = names(false).map(digest::of_bytes).fold(0, u128::wrapping_add),
+            false => file.looks_up = names(true).any(|name| LOOK_UPS.contains(&name)),
+        }
         let mut identity = Digest::default();
-        identity.add((file.common, file.reach as u8, &file.units, &keys));
+        identity.add((file.common, file.reach as u8, &file.units, &keys, file.exports));
         for function in &file.functions {
             identity.add((function.key, &function.description));
         }

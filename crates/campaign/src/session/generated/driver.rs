@@ -296,6 +296,11 @@ impl<'a> Driver<'a> {
             let stats = &mut own.report.stats;
             (stats.executions, stats.search, stats.candidates, stats.settled) = Default::default();
         }
+        // A scenario that always fails is a finding, or is counted as a failing scenario.
+        own.report
+            .stats
+            .remaining
+            .retain(|left| *left != Remaining::NoPassingRun);
         own.report.stats.commands.clear();
         own.report.stats.seconds = 0.0;
         report.stats.take_in(own.report.stats);

@@ -29,6 +29,8 @@ impl Work<'_> {
         }
         self.judge_baseline();
         if self.directs() {
+            self.prove_dropped_failure(&trials, phase)
+                .unwrap_or_else(|error| self.note_error(error));
             self.conclude_stalls(&trials, allowance, phase);
             let has_failure = !self.state.failures.is_empty() || self.state.weak.bad.is_some();
             if has_failure || !(self.has_enough() && self.options.is_enough(Verdict::Real)) {

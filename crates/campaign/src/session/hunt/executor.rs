@@ -171,7 +171,12 @@ pub(in crate::session) fn hunt_one(
         .as_ref()
         .map_or((&no_suite.0, &no_suite.1), |suite| (suite.coverage, suite.codes));
     let earlier_functions = suite.as_mut().map(|suite| std::mem::take(&mut suite.earlier_functions));
-    let mut planner = Planner::new(settings(&options, &rules, suite.is_some()));
+    let first_runs = FirstRuns::new(suite.as_mut().and_then(|suite| suite.first.take()));
+    let mut planner = Planner::new(settings(
+        &options,
+        &rules,
+        suite.is_none() || first_runs.is_given_a_probe(),
+    ));
     planner.resume(journal.explorer.take());
     let mut executor = Executor {
         planner,
@@ -190,7 +195,7 @@ pub(in crate::session) fn hunt_one(
         phase,
         trials: Trials::default(),
         edges: Edges::new(journal, coverage, codes, earlier_functions),
-        first_runs: FirstRuns::new(suite.as_mut().and_then(|suite| suite.first.take())),
+        first_runs,
         program: ProgramFacts::default(),
         budget_begun: suite.is_none().then_some(begun),
         total_deadline: suite.as_ref().and_then(|suite| suite.deadline),
@@ -224,7 +229,7 @@ fn rules(options: &Options) -> Rules {
     rules
 }
 
-fn settings(options: &Options, rules: &Rules, is_in_suite: bool) -> Settings {
+fn settings(options: &Options, rules: &Rules, probes_length: bool) -> Settings {
     Settings {
         goal: match options.extent {
             Extent::Hunt => Goal::Hunt,
@@ -240,7 +245,7 @@ fn settings(options: &Options, rules: &Rules, is_in_suite: bool) -> Settings {
         memory_model: options.memory_model,
         max_spurious: options.max_spurious,
         shard: options.shard,
-        probes_length: !is_in_suite,
+        probes_length,
         starts_with_baseline: options.client.is_some(),
         has_lead: options.has_lead(),
         fails_fast: options.is_enough(Verdict::Real),
@@ -415,6 +420,8 @@ impl Executor<'_> {
         // After a failure, the next hunt must find it again.
         let has_failed = progress.executions.is_some_and(|executions| executions.failed > 0);
         self.edges.journal.explorer = self.planner.take_explorer().filter(|_| !has_failed);
+        // A hunt that continued this one would not see the other output again.
+        let may_continue = stats.record.is_none_or(|record| record.has_checked_output);
         let code = |location| self.edges.journal.edges.get(location).map(|(code, _)| *code);
         let first = self.bench.baseline.as_ref().map(|baseline| &baseline.run.records);
         let searched = Searched {
@@ -424,7 +431,7 @@ impl Executor<'_> {
             footprint: (was_cut || self.is_in_suite && stage.runs() > 0)
                 .then(|| footprints.of(stage))
                 .flatten(),
-            journal: self.edges.journal.finish(),
+            journal: self.edges.journal.finish().filter(|_| may_continue),
             generated: first.filter(|records| !records.generated.messages.is_empty()).cloned(),
         };
         Ok((hunt, searched))

@@ -8,6 +8,7 @@ use crate::predict::detection::{self, Detection, Examined, Passes};
 use crate::program::known_code;
 use crate::search::summary;
 use deadheat_confirm::baseline::FIFO_RUNS;
+use deadheat_confirm::ends::{Ends, Note};
 use deadheat_confirm::{Baseline, Outcome, Run, RunError, Stage};
 use deadheat_planner::{Observation, RunEnd, Schedule, Scope};
 use deadheat_wire::extension::Ending;
@@ -40,6 +41,13 @@ pub(super) struct FirstRuns {
 }
 
 impl FirstRuns {
+    /// Whether the suite has made only the beginning of the first run.
+    pub fn is_given_a_probe(&self) -> bool {
+        self.given
+            .as_ref()
+            .is_some_and(|given| given.first.records.reached_bound())
+    }
+
     pub fn new(given: Option<Detection>) -> FirstRuns {
         FirstRuns {
             given,
@@ -48,10 +56,21 @@ impl FirstRuns {
     }
 }
 
-/// A test's first run, as its hunt would make it.
-pub(in crate::session) fn first_detection(stage: &Stage) -> Result<Detection, RunError> {
-    let plan = detection::plan(Policy::Fifo).with_ending(Ending::after(0));
-    Detection::first_run(stage, Schedule::first().apply(&plan), true)
+/// A test's first run, as its hunt would make it. It is ended after `max_steps` scheduling points, if that is given.
+pub(in crate::session) fn first_detection(
+    stage: &Stage,
+    scope: Scope,
+    max_steps: Option<u64>,
+) -> Result<Detection, RunError> {
+    let mut plan = scope.apply(detection::plan(Policy::Fifo).with_ending(Ending::after(0)));
+    let of_scope = plan.extension.second.max_steps;
+    plan.extension.second.max_steps = max_steps.unwrap_or(of_scope);
+    let mut detection = Detection::first_run(stage, Schedule::first().apply(&plan), true)?;
+    // A run that has ended before the bound did not need it.
+    if !detection.first.records.reached_bound() {
+        detection.plan.extension.second.max_steps = of_scope;
+    }
+    Ok(detection)
 }
 
 /// Refuses a host without instrumented code whose whole run has loaded none either.
@@ -109,6 +128,7 @@ impl Executor<'_> {
             let summary = || PreviousRun::of(first, &self.bench.stage, 0);
             self.bench.state.first_run.get_or_insert_with(summary);
             if !is_usable(first) {
+                self.bench.stage.ends.forget_failures();
                 let mut failed = Observation::default();
                 failed.run.end = RunEnd::Failed;
                 return Ok(Some(failed));
@@ -155,17 +175,14 @@ impl Executor<'_> {
             .stage
             .set_deadline(self.bench.deadline.and_then(|deadline| deadline.checked_sub(reserve)));
         // They are not counted among the runs to the first failure.
-        let (baseline, _) = deadheat_confirm::ends::Ends::defer(|| self.baseline_runs(is_cheap));
+        let (baseline, _) = Ends::defer(|| self.baseline_runs(is_cheap));
         let (baseline, stage) = (baseline?, &self.bench.stage);
         if stage.interrupted() && self.bench.baseline.is_none() {
             return Err(HuntError::Interrupted);
         }
-        baseline
-            .fifo
-            .first()
-            .into_iter()
-            .filter(|end| end.as_harm().is_some())
-            .for_each(|end| stage.ends.note(end.clone()));
+        if let failed @ Note::Failed(_) = Note::of(&baseline.fifo_plan, &baseline.run, || None) {
+            stage.ends.note(failed);
+        }
         let (stopped, all) = baseline.endless();
         let is_alone = baseline
             .run
@@ -175,12 +192,13 @@ impl Executor<'_> {
             .is_some_and(|ended| ended.threads == 1);
         let has_whole_run =
             self.first_runs.has_passed && self.bench.baseline.as_ref().is_some_and(|first| !first.is_bounded());
+        let has_candidates = self.bench.baseline.is_some() && !self.phase.candidates.is_empty();
         let result = Observation {
             run: summary::of(&baseline.run),
             ..Observation::default()
         };
         let endless = match () {
-            () if stopped > 0 && stage.stopped() && has_whole_run => {
+            () if stopped > 0 && stage.stopped() && (has_whole_run || has_candidates) => {
                 // The budget is over, and the first run stands for the baseline.
                 self.bench.state.stopped_runs += 1;
                 self.bench.state.is_out_of_time = true;
@@ -197,6 +215,9 @@ impl Executor<'_> {
         self.count_native_failures()?;
         self.limit_runs();
         self.program.forget();
+        if let Some(mut work) = self.bench.work() {
+            work.run_first_schedule(&self.phase)?;
+        }
         Ok(result)
     }
 

@@ -11,6 +11,25 @@ use deadheat_wire::plan::Plan;
 const MAX_FAILURES: usize = 4;
 
 impl Work<'_> {
+    /// Makes and judges the run of [`Options::first_schedule`](crate::options::Options::first_schedule), if there is one.
+    pub(super) fn run_first_schedule(&mut self, phase: &PhaseOne) -> Result<(), RunError> {
+        let Some(old) = &self.options.first_schedule else {
+            return Ok(());
+        };
+        // Statements and addresses do not carry over to another build.
+        let mut plan = Plan {
+            mode: self.baseline.fifo_plan.mode.clone(),
+            policy: old.policy.clone(),
+            quantum: old.quantum,
+            back_edges: old.back_edges,
+            ..self.judge.rules.plan.clone()
+        };
+        plan.extension.weak.clone_from(&old.extension.weak);
+        let run = self.stage.run(&plan)?;
+        self.state.stopped_runs += u32::from(Outcome::of(&run).inconclusive());
+        self.take_random(&plan, &run, &mut Observation::default(), phase)
+    }
+
     /// Completes the `observation` of a run. It has failed only if its failure is proven.
     pub(super) fn take_random(
         &mut self,

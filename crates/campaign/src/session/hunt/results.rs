@@ -106,6 +106,8 @@ impl Work<'_> {
             suspects,
             ..
         } = &judged;
+        // Before the runs that ask which failures the suppressed races cause.
+        let account = self.account(&judged, phase);
         let mut names = Names::new(&phase.sites);
         let mut found: Vec<Found> = Vec::new();
         for (cycle, case) in cycles.iter().zip(rings) {
@@ -187,7 +189,7 @@ impl Work<'_> {
             }));
         let shared = self.unreset_file().map(|file| Notice::SharedFile(file.into()));
         self.state.notices.extend(shared);
-        let mut stats = self.stats(&judged, &findings, phase, progress);
+        let mut stats = self.stats(&judged, &findings, account, phase, progress);
         if let Some(records) = self
             .stage
             .first_stopped
@@ -200,7 +202,7 @@ impl Work<'_> {
             self.state.notices.push(Notice::StoppedRun(threads));
         }
         // One schedule does not show that a bug is fixed.
-        stats.commands.push((command, stats.complete && self.searches()));
+        stats.commands.push((command, stats.complete.get() && self.searches()));
         stats.suppressions.extend(&self.options.suppressions);
         self.state.notices.extend(self.state.suppressed.told());
         if self.searches() {

@@ -40,6 +40,11 @@ impl Work<'_> {
         labels: &[String],
         phase: &mut PhaseOne,
     ) -> (Vec<Candidate>, Vec<WaitingCycle>) {
+        // A verification tries only the statements of its finding, which are the warnings.
+        if self.options.first_schedule.is_some() {
+            phase.know(&self.baseline.run);
+            return Default::default();
+        }
         // A suspicion is judged anew, so it may be of files that have changed since: the program may have written them.
         let earlier = self.store.inputs().unwrap_or_default();
         let alike = earlier.iter().filter(|earlier| self.input.is_like(earlier));

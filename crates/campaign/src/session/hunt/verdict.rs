@@ -1,5 +1,6 @@
 //! The figures of a hunt, and whether it is complete.
 
+use super::accounting::Account;
 use super::results::Judged;
 use super::work::Work;
 use crate::findings::describe::Names;
@@ -26,7 +27,14 @@ pub(in crate::session) fn reported(effort: Effort) -> completeness::Effort {
 }
 
 impl Work<'_> {
-    pub(super) fn stats(&self, judged: &Judged, findings: &[Finding], phase: &PhaseOne, progress: &Progress) -> Stats {
+    pub(super) fn stats(
+        &self,
+        judged: &Judged,
+        findings: &[Finding],
+        account: Account,
+        phase: &PhaseOne,
+        progress: &Progress,
+    ) -> Stats {
         let Judged { cases, rings, .. } = judged;
         let cases = || cases.iter().chain(&judged.suspects.cases);
         let settled =
@@ -84,6 +92,7 @@ impl Work<'_> {
         // `detect` and `confirm` do only a part of a hunt, so they give no verdict.
         if self.options.extent == Extent::Hunt {
             let mut remaining = self.remaining(&stats, judged, phase, progress);
+            remaining.extend(account.remaining);
             let count = findings.iter().filter(|finding| finding.unproven.is_some()).count() as u32;
             remaining.extend((count > 0).then_some(Remaining::UnprovenRaces { count }));
             if !self.baseline.has_one_schedule() {
@@ -96,7 +105,7 @@ impl Work<'_> {
                 remaining.extend(is_lacking.then_some(Remaining::NotExhaustive { count: 1 }));
                 stats.executions = Some(executions);
             }
-            stats.conclude(remaining);
+            stats.conclude(account.record, remaining);
             stats.effort = Some(reported(self.options.effort));
             stats.disabled = self.disabled_searches(phase);
         }

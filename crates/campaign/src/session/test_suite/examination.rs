@@ -14,9 +14,18 @@ use deadheat_model::{FindingKind, Verdict};
 use deadheat_planner::{EdgeCode, Effort};
 use deadheat_report::notice::BaselineNotice;
 use deadheat_report::test_result::{Reason, Reused, TestResult, TestStatus};
-use deadheat_report::{Notice, Remaining, cause};
+use deadheat_report::{Notice, Remaining, RunRecord, cause};
 use std::ops::RangeInclusive;
 use std::time::Instant;
+
+/// The record of a program whose only schedule has run and passed.
+pub(super) const ONE_SCHEDULE: RunRecord = RunRecord {
+    has_ended: true,
+    has_passed: true,
+    has_all_threads: true,
+    has_same_libraries: true,
+    has_checked_output: true,
+};
 
 /// What is known about a test so far.
 #[derive(Debug)]
@@ -66,7 +75,7 @@ impl Examination {
     /// Records why the test is not hunted.
     pub fn leave_out(&mut self, reason: Reason) {
         let (status, remaining) = match reason {
-            Reason::Disabled | Reason::SkipsItself | Reason::Configured | Reason::Fixture => {
+            Reason::Disabled | Reason::SkipsItself | Reason::Configured | Reason::Fixture | Reason::OtherShards => {
                 (TestStatus::Skipped, None)
             }
             Reason::NotBuilt | Reason::NotInstrumented(_) => (
@@ -75,6 +84,9 @@ impl Examination {
             ),
             Reason::SetupFailed(_) => (TestStatus::Incomplete, Some(Remaining::FailingTests { count: 1 })),
             Reason::NotRepeatable(_) => (TestStatus::Incomplete, Some(Remaining::UnrepeatableTests { count: 1 })),
+            Reason::DetectionOnly | Reason::OnlyBeginning => {
+                (TestStatus::Incomplete, Some(Remaining::NotQuiet { quiet: 0 }))
+            }
             Reason::Text(_) => (TestStatus::Incomplete, Some(Remaining::Error)),
             _ => (TestStatus::Incomplete, Some(Remaining::InputsNotHunted { count: 1 })),
         };
@@ -94,7 +106,7 @@ impl Examination {
         }
         result
             .remaining
-            .retain(|left| !matches!(left, Remaining::FailingTests { .. }));
+            .retain(|left| !matches!(left, Remaining::FailingTests { .. } | Remaining::NoPassingRun));
         result.remaining.push(Remaining::FailingTests { count: 1 });
         (result.reason, result.output, self.lacks_detection) = (Some(reason), output, false);
     }
@@ -115,14 +127,18 @@ impl Examination {
     pub fn begin(&mut self, test: &Test, options: &Options, common: Common<'_>, continuation: Option<Continuation>) {
         let begun = Instant::now();
         match self.first_run(test, options, common, continuation) {
+            Err(HuntError::Interrupted) if self.hunt.is_some() => {
+                self.result.threaded = true;
+                self.leave_out(Reason::OnlyBeginning);
+            }
             Err(error) => self.give_up(&error, None),
             Ok(mut first) => {
                 self.modules.clone_from(&first.modules);
                 self.result.threaded = first.threaded;
                 match (&first.next, &first.failure) {
                     (Next::Hunt, _) => {
-                        self.conclude(TestStatus::Incomplete, vec![Remaining::NotQuiet { quiet: 0 }]);
-                        (self.result.reason, self.has_only_first_run) = (Some(Reason::DetectionOnly), true);
+                        self.leave_out(Reason::DetectionOnly);
+                        self.has_only_first_run = true;
                     }
                     (Next::Stopped(limit), _) => self.leave_out(Reason::Stopped(*limit)),
                     (_, Some(reason)) => self.fail(reason.clone(), first.output.clone()),
@@ -136,12 +152,16 @@ impl Examination {
                 self.first = (first.next == Next::Hunt || was_stopped).then_some(first);
             }
         }
+        if let Some(early) = &self.hunt {
+            self.result
+                .set_findings(ids(early, options, Verdict::Real..=Verdict::Harmful));
+        }
         self.result.seconds += begun.elapsed().as_secs_f64();
     }
 
     fn conclude_single_threaded(&mut self, first: &mut FirstRun, test: &Test, options: &Options, common: Common<'_>) {
-        self.conclude(TestStatus::SingleThreaded, Vec::new());
-        self.note_executed(first.executed);
+        self.conclude(first.complete(test, ONE_SCHEDULE), Vec::new());
+        self.note_executed(test, first.executed);
         if first.is_reused() {
             self.result.reused = Some(Reused::Result);
         } else if let Some(continuation) = &first.continuation {
@@ -161,7 +181,9 @@ impl Examination {
         common: Common<'_>,
         continuation: Option<Continuation>,
     ) -> Result<FirstRun, HuntError> {
-        let first = FirstRun::of(test, options, common, continuation)?;
+        let first = FirstRun::of(test, options, common, continuation, &mut self.hunt);
+        self.result.runs += self.hunt.as_ref().map_or(0, |early| early.report.stats.runs);
+        let first = first?;
         self.result.runs += first.runs;
         if first.failure.is_none() || first.passes_natively || test.relations.requires.is_empty() || !options.isolate {
             return Ok(first);
@@ -171,31 +193,38 @@ impl Examination {
             isolate: false,
             ..options.clone()
         };
-        let again = FirstRun::of(test, &unisolated, common, None)?;
+        let again = FirstRun::of(test, &unisolated, common, None, &mut None)?;
         self.result.runs += again.runs;
         self.needs_real_system = again.failure.is_none();
         Ok(if self.needs_real_system { again } else { first })
     }
 
-    pub fn conclude(&mut self, status: TestStatus, remaining: Vec<Remaining>) {
-        (self.result.status, self.result.remaining) = (status, remaining);
+    /// Gives the test the status that this record and the remaining work allow.
+    pub fn conclude(&mut self, record: RunRecord, remaining: Vec<Remaining>) {
+        self.result.conclude(record, remaining);
         (self.result.reason, self.lacks_detection) = (None, false);
         self.result.output.clear();
     }
 
     /// Corrects the result of a test that did not run its test cases to their end.
-    fn note_executed(&mut self, executed: Executed) {
+    fn note_executed(&mut self, test: &Test, executed: Executed) {
         let result = &mut self.result;
+        let lacks_threads = |left: &Remaining| matches!(left, Remaining::TooFewThreads { .. });
+        if result.remaining.iter().any(lacks_threads) {
+            let why = test.one_thread.as_deref().unwrap_or("its body did not run in them");
+            result.reason = Some(Reason::OneThread(why.into()));
+        }
+        let has_passed_alone = !result.threaded && result.remaining.iter().all(lacks_threads);
         match executed {
             Executed::Cases => {}
-            Executed::Skipped if result.status == TestStatus::SingleThreaded => self.leave_out(Reason::SkipsItself),
+            Executed::Skipped if has_passed_alone && result.status != TestStatus::Findings => {
+                self.leave_out(Reason::SkipsItself)
+            }
             Executed::Skipped => drop(result.reason.get_or_insert(Reason::SkipsInPart)),
             Executed::Nothing => {
-                if result.status != TestStatus::Findings {
-                    result.status = TestStatus::Incomplete;
-                }
                 result.reason = Some(Reason::NoTestCase);
-                result.remaining.push(Remaining::TestsNotExecuted { count: 1 });
+                result.remaining.retain(|left| *left != Remaining::NoPassingRun);
+                result.leave(Remaining::TestsNotExecuted { count: 1 });
             }
         }
     }
@@ -234,7 +263,7 @@ impl Examination {
             Ok((hunt, _)) if first.next != Next::Hunt && hunt.report.findings.is_empty() => {}
             Err(_) if first.next != Next::Hunt => {}
             Ok((hunt, searched)) => {
-                self.take_in(hunt, &first, &own);
+                self.take_in(hunt, test, &first, &own);
                 self.update_cache(test, &first, searched, options, common);
                 if let Some(stats) = self.hunt.as_ref().map(|hunt| &hunt.report.stats) {
                     self.result.search = Some(stats.search.clone());
@@ -273,7 +302,7 @@ impl Examination {
             .findings
             .iter()
             .any(|finding| finding.verdict > Verdict::Suspected);
-        let is_clean = !has_findings && matches!(self.result.status, TestStatus::Clean | TestStatus::SingleThreaded);
+        let is_clean = !has_findings && self.result.status.has_passed();
         let stats = &mut hunt.report.stats;
         let saved = match continuation.clean().filter(|_| first.is_reused()) {
             Some(_) if has_findings => continuation.forget(),
@@ -284,7 +313,7 @@ impl Examination {
                 stats
                     .commands
                     .iter_mut()
-                    .for_each(|(_, is_complete)| *is_complete = stats.complete);
+                    .for_each(|(_, is_complete)| *is_complete = stats.complete.get());
                 (self.result.reused, self.tested) = (Some(Reused::Result), clean.tested.clone());
                 Ok(())
             }
@@ -303,46 +332,29 @@ impl Examination {
         hunt.report.notices.extend(cache_notice(options, saved));
     }
 
-    fn take_in(&mut self, mut hunt: Hunt, first: &FirstRun, options: &Options) {
+    fn take_in(&mut self, mut hunt: Hunt, test: &Test, first: &FirstRun, options: &Options) {
         self.has_only_first_run = false;
         drop_own_crash(&mut hunt);
+        self.result.timing = ids(&hunt, options, Verdict::Timing..=Verdict::Timing);
+        let ids = ids(&hunt, options, Verdict::Real..=Verdict::Harmful);
         let report = &mut hunt.report;
         let mut shown = report.findings.iter().filter(|f| f.verdict >= Verdict::Timing);
         let is_explained = shown.any(|finding| finding.harm.is_some());
         let has_findings = report.findings.iter().any(|f| f.verdict >= Verdict::Real);
-        let new = match &options.baseline {
-            Some(baseline) => baseline.new_entries(&report.findings),
-            None => report.findings.iter().collect(),
-        };
-        let groups = cause::grouped(new);
-        let ids = |verdicts: RangeInclusive<Verdict>| {
-            let mains = groups.iter().map(|group| group.main());
-            let mains = mains.filter(|main| verdicts.contains(&main.verdict));
-            mains.map(|main| main.id.clone()).collect()
-        };
-        self.result.timing = ids(Verdict::Timing..=Verdict::Timing);
-        let ids = ids(Verdict::Real..=Verdict::Harmful);
         let (remaining, executions) = (report.stats.remaining.clone(), report.stats.executions);
-        let status = match (!has_findings, remaining.is_empty()) {
-            (false, _) => TestStatus::Findings,
-            (true, false)
-                if remaining
-                    .iter()
-                    .any(|left| matches!(left, Remaining::FailingScenarios { .. })) =>
-            {
-                TestStatus::FailedByItself
-            }
-            (true, false) => TestStatus::Incomplete,
-            (true, true) if first.threaded => TestStatus::Clean,
-            (true, true) => TestStatus::SingleThreaded,
-        };
-        self.conclude(status, remaining);
+        match report.stats.record {
+            Some(record) => self.conclude(first.complete(test, record), remaining),
+            None => self.leave_out(Reason::DetectionOnly),
+        }
+        if has_findings {
+            self.result.status = TestStatus::Findings;
+        }
         self.result.scenarios = report.stats.scenarios;
-        self.note_executed(first.executed);
+        self.note_executed(test, first.executed);
         let is_own = |notice: &mut Notice| {
             matches!(
                 notice,
-                Notice::Baseline(_) | Notice::Generated(_) | Notice::MinimisationCut
+                Notice::Baseline(_) | Notice::Generated(_) | Notice::Run(_) | Notice::MinimisationCut
             )
         };
         self.result.notices = report.notices.extract_if(.., is_own).filter(is_worth_noting).collect();
@@ -354,7 +366,7 @@ impl Examination {
         match first.failure.clone().filter(|_| !is_explained) {
             Some(_) if first.passes_natively => {
                 self.fail(Reason::FailsUnderControl, first.output.clone());
-                if status != TestStatus::Findings {
+                if !has_findings {
                     self.result.status = TestStatus::Incomplete;
                 }
             }
@@ -367,6 +379,20 @@ impl Examination {
         self.result.set_findings(ids);
         self.result.set_executions(executions.filter(|_| first.threaded));
     }
+}
+
+/// The ids of a hunt's findings that have one of these verdicts and are not in the baseline, one for each cause.
+fn ids(hunt: &Hunt, options: &Options, verdicts: RangeInclusive<Verdict>) -> Vec<String> {
+    let new = match &options.baseline {
+        Some(baseline) => baseline.new_entries(&hunt.report.findings),
+        None => hunt.report.findings.iter().collect(),
+    };
+    let groups = cause::grouped(new);
+    let mains = groups
+        .iter()
+        .map(|group| group.main())
+        .filter(|main| verdicts.contains(&main.verdict));
+    mains.map(|main| main.id.clone()).collect()
 }
 
 /// A crash that happens natively and under every schedule is the test's own failure, and no concurrency bug.

@@ -3,10 +3,11 @@
 //! A passing test without threads costs this run and one that looks for uses after free. A failure is checked by a run without
 //! detection and a native one, so that a test is not blamed for something that only happens under deadheat.
 
-use crate::options::{HuntError, Options, PreviousRun};
+use crate::options::{Hunt, HuntError, Options, PreviousRun};
 use crate::predict::detection::Detection;
 use crate::program::footprint::{Footprint, Footprints};
 use crate::program::known_code::try_exchanging_threads;
+use crate::session::collector::Collector;
 use crate::session::continuation::Continuation;
 use crate::session::hunt::{TEST_TIMEOUT, first_detection, is_usable, require_sites};
 use crate::suite::discovery::Executed;
@@ -14,13 +15,17 @@ use crate::suite::native::reason_of;
 use crate::suite::test_case::Test;
 use deadheat_confirm::harness::{Judgement, Printed};
 use deadheat_confirm::{Baseline, End, Host, Oracle, Outcome, Run, Stage, StageOptions};
-use deadheat_planner::Effort;
+use deadheat_planner::{Effort, Scope};
+use deadheat_report::RunRecord;
 use deadheat_report::test_result::Reason;
 use deadheat_wire::extension::Ending;
 use deadheat_wire::record::Module;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The scheduling points from which a test is long. The races of its beginning are then proven before it runs to its end.
+const LONG_TEST_STEPS: u64 = 1 << 15;
 /// Lines that are kept of a failing test's output.
 const OUTPUT_LINES: usize = 12;
 /// Characters that are kept of each of them.
@@ -70,24 +75,40 @@ pub(super) struct FirstRun {
 pub(super) struct Common<'a> {
     pub host: &'a Arc<Host>,
     pub footprints: &'a Footprints,
+    pub collector: &'a Collector,
     /// What is left of the total budget for one run.
     pub time_left: Option<Duration>,
 }
 
 impl FirstRun {
-    /// Runs a test once. Only the user's limit, the test's own timeout and the total budget stop it.
+    /// Runs a test once. Only the user's limit, the test's own timeout and the total budget stop it. `early` gets the hunt of
+    /// a long test's beginning, if that has a finding.
     pub fn of(
         test: &Test,
         options: &Options,
         common: Common<'_>,
         mut continuation: Option<Continuation>,
+        early: &mut Option<Hunt>,
     ) -> Result<FirstRun, HuntError> {
         let timeout = test.timeout.filter(|_| options.limit.is_none());
         let limits = [Some(options.limit.unwrap_or(TEST_TIMEOUT)), timeout, common.time_left];
         let limit = limits.into_iter().flatten().min().unwrap_or(TEST_TIMEOUT);
         let mut stage = Stage::new(test.program.clone(), stage_options(options, limit, common.host))?;
         try_exchanging_threads(&mut stage);
-        let detection = first_detection(&stage)?;
+        let mut detection = first_detection(&stage, Scope::Whole, Some(LONG_TEST_STEPS))?;
+        if detection.first.records.reached_bound() {
+            // Its threads may not have had their turns yet.
+            if !detection.has_flags() {
+                detection = first_detection(&stage, Scope::Beginning, None)?;
+            }
+            if detection.has_flags() && detection.first.records.reached_bound() && is_usable(&detection.first) {
+                *early = super::beginning::prove(test, options, common, detection);
+            }
+            if early.is_some() && common.collector.has_enough() {
+                return Err(HuntError::Interrupted);
+            }
+            detection = first_detection(&stage, Scope::Whole, None)?;
+        }
         require_sites(&stage, &detection.first)?;
         let mut run = detection.first.clone();
         let detection = is_usable(&run).then_some(detection);
@@ -166,6 +187,26 @@ impl FirstRun {
         }
         first.runs = stage.runs();
         Ok(first)
+    }
+
+    /// The record of a test, from that of its hunt.
+    pub fn complete(&self, test: &Test, of_runs: RunRecord) -> RunRecord {
+        let is_changed = |module: &Module| {
+            test.recorded
+                .as_ref()
+                .is_some_and(|real| real.has_changed(module.path.as_ref()))
+        };
+        RunRecord {
+            has_all_threads: test.threads.is_none_or(|wanted| self.summary.threads >= wanted)
+                && test.one_thread.is_none(),
+            // The executable is a copy if it has changed.
+            has_same_libraries: !self
+                .modules
+                .iter()
+                .filter(|module| test.program.file != Path::new(&module.path))
+                .any(is_changed),
+            ..of_runs
+        }
     }
 
     /// Whether it showed something that further runs must examine.

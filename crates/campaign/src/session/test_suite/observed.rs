@@ -1,6 +1,6 @@
 //! The races that a program showed in the real run of a test command. That run cannot be repeated, so none of them is proven.
 
-use super::examination::Examination;
+use super::examination::{Examination, ONE_SCHEDULE};
 use crate::findings::describe::Names;
 use crate::findings::identity;
 use crate::options::{Hunt, HuntError, Options};
@@ -15,13 +15,14 @@ use crate::suite::recording::ObservedRun;
 use crate::suite::test_case::Test;
 use deadheat_confirm::{Case, End, Output, ProgramError, Records, Run, RunError};
 use deadheat_model::{Evidence, Verdict};
+use deadheat_planner::Effort;
 use deadheat_report::cause::{self, Sources};
 use deadheat_report::document;
 use deadheat_report::document::Report;
 use deadheat_report::finding::Finding;
 use deadheat_report::notice::Limit;
 use deadheat_report::stats::Stats;
-use deadheat_report::test_result::{Reason, TestStatus};
+use deadheat_report::test_result::Reason;
 use deadheat_report::unproven::Unproven;
 use deadheat_report::{Notice, Remaining};
 use deadheat_wire::plan::Policy;
@@ -147,13 +148,13 @@ fn report(runs: &[ObservedRun], program: &Path, options: &Options) -> Result<Rep
     stats.suppressions.extend(&options.suppressions);
     let doubtful = findings.values().filter(|finding| finding.unproven.is_some()).count() as u32;
     let unproven = (doubtful > 0).then_some(Remaining::UnprovenRaces { count: doubtful });
-    stats.conclude(
-        unproven
-            .into_iter()
-            .chain(limits.cut_detection().then_some(Remaining::DetectionLimit))
-            .chain(limits.lost_control().then_some(Remaining::UncontrolledExec))
-            .collect(),
-    );
+    // One run with detection is all that the quick effort asks for.
+    let unsearched = (options.effort != Effort::Quick).then_some(Remaining::UnrepeatableTests { count: 1 });
+    let remaining = unproven.into_iter().chain(unsearched);
+    let remaining = remaining.chain(limits.cut_detection().then_some(Remaining::DetectionLimit));
+    stats.remaining = remaining
+        .chain(limits.lost_control().then_some(Remaining::UncontrolledExec))
+        .collect();
     let suppressed = suppressed
         .into_iter()
         .map(|(rule, findings)| Notice::Suppressed { rule, findings });
@@ -201,15 +202,9 @@ impl Examination {
         let mut hunt = Hunt::of(report(runs, &test.program.file, &options)?);
         save(&mut hunt.report.findings, &input, store)?;
         (hunt.handed_on.input, hunt.store) = (input.hash(), store.directory().map(Into::into));
-        let remaining = hunt.report.stats.remaining.clone();
-        self.conclude(
-            if remaining.is_empty() {
-                TestStatus::Clean
-            } else {
-                TestStatus::Incomplete
-            },
-            remaining,
-        );
+        // The command itself has judged these runs.
+        self.result.threaded = true;
+        self.conclude(ONE_SCHEDULE, hunt.report.stats.remaining.clone());
         let new = match &options.baseline {
             Some(baseline) => baseline.new_entries(&hunt.report.findings),
             None => hunt.report.findings.iter().collect(),
@@ -217,7 +212,7 @@ impl Examination {
         let groups = cause::grouped(new.into_iter().filter(|finding| finding.counts_as() >= Verdict::Real));
         self.result
             .set_findings(groups.iter().map(|group| group.main().id.clone()).collect());
-        (self.result.reason, self.result.threaded) = (Some(Reason::Observed), true);
+        self.result.reason = Some(Reason::Observed);
         (self.result.runs, self.result.seconds) = (runs.len() as u64, begun.elapsed().as_secs_f64());
         self.hunt = Some(hunt);
         Ok(())

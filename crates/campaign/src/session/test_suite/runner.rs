@@ -1,6 +1,6 @@
 //! Takes the tests of a suite through their first runs and then, wave by wave, through their searches.
 
-use super::examination::Examination;
+use super::examination::{Examination, ONE_SCHEDULE};
 use super::first_run::{self, Common};
 use super::queue::{self, Graph, Turn};
 use super::recorder::Recorder;
@@ -282,7 +282,7 @@ impl<'a> Runner<'a> {
                 }
             }
             Some(Recorded::SingleThreaded) => {
-                examination.conclude(TestStatus::SingleThreaded, Vec::new());
+                examination.conclude(ONE_SCHEDULE, Vec::new());
                 examination.result.runs = 1;
             }
             Some(Recorded::ScriptFailed(reason, output)) => examination.fail(reason.clone(), first_run::tail(output)),
@@ -297,6 +297,7 @@ impl<'a> Runner<'a> {
         let common = Common {
             host: &self.host,
             footprints: &self.session.footprints,
+            collector: &self.session.collector,
             time_left: self.budget().share(1).map(|left| left - reserve(left)),
         };
         if pass != Pass::Searches {

@@ -16,8 +16,6 @@ use deadheat_report::{Notice, Remaining};
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
-const UNFINISHED: Remaining = Remaining::UnfinishedTests { count: 1 };
-
 /// One report of all tests and programs in a store. Of each executable, one build counts: the one on disk if the store
 /// knows it, or else the latest. A suite's test without a result for that build keeps its earlier result.
 pub fn report(store: &Store, directory: &Path) -> Result<Report, StoreError> {
@@ -61,7 +59,7 @@ pub fn without_database(directory: &Path, error: &StoreError) -> Option<Report> 
     let tests = Some(named_tests(directory)).filter(|tests| !tests.is_empty())?;
     let mut report = report_of(tests, directory, Stats::default());
     report.notices.push(StoreNotice::Unreadable(why).into());
-    Remaining::Error.add_to(&mut report.stats.remaining);
+    report.stats.leave(Remaining::Error);
     Some(report)
 }
 
@@ -75,7 +73,7 @@ pub fn note_suite(store: &Store, report: &mut Report) -> Result<(), StoreError> 
     let count = open.count() as u32;
     if count > 0 {
         report.notices.push(StoreNotice::TestsWithoutResult(count).into());
-        Remaining::UnfinishedTests { count }.add_to(&mut report.stats.remaining);
+        report.stats.leave(Remaining::UnfinishedTests { count });
     }
     Ok(())
 }
@@ -90,18 +88,14 @@ pub fn add_notices(report: &mut Report, notices: impl IntoIterator<Item = Notice
 /// A report of these tests, without findings and notices.
 fn report_of(tests: Vec<StoredTest>, directory: &Path, mut stats: Stats) -> Report {
     let tests: Vec<TestResult> = tests.into_iter().map(|test| test.result).collect();
-    let mut remaining = Vec::new();
     for test in &tests {
         stats.runs += test.runs;
         stats.seconds += test.seconds;
-        test.remaining.iter().for_each(|reason| reason.add_to(&mut remaining));
-        if test.earlier_build && !test.remaining.contains(&UNFINISHED) {
-            UNFINISHED.add_to(&mut remaining);
-        }
     }
-    stats.conclude(remaining);
-    stats.complete &= tests.iter().any(|test| test.status != TestStatus::Skipped);
-    stats.complete &= tests.iter().all(|test| test.reason != Some(Reason::VerdictNotStored));
+    stats.conclude_tests(&tests);
+    if tests.iter().all(|test| test.status == TestStatus::Skipped) {
+        stats.complete = Default::default();
+    }
     Report {
         version: document::VERSION,
         program: document::Program {

@@ -34,6 +34,8 @@ pub(super) struct Total {
     /// By the launched test that they belong to, if any, and their position.
     tests: BTreeMap<(u32, usize), TestResult>,
     stored_tests: Vec<StoredTest>,
+    /// For each name of a test, the launched tests that use it.
+    launches: HashMap<String, Vec<u32>>,
     stats: Stats,
     own_notices: Vec<Notice>,
     /// The shards' notices by their text: the position of the first, and the shards that have it.
@@ -56,10 +58,8 @@ impl Total {
             without_run: Vec::new(),
             tests: BTreeMap::new(),
             stored_tests: Vec::new(),
-            stats: Stats {
-                complete: true,
-                ..Stats::default()
-            },
+            launches: HashMap::new(),
+            stats: Stats::default(),
             own_notices: notices.into_iter().map(Notice::from).chain(warnings).collect(),
             notices: HashMap::new(),
             conditional: BTreeSet::new(),
@@ -76,6 +76,9 @@ impl Total {
                 return Ok(false);
             }
         };
+        if self.job.is_launched() {
+            self.number_equal_names(attempt.header.shard.index, &mut body);
+        }
         let findings = std::mem::take(&mut body.report.to_mut().findings);
         for (rank, mut finding) in findings.into_iter().enumerate() {
             if self.job.work == Work::Files {
@@ -111,6 +114,23 @@ impl Total {
             self.count(attempt, body);
         }
         Ok(true)
+    }
+
+    /// Launched tests know nothing of each other, so two may have one name. The second becomes `NAME #2`.
+    fn number_equal_names(&mut self, launch: u32, body: &mut Body<'_>) {
+        let report = body.report.to_mut();
+        let stored = body.tests.iter_mut().map(|test| &mut test.result);
+        let of_tests = report.tests.iter_mut().chain(stored).map(|test| &mut test.name);
+        for name in of_tests.chain(report.findings.iter_mut().flat_map(|finding| &mut finding.tests)) {
+            let launches = self.launches.entry(name.clone()).or_default();
+            // The attempts of one launch follow each other.
+            if launches.last() != Some(&launch) {
+                launches.push(launch);
+            }
+            if launches.len() > 1 {
+                *name = format!("{name} #{}", launches.len());
+            }
+        }
     }
 
     /// Takes the tests, figures and notices of a shard's best attempt.
@@ -198,7 +218,7 @@ impl Total {
             _ => Some(Trouble::ShardsWithoutResult(lacking)),
         };
         if trouble.is_some() && report.stats.remaining.is_empty() {
-            report.stats.conclude(vec![Remaining::Error]);
+            report.stats.leave(Remaining::Error);
         }
         let positions: HashMap<&str, usize> = report.tests.iter().map(|test| &*test.name).zip(0..).collect();
         self.stored_tests.sort_by_key(|test| positions.get(&*test.result.name));

@@ -64,6 +64,7 @@ fn command(listed: &ctest::Test, directory: &Path, configuration: Option<&str>) 
             pass_output: patterns("PASS_REGULAR_EXPRESSION"),
             fail_output: patterns("FAIL_REGULAR_EXPRESSION"),
             tap: None,
+            ..Harness::default()
         },
         serial: is_set("RUN_SERIAL"),
         locks: texts("RESOURCE_LOCK"),

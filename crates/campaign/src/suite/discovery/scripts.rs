@@ -4,8 +4,8 @@ use super::{Discovery, Origin};
 use crate::suite::native;
 use crate::suite::recording::{Context, Recorded, Recording};
 use crate::suite::test_case::Test;
+use deadheat_confirm::harness::{PREMATURE_EXIT_FILE, Rejection};
 use deadheat_confirm::{End, Harness, Program};
-use deadheat_report::Notice;
 use deadheat_report::test_result::Reason;
 use std::collections::BTreeSet;
 use std::io;
@@ -54,13 +54,19 @@ impl Discovery {
         let end = recording.run(&command.program, command.streams, must_stop)?;
         let mut whole = Test::new(&command.name, command.program);
         whole.expected.skip_status = command.is_launched.then_some(77);
-        let failure = native::failure(&whole, end, "", "");
+        let mut variables = whole.program.environment.iter();
+        let left = variables.find(|(name, file)| name == PREMATURE_EXIT_FILE && Path::new(file).exists());
+        let premature = left.map(|_| native::reason_of(&Rejection::PrematureExit));
+        let failure = native::failure(&whole, end, "", "").or(premature);
+        let outputs = ["/proc/self/fd/1", "/proc/self/fd/2"].map(|path| Path::new(path).metadata().ok());
         let context = Context {
             directory: &whole.program.directory,
             has_passed: failure.is_none(),
             programs: &store.join(PROGRAMS),
+            outputs: &Vec::from_iter(outputs.iter().flatten().map(|file| (file.dev(), file.ino()))),
+            rules: (!command.is_launched).then_some(&whole.expected),
         };
-        let tests = recording.started(context)?.tests;
+        let tests = recording.started(context)?;
         let has_tests = !tests.is_empty();
         match command.is_launched {
             true => self.add_of_script(&whole, tests),
@@ -84,7 +90,7 @@ impl Discovery {
     /// Replaces each selected script by the programs that it starts. Their fixtures are set up for that, and cleaned up again.
     pub fn add_scripts(&mut self, scripts: &Scripts<'_>) -> io::Result<()> {
         let listed = std::mem::take(&mut self.found.tests);
-        let (mut applied, mut judging) = (BTreeSet::new(), Vec::new());
+        let mut applied = BTreeSet::new();
         let mut result = Ok(());
         for test in &listed {
             let is_wanted = test.script.is_some() && !test.relations.is_fixture() && (scripts.is_selected)(test);
@@ -94,9 +100,7 @@ impl Discovery {
                 self.found.tests.push(hosted(test, host));
             } else {
                 apply_prerequisites(test, &listed, &mut applied, scripts.must_stop);
-                result = self
-                    .add_script(test, scripts)
-                    .map(|judges| judging.extend(judges.then(|| test.name.clone())));
+                result = self.add_script(test, scripts);
             }
         }
         let set_up: BTreeSet<&String> = applied
@@ -109,14 +113,10 @@ impl Discovery {
         {
             apply(cleanup, &|| false);
         }
-        self.found
-            .notices
-            .extend((!judging.is_empty()).then_some(Notice::ScriptsJudgeOutput(judging)));
         result
     }
 
-    /// Returns whether the script may judge the output of a program.
-    fn add_script(&mut self, script: &Test, scripts: &Scripts<'_>) -> io::Result<bool> {
+    fn add_script(&mut self, script: &Test, scripts: &Scripts<'_>) -> io::Result<()> {
         let (recording, stdout, stderr) = (Recording::new()?, tempfile::tempfile()?, tempfile::tempfile()?);
         let own_output = stdout.metadata().map(|file| (file.dev(), file.ino()))?;
         let streams = [Stdio::null(), stdout.try_clone()?.into(), stderr.try_clone()?.into()];
@@ -125,7 +125,7 @@ impl Discovery {
         let end = recording.run(&script.program, streams, &must_stop);
         let Some(end) = end.ok().filter(|_| !(scripts.must_stop)()) else {
             self.found.tests.push(script.clone());
-            return Ok(false);
+            return Ok(());
         };
         let (stdout, stderr) = (native::read(stdout)?, native::read(stderr)?);
         let failure = native::failure(script, end, &stdout, &stderr);
@@ -133,12 +133,14 @@ impl Discovery {
             directory: &script.program.directory,
             has_passed: failure.is_none(),
             programs: &scripts.store.join(PROGRAMS),
+            outputs: &[own_output],
+            rules: Some(&script.expected),
         })?;
-        if started.tests.is_empty() {
+        if started.is_empty() {
             self.found.tests.push(script.clone());
-            return Ok(false);
+            return Ok(());
         }
-        self.add_of_script(script, started.tests);
+        self.add_of_script(script, started);
         // Other tests may need its effect.
         if failure.is_some() || script.relations.key.is_some() {
             self.found.tests.push(Test {
@@ -148,7 +150,7 @@ impl Discovery {
                 ..script.clone()
             });
         }
-        Ok(script.expected.can_reject() || started.outputs.iter().any(|output| *output != own_output))
+        Ok(())
     }
 
     /// The only program of a script takes the script's name.

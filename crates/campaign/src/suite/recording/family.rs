@@ -7,11 +7,14 @@ use super::{Context, ObservedRun, Recorded, Recording};
 use crate::program::input::hash_file;
 use crate::suite::test_case::{Test, file_name};
 use crate::suite::test_framework::Framework;
+use deadheat_confirm::harness::PREMATURE_EXIT_FILE;
+use deadheat_confirm::{Harness, Outcome};
 use deadheat_report::test_result::{Reason, Unrepeatable};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fs;
 use std::io;
-use std::os::unix::fs::PermissionsExt;
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -65,7 +68,9 @@ impl Family<'_> {
             .flat_map(|member| &member.connected)
             .copied()
             .collect();
-        let serves = bound.difference(&connected).next().is_some() && Framework::of(file).is_none();
+        // One that only listens, and then ends by itself, needs no client.
+        let had_client = self.any(|member| member.has_accepted) || self.members[0].status.is_none();
+        let serves = had_client && bound.difference(&connected).next().is_some() && Framework::of(file).is_none();
         serves
             || connected.difference(&bound).any(|address| served.contains(address))
             || self.any(|member| member.names_pipe)
@@ -93,6 +98,25 @@ fn executable(recording: &Recording, invocation: &Invocation, file: PathBuf, pro
     Ok(kept)
 }
 
+/// How the runs of a program are judged. Its output `matters` if it has threads, and no test framework sets its exit status.
+fn rules(root: &Invocation, matters: bool, context: Context<'_>) -> Harness {
+    let is_redirected = root
+        .command
+        .stdout
+        .is_some_and(|output| !context.outputs.contains(&output));
+    let is_output_read = matters && (is_redirected || context.rules.is_some_and(Harness::can_reject));
+    Harness {
+        skip_status: root.status.filter(|status| *status == SKIPPED),
+        pass_status: root
+            .status
+            .filter(|status| context.has_passed && ![0, SKIPPED].contains(status)),
+        is_output_read,
+        may_print_tap: is_output_read || matters && context.rules.is_none(),
+        notices_premature_exit: root.variables().any(|(name, _)| name == PREMATURE_EXIT_FILE),
+        ..Harness::default()
+    }
+}
+
 /// What distinguishes tests that have the same name.
 type Identity = (Variables, String);
 
@@ -103,6 +127,11 @@ pub(super) fn tests(
     context: Context<'_>,
 ) -> io::Result<Vec<Test>> {
     let names = Names::new(context.directory);
+    // All pipes have one device.
+    let pipes = fs::File::from(OwnedFd::from(io::pipe()?.0))
+        .metadata()
+        .ok()
+        .map(|pipe| pipe.dev());
     let served = invocations
         .iter()
         .flat_map(|invocation| &invocation.bound)
@@ -128,7 +157,7 @@ pub(super) fn tests(
                 observed.entry(kept).or_default().push(member);
             }
         }
-        let mut inputs = None;
+        let (mut inputs, mut hidden) = (None, None);
         match obstacle {
             _ if !is_threaded && (family.is_driver || obstacle.is_some()) => {
                 test.recorded = Some(Recorded::SingleThreaded)
@@ -141,19 +170,43 @@ pub(super) fn tests(
                 inputs = Some(snapshot.key(&names));
                 test.recorded = Some(Recorded::Repeatable(snapshot.into()));
                 test.obstacle = (!test.program.file.exists()).then_some(Reason::NotBuilt);
-                test.expected.skip_status = root.status.filter(|status| *status == SKIPPED);
-                test.expected.pass_status = root
-                    .status
-                    .filter(|status| context.has_passed && ![0, SKIPPED].contains(status));
+                test.expected = rules(
+                    root,
+                    is_threaded && Framework::of(&test.program.file).is_none(),
+                    context,
+                );
+                // A pipe hides the exit status, so the command has not accepted it.
+                if is_threaded
+                    && root
+                        .command
+                        .stdout
+                        .is_some_and(|output| Some(output.0) == pipes && !context.outputs.contains(&output))
+                {
+                    hidden = test.expected.pass_status.take();
+                }
             }
         }
         let arguments: Vec<String> = test.program.args.iter().map(|word| names.plain(word)).collect();
-        let build = (test.program.file != original).then(|| test.program.file.parent().and_then(Path::file_name));
+        // The path may be folded, so only the contents tell two builds apart.
+        let (build, rules) = (hash_file(&test.program.file).ok(), &test.expected);
         let rest = format!(
             "{:?}",
-            (names.plain(original.as_ref()), arguments, inputs, &test.obstacle, build)
+            (
+                names.plain(original.as_ref()),
+                arguments,
+                inputs,
+                &test.obstacle,
+                rules,
+                build
+            )
         );
         let identity = (names.variables(&test.program), rest);
+        if let Some(harm) = hidden.and_then(|status| Outcome::Exit(status).as_harm()) {
+            let mut real = Test::new("", test.program.clone());
+            real.recorded = Some(Recorded::ScriptFailed(Reason::Fails(harm), String::new()));
+            let name = format!("{} (real run)", names.of(&test.program));
+            by_name.entry(name).or_default().insert(identity.clone(), real);
+        }
         by_name
             .entry(names.of(&test.program))
             .or_default()

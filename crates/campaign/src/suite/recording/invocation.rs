@@ -1,5 +1,6 @@
 //! What one program has recorded about its start ([`deadheat_wire::invocation`]).
 
+use deadheat_confirm::harness::PREMATURE_EXIT_FILE;
 use deadheat_confirm::{Chosen, Program, Records};
 use deadheat_wire::invocation::{self as layout, Command, marker};
 use std::collections::BTreeSet;
@@ -13,7 +14,7 @@ use std::path::{Path, PathBuf};
 pub(super) const HARNESS_FILES: [&str; 4] = [
     "XML_OUTPUT_FILE",
     "GTEST_OUTPUT",
-    "TEST_PREMATURE_EXIT_FILE",
+    PREMATURE_EXIT_FILE,
     "TEST_SHARD_STATUS_FILE",
 ];
 
@@ -33,6 +34,7 @@ pub(super) struct Invocation {
     pub is_observed: bool,
     pub is_stdin_unread: bool,
     pub names_pipe: bool,
+    pub has_accepted: bool,
     pub is_lost: bool,
 }
 
@@ -65,6 +67,7 @@ impl Invocation {
             own.status = own.status.or(exit.map(|exit| i32::from(exit as u8)));
             own.has_unobserved_threads |= name == marker::THREADS;
             own.is_stdin_unread |= name == marker::STDIN_UNREAD;
+            own.has_accepted |= name == marker::ACCEPTED;
             own.names_pipe |= name == marker::PIPE;
             own.is_lost |= name == marker::LOST;
             own.is_observed |= name == layout::RECORD;

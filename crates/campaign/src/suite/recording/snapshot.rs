@@ -40,11 +40,16 @@ pub struct Snapshot {
     paths: BTreeMap<PathBuf, Found>,
     /// The exit status of the real run. Without one, the command has killed it, and a repetition may never end.
     pub status: Option<i32>,
+    /// When the real run began, in nanoseconds since the epoch.
+    started: u64,
+}
+
+fn changed(file: &Metadata) -> u64 {
+    file.ctime() as u64 * 1_000_000_000 + file.ctime_nsec() as u64
 }
 
 pub(super) fn version(file: &Metadata) -> u64 {
-    let changed = file.ctime() as u64 * 1_000_000_000 + file.ctime_nsec() as u64;
-    layout::version(file.dev(), file.ino(), file.size(), changed)
+    layout::version(file.dev(), file.ino(), file.size(), changed(file))
 }
 
 impl Found {
@@ -129,7 +134,14 @@ impl Snapshot {
             stdin,
             paths,
             status: root.status,
+            started: root.command.started,
         })
+    }
+
+    /// Whether a file, or the link that names it, has changed since the real run began.
+    pub(super) fn has_changed(&self, file: &Path) -> bool {
+        let is_old = |file: io::Result<Metadata>| file.is_ok_and(|file| changed(&file) <= self.started);
+        !is_old(file.metadata()) || !is_old(file.symlink_metadata())
     }
 
     /// Why it cannot be restored, if it cannot.

@@ -76,6 +76,17 @@ impl Tap {
     }
 }
 
+/// The first line of an output that every TAP harness takes for a failure, if the output has a plan.
+pub(super) fn failed_point(printed: Printed<'_>) -> Option<String> {
+    let output = String::from_utf8_lossy(printed.stdout);
+    output
+        .lines()
+        .find_map(|line| line.strip_prefix("1..").and_then(leading_number))?;
+    let has_failed =
+        |line: &&str| line.starts_with("not ok") && TestPoint::of(line).is_some_and(|point| point.has_failed);
+    output.lines().find(has_failed).map(String::from)
+}
+
 /// A line that starts with `ok` or `not ok`.
 struct TestPoint {
     number: Option<usize>,

@@ -6,7 +6,7 @@ use crate::cli::refusal::Refusal;
 use clap::Args;
 use deadheat_campaign::confirm::{End, Program};
 use deadheat_campaign::input::shell_word;
-use deadheat_campaign::report::{Notice, exit};
+use deadheat_campaign::report::{Notice, Remaining, Trouble, exit};
 use deadheat_campaign::shard::job::Part;
 use deadheat_campaign::shard::record;
 use deadheat_campaign::store::{self, StoreError};
@@ -147,7 +147,7 @@ impl Launch {
         let mut found = discovery.finish();
         found.notices.extend(notices);
         let mut suite = given.suite(name, store.clone(), found, &prepared);
-        // One test that is skipped or not instrumented is no error of the harness's suite.
+        // One test that is skipped is no error of the harness's suite.
         suite.is_part = true;
         let selected = suite
             .tests
@@ -161,6 +161,10 @@ impl Launch {
         }
         let mut hunt = Session::start(&prepared.options).run_tests(suite, &|_| {})?;
         record::save(&store, &part, &hunt).map_err(HuntError::from)?;
+        let is_uninstrumented = |left: &Remaining| matches!(left, Remaining::UninstrumentedTests { .. });
+        if hunt.report.stats.runs == 0 && hunt.report.stats.remaining.iter().any(is_uninstrumented) {
+            hunt.trouble.get_or_insert(Trouble::NoInstrumentedTest);
+        }
         output::count_timing(&mut hunt.report, &given.output);
         let junit = variable("XML_OUTPUT_FILE").map(PathBuf::from);
         let status = output::launched(&hunt, &given.output, given.completeness, junit.as_deref());

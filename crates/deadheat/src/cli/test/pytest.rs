@@ -13,6 +13,17 @@ const SKIPPED: i32 = 77;
 /// pytest's exit status if it has collected no test.
 const NO_TESTS: i32 = 5;
 
+/// A test as `deadheat_pytest.py` lists it.
+#[derive(serde::Deserialize)]
+struct Node {
+    id: String,
+    markers: Vec<String>,
+    /// The threads that its body runs in.
+    threads: usize,
+    /// Why that is one, although `--threads` asks for more.
+    one_thread: Option<String>,
+}
+
 /// The command that collects the tests. Without `interpreter`, that is the first of `python` and `python3` on `PATH`.
 pub fn command(interpreter: Option<&OsStr>, threads: u32, arguments: &[OsString]) -> Result<Program, Refusal> {
     let usual = if Program::find("python".as_ref(), Vec::new()).is_ok() {
@@ -50,13 +61,19 @@ pub fn discover(command: &Program, discovery: &mut Discovery) -> Result<(), Refu
         let printed = [output.stdout, output.stderr].concat();
         return Err(failed(&format!("\n{}", String::from_utf8_lossy(&printed).trim())));
     }
-    let nodes: Vec<(String, Vec<String>)> =
-        serde_json::from_reader(std::io::BufReader::new(&list)).map_err(|error| failed(&error))?;
-    for (node, markers) in nodes {
+    let nodes: Vec<Node> = serde_json::from_reader(std::io::BufReader::new(&list)).map_err(|error| failed(&error))?;
+    for Node {
+        id: node,
+        markers,
+        threads,
+        one_thread,
+    } in nodes
+    {
         let mut test = Test::new(&node, command.clone());
         test.program.args.push(format!("{PYTEST_OPTION}{node}").into());
         test.group = node.split("::").next().unwrap_or_default().into();
         (test.labels, test.expected.skip_status) = (markers, Some(SKIPPED));
+        (test.threads, test.one_thread) = (Some(threads).filter(|threads| *threads > 1), one_thread);
         discovery.add_test(test);
     }
     Ok(())

@@ -408,6 +408,7 @@ impl Scheduler {
             return self.list(wants);
         }
         if deadline == timers::signal_deadline() || deadline == timers::descriptor_deadline() {
+            self.before_alarm(deadline);
             clock::advance_to(deadline);
             descriptors::poll(0);
             signals::collect();

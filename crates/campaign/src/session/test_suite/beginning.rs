@@ -1,0 +1,43 @@
+//! Proves the races at the beginning of a long test, before its first run is made to the end.
+
+use super::first_run::Common;
+use crate::options::{Hunt, Options};
+use crate::predict::detection::Detection;
+use crate::search::edge_codes::EdgeCodes;
+use crate::session::hunt::{Given, InSuite, hunt_one};
+use crate::suite::test_case::Test;
+use deadheat_model::Verdict;
+use deadheat_planner::{Coverage, Effort};
+use std::time::{Duration, Instant};
+
+/// A hunt that only proves what the `probe` has shown, if it has a finding. That is announced and stored at once.
+pub(super) fn prove(test: &Test, options: &Options, common: Common<'_>, probe: Detection) -> Option<Hunt> {
+    // A test's budget does not limit its proofs.
+    let options = Options {
+        effort: Effort::Normal,
+        budget: Some(Duration::ZERO),
+        runs: None,
+        requires_exhaustive: false,
+        measures_concurrency: false,
+        ..options.clone()
+    };
+    let (coverage, codes) = (Coverage::default(), EdgeCodes::default());
+    let given = Given {
+        journal: Default::default(),
+        footprints: common.footprints,
+        suite: Some(InSuite {
+            host: common.host.clone(),
+            first: Some(probe),
+            deadline: common.time_left.map(|left| Instant::now() + left),
+            coverage: &coverage,
+            codes: &codes,
+            earlier_functions: Default::default(),
+            known_races: Default::default(),
+        }),
+    };
+    // The whole first run meets the same error, and reports it.
+    let (mut hunt, _) = hunt_one(test.program.clone(), &options, common.collector, given).ok()?;
+    common.collector.known(&hunt.report.findings);
+    (hunt.report.notices, hunt.trouble, hunt.handed_on.sites) = Default::default();
+    (hunt.report.count(Verdict::Real) > 0).then_some(hunt)
+}

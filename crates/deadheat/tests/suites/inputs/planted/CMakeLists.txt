@@ -1,0 +1,11 @@
+# The programs are built beside this file, so that one configuration serves every bug.
+cmake_minimum_required(VERSION 3.16)
+project(planted NONE)
+enable_testing()
+foreach(n 1 2 3)
+  add_test(NAME direct${n} COMMAND ${CMAKE_SOURCE_DIR}/t ${n})
+  set_tests_properties(direct${n} PROPERTIES FAIL_REGULAR_EXPRESSION "total 1")
+  add_test(NAME script${n} COMMAND sh -c "timeout 20 ${CMAKE_SOURCE_DIR}/t ${n} > ${n}.log && grep -q 'total 2' ${n}.log")
+endforeach()
+add_test(NAME framework COMMAND ${CMAKE_SOURCE_DIR}/cases)
+set_tests_properties(framework PROPERTIES FAIL_REGULAR_EXPRESSION "total 1")

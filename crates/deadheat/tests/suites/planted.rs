@@ -1,0 +1,151 @@
+//! Each kind of bug, in the first, a middle and the last test of each kind of harness, with and without a cache.
+
+use super::project::{BUDGET, Project, Report};
+use serde_json::Value;
+
+/// The bugs of `planted.c`.
+const BUGS: [&str; 4] = ["RACE", "LOST_UPDATE", "DEADLOCK", "OUTPUT"];
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Harness {
+    /// A command that compares each output with the expected one.
+    Command,
+    /// A command that reads TAP through a pipe, which hides the exit status.
+    Pipe,
+    /// `deadheat launch`, as Automake's TAP driver starts it, and a merge.
+    Launch,
+    CTest,
+    CTestScript,
+    GoogleTest,
+    Meson,
+}
+
+const HARNESSES: [Harness; 7] = {
+    use Harness::*;
+    [Command, Pipe, Launch, CTest, CTestScript, GoogleTest, Meson]
+};
+
+fn build(project: &Project, harness: Harness, bug: &str, at: usize) {
+    let link = match harness {
+        Harness::GoogleTest => {
+            "{ test -e cases.o || $CXX -c cases.cpp; } && $CXX -pthread cases.o planted.o -lgtest_main -lgtest -o cases"
+        }
+        _ => "$CC -g -pthread main.c planted.o -o t",
+    };
+    let script = format!("$CC -g -O1 -c -DBUG={bug} -DAT={at} planted.c && {link}");
+    project.must("sh", &["-c", &script]);
+}
+
+fn run(project: &Project, harness: Harness) -> Report {
+    let each = |check: &str| project.test(&[BUDGET, "--command", &format!("for n in 1 2 3; do {check}; done")]);
+    match harness {
+        Harness::Command => each("timeout 20 ./t $n > $n.log; grep -q 'total 2' $n.log || true"),
+        Harness::Pipe => each("TAP=1 timeout 20 ./t $n | cat"),
+        Harness::Launch => {
+            for number in ["1", "2", "3"] {
+                let mut launch = project.0.tool(&["launch", BUDGET, "timeout", "20", "./t", number]);
+                launch.env("TAP", "1").output().unwrap();
+            }
+            project.json("merge", &[".deadheat/launched", "--store=merged"])
+        }
+        Harness::CTest => project.test(&["build", BUDGET, "--filter=^direct"]),
+        Harness::CTestScript => project.test(&["build", BUDGET, "--filter=^script"]),
+        Harness::GoogleTest => project.test(&["build", BUDGET, "--filter=^Planted"]),
+        Harness::Meson => project.test(&["build", BUDGET]),
+    }
+}
+
+fn check(project: &Project, harness: Harness, bug: &str, at: usize, has_cache: bool) {
+    let clean = |report: &Report| report.tests().filter(|test| test["status"] == "clean").count();
+    project.must("rm", &["-rf", ".deadheat", "build/.deadheat", "merged"]);
+    if has_cache {
+        build(project, harness, "NONE", at);
+        let report = run(project, harness);
+        assert_eq!(
+            (clean(&report), report.is_complete()),
+            (3, true),
+            "{harness:?}: {report:#?}"
+        );
+    }
+    build(project, harness, bug, at);
+    let report = run(project, harness);
+    let is_buggy = |test: &&Value| test["name"].as_str().unwrap().ends_with(&at.to_string());
+    let test = report.tests().find(is_buggy);
+    let context = format!("{bug} in test {at} of {harness:?}: {report:#?}");
+    let test = test.expect(&context);
+    // Nothing tells deadheat which output these scripts accept.
+    if bug == "OUTPUT" && matches!(harness, Harness::Command | Harness::CTestScript) {
+        assert_eq!(test["remaining"][0]["reason"], "unchecked-output", "{context}");
+        assert!(
+            test["notices"].to_string().contains("`total 1` instead of `total 2`"),
+            "{context}"
+        );
+    } else {
+        assert_eq!((report.status, &test["status"]), (1, &"findings".into()), "{context}");
+    }
+    assert_eq!(clean(&report), 2, "{context}");
+}
+
+/// Checks those of the 24 combinations of each harness that `is_chosen` names by their numbers.
+fn check_all(is_chosen: impl Fn(usize, usize) -> bool) {
+    for (number, harness) in HARNESSES.into_iter().enumerate() {
+        let project = Project::copy("planted", "planted");
+        build(&project, harness, "NONE", 0);
+        match harness {
+            Harness::CTest | Harness::CTestScript | Harness::GoogleTest => {
+                project.must("cmake", &["-G", "Ninja", "-B", "build"])
+            }
+            Harness::Meson => project.must("meson", &["setup", "build"]),
+            _ => {}
+        }
+        for combination in (0..24).filter(|combination| is_chosen(number, *combination)) {
+            check(
+                &project,
+                harness,
+                BUGS[combination % 4],
+                combination % 3 + 1,
+                combination >= 12,
+            );
+        }
+    }
+}
+
+/// Each harness gets the bug in its output, and one more that `PROPTEST_RNG_SEED` chooses.
+#[test]
+fn no_harness_calls_a_planted_bug_clean() {
+    let seed: usize = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
+    check_all(|harness, combination| combination == harness % 3 * 4 + 3 || combination == (seed + harness * 7) % 24);
+}
+
+#[test]
+#[ignore = "168 combinations"]
+fn no_harness_calls_any_planted_bug_clean() {
+    check_all(|_, _| true);
+}
+
+#[test]
+fn a_launched_shard_hunts_its_own_cases() {
+    let project = Project::copy("planted", "planted-shards");
+    build(&project, Harness::GoogleTest, "LOST_UPDATE", 2);
+    let shard = |index: &str, count: &str| {
+        let mut launch = project
+            .0
+            .tool(&["launch", BUDGET, "--format=json", "-o", "report.json", "./cases"]);
+        launch
+            .envs([("GTEST_SHARD_INDEX", index), ("GTEST_TOTAL_SHARDS", count)])
+            .output()
+            .unwrap();
+        let report: Value = serde_json::from_slice(&std::fs::read(project.0.join("report.json")).unwrap()).unwrap();
+        let result = |test: &Value| {
+            format!(
+                "{} {}",
+                test["name"].as_str().unwrap(),
+                test["status"].as_str().unwrap()
+            )
+        };
+        Vec::from_iter(report["tests"].as_array().unwrap().iter().map(result))
+    };
+    assert_eq!(shard("0", "2"), ["Planted.Test1 clean", "Planted.Test3 clean"]);
+    assert_eq!(shard("1", "2")[0], "Planted.Test2 findings");
+    assert_eq!(shard("3", "4"), ["cases skipped"]);
+}

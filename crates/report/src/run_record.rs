@@ -1,0 +1,126 @@
+//! The evidence that "complete" and "clean" rest on.
+//!
+//! Other crates cannot make a [`Complete`] that is true, or a passing [`TestStatus`](crate::test_result::TestStatus), except
+//! from a [`RunRecord`]. So code that forgets to supply one gets an incomplete result.
+
+use crate::completeness::Remaining;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// What the runs of one program with one input have established. It has no default, so each fact must be stated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RunRecord {
+    /// A run that was checked for races came to its end.
+    pub has_ended: bool,
+    /// Some run passed, as the test's harness judges it.
+    pub has_passed: bool,
+    /// The runs had at least the threads that the user asked for.
+    pub has_all_threads: bool,
+    /// The runs loaded the libraries that the test had when its command ran it.
+    pub has_same_libraries: bool,
+    /// Whatever judges the test's output would have accepted that of every passing run.
+    pub has_checked_output: bool,
+}
+
+impl RunRecord {
+    /// Adds what this record lacks for a complete result.
+    pub(crate) fn add_gaps(self, remaining: &mut Vec<Remaining>) {
+        // Another reason, such as an interrupt, says why no run has ended.
+        let is_explained = !self.has_ended && !remaining.is_empty();
+        let gaps = [
+            (self.has_ended || is_explained, Remaining::StoppedRuns { count: 1 }),
+            (self.has_passed || !self.has_ended, Remaining::NoPassingRun),
+            (self.has_all_threads, Remaining::TooFewThreads { count: 1 }),
+            (self.has_same_libraries, Remaining::ChangedLibraries { count: 1 }),
+            (self.has_checked_output, Remaining::UncheckedOutput { count: 1 }),
+        ];
+        for (is_established, gap) in gaps {
+            if !is_established && !remaining.contains(&gap) {
+                remaining.push(gap);
+            }
+        }
+    }
+}
+
+/// Whether a hunt, or a sum of hunts, is complete. JSON has it as a Boolean.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Complete(Option<bool>);
+
+impl Complete {
+    pub(crate) fn new(is_complete: bool) -> Complete {
+        Complete(Some(is_complete))
+    }
+
+    /// Whether it is. Without any verdict, it is not.
+    pub fn get(self) -> bool {
+        self.0 == Some(true)
+    }
+
+    /// Whether nothing has given a verdict yet.
+    pub(crate) fn is_open(self) -> bool {
+        self.0.is_none()
+    }
+
+    /// The verdict of two parts together.
+    pub(crate) fn and(self, other: Complete) -> Complete {
+        Complete(self.0.into_iter().chain(other.0).min())
+    }
+}
+
+impl PartialEq for Complete {
+    fn eq(&self, other: &Complete) -> bool {
+        self.get() == other.get()
+    }
+}
+
+impl Serialize for Complete {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bool(self.get())
+    }
+}
+
+impl<'de> Deserialize<'de> for Complete {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Complete, D::Error> {
+        bool::deserialize(deserializer).map(Complete::new)
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::stats::Stats;
+
+    pub(crate) const PASSED: RunRecord = RunRecord {
+        has_ended: true,
+        has_passed: true,
+        has_all_threads: true,
+        has_same_libraries: true,
+        has_checked_output: true,
+    };
+
+    #[test]
+    fn each_missing_fact_makes_a_hunt_incomplete_with_a_reason() {
+        for lacking in 0..32 {
+            let has = |bit: u32| lacking >> bit & 1 == 0;
+            let record = RunRecord {
+                has_ended: has(0),
+                has_passed: has(1),
+                has_all_threads: has(2),
+                has_same_libraries: has(3),
+                has_checked_output: has(4),
+            };
+            let mut stats = Stats::default();
+            stats.conclude(record, Vec::new());
+            assert_eq!(
+                (stats.complete.get(), stats.remaining.is_empty()),
+                (lacking == 0, lacking == 0)
+            );
+        }
+    }
+
+    #[test]
+    fn a_sum_of_nothing_is_not_complete() {
+        let mut sum = Stats::default();
+        sum.take_in(Stats::default());
+        assert!(!sum.complete.get());
+    }
+}
