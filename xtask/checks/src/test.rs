@@ -29,6 +29,11 @@ const OLDEST_CLANG_CASES: [&str; 3] = [
 
 /// Parts of the names of the tests that `--quick` runs.
 const QUICK_TESTS: [&str; 3] = [" unit ", " released_layouts ", " compatibility::"];
+/// It leaves out these compatibility tests, which build cargo projects and would take a quarter of its time.
+const CARGO_TESTS: [&str; 2] = [
+    "::cargo_deadheat_runs_with_every_option",
+    "::a_released_copy_of_the_crate_works",
+];
 
 #[derive(Default)]
 struct Options {
@@ -86,7 +91,8 @@ pub fn run(arguments: &[String]) -> Outcome {
         if options.is_quick {
             build::place(&layout::target().join("debug/deadheat"), &tool)?;
             add_cases()?;
-            tests.retain(|test| QUICK_TESTS.iter().any(|part| test.name.contains(part)));
+            let is_among = |test: &Task<'_>, parts: &[&str]| parts.iter().any(|part| test.name.contains(part));
+            tests.retain(|test| is_among(test, &QUICK_TESTS) && !is_among(test, &CARGO_TESTS));
         } else {
             tests.push(doc_tests());
         }

@@ -104,7 +104,8 @@ impl Work<'_> {
         );
         let mut failures = self.new_failures();
         failures.retain(|failure| {
-            !(is_explained && failure.is_candidate) && !ends.iter().any(|end| end.same_cause(&failure.end))
+            let is_reported = ends.iter().any(|end| end.same_cause(&failure.end));
+            !(is_reported || is_explained && failure.is_candidate)
         });
         let oddity = if is_explained {
             Oddity::FurtherFailure
