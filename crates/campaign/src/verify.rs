@@ -268,14 +268,13 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
     let old: Vec<&str> = stale.map(|entry| entry.fingerprint.as_str()).collect();
     record(&verified, &old)?;
 
-    let mut aims = Vec::new();
     let time_left = || options.budget.map(|budget| budget.saturating_sub(begun.elapsed()));
-    let own = own_runs(target, &program, &options, &mut aims)?;
+    let own = own_runs(target, &program, &options)?;
     let whole = Options {
         budget: time_left(),
         ..options.clone()
     };
-    let mut result = match (round(target, &program, &whole, &mut aims), own) {
+    let mut result = match (round(target, &program, &whole), own) {
         (Ok(mut result), Some(own)) => {
             result.stats.runs += own.stats.runs;
             result.notices.extend(
@@ -310,7 +309,7 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
             budget: left,
             ..options.clone()
         };
-        let next = round(target, &program, &options, &mut aims)?;
+        let next = round(target, &program, &options)?;
         let runs = result.stats.runs + next.stats.runs;
         if next.answer != Answer::NotReproduced || next.hidden_by.is_some() {
             result = next;
@@ -318,18 +317,13 @@ pub fn verify(target: &Target, file: Option<&Path>, options: &Options) -> Result
         result.stats.runs = runs;
     }
     verified.fixed_after = (result.complete && result.answer == Answer::NotReproduced).then_some(result.stats.runs);
-    record(&verified, &aims.iter().map(String::as_str).collect::<Vec<_>>())?;
+    record(&verified, &[])?;
     Ok(result)
 }
 
 /// Makes the finding's own runs. The answer is unknown unless all are finished. None for a finding of a generated test,
 /// whose scenario is the first of the hunt.
-fn own_runs(
-    target: &Target,
-    program: &Program,
-    options: &Options,
-    aims: &mut Vec<String>,
-) -> Result<Option<Verification>, VerifyError> {
+fn own_runs(target: &Target, program: &Program, options: &Options) -> Result<Option<Verification>, VerifyError> {
     if options.first_scenario.is_some() {
         return Ok(None);
     }
@@ -344,24 +338,16 @@ fn own_runs(
         ..options.clone()
     };
     let is_finished = |own: &Verification| own.stats.stopped.is_none() && own.stats.inconclusive == 0;
-    Ok(Some(match round(target, program, &options, aims) {
+    Ok(Some(match round(target, program, &options) {
         Ok(own) if is_finished(&own) || own.answer != Answer::NotReproduced => own,
         Err(error) if !error.is_lack_of_time() => return Err(error),
         _ => Verification::unknown(&target.entries[0], target.runs),
     }))
 }
 
-/// One hunt. The fingerprints of aims that it stored as candidates are added to `aims`.
-fn round(
-    target: &Target,
-    program: &Program,
-    options: &Options,
-    aims: &mut Vec<String>,
-) -> Result<Verification, VerifyError> {
+/// Makes one hunt, and compares its findings with the target.
+fn round(target: &Target, program: &Program, options: &Options) -> Result<Verification, VerifyError> {
     let mut hunt = Session::start(options).run_one(program.clone())?;
-    let findings = hunt.report.findings.iter();
-    let unproven = findings.filter(|finding| finding.verdict == Verdict::Suspected && !finding.reasons.is_empty());
-    aims.extend(unproven.map(|finding| finding.fingerprint.clone()));
     hunt.report.notices.retain_mut(|notice| match notice {
         Notice::StaticWarnings(aimed) if aimed.unreached > 0 && aimed.tried + aimed.predicted + aimed.proven == 0 => {
             *notice = Notice::StatementsNotReached;

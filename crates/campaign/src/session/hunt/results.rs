@@ -315,8 +315,10 @@ impl Work<'_> {
                 self.store.save_cycle(cycle, program, input)?;
             }
             // What is shown has the first labels.
-            let (shown, suspected): (Vec<&mut Found>, Vec<&mut Found>) =
+            let (shown, mut suspected): (Vec<&mut Found>, Vec<&mut Found>) =
                 found.iter_mut().partition(|(f, _)| f.verdict > Verdict::Suspected);
+            // The statements that a verification tries in vain are not suspected in the new build.
+            suspected.retain(|_| self.options.first_schedule.is_none());
             for (finding, execution) in shown.into_iter().chain(suspected) {
                 self.store.identify(finding)?;
                 self.store.save(finding, program, input, execution.as_ref())?;
