@@ -29,8 +29,8 @@ static void waits(int selects, int set)
     FD_ZERO(&wanted);
     FD_SET(ends[0], &wanted);
     pthread_create(&t, 0, writes, 0);
-    long came = selects ? syscall(SYS_pselect6, ends[0] + 1, &wanted, 0, 0, &limit, 0)
-                        : syscall(SYS_epoll_pwait2, set, &event, 1, &limit, 0, 8);
+    long came = selects ? syscall(SYS_pselect6, ends[0] + 1, &wanted, NULL, NULL, &limit, NULL)
+                        : syscall(SYS_epoll_pwait2, set, &event, 1, &limit, NULL, 8L);
     if (came != 1 || read(ends[0], &byte, 1) != 1)
         abort();
     pthread_join(t, 0);

@@ -1,4 +1,5 @@
 //@ expect: none
+//@ incomplete: unproven-failures
 // The program minds where its code runs, which is elsewhere in a detecting body under any schedule: that is no order violation.
 #include <pthread.h>
 #include <string.h>

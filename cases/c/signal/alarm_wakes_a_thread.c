@@ -20,5 +20,9 @@ int main(void) {
     signal(SIGALRM, post);
     alarm(2);
     pthread_create(&t, 0, wait_for_it, 0);
+    // The handler is to run in the thread that waits.
+    sigset_t all;
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, 0);
     return pthread_join(t, 0);
 }

@@ -24,6 +24,7 @@ mod openmp;
 mod oracles;
 mod programs;
 mod python;
+mod rc11;
 mod replaying;
 mod reports;
 mod rough_use;

@@ -40,10 +40,13 @@ impl HappensBefore {
     }
 
     fn acquire_atomic(&mut self, thread: ThreadId, event: &AtomicEvent) {
+        if let Some(histories) = &mut self.histories {
+            histories.order.begin_access(thread, &self.threads[thread.index()].clocks.full, event.address);
+        }
         self.observe_words(thread, event);
         if event.reads() {
             match self.older_release(event) {
-                Some(older) if event.order.acquires() => drop(self.learn(thread, &older.clocks, None, true)),
+                Some(older) if event.effective_order().acquires() => drop(self.learn(thread, &older.clocks, None, true)),
                 Some(older) => self.threads[thread.index()].keep_for_fence(&older, true),
                 None => self.read_edges(thread, event),
             }
@@ -107,6 +110,7 @@ impl HappensBefore {
         // A thread learns nothing from what its own relaxed write gives, but the write may show that a word is no lock.
         let has_words = !self.atomics.words(event.address & !7).is_empty();
         self.changes += u64::from(has_words || event.order != MemoryOrder::Relaxed || self.histories.is_some());
+        let mut continued = None;
         if let Some(histories) = &self.histories {
             if histories.chosen > 0 {
                 self.note_overtaking_write(thread, event);
@@ -116,6 +120,7 @@ impl HappensBefore {
                 return;
             }
             self.note_write(thread, event);
+            continued = self.continued_release(thread, event);
         }
         let releases = event.order.releases();
         let continues = event.kind != AtomicKind::Store;
@@ -123,14 +128,15 @@ impl HappensBefore {
         let change = self.act_on_words(thread, event);
         let silent = self.silent(event);
         let t = &self.threads[thread.index()];
-        let fence = &t.release_fence;
+        // The store histories know exactly which sequences a write continues.
+        let (fence, is_exact) = (continued.as_ref().or(t.release_fence.as_ref()), self.histories.is_some());
         for (granule, mask) in event.parts() {
             let mut continues = continues;
             if !releases {
                 let g = self.atomics.get(granule);
-                continues = continues || g.is_headed_by(mask, thread);
+                continues = continues || !is_exact && g.is_headed_by(mask, thread);
                 let is_unchanged = match (fence, g.exact(mask)) {
-                    (Some(fence), exact) => exact.is_some_and(|release| release.has_fence(fence, thread)),
+                    (Some(fence), exact) => !is_exact && exact.is_some_and(|release| release.has_fence(fence, thread)),
                     (None, Some(_)) => continues,
                     (None, None) => g.releases(mask).next().is_none(),
                 };
@@ -166,6 +172,9 @@ impl HappensBefore {
     /// A stand-alone fence.
     pub fn fence(&mut self, thread: ThreadId, order: MemoryOrder) {
         self.ensure(thread);
+        if let Some(histories) = self.histories.as_mut().filter(|_| order != MemoryOrder::Relaxed) {
+            histories.order.end_streak(thread);
+        }
         let t = &mut self.threads[thread.index()];
         if order.acquires() && !(t.unfenced.hybrid.is_unused() && t.unfenced.full.is_unused()) {
             let mut seen = core::mem::take(&mut t.unfenced);

@@ -1,8 +1,13 @@
 //! The total order of sequentially consistent (SC) operations, as far as the execution so far has decided it.
 //!
-//! C++20 ([atomics.order]) constrains that order in two ways: by happens-before, and by coherence. If access A is coherence-ordered before
-//! access B, then A (if it is SC) and the SC fences before A precede B (if it is SC) and the SC fences after B. A stale read is allowed
-//! as long as these constraints have no cycle, even if they then differ from the order of execution.
+//! The constraints are the relation `psc` of RC11 (Lahav and others, PLDI 2017):
+//!
+//! - Happens-before orders two SC accesses of different threads if they have one location, or if it leads from an event at another
+//!   location behind the first to an event at another location before the second. With a fence at one end it always does.
+//! - If access A is before write B by coherence, then A (if it is SC) and the SC fences before A precede B (if it is SC) and the SC
+//!   fences after B. If B is a read, only the fences are ordered.
+//!
+//! A stale read is allowed as long as these constraints have no cycle, even if they then differ from the order of execution.
 //!
 //! The constraints are kept, transitively closed, for one *window* of operations. All operations of a window precede those of later ones.
 
@@ -23,8 +28,21 @@ pub(crate) struct Kept {
 struct Node {
     thread: ThreadId,
     epoch: Epoch,
+    /// None for a fence.
+    address: Option<u64>,
+    /// The first epoch in which its thread can have released at another location.
+    left_in: Epoch,
     /// The operations that must precede it.
     after: Nodes,
+}
+
+/// A thread's latest accesses, which are all to one location.
+#[derive(Clone, Copy)]
+struct Streak {
+    address: u64,
+    /// The operations that precede each SC access among them.
+    earlier: Kept,
+    members: Kept,
 }
 
 #[derive(Default)]
@@ -32,6 +50,8 @@ pub(crate) struct ScOrder {
     /// The number of operations in closed windows. It names the current one.
     closed: u64,
     nodes: Vec<Node>,
+    /// By thread.
+    streaks: Vec<Option<Streak>>,
     /// The fences among them, with their clocks.
     fences: Vec<(Nodes, VectorClock)>,
     /// A later fence that an access of this thread and epoch happens before must follow these operations.
@@ -82,13 +102,63 @@ impl ScOrder {
         };
     }
 
-    /// The operations that happen before a clock.
-    pub fn before(&self, clock: &VectorClock) -> Nodes {
-        let is_before = |node: &Node| clock.get(node.thread) >= node.epoch;
-        self.nodes
-            .iter()
-            .rev()
-            .fold(0, |nodes, node| nodes << 1 | Nodes::from(is_before(node)))
+    fn nodes_where(&self, holds: impl Fn(&Node) -> bool) -> Nodes {
+        let newest_first = self.nodes.iter().rev();
+        newest_first.fold(0, |nodes, node| nodes << 1 | Nodes::from(holds(node)))
+    }
+
+    /// The fences among these operations.
+    pub fn only_fences(&self, nodes: Nodes) -> Nodes {
+        self.fences.iter().fold(0, |all, (bit, _)| all | bit) & nodes
+    }
+
+    fn streak(&self, thread: ThreadId, address: u64) -> Option<Streak> {
+        (*self.streaks.get(thread.index())?).filter(|streak| streak.address == address)
+    }
+
+    /// The operations that happens-before puts before the thread's next access, if that is SC. It has not acquired yet.
+    pub fn before_access(&self, thread: ThreadId, clock: &VectorClock, address: u64) -> Nodes {
+        let of_others = match self.streak(thread, address) {
+            Some(streak) => self.get(streak.earlier),
+            None => self.nodes_where(|node| clock.get(node.thread) >= node.left_in),
+        };
+        of_others | self.nodes_where(|node| node.thread == thread) | self.fences_before(clock)
+    }
+
+    /// The thread begins an access, and has not acquired yet.
+    pub fn begin_access(&mut self, thread: ThreadId, clock: &VectorClock, address: u64) {
+        if self.streak(thread, address).is_none() {
+            let (mut earlier, members) = (Kept::default(), Kept::default());
+            self.keep(&mut earlier, self.before_access(thread, clock, address));
+            self.streaks.resize(self.streaks.len().max(thread.index() + 1), None);
+            self.streaks[thread.index()] = Some(Streak {
+                address,
+                earlier,
+                members,
+            });
+        }
+    }
+
+    /// The thread's current access releases this epoch.
+    pub fn releases(&mut self, (thread, epoch): (ThreadId, Epoch), address: u64) {
+        let members = self
+            .streak(thread, address)
+            .map_or(0, |streak| self.get(streak.members));
+        for (_, node) in self
+            .nodes
+            .iter_mut()
+            .enumerate()
+            .filter(|(at, _)| members >> at & 1 == 1)
+        {
+            node.left_in = epoch + 1;
+        }
+    }
+
+    /// The thread makes a fence, or uses a lock or a similar object.
+    pub fn end_streak(&mut self, thread: ThreadId) {
+        if let Some(streak) = self.streaks.get_mut(thread.index()) {
+            *streak = None;
+        }
     }
 
     /// The fences that happen before a clock.
@@ -119,13 +189,26 @@ impl ScOrder {
         all
     }
 
-    /// Adds an access that follows `earlier` and what happens before it. Returns it, and its place.
-    pub fn add(&mut self, thread: ThreadId, clock: &VectorClock, earlier: Nodes) -> (Nodes, u64) {
-        let (bit, after) = (1 << self.nodes.len(), self.closure(earlier | self.before(clock)));
+    /// Adds an access that follows `earlier`, and has acquired. Returns it, and its place.
+    pub fn add_access(&mut self, thread: ThreadId, clock: &VectorClock, address: u64, earlier: Nodes) -> (Nodes, u64) {
+        let here = self.nodes_where(|node| node.address == Some(address) && clock.get(node.thread) >= node.epoch);
+        let earlier = earlier | here | self.before_access(thread, clock, address);
+        let (bit, place) = self.add(thread, clock, Some(address), earlier);
+        if let Some(mut streak) = self.streak(thread, address) {
+            self.keep(&mut streak.members, bit);
+            self.streaks[thread.index()] = Some(streak);
+        }
+        (bit, place)
+    }
+
+    fn add(&mut self, thread: ThreadId, clock: &VectorClock, address: Option<u64>, earlier: Nodes) -> (Nodes, u64) {
+        let (bit, epoch) = (1 << self.nodes.len(), clock.get(thread));
         self.nodes.push(Node {
             thread,
-            epoch: clock.get(thread),
-            after,
+            epoch,
+            address,
+            left_in: epoch,
+            after: self.closure(earlier),
         });
         (bit, self.closed + self.nodes.len() as u64)
     }
@@ -134,7 +217,8 @@ impl ScOrder {
     pub fn add_fence(&mut self, thread: ThreadId, clock: &VectorClock) -> u64 {
         self.reserve();
         let owed = self.owed.iter().filter(|(of, epoch, _)| clock.get(*of) >= *epoch);
-        let (bit, place) = self.add(thread, clock, owed.fold(0, |all, owed| all | owed.2));
+        let before = self.nodes_where(|node| clock.get(node.thread) >= node.epoch);
+        let (bit, place) = self.add(thread, clock, None, owed.fold(before, |all, owed| all | owed.2));
         self.fences.push((bit, clock.clone()));
         place
     }

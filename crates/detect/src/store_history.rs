@@ -1,11 +1,12 @@
 //! Store histories: which older stores an atomic load may read.
 //!
-//! The model follows Lidbury and Donaldson (POPL 2017) with the rules of C++20. A load may go back as far as the newest store
+//! The model follows Lidbury and Donaldson (POPL 2017) with the rules of RC11. A load may go back as far as the newest store
 //! that it must see. It must see a store if that, or a read of it, happens before the load, or if missing it would leave the
 //! sequentially consistent (SC) operations without a total order ([`crate::sc_order`]).
 //!
 //! Modification order is the order of execution, with one exception. A store may *overtake* the stores that a load in its place
-//! could miss, unless it would come directly before a read-modify-write. It is then overwritten at once.
+//! could miss, unless it would come directly before a read-modify-write. It is then overwritten at once. So may a read-modify-write,
+//! which then reads the store before those.
 //!
 //! Wherever a bound is reached or something is unknown, fewer stores are readable, never more.
 
@@ -13,7 +14,7 @@ use crate::atomics::{AtomicEvent, AtomicKind, Release};
 use crate::happens_before::HappensBefore;
 use crate::sc_order::{Kept, Nodes, ScOrder};
 use crate::store_buffers::{StoreBuffers, StoreId};
-use crate::vector_clock::{Epoch, VectorClock};
+use crate::vector_clock::{Clocks, Epoch, VectorClock};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use deadheat_model::{MemoryOrder, ThreadId};
@@ -33,7 +34,7 @@ struct Store {
     sc_place: Option<u64>,
     /// The SC operations that the store, and its reads, put before all that is later by coherence.
     precede: [Kept; 2],
-    /// Those among the store and its reads that are SC.
+    /// The store itself, if it is SC.
     sc: Kept,
     /// None for the value that was there before the first atomic store.
     id: Option<StoreId>,
@@ -47,6 +48,12 @@ struct Store {
 }
 
 impl Store {
+    /// The operations that must follow an SC access that is earlier by coherence, and those that must follow a fence before one.
+    fn followers(&self, order: &ScOrder) -> (Nodes, Nodes) {
+        let of_access = order.get(self.sc) | order.fences_after(self.known_to.get(..1).unwrap_or_default());
+        (of_access, of_access | order.fences_after(&self.known_to))
+    }
+
     fn is_known_to(&self, clock: &VectorClock) -> bool {
         self.known_to.iter().any(|(thread, epoch)| clock.get(*thread) >= *epoch)
     }
@@ -72,6 +79,8 @@ struct Fence {
 pub(crate) struct Histories {
     locations: BTreeMap<u64, Location>,
     fences: VecDeque<Fence>,
+    /// Each thread's last write with release order, by address: its size and its clocks. The thread's later writes there give them too.
+    heads: BTreeMap<(u64, ThreadId), (u32, Clocks)>,
     pub order: ScOrder,
     pub buffers: StoreBuffers,
     now: u64,
@@ -107,7 +116,7 @@ impl Histories {
             .is_none_or(|known| known.size != event.size)
         {
             let known = self.locations.len();
-            self.forget(event.address, event.size.into());
+            self.drop_histories(event.address, event.size.into());
             // The constraints of the dropped histories are lost.
             if self.locations.len() < known {
                 self.order.close();
@@ -121,6 +130,12 @@ impl Histories {
     }
 
     pub fn forget(&mut self, address: u64, len: u64) {
+        let inside = (address, ThreadId::MAIN)..(address.saturating_add(len), ThreadId::MAIN);
+        self.heads.extract_if(inside, |_, _| true).for_each(drop);
+        self.drop_histories(address, len);
+    }
+
+    fn drop_histories(&mut self, address: u64, len: u64) {
         let near = address.saturating_sub(16)..address.saturating_add(len);
         let overlaps = |start: &u64, location: &mut Location| start + u64::from(location.size) > address;
         for (_, location) in self.locations.extract_if(near, overlaps) {
@@ -167,15 +182,33 @@ impl Histories {
         let earlier = all
             .take(2 * source + 1 + usize::from(is_write))
             .fold(0, |all, kept| all | order.get(kept));
-        let added = is_sc(event.effective_order()).then(|| order.add(thread, clock, earlier));
-        let own = added.map_or(0, |(own, _)| own);
-        let precede = own | order.fences_before(clock);
-        order.owe((thread, clock.get(thread)), earlier);
+        let (before_own, before_fences) = match is_write {
+            true => (earlier, earlier),
+            false => (0, order.only_fences(earlier)),
+        };
+        let added = is_sc(event.effective_order()).then(|| order.add_access(thread, clock, event.address, before_own));
+        let (own, fences) = (added.map_or(0, |(own, _)| own), order.fences_before(clock));
+        let precede = own | fences;
+        order.owe((thread, clock.get(thread)), before_fences);
+        if is_write && event.order.releases() {
+            order.releases((thread, clock.get(thread)), event.address);
+        }
         for later in stores.range(source + 1..).filter(|_| precede != 0) {
-            order.order(precede, order.get(later.sc) | order.fences_after(&later.known_to));
-            later.known_to.iter().for_each(|access| order.owe(*access, precede));
+            let (of_access, of_fence) = later.followers(order);
+            order.order(own, of_access);
+            order.order(fences, of_fence);
+            for (at, access) in later.known_to.iter().enumerate() {
+                order.owe(*access, if at == 0 { precede } else { fences });
+            }
         }
         (precede, own, added.map(|(_, place)| place))
+    }
+
+    /// Whether the newest of these stores can stay in its buffer while the thread's own buffer is written to memory.
+    fn can_overtake_on_x86(&self, thread: ThreadId, stores: &VecDeque<Store>) -> bool {
+        let earlier = stores.iter().nth_back(1).and_then(|store| store.id);
+        let newest = stores.back().and_then(|store| store.id);
+        newest.is_some_and(|newest| self.buffers.holds(newest) && self.buffers.can_overtake(newest, thread, earlier))
     }
 
     /// Adds a store that overtakes `age` others.
@@ -208,7 +241,7 @@ impl HappensBefore {
         }
     }
 
-    /// How many stores this load may miss.
+    /// How many stores this load, or this compare-exchange that fails, may miss.
     pub fn missable(&mut self, thread: ThreadId, load: &AtomicEvent) -> Missable {
         self.ensure(thread);
         self.histories
@@ -216,65 +249,55 @@ impl HappensBefore {
             .for_each(|histories| histories.order.reserve());
         let of_load = |histories: &Histories| {
             let location = histories.locations.get(&load.address).filter(|l| l.size == load.size)?;
-            let (clock, is_sc) = (&self.threads[thread.index()].clocks.full, is_sc(load.order));
+            let (clock, is_sc) = (&self.threads[thread.index()].clocks.full, is_sc(load.effective_order()));
             let (order, (place, fence)) = (&histories.order, histories.closed_before(clock, is_sc));
             let stores = &location.stores;
-            let (before, mut later) = (
-                if is_sc {
-                    order.before(clock)
-                } else {
-                    order.fences_before(clock)
-                },
-                0,
-            );
-            let mut may_miss = |at: &usize| {
-                let (store, source) = (&stores[*at], &stores[*at - 1]);
-                later |= order.get(store.sc) | order.fences_after(&store.known_to);
-                // An SC load also follows what it acquires.
-                let acquired = if is_sc && load.reads() {
-                    order.before(&source.release.clocks.full)
-                } else {
-                    0
-                };
+            // What the access acquires already precedes all that is later than its source.
+            let before_own = is_sc.then(|| order.closure(order.before_access(thread, clock, load.address)));
+            let before_fences = order.closure(order.fences_before(clock));
+            let may_miss = |store: &&Store| {
+                let (of_access, of_fence) = store.followers(order);
                 histories.now.saturating_sub(store.made_at) < VISIBLE_AFTER
                     && !store.is_known_to(clock)
                     && store.sc_place.is_none_or(|own| own > place)
                     && fence.is_none_or(|fence| !store.is_known_to(&fence.covered))
-                    && order.closure(before | acquired) & later == 0
+                    && before_own.is_none_or(|before| before & of_access == 0)
+                    && before_fences & of_fence == 0
             };
-            let count = (1..stores.len()).rev().take_while(&mut may_miss).count();
+            let count = stores.iter().skip(1).rev().take_while(may_miss).count();
             let missed = || stores.iter().rev().take(count);
             let is_buffered = |store: &&Store| store.id.is_some_and(|id| histories.buffers.holds(id));
-            Some(Missable {
-                c11: missed().count(),
-                tso: missed().take_while(is_buffered).count(),
-            })
+            let tso = match load.kind {
+                AtomicKind::Load => missed().take_while(is_buffered).count(),
+                _ => count.min(histories.can_overtake_on_x86(thread, stores).into()),
+            };
+            Some(Missable { c11: count, tso })
         };
         self.histories.as_ref().and_then(of_load).unwrap_or_default()
     }
 
-    /// The next operation, which is this load, misses `age` stores: at least one, and no more than are missable.
-    pub fn miss(&mut self, load: &AtomicEvent, age: usize) -> Option<Older> {
-        let histories = self.histories.as_mut()?;
-        let stores = &histories.locations.get(&load.address)?.stores;
+    /// What an access reads if it misses `age` stores, which must be at least one.
+    pub fn older(&self, address: u64, age: usize) -> Option<Older> {
+        let stores = &self.histories.as_ref()?.locations.get(&address)?.stores;
         let at = stores.len().checked_sub(age + 1)?;
         let (value, missed) = (stores[at].value, stores.get(at + 1)?.label);
-        histories.chosen = age;
         Some(Older { value, missed })
     }
 
-    /// How many stores this store may overtake.
+    /// The next operation, which is this load, misses `age` stores: at least one, and no more than are missable.
+    pub fn miss(&mut self, load: &AtomicEvent, age: usize) -> Option<Older> {
+        let older = self.older(load.address, age)?;
+        self.histories.as_mut()?.chosen = age;
+        Some(older)
+    }
+
+    /// How many stores this store or read-modify-write may overtake.
     pub fn overtakable(&mut self, thread: ThreadId, store: &AtomicEvent) -> Missable {
-        let missable = self.missable(thread, store).c11;
+        let missable = self.missable(thread, store);
         let of_store = |histories: &Histories| {
             let stores = &histories.locations.get(&store.address)?.stores;
-            let c11 = (1..=missable).rfind(|age| !stores[stores.len() - age].is_update)?;
-            let (newest, earlier) = (stores.back()?, stores.iter().nth_back(1)?);
-            let is_buffered = !newest.is_update && histories.buffers.can_overtake(newest.id?, thread, earlier.id);
-            Some(Missable {
-                c11,
-                tso: is_buffered.into(),
-            })
+            let c11 = (1..=missable.c11).rfind(|age| !stores[stores.len() - age].is_update)?;
+            Some(Missable { c11, ..missable })
         };
         self.histories.as_ref().and_then(of_store).unwrap_or_default()
     }
@@ -305,13 +328,13 @@ impl HappensBefore {
 
     /// Notes a store that overtakes others. It leaves the release clock of its location alone.
     pub(crate) fn note_overtaking_write(&mut self, thread: ThreadId, event: &AtomicEvent) {
-        let epoch = self.full_epoch(thread);
+        let (epoch, continued) = (self.full_epoch(thread), self.continued_release(thread, event));
+        let mut release = self.older_release(event).filter(|_| event.reads()).unwrap_or_default();
         let Some(histories) = &mut self.histories else { return };
         let (writer, age) = (&self.threads[thread.index()], core::mem::take(&mut histories.chosen));
-        let mut release = Release::default();
-        match &writer.release_fence {
-            _ if event.order.releases() => release.clocks.copy_from(&writer.clocks),
-            Some(fence) => release.clocks.copy_from(&fence.clocks),
+        match continued.as_ref().or(writer.release_fence.as_ref()) {
+            _ if event.order.releases() => _ = release.clocks.join(&writer.clocks),
+            Some(earlier) => _ = release.clocks.join(&earlier.clocks),
             None => {}
         }
         let (precede, own, sc_place) = histories.order_access((thread, &writer.clocks.full), event, (age, true));
@@ -329,10 +352,34 @@ impl HappensBefore {
             id: Some(id),
             made_at: histories.now,
             label: histories.label,
+            is_update: event.reads(),
             release,
             ..Store::default()
         };
         histories.insert(event.address, age, store, (precede, own));
+    }
+
+    /// What a write without release order gives, if it continues a release sequence of its thread. A write with that order is noted
+    /// as the head of one.
+    pub(crate) fn continued_release(&mut self, thread: ThreadId, event: &AtomicEvent) -> Option<Release> {
+        let (heads, writer) = (&mut self.histories.as_mut()?.heads, &self.threads[thread.index()]);
+        if event.order.releases() {
+            let head = heads.entry((event.address, thread)).or_default();
+            head.0 = event.size;
+            head.1.copy_from(&writer.clocks);
+            return None;
+        }
+        let end = event.address + u64::from(event.size);
+        let near = heads.range((event.address.saturating_sub(16), ThreadId::MAIN)..(end, ThreadId::MAIN));
+        let mut release: Option<Release> = None;
+        for ((start, owner), (size, clocks)) in near {
+            if *owner == thread && start + u64::from(*size) > event.address {
+                let release = release.get_or_insert_with(|| writer.release_fence.clone().unwrap_or_default());
+                release.clocks.join(clocks);
+                release.owner = None;
+            }
+        }
+        release
     }
 
     /// Whether only this thread has used the location, and has never loaded it. Code for x86-64 updates such a word as a fence.
@@ -359,6 +406,7 @@ impl HappensBefore {
     pub(crate) fn drain_stores(&mut self, thread: ThreadId) {
         if let Some(histories) = &mut self.histories {
             histories.buffers.drain_thread(thread);
+            histories.order.end_streak(thread);
         }
     }
 
@@ -378,10 +426,12 @@ impl HappensBefore {
     pub(crate) fn note_read(&mut self, thread: ThreadId, event: &AtomicEvent) {
         let epoch = self.full_epoch(thread);
         let Some(histories) = &mut self.histories else { return };
-        let age = core::mem::take(&mut histories.chosen);
+        let age = histories.chosen;
+        // The write part of a read-modify-write overtakes as many stores.
+        histories.chosen = if event.writes() { age } else { 0 };
         histories.order.reserve();
         let clock = &self.threads[thread.index()].clocks.full;
-        let (precede, own, place) = histories.order_access((thread, clock), event, (age, false));
+        let (precede, _, place) = histories.order_access((thread, clock), event, (age, false));
         let is_load = event.kind == AtomicKind::Load;
         let Some(location) = histories.locations.get_mut(&event.address) else {
             return;
@@ -395,7 +445,6 @@ impl HappensBefore {
         }
         store.sc_place = store.sc_place.or(place);
         histories.order.keep(&mut store.precede[1], precede);
-        histories.order.keep(&mut store.sc, own);
         let id = store.id;
         if let Some(id) = id.filter(|(writer, _)| *writer != thread) {
             histories.buffers.drain(id);

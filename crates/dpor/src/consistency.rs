@@ -1,6 +1,6 @@
 //! Whether a memory model allows a graph.
 //!
-//! `c11` is C++20 without load buffering, and with the longer release sequences of C++11, as the race detector has them. `tso` also
+//! `c11` is RC11 (Lahav and others, PLDI 2017). `tso` also
 //! demands the axiom of x86-TSO. A sequentially consistent graph needs neither check, and most graphs are.
 
 use crate::graph::{Graph, Id, Kind, Outcome};
@@ -45,7 +45,7 @@ impl Clocks {
         let (mut clocks, mut released) = (Clocks::new(order.len(), width), Clocks::new(order.len(), width));
         // By thread: what its last release fence gives, and what its next acquire fence gets.
         let (mut fenced, mut unfenced) = (Clocks::new(width, width), Clocks::new(width, width));
-        let mut last_writes = FxHashMap::default();
+        let mut last_releases = FxHashMap::default();
         let (mut clock, mut gives) = (vec![0; width], vec![0; width]);
         for &id in order {
             let (node, previous) = (&graph[id], index.previous[id as usize]);
@@ -73,9 +73,14 @@ impl Clocks {
                         fenced.at(node.thread)
                     });
                     let read = previous.and_then(|id| graph[id].read()).filter(|_| write.is_update);
-                    let own = last_writes.insert((node.thread, write.location), id);
-                    for earlier in read.and_then(|read| read.source).into_iter().chain(own) {
-                        join(&mut gives, released.at(earlier));
+                    if let Some(source) = read.and_then(|read| read.source) {
+                        join(&mut gives, released.at(source));
+                    }
+                    // A write continues the release sequence that its own thread has begun at the location.
+                    if write.order.releases() {
+                        last_releases.insert((node.thread, write.location), id);
+                    } else if let Some(head) = last_releases.get(&(node.thread, write.location)) {
+                        join(&mut gives, clocks.at(*head));
                     }
                     released.at_mut(id).copy_from_slice(&gives);
                 }
@@ -136,45 +141,62 @@ fn is_coherent(index: &Index<'_>, clocks: &Clocks) -> bool {
     })
 }
 
-/// The `seq_cst` operations have a total order ([atomics.order]).
+/// The relation `psc` of RC11 has no cycle, so the `seq_cst` operations have a total order.
 fn has_total_order(index: &Index<'_>, clocks: &Clocks) -> bool {
     let graph = index.graph;
-    let nodes: Vec<Id> = graph
-        .ids()
-        .filter(|id| graph[*id].order() == SequentiallyConsistent)
-        .collect();
+    let nodes = Vec::from_iter(graph.ids().filter(|id| graph[*id].order() == SequentiallyConsistent));
     let precedes = |a: Id, b: Id| a != b && index.contains(clocks.at(b), a);
-    // The places that stand for a node, by location: the first after a fence, and the last before it.
-    let places = |node: Id, is_after: bool| {
-        let is_related = |id: &Id| {
-            if is_after {
-                precedes(node, *id)
-            } else {
-                precedes(*id, node)
-            }
+    let location = |id: Id| graph.place(id).map(|(location, _)| location);
+    // The places that stand for a node, by location: the first of those after a fence, or the last of those before it.
+    let places = |node: Id, is_after: bool, only_writes: bool| {
+        let stands_for = |id: &Id| match location(node) {
+            Some(_) => *id == node,
+            None if is_after => precedes(node, *id),
+            None => precedes(*id, node),
         };
-        let mut places: Vec<(u32, u32)> = match graph.place(node) {
-            Some(own) => vec![own],
-            None => graph
-                .ids()
-                .filter(is_related)
-                .filter_map(|id| graph.place(id))
-                .collect(),
-        };
+        let accesses = graph.ids().filter(|id| !only_writes || graph[*id].write().is_some());
+        let mut places = Vec::from_iter(accesses.filter(stands_for).filter_map(|id| graph.place(id)));
         places.sort_unstable_by_key(|(location, rank)| (*location, if is_after { *rank } else { !*rank }));
         places.dedup_by_key(|place| place.0);
         places
     };
-    let [firsts, lasts] = [true, false].map(|is_after| Vec::from_iter(nodes.iter().map(|id| places(*id, is_after))));
-    let is_coherence_ordered = |a: usize, b: usize| {
-        firsts[a].iter().any(|(location, first)| {
-            let found = lasts[b].binary_search_by_key(location, |place| place.0);
-            found.is_ok_and(|at| *first < lasts[b][at].1)
-        })
+    let [firsts, lasts, last_writes] = [(true, false), (false, false), (false, true)]
+        .map(|(is_after, only_writes)| Vec::from_iter(nodes.iter().map(|id| places(*id, is_after, only_writes))));
+    // The nearest events at another location, after and before a node in program order.
+    let neighbours = |node: Id| {
+        let is_elsewhere = |id: &Id| location(*id) != location(node) && !matches!(graph[*id].kind, Kind::Choice { .. });
+        let mut later = index.threads[graph[node].thread as usize][index.positions[node as usize] as usize..].iter();
+        let mut earlier = std::iter::successors(Some(node), |id| index.previous[*id as usize]);
+        (later.find(|id| is_elsewhere(id)).copied(), earlier.find(is_elsewhere))
+    };
+    let neighbours = Vec::from_iter(nodes.iter().map(|id| neighbours(*id)));
+    let is_ordered = |&(a, b): &(usize, usize)| {
+        let (first, second) = (nodes[a], nodes[b]);
+        let (is_first_fence, is_second_fence) = (location(first).is_none(), location(second).is_none());
+        let ends = if is_first_fence && is_second_fence {
+            &lasts[b]
+        } else {
+            &last_writes[b]
+        };
+        let is_by_coherence = firsts[a].iter().any(|(location, rank)| {
+            let found = ends.binary_search_by_key(location, |place| place.0);
+            found.is_ok_and(|at| *rank < ends[at].1)
+        });
+        // Happens-before with a fence at one end is more than `psc` has, but closes no further cycle.
+        let is_direct = is_first_fence
+            || is_second_fence
+            || graph[first].thread == graph[second].thread
+            || location(first) == location(second);
+        let between = neighbours[a].0.zip(neighbours[b].1);
+        is_by_coherence
+            || is_direct && precedes(first, second)
+            || between.is_some_and(|(after, before)| after == before || precedes(after, before))
     };
     let pairs = (0..nodes.len()).flat_map(|a| (0..nodes.len()).map(move |b| (a, b)));
-    let edges = pairs.filter(|&(a, b)| precedes(nodes[a], nodes[b]) || is_coherence_ordered(a, b));
-    is_acyclic(nodes.len(), edges.map(|(a, b)| (a as Id, b as Id)).collect())
+    is_acyclic(
+        nodes.len(),
+        pairs.filter(is_ordered).map(|(a, b)| (a as Id, b as Id)).collect(),
+    )
 }
 
 /// Only a load may pass a store of its thread, and all threads see the same order of stores.

@@ -5,6 +5,7 @@
 
 use crate::graph::{Id, Kind};
 use crate::index::Index;
+use deadheat_model::execution::Operation;
 use deadheat_model::weak::MemoryModel;
 
 #[derive(Clone, Copy)]
@@ -43,10 +44,13 @@ impl Edges {
                 list.push((to, Edge { from, is_hard }));
             }
         };
-        let is_strict = |id: Id| {
-            model == MemoryModel::Sc
-                || matches!(&graph[id].kind, Kind::Read(read) if read.is_strict)
-                || matches!(&graph[id].kind, Kind::Write(write) if write.is_strict)
+        // Under x86-TSO, a locked instruction can always be executed on the newest value.
+        let is_tso = model == MemoryModel::Tso;
+        let is_strict = |id: Id| match &graph[id].kind {
+            _ if model == MemoryModel::Sc => true,
+            Kind::Read(read) => read.is_strict || is_tso && read.operation != Operation::Load,
+            Kind::Write(write) => write.is_strict || is_tso && write.is_update,
+            _ => false,
         };
         for id in graph.ids() {
             index.causes(id, |cause| add(cause, id, true));

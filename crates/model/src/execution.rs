@@ -268,6 +268,24 @@ pub enum Obstacle {
     MixedSizes,
     /// A loop that seemed to wait ended by itself, or a thread waits in a loop without atomics.
     Loop,
+    /// A thread calls a function of the C library whose effect on other threads is not known.
+    UnlistedCall(CallName),
+}
+
+/// The first bytes of a function's name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallName([u8; 32]);
+
+impl CallName {
+    /// Keeps as much of the name as fits.
+    pub fn new(name: &str) -> CallName {
+        CallName(core::array::from_fn(|at| name.as_bytes().get(at).copied().unwrap_or(0)))
+    }
+
+    /// The name.
+    pub fn as_str(&self) -> &str {
+        core::str::from_utf8(&self.0).unwrap_or_default().trim_end_matches('\0')
+    }
 }
 
 /// Why a log ends before the run did.

@@ -46,7 +46,7 @@ pub enum SiteKind {
     Group = 14,
     /// Inline assembly that reads and writes a memory operand, taken as an atomic update of it.
     Assembly = 15,
-    /// Right behind an atomic load or store.
+    /// Right behind an atomic load, store or update.
     LoadResult = 16,
     /// Before a weak compare-exchange, which fails if the byte at the operand is set.
     WeakExchange = 17,
@@ -54,6 +54,8 @@ pub enum SiteKind {
     UnseenCode = 18,
     /// Behind a plain access that the compiler cannot move, which therefore orders threads on x86-64.
     MachineAccess = 19,
+    /// Before a compare-exchange: carries the value that it expects.
+    ExpectedValue = 20,
 }
 
 impl SiteKind {
@@ -81,6 +83,7 @@ impl SiteKind {
             WeakExchange,
             UnseenCode,
             MachineAccess,
+            ExpectedValue,
         ]
         .into_iter()
         .find(|k| *k as u8 == n)

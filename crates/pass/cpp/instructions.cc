@@ -109,6 +109,12 @@ extern "C" int dh_single_thread_scope(LLVMValueRef instruction) {
   return Scope && *Scope == SyncScope::SingleThread;
 }
 
+// Whether it is a fence of the source that orders against all threads.
+extern "C" int dh_is_thread_fence(LLVMValueRef instruction) {
+  auto *Fence = dyn_cast<FenceInst>(unwrap(instruction));
+  return Fence && Fence->getSyncScopeID() == SyncScope::System;
+}
+
 // Whether the dynamic linker calls `function` to resolve an indirect function.
 extern "C" int dh_is_ifunc_resolver(LLVMValueRef function) {
   Function *F = unwrap<Function>(function);

@@ -67,6 +67,7 @@ int dh_is_bare(LLVMValueRef instruction);
 int dh_is_lanewise(LLVMValueRef instruction);
 int dh_depends_on(LLVMValueRef value, LLVMValueRef load, int *masked);
 int dh_single_thread_scope(LLVMValueRef instruction);
+int dh_is_thread_fence(LLVMValueRef instruction);
 int dh_is_ifunc_resolver(LLVMValueRef function);
 void dh_forget_memory_attributes(LLVMValueRef function);
 LLVMValueRef dh_result_point(LLVMValueRef call);

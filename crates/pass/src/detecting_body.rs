@@ -182,6 +182,7 @@ impl<'a> Detector<'a> {
             (SiteKind::Free, Extent::None) => self.call("dh_free", C_CONVENTION, &[ir.ptr, ir.ptr], &[pointer, desc]),
             (SiteKind::LoadResult, _) => self.call("dh_loaded", C_CONVENTION, &[], &[]),
             (SiteKind::WeakExchange, _) => self.call("dh_weak_exchange", C_CONVENTION, &[ir.ptr], &[pointer]),
+            (SiteKind::ExpectedValue, _) => self.call("dh_expects", C_CONVENTION, &[ir.i64], &[statement.success]),
             (SiteKind::BackEdge, _) => self.back_edge(statement, desc),
             (SiteKind::CompareExchangeResult, _) => self.exchanged(statement),
             (kind, _) if kind.is_atomic() => self.call("dh_atomic", C_CONVENTION, &[ir.ptr, ir.ptr], &[pointer, desc]),

@@ -46,7 +46,7 @@ impl<'a> PlainBody<'a> {
                 self.write(statement, ".byte 0x0f,0x1f,0x44,0x00,0x00", "", &[], false)
             }
             (SiteKind::BackEdge, _) => self.write(statement, &byte_directive(&BACK_EDGE), "", &[], false),
-            (SiteKind::CompareExchangeResult, _) => {
+            (SiteKind::CompareExchangeResult | SiteKind::ExpectedValue, _) => {
                 let success = success(ir, statement);
                 self.write(statement, "{disp32} nopl ($0)", "r,", &[ir.widen(success)], false)
             }

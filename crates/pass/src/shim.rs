@@ -81,6 +81,7 @@ unsafe extern "C" {
     pub fn dh_is_lanewise(instruction: LLVMValueRef) -> c_int;
     pub fn dh_depends_on(value: LLVMValueRef, load: LLVMValueRef, masked: *mut c_int) -> c_int;
     pub fn dh_single_thread_scope(instruction: LLVMValueRef) -> c_int;
+    pub fn dh_is_thread_fence(instruction: LLVMValueRef) -> c_int;
     pub fn dh_is_ifunc_resolver(function: LLVMValueRef) -> c_int;
     pub fn dh_forget_memory_attributes(function: LLVMValueRef);
     pub fn dh_result_point(call: LLVMValueRef) -> LLVMValueRef;

@@ -39,7 +39,7 @@ pub struct Statement {
     pub flags: u8,
     pub order: MemoryOrder,
     pub failure_order: MemoryOrder,
-    /// For a compare-exchange's result: whether it succeeded (an integer).
+    /// For a compare-exchange's result: whether it succeeded (an integer). For its expected value: that value.
     pub success: Value,
     /// Its row in the table of descriptors.
     pub desc: u32,

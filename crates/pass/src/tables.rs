@@ -159,7 +159,8 @@ impl Tables {
     fn push(&mut self, mut row: Row) -> u32 {
         row.ordinal = self.ordinal;
         // Without debug information, fingerprints depend on the ordinals of the other sites.
-        self.ordinal += u32::from(!matches!(row.kind, SiteKind::MachineAccess | SiteKind::UnseenCode));
+        let is_beside_update = !row.kind.is_access() && row.flags & deadheat_wire::object::FLAG_MAY_BE_STALE != 0;
+        self.ordinal += u32::from(!is_beside_update && !matches!(row.kind, SiteKind::MachineAccess | SiteKind::UnseenCode));
         self.rows.push(row);
         self.len() - 1
     }

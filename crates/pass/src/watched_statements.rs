@@ -56,6 +56,7 @@ pub fn find(ir: &Ir, function: Value, has_assembly: bool) -> Watched {
     found
         .statements
         .retain(|s| s.kind != SiteKind::CompareExchangeResult || kept.contains(&s.owner));
+    weak_memory::around_updates(ir, &mut found.statements);
     crate::machine_accesses::add(ir, &mut found.statements, has_assembly);
     found
 }

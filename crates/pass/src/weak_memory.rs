@@ -4,9 +4,9 @@ use crate::ir::{self, Ir, Value, llvm};
 use crate::statement::{Extent, Statement};
 use crate::{debug_location, shim};
 use deadheat_model::{MemoryOrder, SiteKind};
-use deadheat_wire::object::{FLAG_HAS_RESULT, FLAG_PARKS};
-use llvm_sys::LLVMIntPredicate;
+use deadheat_wire::object::{FLAG_HAS_RESULT, FLAG_MAY_BE_STALE, FLAG_PARKS};
 use llvm_sys::core::*;
+use llvm_sys::{LLVMIntPredicate, LLVMOpcode};
 
 /// Adds the site behind the last of the statements, if that is an atomic load or store.
 pub fn after_access(ir: &Ir, found: &mut Vec<Statement>) {
@@ -32,6 +32,44 @@ pub fn after_access(ir: &Ir, found: &mut Vec<Statement>) {
         before,
         ..Statement::new(owner, SiteKind::LoadResult)
     });
+}
+
+/// Adds the sites that let the read-modify-writes among a function's statements be made on an old value.
+pub fn around_updates(ir: &Ir, statements: &mut Vec<Statement>) {
+    let all = std::mem::take(statements);
+    for (at, mut statement) in all.iter().copied().enumerate() {
+        let owner = statement.owner;
+        let is_update = matches!(statement.kind, SiteKind::AtomicUpdate | SiteKind::AtomicCompareExchange)
+            && matches!(
+                ir::opcode(owner),
+                LLVMOpcode::LLVMAtomicRMW | LLVMOpcode::LLVMAtomicCmpXchg
+            )
+            && matches!(statement.extent, Extent::Bytes(1..=8));
+        if !is_update || statement.flags & FLAG_PARKS != 0 || is_full_barrier(&statement, &all[at + 1..]) {
+            statements.push(statement);
+            continue;
+        }
+        statement.flags |= FLAG_MAY_BE_STALE;
+        if statement.kind == SiteKind::AtomicUpdate {
+            let mut result = Statement::new(owner, SiteKind::LoadResult);
+            (result.before, result.flags) = (place_after(ir, owner), FLAG_MAY_BE_STALE);
+            statements.extend([statement, result]);
+        } else {
+            ir.position(owner, owner);
+            let value = ir.widen(ir.address(ir::operand(owner, 1)));
+            let mut expected = Statement::new(owner, SiteKind::ExpectedValue);
+            expected.before = ir.ours(llvm!(LLVMBuildFreeze(ir.builder, ir.int(0), c"".as_ptr())));
+            (expected.success, expected.flags) = (value, FLAG_MAY_BE_STALE);
+            statements.extend([expected, statement]);
+        }
+    }
+}
+
+/// Whether a read-modify-write is a `__sync` builtin or a similar idiom, which is a fence on both of its sides.
+fn is_full_barrier(update: &Statement, later: &[Statement]) -> bool {
+    let is_fence = |statement: &Statement| statement.kind == SiteKind::Fence;
+    let next = later.iter().find(|next| next.kind.is_atomic() || is_fence(next));
+    is_sc_update(update) && next.is_some_and(|next| is_fence(next) && llvm!(shim::dh_is_thread_fence(next.owner)) == 0)
 }
 
 /// Makes a weak compare-exchange fail if the runtime sets a flag on the stack: it then writes the expected value back and

@@ -15,8 +15,11 @@ fn atomics_with_their_orders() {
         "4 AtomicStore 8 Release",
         "4 LoadResult",
         "5 AtomicUpdate 8 Relaxed",
+        "5 LoadResult",
         "6 AtomicUpdate 8 AcquireRelease",
+        "6 LoadResult",
         "7 AtomicUpdate 8 SequentiallyConsistent",
+        "7 LoadResult",
     ];
     expect(&ALL, &[], source, &expected);
 }
@@ -25,6 +28,7 @@ fn atomics_with_their_orders() {
 fn compare_exchange_has_a_result() {
     let source = "int a; int f(int e) {\nreturn __atomic_compare_exchange_n(&a, &e, 1, 0, 4, 2); }";
     let expected = [
+        "2 ExpectedValue",
         "2 AtomicCompareExchange 4 AcquireRelease/Acquire",
         "2 CompareExchangeResult",
     ];

@@ -43,7 +43,7 @@ pub enum Shortfall {
     External,
     /// Code without instrumentation may synchronise.
     UnseenCode,
-    /// A kind of synchronisation has no model.
+    /// A kind of synchronisation, or a call of the C library, has no model.
     Unmodelled,
     /// Threads access one atomic variable with different sizes.
     MixedSizes,
@@ -62,7 +62,7 @@ impl Shortfall {
             Shortfall::External => "its threads use descriptors, signals or other processes",
             Shortfall::UnseenCode => "code without instrumentation may synchronise its threads",
             Shortfall::Unmodelled => {
-                "it uses a kind of synchronisation that has no model: a timed lock, cancellation, or a query of a thread or a semaphore"
+                "it uses something that has no model: a timed lock, cancellation, a query of a thread or a semaphore, or a rare library call"
             }
             Shortfall::MixedSizes => {
                 "its threads access one atomic variable with different sizes, as libstdc++ does with a weak_ptr"

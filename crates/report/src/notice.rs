@@ -116,6 +116,8 @@ pub enum Notice {
     StoppedRun(Vec<Waiting>),
     /// The count of something that an analysis skipped or merged at one of its limits, as a sentence.
     Counter(String),
+    /// The exhaustive search has ended at a call of this function.
+    UnlistedCall(String),
     /// A message from another component (the runtime, the store, the static analysis), or one read from JSON.
     Text(String),
 }
@@ -443,6 +445,7 @@ impl fmt::Display for Notice {
             Notice::Run(notice) => notice.fmt(f),
             Notice::Generated(notice) => notice.fmt(f),
             Notice::Counter(text) => write!(f, "{COUNTER}{text}"),
+            Notice::UnlistedCall(name) => write!(f, "the exhaustive search has no model of `{name}`, which a thread calls while others exist"),
             Notice::Text(text) => f.write_str(text),
         }
     }

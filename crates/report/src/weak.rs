@@ -138,6 +138,12 @@ impl Operation {
     }
 }
 
+impl StaleRead {
+    fn is_spurious_failure(&self) -> bool {
+        self.load.action == Action::ReadModifyWrite && self.missed.is_none() && self.value == self.newest
+    }
+}
+
 impl WeakMemory {
     /// The explanation, line by line.
     pub fn why(&self) -> Vec<String> {
@@ -161,17 +167,19 @@ impl WeakMemory {
                 Name::Variable(_) => variable.to_string(),
                 _ => format!("the atomic {variable}"),
             };
-            if read.load.action == Action::ReadModifyWrite {
+            if read.is_spurious_failure() {
                 lines.push(format!(
                     "{thread}'s weak compare-exchange on {variable} fails spuriously ({load})"
                 ));
                 continue;
             }
             let [value, newest] = [read.value, read.newest].map(number);
-            if read.load.action == Action::Store {
-                lines.push(format!(
-                    "{thread} stores {value} to {variable}, but it keeps the value {newest} ({load})"
-                ));
+            if read.load.action != Action::Load {
+                let write = match read.load.action {
+                    Action::Store => format!("stores {value} to {variable}"),
+                    _ => format!("updates an old value of {variable} to {value}"),
+                };
+                lines.push(format!("{thread} {write}, but it keeps the value {newest} ({load})"));
                 let earlier = |store: &Operation| format!("{}'s earlier {}", who(store.thread), store.describe());
                 lines.extend(
                     read.missed
@@ -213,11 +221,7 @@ impl WeakMemory {
             format!("make the {} {to}", change.operation.describe())
         };
         let mut lines: Vec<String> = self.strengthening.iter().map(change).collect();
-        if self
-            .stale_reads
-            .iter()
-            .any(|read| read.load.action == Action::ReadModifyWrite)
-        {
+        if self.stale_reads.iter().any(StaleRead::is_spurious_failure) {
             lines.push("retry the compare-exchange in a loop, or use the strong one".into());
         }
         if self.stale_reads.iter().any(|read| read.load.action == Action::Wait) {

@@ -7,6 +7,7 @@ pub mod frames;
 pub mod hash;
 pub mod held;
 pub mod images;
+pub mod loaded_file;
 pub mod not_modelled;
 pub mod objects;
 pub mod processor;

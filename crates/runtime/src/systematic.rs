@@ -74,6 +74,12 @@ pub fn reaches(t: &Thread, site: &Site, address: u64, len: u64) {
     with_state!(state => state.reaches(t, site, address, len));
 }
 
+/// The thread's next scheduling point is that of a call that reads or writes the part of the C library's state at this address.
+#[inline]
+pub fn calls(t: &Thread, address: u64, writes: bool) {
+    with_state!(state => state.calls(t, address, writes));
+}
+
 /// The thread is about to make a weak compare-exchange.
 #[inline]
 pub fn weak_exchange(t: &Thread) {

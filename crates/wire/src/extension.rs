@@ -1,7 +1,7 @@
 //! The settings that plans gained after layout 23.
 //!
 //! They follow the plan's own bytes, and are left out if they have their default values, so the encoding of an old plan
-//! is unchanged. Those of layout 25 follow in the same way, as [`Second`].
+//! is unchanged. Those of layout 25 follow in the same way, as [`Second`], and then those of layout 26.
 
 use crate::plan::Plan;
 use crate::weak::Weak;
@@ -20,9 +20,19 @@ pub struct Extension {
     /// The settings of layout 25.
     #[serde(skip)]
     pub second: Second,
+    /// The settings of layout 26.
+    #[serde(skip)]
+    pub third: Third,
 }
 
-/// The settings that plans gained after layout 24. They are released, so further ones need a third extension.
+/// The settings that plans gained after layout 25.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Third {
+    /// A call of the C library that uses shared state is a scheduling point.
+    pub schedules_calls: bool,
+}
+
+/// The settings that plans gained after layout 24. They are released, so further ones belong in [`Third`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Second {
     /// Freed blocks stay in quarantine until allocations of their size need them. A run of `Mode::Statements` then records

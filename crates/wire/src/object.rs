@@ -104,6 +104,9 @@ pub const FLAG_INEXACT: u8 = 32;
 pub const FLAG_SENT: u8 = 64;
 /// Flag: the C library makes the access while it holds the lock of a stream.
 pub const FLAG_STREAM: u8 = 128;
+/// Flag of a read-modify-write, which is no call on a stream: it may be made on an old value. An update has a `LoadResult` site
+/// behind it, and a compare-exchange an `ExpectedValue` site before it.
+pub const FLAG_MAY_BE_STALE: u8 = FLAG_STREAM;
 
 /// Unit flag: the unit may synchronise unseen, and no site says when. Earlier releases set it for most inline assembly.
 pub const UNIT_OPAQUE_ASSEMBLY: u32 = 1;

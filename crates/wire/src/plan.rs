@@ -246,6 +246,9 @@ pub struct Scheduling {
     pub quantum: u32,
     /// [`Plan::back_edges`].
     pub back_edges: u32,
+    /// [`Third::schedules_calls`](crate::extension::Third::schedules_calls). The format of a stored candidate has no place for it.
+    #[serde(skip)]
+    pub schedules_calls: bool,
 }
 
 /// One of the two lists of [`Targets`].
@@ -556,7 +559,21 @@ impl Plan {
             policy: self.policy.clone(),
             quantum: self.quantum,
             back_edges: self.back_edges,
+            schedules_calls: self.extension.third.schedules_calls,
         }
+    }
+
+    /// The same plan in another mode, with this schedule.
+    pub fn scheduled(&self, mode: Mode, schedule: Scheduling) -> Plan {
+        let mut plan = Plan {
+            mode,
+            policy: schedule.policy,
+            quantum: schedule.quantum,
+            back_edges: schedule.back_edges,
+            ..self.clone()
+        };
+        plan.extension.third.schedules_calls = schedule.schedules_calls;
+        plan
     }
 
     /// The bytes of a plan file.
@@ -566,8 +583,12 @@ impl Plan {
         if self.extension != Extension::default() {
             bytes.extend(postcard::to_allocvec(&self.extension).unwrap_or_default());
         }
-        if self.extension.second != Default::default() {
+        let has_third = self.extension.third != Default::default();
+        if has_third || self.extension.second != Default::default() {
             bytes.extend(postcard::to_allocvec(&self.extension.second).unwrap_or_default());
+        }
+        if has_third {
+            bytes.extend(postcard::to_allocvec(&self.extension.third).unwrap_or_default());
         }
         bytes
     }
@@ -591,7 +612,10 @@ impl Plan {
             (plan.extension, rest) = postcard::take_from_bytes(rest).map_err(damaged)?;
         }
         if !rest.is_empty() {
-            plan.extension.second = postcard::from_bytes(rest).map_err(damaged)?;
+            (plan.extension.second, rest) = postcard::take_from_bytes(rest).map_err(damaged)?;
+        }
+        if !rest.is_empty() {
+            plan.extension.third = postcard::from_bytes(rest).map_err(damaged)?;
         }
         Ok(plan)
     }

@@ -167,7 +167,7 @@ fn under_stream_locks(pair: &Pair, sites: &SiteIndex) -> bool {
     let in_call = |w: &Witness| {
         sites
             .site(w.access.site)
-            .is_some_and(|site| site.desc.flags & FLAG_STREAM != 0)
+            .is_some_and(|site| site.desc.flags & FLAG_STREAM != 0 && !site.desc.kind.is_atomic())
     };
     let holds = |w: &Witness| w.held.iter().any(|lock| lock.kind == ObjectKind::Stream);
     let (a, b) = (&pair.first, &pair.second);

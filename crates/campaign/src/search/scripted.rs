@@ -30,6 +30,7 @@ pub fn plan(mut plan: Plan, model: MemoryModel) -> Plan {
     } else {
         MemoryModel::C11
     };
+    plan.extension.third.schedules_calls = true;
     plan.extension.weak = Some(Weak {
         model,
         choices: Choices::Scripted,

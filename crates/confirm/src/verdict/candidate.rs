@@ -81,13 +81,7 @@ impl Rules {
     fn usual_plan(&self, case: &Case) -> Plan {
         let number = case.tries;
         if let (0, Some(seen)) = (number, case.seen.clone()) {
-            return Plan {
-                mode: Mode::Confirm(case.targets.clone()),
-                policy: seen.policy,
-                quantum: seen.quantum,
-                back_edges: seen.back_edges,
-                ..self.plan.clone()
-            };
+            return self.plan.scheduled(Mode::Confirm(case.targets.clone()), seen);
         }
         let mut plan = self.directed_or_walk(&case.targets, number);
         if let Policy::RaceDirected { last, .. } = &mut plan.policy {

@@ -17,7 +17,7 @@ use crate::verdict::hang;
 use crate::verdict::orders;
 use crate::verdict::replay;
 use deadheat_model::{Evidence, Harm, HarmKind, SiteKind};
-use deadheat_wire::plan::{Mode, Plan, Scheduling, Targets};
+use deadheat_wire::plan::{Mode, Plan, Targets};
 
 /// A hit that does not repeat is looked for again this often.
 const UNREPEATED: u32 = 3;
@@ -365,22 +365,11 @@ impl Judge<'_> {
 
     /// The use of a freed block in a run that has the schedule of this plan and keeps freed blocks.
     pub fn freed_use_under(&self, plan: &Plan) -> Result<Option<BadRun>, RunError> {
-        let Scheduling {
-            policy,
-            quantum,
-            back_edges,
-        } = plan.scheduling();
         let watched = Targets {
             atomics: true,
             ..Targets::default()
         };
-        let plan = Plan {
-            mode: Mode::Confirm(watched),
-            policy,
-            quantum,
-            back_edges,
-            ..self.rules.plan.clone()
-        };
+        let plan = self.rules.plan.scheduled(Mode::Confirm(watched), plan.scheduling());
         let run = self.stage.run(&plan)?;
         let outcome = Outcome::of(&run);
         let (Outcome::FreedUse { .. }, Some(harm)) = (&outcome, self.baseline.harm(&outcome)) else {

@@ -20,13 +20,7 @@ use deadheat_wire::plan::{Mode, Plan, Scheduling, Targets};
 impl Judge<'_> {
     /// The plan of a run that watches these targets under this schedule.
     fn scheduled(&self, schedule: &Scheduling, targets: Targets) -> Plan {
-        Plan {
-            mode: Mode::Confirm(targets),
-            policy: schedule.policy.clone(),
-            quantum: schedule.quantum,
-            back_edges: schedule.back_edges,
-            ..self.rules.plan.clone()
-        }
+        self.rules.plan.scheduled(Mode::Confirm(targets), schedule.clone())
     }
 
     /// Runs a plan again, up to the last observation in the records of its first run.

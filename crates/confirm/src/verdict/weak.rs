@@ -75,9 +75,9 @@ impl Judge<'_> {
         may_change: &mut dyn FnMut(&AtomicOperation) -> bool,
     ) -> Result<Vec<Strengthened>, RunError> {
         let Some(weak) = shown.run.records.weak.as_ref().filter(|w| {
-            w.reads
-                .iter()
-                .any(|read| matches!(read.load.action, AtomicAction::Load | AtomicAction::Store))
+            w.reads.iter().any(|read| {
+                read.missed.is_some() || matches!(read.load.action, AtomicAction::Load | AtomicAction::Store)
+            })
         }) else {
             return Ok(Vec::new());
         };

@@ -2,6 +2,7 @@
 
 mod commands;
 mod hunts;
+mod library_calls;
 
 use crate::programs::{Place, guide, text};
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! Whether an execution is consistent, by the axioms of C++20 ([atomics.order], [intro.races]) and of x86-TSO.
+//! Whether an execution is consistent, by the axioms of RC11 and of x86-TSO.
 
 use super::execution::Event;
 use deadheat_model::MemoryOrder::SequentiallyConsistent;
@@ -54,30 +54,36 @@ fn basic(e: &[Event]) -> [Relation; 4] {
     ]
 }
 
+/// RC11 without its axiom against load buffering, which no run can break. A read-modify-write is one event.
 pub fn is_c11(e: &[Event]) -> bool {
     let [po, rf, mo, fr] = basic(e);
     let only = |test: &dyn Fn(&Event) -> bool| Relation::of(e, |a, b| a == b && test(&e[a]));
-    let sequence = only(&Event::writes).or(&rf.then(&only(&|e| e.action == Update)).transitive());
-    let fence = only(&|e| e.action == Fence);
-    let releases = only(&|e| e.order.releases()).then(&only(&Event::writes).or(&fence.then(&po)));
-    let acquires = only(&Event::reads)
-        .or(&po.then(&fence))
-        .then(&only(&|e| e.order.acquires()));
+    let (any, writes, fence) = (only(&|_| true), only(&Event::writes), only(&|e| e.action == Fence));
+    let is_beside = |a: usize, b: usize| e[a].action != Fence && e[b].action != Fence && e[a].location == e[b].location;
+    let sequence = writes
+        .then(&any.or(&Relation::of(e, |a, b| po.has(a, b) && is_beside(a, b))))
+        .then(&writes)
+        .then(&any.or(&rf.then(&only(&|e| e.action == Update)).transitive()));
+    let releases = only(&|e| e.order.releases()).then(&any.or(&fence.then(&po)));
+    let acquires = any.or(&po.then(&fence)).then(&only(&|e| e.order.acquires()));
     let hb = po.or(&releases.then(&sequence).then(&rf).then(&acquires)).transitive();
     let coherence = rf.or(&mo).or(&fr).transitive();
     let sc = only(&|e| e.order == SequentiallyConsistent);
     let sc_fence = sc.then(&fence);
-    let constrained = sc
-        .or(&sc_fence.then(&hb))
-        .then(&coherence)
-        .then(&sc.or(&hb.then(&sc_fence)));
-    let total = constrained.or(&sc.then(&hb).then(&sc)).transitive();
+    let elsewhere = Relation::of(e, |a, b| po.has(a, b) && !is_beside(a, b));
+    let scb = po
+        .or(&elsewhere.then(&hb).then(&elsewhere))
+        .or(&Relation::of(e, |a, b| hb.has(a, b) && is_beside(a, b)))
+        .or(&mo)
+        .or(&fr);
+    let base = sc.or(&sc_fence.then(&hb)).then(&scb).then(&sc.or(&hb.then(&sc_fence)));
+    let of_fences = sc_fence.then(&hb.or(&hb.then(&coherence).then(&hb))).then(&sc_fence);
     let is_atomic = |event: &Event| event.action != Update || event.source.map_or(0, |w| e[w].rank) + 1 == event.rank;
     e.iter().all(is_atomic)
         && hb.is_irreflexive()
         && coherence.is_irreflexive()
         && hb.then(&coherence).is_irreflexive()
-        && total.is_irreflexive()
+        && base.or(&of_fences).transitive().is_irreflexive()
 }
 
 /// With the usual mapping: an SC store is an exchange, and only an SC fence is an instruction.

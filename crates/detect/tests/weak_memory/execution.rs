@@ -71,9 +71,12 @@ pub fn run(program: &[Vec<Instruction>], model: MemoryModel, rng: &mut TestRng) 
                 value = engine.miss(&event, age).unwrap().value;
             }
         }
-        let overtaken = (action == AtomicAction::Store)
+        let overtaken = matches!(action, AtomicAction::Store | AtomicAction::Update)
             .then(|| rng.random_range(0..=allowed(engine.overtakable(id, &event))))
             .filter(|age| engine.overtake(&event, *age).is_some());
+        if let Some(age) = overtaken {
+            value = engine.older(event.address, age).unwrap().value;
+        }
         match action {
             AtomicAction::Fence => engine.fence(id, order),
             _ => engine.atomic(id, event),

@@ -34,7 +34,7 @@ fn outcome(events: &[Event]) -> String {
 }
 
 /// A name, a program, its weak outcome, and whether that is seen under `c11` and under `tso`.
-const LITMUS: [(&str, &str, &str, bool, bool); 28] = [
+const LITMUS: [(&str, &str, &str, bool, bool); 32] = [
     ("SB", "Wx Ry | Wy Rx", "00", true, true),
     ("SB", "Wxr Rya | Wyr Rxa", "00", true, true),
     ("SB", "Wxs Rys | Wys Rxs", "00", false, false),
@@ -62,8 +62,13 @@ const LITMUS: [(&str, &str, &str, bool, bool); 28] = [
     ("WRC", "Wxs | Rxs Wys | Rys Rxs", "110", false, false),
     ("release sequence", "Wx Wyr | Uy | Rya Rx", "20", false, false),
     ("release sequence", "Wx Wyr | Wy | Rya Rx", "20", true, false),
-    // The language allows these two, and the model does not cover them.
     ("release sequence", "Wx Wyr Wy | Rya Rx", "20", false, false),
+    ("RWC", "Wxs | Rxa Rys | Wys Rxs", "100", true, false),
+    ("RWC", "Wxs | Rxs Rys | Wys Rxs", "100", false, false),
+    ("IRIW", "Wxs | Wys | Rxa Rys | Rya Rxs", "1010", true, false),
+    // The update comes before the store, which has already been executed.
+    ("MP", "Wx Wy | Ry Ux Rx", "11", true, false),
+    // C++ allows this one, and RC11 does not.
     ("LB", "Rx Wy | Ry Wx", "11", false, false),
 ];
 

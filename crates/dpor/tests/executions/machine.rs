@@ -187,7 +187,7 @@ impl<'a> Machine<'a> {
             location: self.number(location),
             operation,
             orders: [order; 2],
-            is_strict: !matches!(operation, Operation::Load | Operation::Store),
+            is_strict: matches!(operation, Operation::Primitive(_)),
             source: source.map(|write| write.1),
             found,
             written,

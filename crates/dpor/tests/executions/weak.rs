@@ -65,8 +65,7 @@ fn events(program: &Program, machine: &Machine<'_>) -> Vec<Event> {
     kept.iter().map(event).collect()
 }
 
-/// Every interleaving with every source and every place of a store. So there is no load buffering, and a read-modify-write is made on
-/// the newest value.
+/// Every interleaving with every source and every place of a store. So there is no load buffering.
 fn allowed(program: &Program, holds: fn(&[Event]) -> bool) -> BTreeSet<crate::Signature> {
     let mut start = Machine::new(program);
     (1..program.threads.len()).for_each(|_| start.step(0, 0));
@@ -81,7 +80,9 @@ fn allowed(program: &Program, holds: fn(&[Event]) -> bool) -> BTreeSet<crate::Si
         }
         for thread in machine.enabled() {
             let ranks = match machine.next(thread) {
-                Some(Load(location, _) | Store(location, ..)) => machine.writes[location as usize].len() as u32,
+                Some(Load(location, _) | Store(location, ..) | Add(location, _)) => {
+                    machine.writes[location as usize].len() as u32
+                }
                 _ => 0,
             };
             for rank in (0..ranks).map(|rank| 2 * rank + 1).chain([u32::MAX]) {
@@ -136,20 +137,10 @@ fn generate(rng: &mut Rng) -> Program {
         let (thread, location) = (rng.below(threads.len() as u64) as usize, rng.below(2) as u32);
         let (kind, strength) = (rng.below(8), rng.below(5) as usize);
         let order = |middle| [Relaxed, Relaxed, middle, SequentiallyConsistent, SequentiallyConsistent][strength];
-        // The checker has C++20's release sequences, which a relaxed store of the releasing thread ends.
-        let has_released = |earlier: &Instruction| {
-            parts(*earlier)
-                .is_some_and(|(action, at, order)| action != AtomicAction::Load && at == location && order.releases())
-        };
-        let weakest = if threads[thread].iter().any(has_released) {
-            Release
-        } else {
-            Relaxed
-        };
         threads[thread].push(match kind {
             0..3 => Load(location, order(Acquire)),
-            3..6 => Store(location, 1, order(Release).max(weakest)),
-            6 => Add(location, order(AcquireRelease).max(weakest)),
+            3..5 => Store(location, 1, order(Release)),
+            5..7 => Add(location, order(AcquireRelease)),
             _ => Fence(
                 [
                     Acquire,

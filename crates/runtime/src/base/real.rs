@@ -81,11 +81,16 @@ fn current_version(name: &CStr) -> Option<usize> {
     if glibc.to_bytes() >= b"2.36".as_slice() {
         return None;
     }
+    Some(find_version(name, version)).filter(|address| *address != 0)
+}
+
+/// As [`find`], for one version of the name.
+pub fn find_version(name: &CStr, version: &CStr) -> usize {
     RESOLVING.fetch_add(1, Relaxed);
     // SAFETY: C strings and a pseudo-handle.
     let address = unsafe { dlvsym(libc::RTLD_NEXT, name.as_ptr(), version.as_ptr()) } as usize;
     RESOLVING.fetch_sub(1, Relaxed);
-    (address != 0).then_some(address)
+    address
 }
 
 /// A C program may load a C++ library with `RTLD_LOCAL`. The C++ runtime is then in no scope that `RTLD_NEXT` searches.

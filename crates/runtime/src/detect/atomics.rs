@@ -28,15 +28,16 @@ pub fn unlisted_fence(t: ThreadId, order: MemoryOrder) {
     });
 }
 
-/// An atomic operation is made now (a compare-exchange: was made just before). `before` is the value
-/// that it finds.
-pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, success: bool) {
-    let changes = clocks().map_or(0, |clocks| clocks.changes());
+/// A compare-exchange is about to be made in a run with stale reads. `newest` is the value in memory.
+pub fn before_exchange(t: ThreadId, site: &Site, address: u64, len: u64, newest: u64) {
     unseen::before_access(t);
-    let Some(mut clocks) = clocks() else { return };
-    if site.flags & deadheat_wire::object::FLAG_ASSEMBLY != 0 {
-        by_assembly(address, len);
+    if let Some(mut clocks) = clocks() {
+        weak::before_exchange(&mut clocks, t, site, event(site, address, len, newest, false));
     }
+}
+
+#[inline(always)]
+fn event(site: &Site, address: u64, len: u64, before: u64, success: bool) -> AtomicEvent {
     let kind = match site.kind {
         SiteKind::AtomicLoad => AtomicKind::Load,
         SiteKind::AtomicStore => AtomicKind::Store,
@@ -46,14 +47,25 @@ pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
         },
         _ => AtomicKind::Update,
     };
-    let before = (len <= 8).then_some(before);
-    let mut event = AtomicEvent {
+    AtomicEvent {
         address,
         size: len as u32,
         kind,
         order: site.order,
-        before,
-    };
+        before: (len <= 8).then_some(before),
+    }
+}
+
+/// An atomic operation is made now (a compare-exchange: was made just before). `before` is the value
+/// that it finds.
+pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, success: bool) {
+    let changes = clocks().map_or(0, |clocks| clocks.changes());
+    unseen::before_access(t);
+    let Some(mut clocks) = clocks() else { return };
+    if site.flags & deadheat_wire::object::FLAG_ASSEMBLY != 0 {
+        by_assembly(address, len);
+    }
+    let mut event = event(site, address, len, before, success);
     if OBSERVER.purpose.get() == Purpose::Functions {
         clocks.atomic_waited(t, event, thread_states::waited(t));
         drop(clocks);

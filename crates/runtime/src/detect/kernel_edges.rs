@@ -105,9 +105,6 @@ pub fn file(fd: i32) -> u64 {
 /// `t` reads or writes what is in a file by `call`. Where pairs are looked for that nothing orders it comes after all
 /// that was written there before.
 pub fn contents(t: &Thread, fd: i32, writes: bool, call: impl FnOnce() -> isize) -> isize {
-    if writes && crate::thread::table::live() > 1 {
-        crate::systematic::give_up(deadheat_model::execution::Obstacle::External);
-    }
     let edge = clocks::looks_for_unordered().then(|| file(fd));
     if writes && let Some(edge) = edge {
         observe::release_edge(t.id, ObjectKind::Descriptor, edge);

@@ -2,7 +2,7 @@
 //!
 //! The program's own instruction makes a stale load: the old value is written to the location just before it, and the newest
 //! one is put back at the site right behind it. No other thread runs in between. The same site undoes a store that overtakes
-//! the newest one.
+//! the newest one. A read-modify-write that overtakes needs both.
 
 use crate::base::held::{Held, RefMut, Shared};
 use crate::base::{images, report};
@@ -20,7 +20,7 @@ use deadheat_detect::{AtomicEvent, AtomicKind, HappensBefore, Missable};
 use deadheat_model::weak::{AtomicAction, Choice, MemoryModel};
 use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
 use deadheat_schedule::Rng;
-use deadheat_wire::object::{FLAG_HAS_RESULT, FLAG_PARKS};
+use deadheat_wire::object::{FLAG_HAS_RESULT, FLAG_MAY_BE_STALE, FLAG_PARKS};
 use deadheat_wire::record::Record;
 use deadheat_wire::weak::{AtomicOperation, Choices, StaleRead, Weak, WeakRun};
 
@@ -46,6 +46,12 @@ struct PerThread {
     after_locked: bool,
     /// Its next compare-exchange fails spuriously.
     fails: bool,
+    /// Its last weak one did.
+    has_failed: bool,
+    /// The value that its next compare-exchange expects.
+    expected: u64,
+    /// What was decided about the compare-exchange that it is making.
+    exchange: Option<(AtomicEvent, Option<Implied>)>,
 }
 
 /// What a script wants of a thread's next operations.
@@ -82,6 +88,8 @@ enum Kind {
 static SCRIPTED: Held<Vec<Scripted>> = Held::new(Vec::new());
 /// The model has not allowed what the script wanted.
 static HAS_REFUSED: Shared<Cell<bool>> = Shared::cell(false);
+/// That was the write of a compare-exchange.
+static HAS_REFUSED_EXCHANGE: Shared<Cell<bool>> = Shared::cell(false);
 /// The value of the last store, if it has overtaken others.
 static OVERTAKING_VALUE: Shared<Cell<Option<u64>>> = Shared::cell(None);
 
@@ -96,6 +104,11 @@ pub fn scripted(thread: ThreadId) -> RefMut<'static, Scripted> {
 /// Whether the model has not allowed something that the script wanted.
 pub fn has_refused() -> bool {
     HAS_REFUSED.get()
+}
+
+/// Whether the last compare-exchange would have written if the model had allowed the source that the script wanted.
+pub fn has_refused_exchange() -> bool {
+    HAS_REFUSED_EXCHANGE.get()
 }
 
 /// The value of the last store, if memory does not have it.
@@ -212,10 +225,35 @@ pub fn fence(thread: ThreadId, order: MemoryOrder) -> MemoryOrder {
 /// An atomic operation is about to take effect. Returns the full fence that must follow it, if any.
 #[inline]
 pub fn before(clocks: &mut HappensBefore, thread: ThreadId, site: &Site, event: &mut AtomicEvent) -> Option<Implied> {
-    STATE.borrow_mut().as_mut()?.before(clocks, thread, site, event)
+    let mut state = STATE.some_mut()?;
+    let Some((decided, fence)) = state.of(thread).exchange.take() else {
+        return state.before(clocks, thread, site, event);
+    };
+    (event.order, event.before) = (decided.order, decided.before);
+    if let (AtomicKind::CompareExchange { failure, .. }, AtomicKind::CompareExchange { failure: new, .. }) =
+        (&mut event.kind, decided.kind)
+    {
+        *failure = new;
+    }
+    fence
 }
 
-/// The load or store has executed.
+/// A compare-exchange is about to be executed. It takes effect once its result is known.
+pub fn before_exchange(clocks: &mut HappensBefore, thread: ThreadId, site: &Site, mut event: AtomicEvent) {
+    if let Some(state) = &mut *STATE.borrow_mut() {
+        let fence = state.before(clocks, thread, site, &mut event);
+        state.of(thread).exchange = Some((event, fence));
+    }
+}
+
+/// The thread's next compare-exchange expects this value.
+pub fn expects(thread: ThreadId, value: u64) {
+    if let Some(state) = &mut *STATE.borrow_mut() {
+        state.of(thread).expected = value;
+    }
+}
+
+/// The atomic instruction has executed.
 #[inline]
 pub fn loaded() {
     if let Some(state) = &mut *STATE.borrow_mut()
@@ -231,9 +269,10 @@ pub fn loaded() {
 /// A weak compare-exchange follows. It fails if the byte at `flag` is set.
 pub fn weak_exchange(thread: ThreadId, flag: u64) {
     let Some(state) = &mut *STATE.borrow_mut() else { return };
-    let is_allowed = state.plan.model == MemoryModel::C11 && (!state.of(thread).fails || !state.is_random());
+    let is_allowed = state.plan.model == MemoryModel::C11 && (!state.of(thread).has_failed || !state.is_random());
     let fails = state.choose(thread, Kind::Spurious, is_allowed.then_some(0)).is_some();
-    state.of(thread).fails = fails;
+    let own = state.of(thread);
+    (own.fails, own.has_failed) = (fails, fails);
     if fails {
         state.run.on_x86 = false;
         write(flag, 1, 1);
@@ -394,10 +433,20 @@ impl State {
         };
         let is_locked = action == AtomicAction::Update && event.order == MemoryOrder::SequentiallyConsistent;
         self.of(thread).after_locked = is_locked;
-        event.order = self.note(thread, action, event.order, event.address);
+        let order = self.note(thread, action, event.order, event.address);
+        if let AtomicKind::CompareExchange { failure, .. } = &mut event.kind
+            && order != event.order
+        {
+            *failure = match order {
+                MemoryOrder::SequentiallyConsistent => order,
+                _ => MemoryOrder::Acquire.max(*failure),
+            };
+        }
+        event.order = order;
         clocks.set_moment(clock::now(), self.count);
         let newest = event.before.unwrap_or_default();
-        if site.kind == SiteKind::AtomicCompareExchange && self.of(thread).fails {
+        let fails = site.kind == SiteKind::AtomicCompareExchange && core::mem::take(&mut self.of(thread).fails);
+        if fails {
             self.record(None, newest, newest);
         }
         match action {
@@ -406,10 +455,10 @@ impl State {
                 event.before = Some(1);
                 write(event.address, event.size as usize, 1);
             }
-            _ if site.flags & FLAG_HAS_RESULT == 0 => {}
-            AtomicAction::Load => self.load(clocks, thread, event, newest),
-            AtomicAction::Store => self.store(clocks, thread, event, newest),
-            _ => {}
+            _ if !may_be_stale(site) => {}
+            AtomicAction::Load => self.load(clocks, thread, event),
+            _ if site.kind == SiteKind::AtomicCompareExchange => self.exchange(clocks, thread, event, fails),
+            _ => self.store(clocks, thread, event),
         }
         // ThreadSanitizer's calls do not tell a `__sync` builtin, which is a fence, from an `__atomic` one.
         if site.kind == SiteKind::Assembly || is_locked && crate::site::has_calls() {
@@ -452,19 +501,70 @@ impl State {
         }
     }
 
-    fn store(&mut self, clocks: &mut HappensBefore, thread: ThreadId, store: &AtomicEvent, newest: u64) {
+    /// Decides about a store or an update.
+    fn store(&mut self, clocks: &mut HappensBefore, thread: ThreadId, store: &mut AtomicEvent) {
         let overtakable = clocks.overtakable(thread, store);
         let most = Some(self.allowed(overtakable)).filter(|most| *most > 0);
-        let Some(age) = self.choose(thread, Kind::Age, most).map(usize::from) else {
-            return;
+        if let Some(age) = self.choose(thread, Kind::Age, most) {
+            self.overtake(clocks, store, age, overtakable);
+        }
+    }
+
+    /// Takes back the last choice, which the model does not allow after all.
+    fn refuse(&mut self) -> bool {
+        self.run.choices.pop();
+        HAS_REFUSED.set(true);
+        false
+    }
+
+    /// Lets a write overtake `age` stores. Returns false if it may not.
+    fn overtake(&mut self, clocks: &mut HappensBefore, store: &mut AtomicEvent, age: u8, limit: Missable) -> bool {
+        let (is_allowed, age) = (age <= self.allowed(limit), usize::from(age));
+        let older = clocks.older(store.address, age).filter(|_| is_allowed);
+        let Some((older, label)) = older.and_then(|older| Some((older, clocks.overtake(store, age)?))) else {
+            return self.refuse();
         };
-        let Some(label) = clocks.overtake(store, age) else {
-            self.run.choices.pop();
-            return HAS_REFUSED.set(true);
-        };
-        self.run.on_x86 &= age <= overtakable.tso;
+        let newest = store.before.unwrap_or_default();
+        self.run.on_x86 &= age <= limit.tso;
         self.record(Some(label), 0, newest);
         (self.displaced, self.overtaken) = (Some((store.address, store.size as usize, newest)), age);
+        if store.reads() {
+            store.before = Some(older.value);
+            write(store.address, store.size as usize, older.value);
+        }
+        true
+    }
+
+    /// Decides about a compare-exchange. On an old value it is a stale load if it fails, and overtakes if it succeeds.
+    fn exchange(&mut self, clocks: &mut HappensBefore, thread: ThreadId, exchange: &mut AtomicEvent, fails: bool) {
+        let update = AtomicEvent {
+            kind: AtomicKind::Update,
+            ..*exchange
+        };
+        let (missable, overtakable) = (clocks.missable(thread, exchange), clocks.overtakable(thread, &update));
+        // A script may want any store, to learn whether the operation would write.
+        let wanted = Some(scripted(thread).age).filter(|age| *age > 0 && self.plan.choices == Choices::Scripted);
+        let expected = self.of(thread).expected;
+        let writes = |clocks: &HappensBefore, age: u8| {
+            !fails
+                && clocks
+                    .older(update.address, age.into())
+                    .is_some_and(|older| older.value == expected)
+        };
+        let most = self.allowed(missable).max(self.allowed(overtakable));
+        let Some(age) = self.choose_stale(thread, update.address, most) else {
+            return HAS_REFUSED_EXCHANGE.set(wanted.is_some_and(|age| writes(clocks, age)));
+        };
+        if writes(clocks, age) {
+            HAS_REFUSED_EXCHANGE.set(!self.overtake(clocks, exchange, age, overtakable) && wanted.is_some());
+        } else if age > self.allowed(missable) {
+            self.refuse();
+        } else {
+            if let Some(noted) = self.operations.back_mut() {
+                (noted.1, noted.2) = (AtomicAction::Load, exchange.effective_order());
+            }
+            exchange.before = self.miss(clocks, exchange, age, missable).or(exchange.before);
+        }
     }
 
     /// The value of an overtaking store is known once it has executed.
@@ -484,28 +584,46 @@ impl State {
         }
     }
 
-    fn load(&mut self, clocks: &mut HappensBefore, thread: ThreadId, load: &AtomicEvent, newest: u64) {
+    fn load(&mut self, clocks: &mut HappensBefore, thread: ThreadId, load: &AtomicEvent) {
         let missable = clocks.missable(thread, load);
-        let most = self.allowed(missable);
+        if let Some(age) = self.choose_stale(thread, load.address, self.allowed(missable)) {
+            self.miss(clocks, load, age, missable);
+        }
+    }
+
+    /// Decides how many stores a read misses.
+    fn choose_stale(&mut self, thread: ThreadId, address: u64, most: u8) -> Option<u8> {
         let stale = &mut self.of(thread).stale;
-        let known = stale.iter().position(|(address, _)| *address == load.address);
+        let known = stale.iter().position(|(at, _)| *at == address);
         let in_a_row = known.map_or(0, |at| core::mem::take(&mut stale[at].1));
         let most = Some(most).filter(|most| *most > 0 && (in_a_row < MAX_IN_A_ROW || !self.is_random()));
-        let Some(age) = self.choose(thread, Kind::Age, most).map(usize::from) else {
-            return;
-        };
-        let Some(older) = clocks.miss(load, age) else { return };
+        let age = self.choose(thread, Kind::Age, most)?;
         let stale = &mut self.of(thread).stale;
         stale[..=known.unwrap_or(3)].rotate_right(1);
-        stale[0] = (load.address, in_a_row.saturating_add(1));
-        self.run.on_x86 &= age <= missable.tso;
+        stale[0] = (address, in_a_row.saturating_add(1));
+        Some(age)
+    }
+
+    /// Lets a read miss `age` stores. Returns the value that it finds.
+    fn miss(&mut self, clocks: &mut HappensBefore, load: &AtomicEvent, age: u8, limit: Missable) -> Option<u64> {
+        let (older, newest) = (clocks.miss(load, age.into())?, load.before.unwrap_or_default());
+        self.run.on_x86 &= usize::from(age) <= limit.tso;
         self.record(Some(older.missed), older.value, newest);
         self.displaced = Some((load.address, load.size as usize, newest));
         write(load.address, load.size as usize, older.value);
+        Some(older.value)
     }
 }
 
-/// A detecting body has made an atomic load or store.
+/// Whether the operation has the sites with which it can be made on an old value.
+pub fn may_be_stale(site: &Site) -> bool {
+    match site.kind {
+        SiteKind::AtomicLoad | SiteKind::AtomicStore => site.flags & FLAG_HAS_RESULT != 0,
+        _ => site.flags & FLAG_MAY_BE_STALE != 0,
+    }
+}
+
+/// A detecting body has made an atomic load, store or update.
 #[unsafe(no_mangle)]
 extern "C" fn dh_loaded() {
     if IS_ON.get() {

@@ -104,6 +104,7 @@ fn visit(site: &Site, address: u64, len: u64, frame: Frame) {
     let thread = t.id;
     match site.kind {
         SiteKind::LoadResult => return weak::loaded(),
+        SiteKind::ExpectedValue => return weak::expects(thread, address),
         SiteKind::WeakExchange => return weak_exchange(t, address, frame),
         _ => meeting::event(thread),
     }
@@ -278,6 +279,10 @@ fn take_effect(thread: ThreadId, site: &Site, address: u64, len: u64) -> u64 {
     }
     if site.kind == SiteKind::AtomicCompareExchange {
         state.exchange = Some((*site, address, before));
+        if weak::is_on() {
+            drop(state);
+            atomics::before_exchange(thread, site, address, len, before);
+        }
     } else {
         drop(state);
         atomics::atomic(thread, site, address, len, before, false);
@@ -291,8 +296,9 @@ fn exchanged(t: &Thread, continues: Continues, success: bool) {
     let Some((site, address, before)) = state(thread).exchange.take() else {
         return;
     };
-    systematic::exchanged(t, success);
     atomics::atomic(thread, &site, address, u64::from(site.size), before, success);
+    weak::loaded();
+    systematic::exchanged(t, success);
     if success {
         state(thread).spin.progress();
     }
@@ -449,6 +455,16 @@ pub fn weak_exchange(t: &Thread, flag: u64, frame: Frame) {
 extern "C" fn dh_weak_exchange(flag: u64) {
     if let Some(t) = table::me_unsettled() {
         weak_exchange(t, flag, crate::base::frames::frame!());
+    }
+}
+
+/// A detecting body is about to make a compare-exchange that expects this value.
+#[unsafe(no_mangle)]
+pub extern "C" fn dh_expects(value: u64) {
+    if weak::is_on()
+        && let Some(t) = table::me_unsettled()
+    {
+        weak::expects(t.id, value);
     }
 }
 

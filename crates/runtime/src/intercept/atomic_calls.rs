@@ -13,14 +13,20 @@ use core::arch::asm;
 use core::sync::atomic::Ordering::{AcqRel, Acquire, Release, SeqCst};
 use core::sync::atomic::{AtomicU8, AtomicU16, AtomicU32, AtomicU64, compiler_fence};
 use deadheat_model::SiteKind;
-use deadheat_wire::object::FLAG_HAS_RESULT;
+use deadheat_wire::object::{FLAG_HAS_RESULT, FLAG_MAY_BE_STALE};
 
 const SEQUENTIALLY_CONSISTENT: i32 = 5;
 
 const fn told(kind: SiteKind, size: usize, orders: [i32; 2]) -> Atomic {
-    let has_result = matches!(kind, SiteKind::AtomicLoad | SiteKind::AtomicStore) && size <= 8;
+    let flags = match kind {
+        _ if size > 8 => 0,
+        SiteKind::AtomicLoad | SiteKind::AtomicStore => FLAG_HAS_RESULT,
+        // It may be a `__sync` builtin, which is a fence on both of its sides.
+        _ if orders[0] & 7 == SEQUENTIALLY_CONSISTENT => 0,
+        _ => FLAG_MAY_BE_STALE,
+    };
     Atomic {
-        code: Code::new(kind, if has_result { FLAG_HAS_RESULT } else { 0 }, size as u32),
+        code: Code::new(kind, flags, size as u32),
         orders,
     }
 }
@@ -51,7 +57,11 @@ macro_rules! updates {
         unsafe extern "C" fn $name(address: *mut $type, operand: $type, order: i32) -> $type {
             before!(address, AtomicUpdate, $type, order, order);
             // SAFETY: the program's own object.
-            unsafe { &*address.cast::<$atomic>() }.$method(operand, SeqCst)
+            let found = unsafe { &*address.cast::<$atomic>() }.$method(operand, SeqCst);
+            if weak::is_on() && table::me_unsettled().is_some() {
+                weak::loaded();
+            }
+            found
         }
     )* };
 }
@@ -87,6 +97,7 @@ macro_rules! width {
 
         #[unsafe(no_mangle)]
         unsafe extern "C" fn $val(address: *mut $type, expected: $type, value: $type, order: i32, failure: i32) -> $type {
+            crate::direct::targets::dh_expects(expected.into());
             before!(address, AtomicCompareExchange, $type, order, failure);
             // SAFETY: the program's own object.
             let result = unsafe { &*address.cast::<$atomic>() }.compare_exchange(expected, value, SeqCst, SeqCst);
@@ -108,6 +119,8 @@ macro_rules! exchanges {
             if let Some(t) = table::me_unsettled().filter(|_| $is_weak) {
                 crate::direct::targets::weak_exchange(t, (&raw mut fails).expose_provenance() as u64, frame!());
             }
+            // SAFETY: the program's own object.
+            crate::direct::targets::dh_expects(unsafe { *expected } as u64);
             before!(address, AtomicCompareExchange, $type, order, failure);
             // SAFETY: the program's own objects.
             unsafe {

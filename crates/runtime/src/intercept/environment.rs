@@ -21,6 +21,12 @@ pub unsafe extern "C" fn getenv(name: *const c_char) -> *mut c_char {
         if table::me_unsettled().is_some() {
             usage::variable(name);
         }
+        if super::library_calls::is_on()
+            && let Some(t) = crate::sched::running::me()
+        {
+            t.frame.set(crate::base::frames::frame!());
+            super::library_calls::enter(t, "getenv");
+        }
         let mut entry = environ;
         while !name.is_empty() && !entry.is_null() && !(*entry).is_null() {
             let text = *entry;

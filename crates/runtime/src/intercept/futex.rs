@@ -408,6 +408,7 @@ pub unsafe extern "C" fn syscall(number: usize, a: usize, b: usize, c: usize, d:
                 if let Some(result) = unsafe { super::system_calls::modelled(number, [a, b, c, d, e, f]) } {
                     return result;
                 }
+                super::library_calls::enter_kernel(t, number);
             }
         }
         super::thread_state::comes(t, number as i64, a as i32);

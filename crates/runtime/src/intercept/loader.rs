@@ -70,6 +70,7 @@ fn rescan() {
     crate::events::libraries_loaded(&images);
     crate::memory::heap::forget_freed(&images::extents());
     super::new_delete::rebind();
+    super::imports::bind();
     usage::relative_libraries();
     registration::attach_all();
     unwind::modules_changed();

@@ -52,6 +52,8 @@ pub mod maps;
 mod masks;
 mod message_queues;
 pub mod mutex_entry;
+pub mod imports;
+pub mod library_calls;
 pub mod new_delete;
 mod openmp;
 pub mod poll;
@@ -68,7 +70,7 @@ pub mod sleep;
 mod sockets;
 mod spawn;
 mod stat;
-mod stdio;
+pub mod stdio;
 mod system_calls;
 mod test_barrier;
 mod thread_state;
@@ -93,6 +95,7 @@ macro_rules! interpose {
                 return unsafe { $crate::base::real::real!($name: fn($($ty),*) -> $r)($($p),*) };
             };
             $t.frame.set($crate::base::frames::frame!());
+            $crate::intercept::library_calls::enter($t, stringify!($name));
             // SAFETY: as the C library's function of this name demands.
             #[allow(unused_unsafe)]
             unsafe { $body }

@@ -30,6 +30,8 @@ macro_rules! system_calls {
         #[unsafe(no_mangle)]
         pub unsafe extern "C" fn $name($($p: $ty),*) -> c_int {
             if let Some(t) = running::me() {
+                t.frame.set(crate::base::frames::frame!());
+                super::library_calls::enter(t, "stat");
                 observe::told(t.id, ObjectKind::Descriptor, None);
                 $(usage::file(FileUse::Status, $at, $path);)?
             } else if crate::os::invocation::is_recorded() {

@@ -44,6 +44,11 @@ static LOCKS: Held<HashMap<u64, &'static FileLock, FixedState>> = Held::new(Hash
 /// Whether there are any.
 static ANY_LOCK: AtomicBool = AtomicBool::new(false);
 
+/// Makes the functions that write to a stream report each call, as they do once a stream has been locked.
+pub fn see_every_call() {
+    ANY_LOCK.store(true, Relaxed);
+}
+
 fn lock_of(file: File) -> &'static FileLock {
     ANY_LOCK.store(true, Relaxed);
     let fresh = || {
@@ -221,6 +226,9 @@ unsafe extern "C" fn before_call(file: File, reads: bool, name: *const c_char, r
         t.frame.set(frame_at(base));
         // SAFETY: the caller's file, or a standard one.
         unsafe {
+            let errno = *libc::__errno_location();
+            super::library_calls::enter(t, if reads { "fscanf" } else { "fprintf" });
+            *libc::__errno_location() = errno;
             let standard = if reads { stdin } else { stdout };
             let file = if file.is_null() { standard } else { file };
             pass_lock(t, file);

@@ -192,6 +192,11 @@ fn take_control(plan: Plan, checked: Option<Vec<images::Image>>) {
         self_check(&images);
     }
     crate::intercept::new_delete::rebind();
+    if plan.extension.third.schedules_calls {
+        crate::intercept::library_calls::start();
+        crate::intercept::imports::bind();
+        crate::intercept::stdio::see_every_call();
+    }
     observe::start(plan);
     crate::detect::unseen::add_libraries(&images, &opaque);
     registration::attach_all();

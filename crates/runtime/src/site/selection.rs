@@ -19,5 +19,8 @@ pub fn synchronises_with(kind: SiteKind, follows_unseen: impl Fn() -> bool, is_w
             SiteKind::Fence | SiteKind::BackEdge | SiteKind::CompareExchangeResult
         )
         || kind == SiteKind::UnseenCode && follows_unseen()
-        || matches!(kind, SiteKind::LoadResult | SiteKind::WeakExchange) && is_weak()
+        || matches!(
+            kind,
+            SiteKind::LoadResult | SiteKind::WeakExchange | SiteKind::ExpectedValue
+        ) && is_weak()
 }

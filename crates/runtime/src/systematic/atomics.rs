@@ -9,7 +9,7 @@ use crate::site::Site;
 use crate::thread::Thread;
 use deadheat_model::execution::{Action, ChoiceKind, CountChange, Cut, Obstacle, Operation, Primitive, Role, Timing};
 use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
-use deadheat_wire::object::{FLAG_HAS_RESULT, FLAG_PARKS};
+use deadheat_wire::object::FLAG_PARKS;
 
 fn plain(site: &Site, target: Target, is_spin: bool) -> Access {
     let (operation, failure) = match site.kind {
@@ -18,12 +18,11 @@ fn plain(site: &Site, target: Target, is_spin: bool) -> Access {
         SiteKind::AtomicCompareExchange => (Operation::Exchange, site.failure_order),
         _ => (Operation::Update, site.order),
     };
-    let may_be_weak = matches!(operation, Operation::Load | Operation::Store) && site.flags & FLAG_HAS_RESULT != 0;
     Access {
         target,
         operation,
         orders: [site.order, failure],
-        is_strict: !may_be_weak,
+        is_strict: !weak::may_be_stale(site),
         is_spin,
         detail: Detail::Atomic,
     }

@@ -153,22 +153,18 @@ impl State {
         let writes = &mut self.locations.all[described.location as usize].writes;
         let age = writes[at..].iter().filter(|write| write.is_atomic).count();
         let is_possible = at == writes.len() || !access.is_strict && age <= u8::MAX.into();
-        if let Some(value) = described.written {
+        let write = Write {
+            event,
             // A write that the script does not know is the newest so far, and comes before the later ones that it knows.
-            let rank = if rank == u32::MAX {
-                at.checked_sub(1).map_or(0, |at| writes[at].rank)
-            } else {
-                rank
-            };
-            writes.insert(
-                at,
-                Write {
-                    event,
-                    rank,
-                    is_atomic,
-                    value,
-                },
-            );
+            rank: match rank {
+                u32::MAX => at.checked_sub(1).map_or(0, |at| writes[at].rank),
+                _ => rank,
+            },
+            is_atomic,
+            value: described.written.unwrap_or(found),
+        };
+        if described.written.is_some() {
+            writes.insert(at, write);
         }
         if !is_possible {
             self.cut(Cut::Diverged);
@@ -188,7 +184,7 @@ impl State {
         if access.operation == Operation::Store || described.written.is_some() && !is_atomic {
             own.rounds.clear();
         }
-        own.exchange = (access.operation == Operation::Exchange).then_some(event);
+        own.exchange = (access.operation == Operation::Exchange).then_some((write, at));
         let spins = (own.rounds.repeats >= SPIN_READS).then(|| own.rounds.keys());
         self.add(thread, key, timing, Action::Access(described));
         spins.into_iter().for_each(|keys| self.cut(Cut::Spins(keys)));
@@ -249,26 +245,13 @@ impl State {
     }
 
     pub fn exchanged(&mut self, thread: ThreadId, success: bool) {
-        let (Some(event), true) = (self.of(thread).exchange.take(), success) else {
-            return;
-        };
-        let Action::Access(access) = &mut self.log.events[event as usize].action else {
-            return;
-        };
-        access.written = Some(access.found);
-        let writes = &mut self.locations.all[access.location as usize].writes;
-        let own = &self.threads[thread.index()];
-        let planned = own
-            .steps
-            .get(own.count - 1)
-            .map(|at| self.script.steps[*at as usize].choice);
-        let rank = planned.unwrap_or(writes.last().map_or(0, |write| write.rank));
-        writes.push(Write {
-            event,
-            rank,
-            is_atomic: true,
-            value: access.found,
-        });
+        let writes = success || weak::has_refused_exchange();
+        if let (Some((write, at)), true) = (self.of(thread).exchange.take(), writes)
+            && let Action::Access(access) = &mut self.log.events[write.event as usize].action
+        {
+            access.written = Some(access.found);
+            self.locations.all[access.location as usize].writes.insert(at, write);
+        }
         self.settle();
     }
 

@@ -158,6 +158,17 @@ impl State {
         }))
     }
 
+    pub fn calls(&mut self, t: &Thread, address: u64, writes: bool) {
+        self.settle();
+        let (key, role) = self.classify(t, None, 0);
+        let mut access = primitive(Target::word(address, Shape::Logged), Primitive::Increment, Relaxed);
+        if !writes {
+            (access.operation, access.is_spin) = (execution::Operation::Load, role == Role::Spin);
+        }
+        let own = self.of(t.id);
+        (own.pending, own.key) = (Some(Pending::Access(access)), key);
+    }
+
     pub fn passes_once(&mut self, thread: ThreadId, address: u64) {
         let check = primitive(Target::word(address, Shape::Once), Primitive::OnceBegin, Acquire);
         self.access(thread, 0, Timing::Eager, check);

@@ -1,6 +1,6 @@
 //! What a scripted run knows: its log, and the event that each thread stands before.
 
-use super::locations::{Locations, Target};
+use super::locations::{Locations, Target, Write};
 use super::rounds::Rounds;
 use crate::base::hash::FixedState;
 use crate::memory::stacks;
@@ -112,8 +112,8 @@ pub struct PerThread {
     pub mutex: Option<u64>,
     /// Its next wait expires at once.
     pub expires: bool,
-    /// Its compare-exchange whose result is not known.
-    pub exchange: Option<u32>,
+    /// The write of its compare-exchange whose result is not known, and the position of that in modification order.
+    pub exchange: Option<(Write, usize)>,
     /// Its last event stands for the next decrement of the count at this address.
     pub released: Option<u64>,
     /// Its next futex call belongs to its last event. It is a tail call, so its stack does not show that.

@@ -10,9 +10,10 @@ use crate::search::scripted::{self, new_roles, run};
 use deadheat_confirm::weak::choices;
 use deadheat_confirm::{Outcome, RunError};
 use deadheat_dpor::Progress;
-use deadheat_model::execution::Obstacle;
+use deadheat_model::execution::{Cut, Obstacle};
 use deadheat_model::weak::MemoryModel;
 use deadheat_planner::{Effort, Item, Observation};
+use deadheat_report::Notice;
 use deadheat_report::executions::{Executions, Shortfall};
 use std::collections::HashMap;
 
@@ -73,6 +74,15 @@ impl Work<'_> {
         edges: &mut Edges<'_>,
     ) -> Result<bool, RunError> {
         let (first, outcome) = (&detection.first, Outcome::of(&detection.first));
+        if let Some(Cut::Obstacle(Obstacle::UnlistedCall(name))) =
+            first.records.log.as_ref().and_then(|log| log.cut.as_ref())
+        {
+            let notice = Notice::UnlistedCall(name.as_str().into());
+            let is_asked_for = self.options.effort == Effort::Exhaustive || self.options.requires_exhaustive;
+            if is_asked_for && !self.state.notices.contains(&notice) {
+                self.state.notices.push(notice);
+            }
+        }
         let has_race = detection
             .listings
             .iter()
@@ -137,7 +147,7 @@ impl Work<'_> {
             Some(Obstacle::TooLong) => Some(Shortfall::TooLong),
             Some(Obstacle::External) => Some(Shortfall::External),
             Some(Obstacle::UnseenCode) => Some(Shortfall::UnseenCode),
-            Some(Obstacle::Unmodelled) => Some(Shortfall::Unmodelled),
+            Some(Obstacle::Unmodelled | Obstacle::UnlistedCall(_)) => Some(Shortfall::Unmodelled),
             Some(Obstacle::MixedSizes) => Some(Shortfall::MixedSizes),
             Some(Obstacle::Loop) => Some(Shortfall::Loop),
             None if phase.limits.hides_order() => Some(Shortfall::UnseenCode),

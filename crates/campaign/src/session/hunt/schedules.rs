@@ -273,12 +273,7 @@ impl Work<'_> {
                     .scheduling(),
                     Choice::Search(schedule) => schedule.apply(&scope.apply(phase.plan(usual))).scheduling(),
                 };
-                scope.apply(Plan {
-                    policy: schedule.policy,
-                    quantum: schedule.quantum,
-                    back_edges: schedule.back_edges,
-                    ..usual.clone()
-                })
+                scope.apply(usual.scheduled(usual.mode.clone(), schedule))
             }
             Item::Random(run) => self.random_plan(run, phase, trials),
             _ => usual.clone(),

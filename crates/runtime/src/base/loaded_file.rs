@@ -1,0 +1,210 @@
+//! The dynamic symbols and relocations of the files that the loader has mapped.
+
+use crate::base::bytes::c_string;
+use crate::base::images;
+use crate::base::sys::sys;
+use alloc::vec::Vec;
+use core::ffi::{CStr, c_void};
+use core::ops::Range;
+use libc::{Elf64_Phdr, Elf64_Sym, c_int, dl_phdr_info};
+
+const DT_PLTRELSZ: u64 = 2;
+const DT_STRTAB: u64 = 5;
+const DT_SYMTAB: u64 = 6;
+const DT_RELA: u64 = 7;
+const DT_RELASZ: u64 = 8;
+const DT_JMPREL: u64 = 23;
+const DT_GNU_HASH: u64 = 0x6fff_fef5;
+const DT_VERSYM: u64 = 0x6fff_fff0;
+const DT_VERNEED: u64 = 0x6fff_fffe;
+const STT_FUNC: u8 = 2;
+const STT_GNU_IFUNC: u8 = 10;
+const R_X86_64_64: u64 = 1;
+const R_X86_64_GLOB_DAT: u64 = 6;
+const R_X86_64_JUMP_SLOT: u64 = 7;
+const PAGE: u64 = 4096;
+
+/// A loaded file. Its tables stay mapped while no other thread runs.
+pub struct LoadedFile {
+    /// Its name without the directory.
+    pub name: &'static [u8],
+    bias: u64,
+    headers: &'static [Elf64_Phdr],
+}
+
+/// A place that the loader fills with the address of a symbol.
+pub struct Reference {
+    /// The symbol's name.
+    pub name: &'static CStr,
+    /// The address of the place.
+    pub slot: u64,
+    /// It is in the global offset table, and not in a variable.
+    pub is_in_table: bool,
+    /// Only calls use it, and the loader may fill it at the first one.
+    pub is_call: bool,
+    index: u64,
+    symbol: Elf64_Sym,
+}
+
+unsafe extern "C" fn collect(info: *mut dl_phdr_info, _size: usize, files: *mut c_void) -> c_int {
+    // SAFETY: the loader's structure, and the vector that `all` passed.
+    unsafe {
+        let info = &*info;
+        let name = c_string(info.dlpi_name).rsplit(|byte| *byte == b'/').next();
+        (*files.cast::<Vec<LoadedFile>>()).push(LoadedFile {
+            name: name.unwrap_or_default(),
+            bias: info.dlpi_addr,
+            headers: core::slice::from_raw_parts(info.dlpi_phdr, info.dlpi_phnum.into()),
+        });
+    }
+    0
+}
+
+impl Reference {
+    /// Whether it refers to a function that the file does not define.
+    pub fn is_imported_function(&self) -> bool {
+        self.symbol.st_shndx == 0 && matches!(self.symbol.st_info & 0xf, STT_FUNC | STT_GNU_IFUNC)
+    }
+
+    /// The address that it holds.
+    pub fn value(&self) -> u64 {
+        // SAFETY: the loader has relocated this place.
+        unsafe { (self.slot as *const u64).read_unaligned() }
+    }
+}
+
+impl LoadedFile {
+    /// All of them, the executable first.
+    pub fn all() -> Vec<LoadedFile> {
+        let mut files: Vec<LoadedFile> = Vec::new();
+        // SAFETY: the callback gets our vector back.
+        unsafe { images::each(collect, (&raw mut files).cast()) };
+        files
+    }
+
+    fn segments(&self, kind: u32) -> impl Iterator<Item = Range<u64>> {
+        let of_kind = self.headers.iter().filter(move |header| header.p_type == kind);
+        of_kind.map(|header| self.bias + header.p_vaddr..self.bias + header.p_vaddr + header.p_memsz)
+    }
+
+    /// Whether the address lies in one of its segments.
+    pub fn contains(&self, address: u64) -> bool {
+        self.segments(libc::PT_LOAD).any(|segment| segment.contains(&address))
+    }
+
+    fn dynamic(&self, tag: u64) -> Option<u64> {
+        let entries = self.segments(libc::PT_DYNAMIC).next()?.step_by(16);
+        // SAFETY: entries of the mapped dynamic section.
+        let entries = entries.map(|at| unsafe { (at as *const [u64; 2]).read() });
+        let found = entries.take_while(|entry| entry[0] != 0).find(|entry| entry[0] == tag);
+        found.map(|entry| entry[1])
+    }
+
+    /// The address of a table. The loader relocates it in place, except in a read-only dynamic section.
+    fn table(&self, tag: u64) -> Option<u64> {
+        self.dynamic(tag)
+            .map(|value| if value < self.bias { self.bias + value } else { value })
+    }
+
+    /// Reads symbols by index, each with its name.
+    fn symbols(&self) -> Option<impl Fn(u64) -> (&'static CStr, Elf64_Sym)> {
+        let (symbols, strings) = (self.table(DT_SYMTAB)?, self.table(DT_STRTAB)?);
+        // SAFETY: indices come from the file's own hash table and relocations.
+        Some(move |index: u64| unsafe {
+            let symbol = (symbols as *const Elf64_Sym).add(index as usize).read();
+            (
+                CStr::from_ptr((strings + u64::from(symbol.st_name)) as *const _),
+                symbol,
+            )
+        })
+    }
+
+    /// The symbols that it defines, each with its address.
+    pub fn definitions(&self) -> impl Iterator<Item = (&'static [u8], u64)> {
+        // SAFETY: the file's hash table.
+        let count = self
+            .table(DT_GNU_HASH)
+            .map_or(0, |hash| unsafe { images::covered(hash) });
+        let symbols = self
+            .symbols()
+            .into_iter()
+            .flat_map(move |symbol| (0..count.into()).map(symbol));
+        let defined = symbols.filter(|(_, symbol)| symbol.st_shndx != 0);
+        defined.map(|(name, symbol)| (name.to_bytes(), self.bias + symbol.st_value))
+    }
+
+    /// The places that hold the address of a symbol.
+    pub fn references(&self) -> impl Iterator<Item = Reference> {
+        let symbol = self.symbols();
+        let table = |(start, size)| Some(self.table(start)?..self.table(start)? + self.dynamic(size)?);
+        let tables = [(DT_RELA, DT_RELASZ), (DT_JMPREL, DT_PLTRELSZ)].map(table);
+        let entries = tables.into_iter().flatten().flat_map(|table| table.step_by(24));
+        entries.filter_map(move |at| {
+            // SAFETY: an entry of a mapped relocation table.
+            let [offset, info, addend] = unsafe { (at as *const [u64; 3]).read() };
+            let (kind, index) = (info & 0xffff_ffff, info >> 32);
+            let is_in_table = matches!(kind, R_X86_64_GLOB_DAT | R_X86_64_JUMP_SLOT);
+            let symbol = symbol
+                .as_ref()
+                .filter(|_| is_in_table || kind == R_X86_64_64 && addend == 0)?;
+            let (name, symbol) = symbol(index);
+            Some(Reference {
+                name,
+                slot: self.bias + offset,
+                is_in_table,
+                is_call: kind == R_X86_64_JUMP_SLOT,
+                index,
+                symbol,
+            })
+        })
+    }
+
+    /// The file and the version that a reference asks for.
+    pub fn needed_version(&self, reference: &Reference) -> Option<(&'static [u8], &'static CStr)> {
+        let (strings, mut need) = (self.table(DT_STRTAB)?, self.table(DT_VERNEED)?);
+        // SAFETY: the file's own tables. Both kinds of entry have four words, of which the last is the distance to the next.
+        unsafe {
+            let wanted = (self.table(DT_VERSYM)? as *const u16)
+                .add(reference.index as usize)
+                .read()
+                & 0x7fff;
+            let words = |at: u64| (at as *const [u32; 4]).read().map(u64::from);
+            let string = |offset: u64| CStr::from_ptr((strings + offset) as *const _);
+            loop {
+                let [_, file, first, next] = words(need);
+                let following = |at: &u64| Some(at + words(*at)[3]).filter(|next| next != at);
+                let mut versions = core::iter::successors(Some(need + first), following).map(words);
+                if let Some([_, _, name, _]) = versions.find(|version| version[1] >> 16 == wanted.into()) {
+                    return Some((string(file).to_bytes(), string(name)));
+                }
+                need += Some(next).filter(|next| *next != 0)?;
+            }
+        }
+    }
+
+    /// Changes a reference. Returns false if it lies in memory that cannot be written.
+    pub fn write(&self, slot: u64, value: u64) -> bool {
+        let is_writable = |header: &Elf64_Phdr| {
+            let offset = slot.wrapping_sub(self.bias + header.p_vaddr);
+            header.p_type == libc::PT_LOAD && header.p_flags & libc::PF_W != 0 && offset < header.p_memsz
+        };
+        if !self.headers.iter().any(is_writable) {
+            return false;
+        }
+        let page = slot & !(PAGE - 1);
+        // The loader protects the whole pages of this segment.
+        let mut protected = self.segments(libc::PT_GNU_RELRO);
+        let is_protected = protected.any(|range| range.start & !(PAGE - 1) <= page && page + PAGE <= range.end);
+        // SAFETY: a slot of this file's table, whose page gets its protection back.
+        unsafe {
+            if is_protected && sys!(libc::SYS_mprotect, page, PAGE, libc::PROT_READ | libc::PROT_WRITE) != 0 {
+                return false;
+            }
+            (slot as *mut u64).write_unaligned(value);
+            if is_protected {
+                sys!(libc::SYS_mprotect, page, PAGE, libc::PROT_READ);
+            }
+        }
+        true
+    }
+}
