@@ -63,6 +63,10 @@ impl Work<'_> {
 
     /// The findings of the failures that were shown only with a long stall.
     pub(in crate::session::hunt) fn timing_findings(&self, names: &mut Names<'_>, judged: &Judged) -> Vec<Found> {
+        // The first runs of a verification make no search for a shorter stall. The hunt that follows them does.
+        if self.options.first_schedule.is_some() {
+            return Vec::new();
+        }
         let failures = self.open_stalls(&judged.ends());
         let shortest = failures
             .into_iter()
