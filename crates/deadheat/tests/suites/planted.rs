@@ -1,6 +1,7 @@
 //! Each kind of bug, in the first, a middle and the last test of each kind of harness, with and without a cache.
 
 use super::project::{BUDGET, Project, Report};
+use crate::programs::dist;
 use serde_json::Value;
 
 /// The bugs of `planted.c`.
@@ -18,6 +19,10 @@ enum Harness {
     CTestScript,
     GoogleTest,
     Meson,
+    Doctest,
+    Catch2,
+    Pytest,
+    Cargo,
 }
 
 const HARNESSES: [Harness; 7] = {
@@ -25,14 +30,31 @@ const HARNESSES: [Harness; 7] = {
     [Command, Pipe, Launch, CTest, CTestScript, GoogleTest, Meson]
 };
 
+/// These take long to build or to start.
+const SLOW_HARNESSES: [Harness; 4] = [Harness::Doctest, Harness::Catch2, Harness::Pytest, Harness::Cargo];
+
+const MANIFEST: &str =
+    "[package]\nname = 'cases'\nedition = '2024'\n[[test]]\nname = 'cases'\npath = 'cases.rs'\n[workspace]\n";
+/// Links `libplanted.a` again whenever it has changed.
+const BUILD_SCRIPT: &str = r#"fn main() {
+    println!("cargo::rustc-link-search={}\ncargo::rerun-if-changed=libplanted.a", env!("CARGO_MANIFEST_DIR"));
+}"#;
+
 fn build(project: &Project, harness: Harness, bug: &str, at: usize) {
-    let link = match harness {
-        Harness::GoogleTest => {
-            "{ test -e cases.o || $CXX -c cases.cpp; } && $CXX -pthread cases.o planted.o -lgtest_main -lgtest -o cases"
-        }
-        _ => "$CC -g -pthread main.c planted.o -o t",
+    let cases = |flags: &str, libraries: &str| {
+        format!(
+            "{{ test -e cases.o || $CXX {flags} -c cases.cpp; }} && $CXX -pthread cases.o planted.o {libraries} -o cases"
+        )
     };
-    let script = format!("$CC -g -O1 -c -DBUG={bug} -DAT={at} planted.c && {link}");
+    let link = match harness {
+        Harness::GoogleTest => cases("", "-lgtest_main -lgtest"),
+        Harness::Doctest => cases("-DDOCTEST", ""),
+        Harness::Catch2 => cases("-DCATCH2", ""),
+        Harness::Pytest => "$CC -shared -pthread planted.o -o libplanted.so".into(),
+        Harness::Cargo => "ar crs libplanted.a planted.o".into(),
+        _ => "$CC -g -pthread main.c planted.o -o t".into(),
+    };
+    let script = format!("$CC -g -O1 -fPIC -c -DBUG={bug} -DAT={at} planted.c && {link}");
     project.must("sh", &["-c", &script]);
 }
 
@@ -50,7 +72,14 @@ fn run(project: &Project, harness: Harness) -> Report {
         }
         Harness::CTest => project.test(&["build", BUDGET, "--filter=^direct"]),
         Harness::CTestScript => project.test(&["build", BUDGET, "--filter=^script"]),
-        Harness::GoogleTest => project.test(&["build", BUDGET, "--filter=^Planted"]),
+        Harness::GoogleTest | Harness::Doctest | Harness::Catch2 => {
+            project.test(&["build", BUDGET, "--filter=Planted"])
+        }
+        Harness::Pytest => project.test(&["--pytest", "--python=/usr/bin/python3", BUDGET, "test_planted.py"]),
+        Harness::Cargo => {
+            let arguments = ["deadheat", "test", "--format=json", "--store=.deadheat", BUDGET];
+            Report::of(project.command(dist().join("bin/cargo-deadheat"), &arguments))
+        }
         Harness::Meson => project.test(&["build", BUDGET]),
     }
 }
@@ -87,18 +116,29 @@ fn check(project: &Project, harness: Harness, bug: &str, at: usize, has_cache: b
 }
 
 /// Checks those of the 24 combinations of each harness that `is_chosen` names by their numbers.
-fn check_all(is_chosen: impl Fn(usize, usize) -> bool) {
-    for (number, harness) in HARNESSES.into_iter().enumerate() {
+fn check_all(harnesses: &[Harness], is_chosen: impl Fn(usize, usize) -> bool) {
+    for (number, &harness) in harnesses.iter().enumerate() {
         let project = Project::copy("planted", "planted");
         build(&project, harness, "NONE", 0);
         match harness {
-            Harness::CTest | Harness::CTestScript | Harness::GoogleTest => {
+            Harness::CTest | Harness::CTestScript | Harness::GoogleTest | Harness::Doctest | Harness::Catch2 => {
                 project.must("cmake", &["-G", "Ninja", "-B", "build"])
             }
             Harness::Meson => project.must("meson", &["setup", "build"]),
+            Harness::Cargo => {
+                project.0.write("Cargo.toml", MANIFEST);
+                project.0.write("build.rs", BUILD_SCRIPT);
+            }
             _ => {}
         }
-        for combination in (0..24).filter(|combination| is_chosen(number, *combination)) {
+        let applies = |combination: usize| match (harness, BUGS[combination % 4]) {
+            // Nothing in `cargo test` judges a test's output.
+            (Harness::Cargo, "OUTPUT") => false,
+            // This is a known gap: the short search that a test of a suite gets can miss these, and Python has no exhaustive one.
+            (Harness::Pytest, "LOST_UPDATE" | "OUTPUT") => false,
+            _ => true,
+        };
+        for combination in (0..24).filter(|combination| applies(*combination) && is_chosen(number, *combination)) {
             check(
                 &project,
                 harness,
@@ -114,13 +154,21 @@ fn check_all(is_chosen: impl Fn(usize, usize) -> bool) {
 #[test]
 fn no_harness_calls_a_planted_bug_clean() {
     let seed: usize = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
-    check_all(|harness, combination| combination == harness % 3 * 4 + 3 || combination == (seed + harness * 7) % 24);
+    check_all(&HARNESSES, |harness, combination| {
+        combination == harness % 3 * 4 + 3 || combination == (seed + harness * 7) % 24
+    });
 }
 
 #[test]
 #[ignore = "168 combinations"]
 fn no_harness_calls_any_planted_bug_clean() {
-    check_all(|_, _| true);
+    check_all(&HARNESSES, |_, _| true);
+}
+
+#[test]
+#[ignore = "78 combinations"]
+fn no_slow_harness_calls_any_planted_bug_clean() {
+    check_all(&SLOW_HARNESSES, |_, _| true);
 }
 
 #[test]
