@@ -217,7 +217,8 @@ impl Marks {
                 crate::weak::Action::Store => "stores a value that an earlier store replaces",
                 crate::weak::Action::Wait => "wakes up spuriously",
                 crate::weak::Action::Signal => "wakes a later waiter",
-                _ => "fails spuriously",
+                _ if read.is_spurious_failure() => "fails spuriously",
+                _ => "updates an old value, and an earlier store replaces the result",
             };
             self.aside(
                 at(&read.load).as_ref(),

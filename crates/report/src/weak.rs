@@ -139,7 +139,8 @@ impl Operation {
 }
 
 impl StaleRead {
-    fn is_spurious_failure(&self) -> bool {
+    /// Whether it is a weak compare-exchange that fails although the values are equal.
+    pub(crate) fn is_spurious_failure(&self) -> bool {
         self.load.action == Action::ReadModifyWrite && self.missed.is_none() && self.value == self.newest
     }
 }

@@ -9,7 +9,7 @@ fn hunt(name: &str, body: &str, flags: &[&str]) -> (i32, Value) {
     let place = Place::new(name);
     let headers = [
         "cassert",
-        "clocale",
+        "ctime",
         "cstdlib",
         "cstring",
         "filesystem",
@@ -61,8 +61,8 @@ fn each_order_of_two_writes_to_a_stream_is_one_execution() {
 
 #[test]
 fn a_call_that_is_on_no_list_withholds_the_word_and_is_named() {
-    let (status, hunt) = hunt("unlisted", r#"setlocale(LC_ALL, "C");"#, &[]);
+    let (status, hunt) = hunt("unlisted", "time_t moment = id; gmtime(&moment);", &[]);
     let shortfall = hunt["stats"]["executions"]["shortfall"].as_str();
     assert_eq!((status, shortfall), (3, Some("unmodelled")), "{hunt:#}");
-    assert!(hunt["notices"].to_string().contains("`setlocale`"), "{hunt:#}");
+    assert!(hunt["notices"].to_string().contains("`gmtime`"), "{hunt:#}");
 }
