@@ -33,7 +33,10 @@ fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
 fn released_text(plan: &Plan) -> String {
     let text = format!("{plan:?}");
     if plan.version >= released::FIRST_WITH_SECOND_EXTENSION {
-        return text;
+        // No released plan has the settings of layout 26.
+        let third = deadheat_wire::extension::Third::default();
+        assert_eq!(plan.extension.third, third);
+        return text.replace(&format!(", third: {third:?}"), "");
     }
     let (first_fields, _) = text.split_once(", extension: ").expect("an extension");
     let extension = &plan.extension;
