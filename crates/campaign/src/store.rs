@@ -53,6 +53,28 @@ pub enum Stored {
     Cycle(Box<StoredCycle>),
 }
 
+impl Stored {
+    /// The settings that schedules gained after store 9 follow the candidate, where earlier versions ignore them.
+    fn encode(&self) -> Vec<u8> {
+        let third = match self {
+            Stored::Pair(pair) => pair.context.schedule.as_ref().map(|schedule| schedule.third),
+            Stored::Cycle(_) => None,
+        };
+        postcard::to_allocvec(&(self, third)).unwrap_or_default()
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Stored> {
+        let (mut stored, rest) = postcard::take_from_bytes(bytes).ok()?;
+        if let Stored::Pair(pair) = &mut stored
+            && let Some(schedule) = &mut pair.context.schedule
+            && let Ok(Some(third)) = postcard::from_bytes(rest)
+        {
+            schedule.third = third;
+        }
+        Some(stored)
+    }
+}
+
 /// An open store.
 #[derive(Debug)]
 pub struct Store {
@@ -569,7 +591,7 @@ impl Store {
     }
 
     fn save_body(&self, fingerprint: &str, program: u64, input: u64, body: &Stored) -> Result<(), StoreError> {
-        let body = postcard::to_allocvec(body).unwrap_or_default();
+        let body = body.encode();
         let sql = "INSERT OR REPLACE INTO suspicions (fingerprint, program, input, body) VALUES (?1, ?2, ?3, ?4)";
         self.connection
             .execute(sql, params![fingerprint, key(program), key(input), body])?;
@@ -581,7 +603,7 @@ impl Store {
         let sql = "SELECT body FROM suspicions WHERE program = ?1 AND input = ?2 ORDER BY fingerprint";
         let mut statement = self.connection.prepare(sql)?;
         let rows = statement.query_map(params![key(program), key(input)], |r| r.get::<_, Vec<u8>>(0))?;
-        Ok(rows.flatten().filter_map(|b| postcard::from_bytes(&b).ok()).collect())
+        Ok(rows.flatten().filter_map(|body| Stored::decode(&body)).collect())
     }
 
     /// Notes that a hunt took place.

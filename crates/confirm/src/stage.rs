@@ -433,6 +433,7 @@ impl Stage {
             plan.values.push(python::selection(node));
         }
         plan.follow &= self.options.follow;
+        plan.extension.third.hashes_written_files = self.harness.as_ref().is_some_and(|harness| harness.are_files_read);
         plan.exchanges = self.exchanges.clone().filter(|_| !self.has_failed_trial());
         plan
     }

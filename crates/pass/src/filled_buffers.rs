@@ -143,6 +143,14 @@ impl Filled<'_> {
         self.write(self.argument(n), length);
     }
 
+    /// So many bytes if the result is no null pointer.
+    fn if_not_null(&mut self, n: u32, bytes: u64) {
+        self.ir.position(self.before, self.call);
+        let any = self.ir.compare(LLVMIntNE, self.call, llvm!(LLVMConstNull(self.ir.ptr)));
+        let length = self.if_so(any, self.ir.int(bytes));
+        self.write(self.argument(n), length);
+    }
+
     /// The line that the first argument points to, with its end.
     fn line(&mut self) {
         self.ir.position(self.before, self.call);
@@ -166,6 +174,20 @@ impl Filled<'_> {
             before: self.before,
             ..site
         });
+    }
+
+    /// The terminator that was written over the delimiter after a token. It precedes the position that argument `n` points to.
+    fn token_end(&mut self, n: u32) {
+        let ir = self.ir;
+        ir.position(self.before, self.call);
+        let (null, next) = (llvm!(LLVMConstNull(ir.ptr)), ir.load(ir.ptr, self.argument(n), 1));
+        let has_next = ir.and(ir.compare(LLVMIntNE, self.call, null), ir.compare(LLVMIntNE, next, null));
+        // Without a token there is nothing to read, so the argument stands in.
+        let end = ir.select(has_next, ir.offset(next, ir.int(u64::MAX)), self.argument(n));
+        let byte = llvm!(LLVMInt8TypeInContext(LLVMGetTypeContext(ir.ptr)));
+        let is_terminator = ir.compare(LLVMIntEQ, ir.load(byte, end, 1), llvm!(LLVMConstNull(byte)));
+        let length = self.if_so(ir.and(has_next, is_terminator), ir.int(1));
+        self.write(end, length);
     }
 
     /// The first byte of each argument from `first` on that was converted.
@@ -210,7 +232,19 @@ impl Filled<'_> {
                 self.counted(0, Some(self.argument(1)));
             }
             "fgets" | "fgets_unlocked" | "getcwd" | "gets" if self.shaped("p", 'p') => self.if_given_back(0, 1),
-            "strtok" | "strtok_r" | "__strtok_r" | "strsep" if self.shaped("pp", 'p') => self.token(),
+            "strtok" if self.shaped("pp", 'p') => self.token(),
+            "strtok_r" | "__strtok_r" if self.shaped("ppp", 'p') => {
+                self.token();
+                self.token_end(2);
+            }
+            "strsep" if self.shaped("pp", 'p') => {
+                self.token();
+                self.token_end(0);
+                self.if_not_null(0, POINTER);
+            }
+            "strftime" if self.shaped("pnpp", 'n') => self.counted(0, None),
+            "posix_memalign" if self.shaped("pnn", 'i') => self.if_zero(0, POINTER),
+            "inet_pton" if self.shaped("ipp", 'i') => self.converted(2),
             "realpath" if self.shaped("pp", 'p') => self.if_given_back(1, 1),
             "strerror_r" if self.shaped("ipn", 'p') => self.if_given_back(1, 1),
             "inet_ntop" if self.shaped("ipp", 'p') => self.if_given_back(2, 1),

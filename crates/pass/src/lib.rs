@@ -30,6 +30,7 @@ mod inline_assembly;
 mod instrument;
 mod ir;
 mod kept_bitcode;
+mod library_arguments;
 mod library_calls;
 mod lock_lifetime;
 mod machine_accesses;

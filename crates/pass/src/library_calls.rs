@@ -38,6 +38,7 @@ pub fn of_call(ir: &Ir, call: Value, found: &mut Vec<Statement>) {
             crate::variable_lifetime::of_call(ir, call, name, found);
         }
         filled_buffers::of_call(ir, call, name, checked, found);
+        crate::library_arguments::of_call(ir, call, name, checked, found);
         if locks_stream(name) {
             found[first..]
                 .iter_mut()

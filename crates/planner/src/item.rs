@@ -26,7 +26,7 @@ impl Scope {
     /// The scheduling points of a beginning.
     pub(crate) const BEGINNING_STEPS: u64 = 1 << 12;
     const BEGINNING_SLICE: u32 = 128;
-    const PROBE_STEPS: u64 = 1 << 19;
+    const PROBE_STEPS: u64 = 1 << 18;
     /// Watched accesses are scheduling points too, so a run with some needs a larger bound to get as far.
     const WATCHING_FACTOR: u64 = 4;
 

@@ -14,9 +14,10 @@ use crate::cost::Cost;
 use crate::directed;
 use crate::edge_search::EdgeCounts;
 use crate::effort::{Allowance, Effort, Goal, Settings, Tries};
-use crate::item::{Choice, Facts, Item, Observation, RunEnd, RunSummary, Scope};
+use crate::item::{Choice, Facts, Item, Observation, Passes, RunEnd, RunSummary, Scope};
 use crate::pass::Pass;
 use crate::random_search::RandomSearch;
+use crate::schedules::Schedule;
 use deadheat_dpor::Explorer;
 
 /// A run is long if a step could not afford this many, and if it has this many times the scheduling points of a beginning.
@@ -77,6 +78,7 @@ pub struct Planner {
     /// The exhaustive search of an earlier hunt, until the pass that continues it begins.
     stored: Option<Explorer>,
     has_followed_lead: bool,
+    has_tried_long_waits: bool,
     has_checked_freed_uses: bool,
     has_final_ranking: bool,
     directed_cost: Cost,
@@ -102,6 +104,7 @@ impl Planner {
             stall_search: None,
             stored: None,
             has_followed_lead: false,
+            has_tried_long_waits: false,
             has_checked_freed_uses: false,
             has_final_ranking: false,
             directed_cost: 0,
@@ -231,6 +234,15 @@ impl Planner {
     fn next_search(&mut self, facts: &Facts) -> Option<Vec<Item>> {
         let is_probe = self.first.as_ref().is_some_and(|(scope, _)| *scope == Scope::Probe);
         let is_stopped = self.whole_run().is_some_and(|first| first.run.end == RunEnd::Stopped);
+        let may_not_end = is_probe || facts.is_bounded;
+        if self.searches() && may_not_end && !std::mem::replace(&mut self.has_tried_long_waits, true) {
+            return one(Item::Detect {
+                scope: Scope::Probe,
+                schedule: Schedule::with_long_waits(),
+                passes: Passes::ReadsFrom,
+                samples: false,
+            });
+        }
         if (self.searches() || is_probe) && self.baseline.is_none() {
             // A whole baseline run can use up the budget of a long test, and its beginning needs none until a run fails.
             let has_passed = self.whole_run().is_some_and(|first| first.run.end == RunEnd::Passed);

@@ -32,6 +32,9 @@ const MAX_EDGE_LIMIT: usize = 256;
 const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
 /// A random schedule pauses at one in this many edges.
 const SAMPLED_EDGES: u64 = 4;
+/// The shortest wait of [`Schedule::with_long_waits`], and its scheduling points.
+const LONG_WAIT_NS: u64 = 1_000_000_000;
+const LONG_WAITS_STEPS: u64 = 1 << 16;
 
 /// A schedule to run.
 #[derive(Clone, Debug, serde::Serialize)]
@@ -40,6 +43,7 @@ pub struct Schedule {
     test: Test,
     reversals: Reversals,
     quantum: Option<u32>,
+    has_long_waits: bool,
 }
 
 impl Schedule {
@@ -57,6 +61,16 @@ impl Schedule {
             test: Test::default(),
             reversals: Reversals::default(),
             quantum: None,
+            has_long_waits: false,
+        }
+    }
+
+    /// The default schedule, with long sleeps and timeouts. Threads that tick quickly then do not use up a
+    /// bounded run before a program's periodic work is due.
+    pub(crate) fn with_long_waits() -> Schedule {
+        Schedule {
+            has_long_waits: true,
+            ..Schedule::of(Base::Fifo)
         }
     }
 
@@ -96,11 +110,15 @@ impl Schedule {
             prefixes: self.test.prefixes.clone(),
             reversals: self.reversals.clone(),
         };
-        Plan {
+        let mut plan = Plan {
             policy: Policy::Search(Box::new(search)),
             quantum: self.quantum.unwrap_or(plan.quantum),
             ..plan.clone()
+        };
+        if self.has_long_waits {
+            (plan.extension.third.min_wait_ns, plan.extension.second.max_steps) = (LONG_WAIT_NS, LONG_WAITS_STEPS);
         }
+        plan
     }
 }
 
@@ -254,6 +272,7 @@ impl Schedules {
             quantum: (number == 2)
                 .then(|| u32::try_from(short_slice).unwrap_or(u32::MAX))
                 .or(self.quantum),
+            has_long_waits: false,
         }
     }
 

@@ -16,3 +16,4 @@ pub mod signals;
 pub mod timers;
 pub mod unmodelled;
 pub mod usage;
+pub mod written_files;

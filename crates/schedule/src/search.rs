@@ -106,7 +106,7 @@ impl Search {
     pub fn blocks(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
         self.execute(self.running);
         let last = self.progress(self.running).last;
-        match touch(next) {
+        match touch(next).filter(|_| *next != Operation::External) {
             // A contended lock: the attempt was only the beginning of the operation.
             Some(touch) if touch.object == last => self.reach(next, location),
             // The lock after a condition wait needs a location apart from the wait's.
@@ -345,6 +345,8 @@ fn touch(operation: &Operation) -> Option<Touch> {
         Operation::Acquire(_, object) | Operation::Release(_, object) => (object.address, true),
         Operation::Part(part) => (part.object.address, true),
         Operation::Atomic(access) | Operation::Access(access) => (access.bytes.start, access.kind.writes()),
+        // The kernel's state counts as one object.
+        Operation::External => (u64::MAX, true),
         _ => return None,
     };
     Some(Touch { object, writes })

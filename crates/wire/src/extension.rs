@@ -26,10 +26,14 @@ pub struct Extension {
 }
 
 /// The settings that plans gained after layout 25.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Third {
     /// A call of the C library that uses shared state is a scheduling point.
     pub schedules_calls: bool,
+    /// A sleep or timed wait expires after this many nanoseconds at the earliest. The delay counts as a stall.
+    pub min_wait_ns: u64,
+    /// A process records the hashes of the files that it has written.
+    pub hashes_written_files: bool,
 }
 
 /// The settings that plans gained after layout 24. They are released, so further ones belong in [`Third`].

@@ -246,9 +246,9 @@ pub struct Scheduling {
     pub quantum: u32,
     /// [`Plan::back_edges`].
     pub back_edges: u32,
-    /// [`Third::schedules_calls`](crate::extension::Third::schedules_calls). The format of a stored candidate has no place for it.
+    /// [`Extension::third`]. A store keeps it after the bytes of the candidate.
     #[serde(skip)]
-    pub schedules_calls: bool,
+    pub third: crate::extension::Third,
 }
 
 /// One of the two lists of [`Targets`].
@@ -559,7 +559,7 @@ impl Plan {
             policy: self.policy.clone(),
             quantum: self.quantum,
             back_edges: self.back_edges,
-            schedules_calls: self.extension.third.schedules_calls,
+            third: self.extension.third,
         }
     }
 
@@ -572,7 +572,7 @@ impl Plan {
             back_edges: schedule.back_edges,
             ..self.clone()
         };
-        plan.extension.third.schedules_calls = schedule.schedules_calls;
+        plan.extension.third = schedule.third;
         plan
     }
 

@@ -51,6 +51,8 @@ pub enum Use {
     Program(Vec<u8>),
     /// Something that cannot be named, or more than can be recorded.
     Unknown,
+    /// A file that the process has written, and the hash of its contents at the end.
+    Written(Vec<u8>, u64),
 }
 
 /// How much a process can learn about a path. Each kind includes those before it.

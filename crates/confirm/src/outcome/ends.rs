@@ -8,6 +8,8 @@ use crate::run::output::Output;
 use crate::run::{End, Run};
 use deadheat_wire::plan::Plan;
 use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The maximum number of different failures that are kept.
@@ -47,6 +49,8 @@ pub struct Visible {
     pub end: End,
     /// Its standard output and standard error, or nothing if no script reads them.
     pub outputs: [Output; 2],
+    /// The hashes of the files that it has written and left behind, if a script may read them.
+    pub files: BTreeMap<PathBuf, u64>,
 }
 
 /// What is kept of one run.

@@ -54,6 +54,9 @@ pub struct Harness {
     /// A script reads its output, and may judge that by rules of its own.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_output_read: bool,
+    /// A script may judge the files that it writes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub are_files_read: bool,
     /// Each run gets a [`PREMATURE_EXIT_FILE`], and fails if it leaves that behind.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub notices_premature_exit: bool,

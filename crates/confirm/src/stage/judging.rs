@@ -20,9 +20,10 @@ impl Stage {
                 Output::default()
             }
         };
-        (harness.is_output_read || harness.pass_status.is_some()).then(|| Visible {
+        (harness.is_output_read || harness.are_files_read || harness.pass_status.is_some()).then(|| Visible {
             end: run.end,
             outputs: [read(&run.stdout), read(&run.stderr)],
+            files: self.written_files(run),
         })
     }
 

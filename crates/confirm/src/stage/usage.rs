@@ -61,6 +61,16 @@ impl Stage {
         (usage.has_runs && !usage.is_incomplete && !has_commands).then(|| usage.clone())
     }
 
+    /// The hashes of the files that a run has written and left behind, if its plan asked for them.
+    pub(super) fn written_files(&self, run: &Run) -> BTreeMap<PathBuf, u64> {
+        let real = |path: &[u8]| real_path(Path::new(OsStr::from_bytes(path)), self.scratch.root());
+        let files = run.records.used.iter().filter_map(|used| match &used.record {
+            Use::Written(path, hash) => Some((real(path)?, *hash)),
+            _ => None,
+        });
+        files.collect()
+    }
+
     /// Adds what a controlled run used. A run that the end of the search cut short counts for nothing.
     pub(super) fn note_usage(&self, run: &Run) {
         if matches!(run.end, End::Stopped(StopReason::TimeLimit | StopReason::Interrupted)) && self.stopped() {
@@ -106,6 +116,7 @@ impl Usage {
                     None => self.is_incomplete = true,
                 },
                 Use::Unknown => self.is_incomplete = true,
+                Use::Written(..) => {}
             }
         }
         for (index, process) in records.processes.iter().enumerate() {

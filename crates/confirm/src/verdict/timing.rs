@@ -38,6 +38,10 @@ impl Judge<'_> {
 
     /// Keeps a run that failed a check after a long stall. Returns its plan with stalls limited, unless they were already.
     pub fn set_aside(&self, plan: &Plan, run: &Run) -> Option<Plan> {
+        // A program cannot be expected to meet its deadlines if every wait is long.
+        if plan.extension.third.min_wait_ns > 0 {
+            return None;
+        }
         self.stage.ends.stalled.note(plan, run);
         let is_limited = plan.extension.second.stall_limit.is_some();
         (!is_limited).then(|| plan.clone().with_stall_limit(self.stall_limit(run)))

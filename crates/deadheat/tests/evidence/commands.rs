@@ -137,3 +137,25 @@ fn a_schedule_that_leaves_bazels_premature_exit_file_fails() {
         );
     }
 }
+
+#[test]
+fn a_file_that_a_script_may_judge_is_compared_in_every_run() {
+    let place = project(
+        "written-file",
+        r#"fprintf(fopen("total.txt", "w"), "%d\n", add_twice());"#,
+    );
+    let script = "./t; grep -q 2 total.txt; rm total.txt";
+    build(&place, "-O1");
+    assert_eq!(command(&place, script).0, 0);
+    build(&place, "-DSPLIT");
+    let (status, suite) = command(&place, script);
+    assert_eq!(
+        (status, reasons(&suite["tests"][0])),
+        (3, vec!["unchecked-output"]),
+        "{suite:#}"
+    );
+    assert!(
+        suite["tests"][0]["notices"].to_string().contains("total.txt"),
+        "{suite:#}"
+    );
+}

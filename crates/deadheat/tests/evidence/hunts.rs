@@ -143,3 +143,34 @@ fn verify_has_no_answer_without_the_findings_own_runs() {
     assert_eq!(answer("--budget=1ms"), (3, "unknown".into()));
     assert_eq!(answer("--budget=60s"), (0, "not-reproduced".into()));
 }
+
+#[test]
+fn the_periodic_work_of_an_endless_program_is_reached_and_late_ticks_are_no_bug() {
+    let hunt = |flag: &str, option: &str| {
+        let place = Place::new("daemon");
+        place.build_with("cc", "t.c", include_str!("inputs/daemon.c"), &[flag]);
+        report(
+            &place,
+            &["hunt", "--effort=normal", "--budget=1h", "--runs=1", option, "./t"],
+        )
+        .1
+    };
+    let racy = hunt("-O1", "--fail-fast");
+    assert_eq!(racy["findings"][0]["kind"], "data-race", "{racy:#}");
+    let watched = hunt("-DWATCHDOG", "--timeout=1s");
+    assert_eq!(watched["findings"], serde_json::json!([]), "{watched:#}");
+}
+
+#[test]
+fn the_updates_of_a_counter_and_the_calls_on_a_path_have_edges() {
+    for source in [
+        include_str!("inputs/between_increments.c"),
+        include_str!("inputs/check_then_create.c"),
+    ] {
+        let place = Place::new("edges");
+        place.build("t", source);
+        // The failure must not be left to random schedules.
+        let (status, hunt) = report(&place, &["hunt", "--effort=normal", "--budget=1h", "--runs=1", "./t"]);
+        assert_eq!(status, 1, "{hunt:#}");
+    }
+}

@@ -12,6 +12,7 @@ fn hunt(name: &str, body: &str, flags: &[&str]) -> (i32, Value) {
         "ctime",
         "cstdlib",
         "cstring",
+        "dlfcn.h",
         "filesystem",
         "fstream",
         "thread",
@@ -65,4 +66,16 @@ fn a_call_that_is_on_no_list_withholds_the_word_and_is_named() {
     let shortfall = hunt["stats"]["executions"]["shortfall"].as_str();
     assert_eq!((status, shortfall), (3, Some("unmodelled")), "{hunt:#}");
     assert!(hunt["notices"].to_string().contains("`gmtime`"), "{hunt:#}");
+}
+
+#[test]
+fn a_function_that_dlsym_has_returned_withholds_the_word() {
+    // The look-up is made before any thread exists.
+    let body =
+        r#"extern void *found; ((long (*)())found)(); } void *found = dlsym(RTLD_DEFAULT, "mrand48"); void unused() {"#;
+    let (status, hunt) = hunt("looked-up", body, &[]);
+    assert!(
+        status == 3 && hunt["notices"].to_string().contains("`mrand48`"),
+        "{hunt:#}"
+    );
 }

@@ -131,13 +131,8 @@ fn check_all(harnesses: &[Harness], is_chosen: impl Fn(usize, usize) -> bool) {
             }
             _ => {}
         }
-        let applies = |combination: usize| match (harness, BUGS[combination % 4]) {
-            // Nothing in `cargo test` judges a test's output.
-            (Harness::Cargo, "OUTPUT") => false,
-            // This is a known gap: the short search that a test of a suite gets can miss these, and Python has no exhaustive one.
-            (Harness::Pytest, "LOST_UPDATE" | "OUTPUT") => false,
-            _ => true,
-        };
+        // Nothing in `cargo test` judges a test's output.
+        let applies = |combination: usize| (harness, BUGS[combination % 4]) != (Harness::Cargo, "OUTPUT");
         for combination in (0..24).filter(|combination| applies(*combination) && is_chosen(number, *combination)) {
             check(
                 &project,
@@ -166,7 +161,7 @@ fn no_harness_calls_any_planted_bug_clean() {
 }
 
 #[test]
-#[ignore = "78 combinations"]
+#[ignore = "90 combinations"]
 fn no_slow_harness_calls_any_planted_bug_clean() {
     check_all(&SLOW_HARNESSES, |_, _| true);
 }

@@ -24,6 +24,7 @@ type Exited = extern "C" fn(i32, *mut c_void);
 
 extern "C" fn exited(status: i32, _: *mut c_void) {
     if table::active() {
+        crate::os::written_files::flush();
         finish(EndKind::Exit(status & 255), None);
     }
 }

@@ -238,7 +238,7 @@ fn spins(thread: ThreadId, spin: Spin, frame: Frame) {
 fn atomic(t: &Thread, continues: Continues, site: &Site, statement: u64, address: u64, len: u64) {
     let (thread, stack) = (t.id, t.frame.get().stack);
     let (found, is_load) = (value(address, len), site.kind == SiteKind::AtomicLoad);
-    search::take_last_location();
+    search::reaches_atomic(site.order);
     systematic::reaches(t, site, address, len);
     let is_undisturbed = match thread_states::operation(thread, site.kind, address, found) {
         Some(spin) => {

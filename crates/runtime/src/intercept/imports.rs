@@ -8,7 +8,7 @@ use crate::base::loaded_file::{LoadedFile, Reference};
 use crate::base::real;
 use crate::sched::running::me;
 use core::arch::global_asm;
-use core::ffi::{CStr, c_char};
+use core::ffi::{CStr, c_char, c_void};
 use core::sync::atomic::{AtomicPtr, AtomicU64, Ordering::Relaxed};
 
 /// The maximum number of functions.
@@ -102,6 +102,18 @@ pub fn bind() {
                 library_calls::misses(import.name.to_str().unwrap_or_default());
             }
         }
+    }
+}
+
+/// The program asks `dlsym` for a function. If that is the C library's, its calls pass no stub.
+pub fn note_look_up(handle: *mut c_void, name: &CStr) {
+    let symbol = name.to_str().unwrap_or_default();
+    if !library_calls::is_on() || me().is_none() || library_calls::effect(symbol) == Some(Effect::Independent) {
+        return;
+    }
+    let function = real::look_up(handle, name) as u64;
+    if (LoadedFile::all().iter()).any(|file| is_library(file.name) && file.contains(function)) {
+        library_calls::misses(symbol);
     }
 }
 

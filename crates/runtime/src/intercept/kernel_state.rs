@@ -24,7 +24,7 @@ type File = *mut c_void;
 macro_rules! told {
     ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty $(=> $use:ident($at:expr, $path:expr))?;)*) => { interpose! { $(
         fn $name(t; $($p: $ty),*) -> $r {
-            $(usage::file(FileUse::$use, $at, $path);)?
+            $(super::library_calls::before_path(); usage::file(FileUse::$use, $at, $path);)?
             let result = real!($name: fn($($ty),*) -> $r)($($p),*);
             observe::told(t.id, ObjectKind::Descriptor, None);
             result
@@ -67,6 +67,7 @@ told! {
 macro_rules! changing {
     ($(fn $name:ident($($p:ident: $ty:ty),*) -> $r:ty [$($change:ident($at:expr, $path:expr)),*] $(=> $uses:expr)?;)*) => { interpose! { $(
         fn $name(t; $($p: $ty),*) -> $r {
+            super::library_calls::before_path();
             file_changes::attempt();
             $($uses;)?
             $(before(Change::$change, $at, $path);)*
@@ -259,6 +260,7 @@ macro_rules! opens {
             // Python 3.14 collects garbage when the process has grown, and the runtime's own size depends on the kind of run.
             let is_hidden = crate::base::python::is_interpreter(t.frame.get().pc) && c_string(path) == b"/proc/self/status";
             let path = if is_hidden { c"".as_ptr() } else { path };
+            super::library_calls::before_path();
             super::thread_state::looks_at(t, path);
             usage::file(of_stream(mode), AT_FDCWD, path);
             if writes(mode) {

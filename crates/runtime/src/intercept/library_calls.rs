@@ -149,6 +149,14 @@ fn schedule(t: &Thread, symbol: &str) {
     point(Operation::Continue);
 }
 
+/// The running thread is about to use a path. In the other searches, such calls have edges between them.
+pub fn before_path() {
+    if !is_on() && crate::thread::table::live() > 1 {
+        crate::sched::search::reaches_shared_state();
+        point(Operation::External);
+    }
+}
+
 /// The running thread is about to make a system call that no function of the runtime stands for.
 pub fn enter_kernel(t: &Thread, number: i64) {
     use libc::*;

@@ -46,6 +46,7 @@ unsafe extern "C" fn asked(handle: *mut c_void, name: *const c_char) -> usize {
         if core::str::from_utf8(text).is_ok_and(exported::synchronises) && passes_us() {
             unordered::stop(&alloc::format!("dlsym of {}", name.to_string_lossy()));
         }
+        super::imports::note_look_up(handle, name);
     }
     real::dlsym()
 }

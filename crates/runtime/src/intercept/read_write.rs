@@ -28,6 +28,14 @@ fn may_block(fd: c_int) -> bool {
     !matches!(file_type(fd), libc::S_IFREG | libc::S_IFDIR | libc::S_IFBLK)
 }
 
+/// The scheduling point before a call that may block. Those on pipes have edges between them.
+fn before_transfer(fd: c_int) {
+    if file_type(fd) == libc::S_IFIFO {
+        crate::sched::search::reaches_shared_state();
+    }
+    point(Operation::External);
+}
+
 /// Makes a call that reads, when it would not block.
 pub fn reads(t: &Thread, fd: c_int, call: impl FnOnce() -> isize) -> isize {
     let call = || {
@@ -38,7 +46,7 @@ pub fn reads(t: &Thread, fd: c_int, call: impl FnOnce() -> isize) -> isize {
     if !may_block(fd) {
         return c_result(contents(t, fd, false, call));
     }
-    point(Operation::External);
+    before_transfer(fd);
     match until_ready(t, fd, libc::POLLIN) {
         Gate::Open => {}
         Gate::Interrupted => return fail(libc::EINTR) as isize,
@@ -64,7 +72,7 @@ pub fn writes(t: &Thread, fd: c_int, len: usize, pieces: bool, call: impl Fn(usi
     if !may_block(fd) {
         return c_result(contents(t, fd, true, || call(0, len)));
     }
-    point(Operation::External);
+    before_transfer(fd);
     tells(t, fd);
     let piece = if pieces && !nonblocking(fd) { PIECE } else { len.max(1) };
     let mut done = 0;

@@ -32,8 +32,8 @@ macro_rules! system_calls {
             if let Some(t) = running::me() {
                 t.frame.set(crate::base::frames::frame!());
                 super::library_calls::enter(t, "stat");
+                $(super::library_calls::before_path(); usage::file(FileUse::Status, $at, $path);)?
                 observe::told(t.id, ObjectKind::Descriptor, None);
-                $(usage::file(FileUse::Status, $at, $path);)?
             } else if crate::os::invocation::is_recorded() {
                 $(usage::file(FileUse::Status, $at, $path);)?
             }

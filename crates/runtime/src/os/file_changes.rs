@@ -68,6 +68,10 @@ pub enum Change {
 /// # Safety
 /// `path` is null or a C string.
 pub unsafe fn changed(change: Change, directory: c_int, path: *const c_char) {
+    if !path.is_null() {
+        // SAFETY: the caller's promise.
+        super::written_files::note(directory, unsafe { c_string(path) });
+    }
     let changes = &mut *CHANGES.borrow_mut();
     let Some(scratch) = changes.scratch.as_deref().filter(|_| !path.is_null()) else {
         return;

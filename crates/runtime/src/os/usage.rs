@@ -159,7 +159,8 @@ pub fn temporary(template: *const c_char) {
     }
 }
 
-fn is_temporary(path: &[u8]) -> bool {
+/// Whether the path is one that the C library has made unique, or lies below one.
+pub(super) fn is_temporary(path: &[u8]) -> bool {
     let temporary = &USAGE.borrow().temporary;
     let mut ends = (1..=path.len()).filter(|end| matches!(path.get(*end), None | Some(b'/')));
     !temporary.is_empty()
@@ -258,7 +259,8 @@ fn is_mapped(address: usize) -> bool {
     word != 0 && unsafe { sys!(libc::SYS_rt_sigprocmask, -1i32, word, 0usize, 8usize) } != -(libc::EFAULT as isize)
 }
 
-fn absolute(directory: c_int, name: &[u8]) -> Option<Vec<u8>> {
+/// The path of a name that may be relative to the descriptor `directory`.
+pub(super) fn absolute(directory: c_int, name: &[u8]) -> Option<Vec<u8>> {
     match name.starts_with(b"/") {
         true => Some(name.into()),
         false => Some([&descriptor_path(directory)?, &b"/"[..], name].concat()),

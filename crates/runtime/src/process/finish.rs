@@ -15,6 +15,7 @@ pub fn record(how: EndKind, place: Option<Place>) {
     if matches!(how, EndKind::Exit(_)) && !crate::systematic::was_cut() {
         crate::detect::misuse::process_ends();
         crate::detect::hazards::process_ends();
+        crate::os::written_files::finish();
     }
     let s = scheduler();
     s.trail.flush();

@@ -16,7 +16,7 @@ use crate::base::{images, report};
 use crate::concolic;
 use crate::detect::{crashes, observe};
 use crate::os::ending::refuse;
-use crate::os::{clock, ending, invocation};
+use crate::os::{clock, invocation};
 use crate::process::self_check::{libraries, self_check};
 use crate::sched::{state, switching, token};
 use crate::site::registration;
@@ -244,7 +244,7 @@ fn panicked(info: &core::panic::PanicInfo<'_>) -> ! {
     // SAFETY: null or our own record.
     if unsafe { crate::thread::tls::thread().as_ref() }.is_some() {
         report::write(&Record::Notice(Notice::Text(format!("the runtime failed: {info}"))));
-        ending::finish(deadheat_wire::record::EndKind::Refused, None);
+        crate::os::ending::finish(deadheat_wire::record::EndKind::Refused, None);
     }
     exit_group(REFUSED)
 }

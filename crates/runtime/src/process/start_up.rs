@@ -51,7 +51,7 @@ pub fn end() {
         crate::detect::successions::start(plan.places);
     }
     state::scheduler().trail.record_switches(plan.record_schedule);
-    state::scheduler().stalls.restrict(plan.extension.second.stall_limit);
+    state::scheduler().stalls.restrict(&plan.extension);
     observe::start_up_ended(plan);
     plan.extension.second.script.iter().for_each(crate::systematic::start);
 }

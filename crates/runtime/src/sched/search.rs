@@ -8,7 +8,7 @@ use crate::sched::state;
 use crate::thread::{Thread, table};
 use alloc::vec::Vec;
 use core::cell::Cell;
-use deadheat_model::{ObjectKind, Operation, SiteKind};
+use deadheat_model::{MemoryOrder, ObjectKind, Operation};
 use deadheat_wire::record::Record;
 
 /// Stack frames that make a location.
@@ -18,6 +18,24 @@ static LOCATIONS: Held<Vec<u64>> = Held::new(Vec::new());
 
 /// The location that was computed last.
 static LAST: Shared<Cell<Option<u64>>> = Shared::cell(None);
+
+/// The ordering of the atomic operation that was reached last.
+static ORDER: Shared<Cell<MemoryOrder>> = Shared::cell(MemoryOrder::Relaxed);
+
+/// The running thread reaches an atomic operation with this ordering, whose location is not computed yet.
+#[inline(always)]
+pub fn reaches_atomic(order: MemoryOrder) {
+    LAST.set(None);
+    ORDER.set(order);
+}
+
+/// Whether the next [`Operation::External`] can be part of an edge.
+static IS_SHARED_STATE: Shared<Cell<bool>> = Shared::cell(false);
+
+/// The running thread's next call of the kernel uses state that its other threads can change.
+pub fn reaches_shared_state() {
+    IS_SHARED_STATE.set(true);
+}
 
 /// The location that was computed since the last call, if any.
 #[inline(always)]
@@ -33,6 +51,9 @@ pub fn start(frames: u8) {
 /// The location of the operation that `t` has reached; none if it is no part of an edge.
 #[inline(always)]
 pub fn location(t: &Thread, next: &Operation) -> Option<u64> {
+    if *next == Operation::External && !IS_SHARED_STATE.take() {
+        return None;
+    }
     // A thread that may not be preempted cannot be paused, so the edge could never be tested.
     if table::live() == 1 || t.keep.get() > 0 || unlocks_word(t, next) {
         return None;
@@ -64,10 +85,11 @@ fn new_location(stack: u32) -> u64 {
 }
 
 /// Whether the operation releases the hand-made lock that the thread took last. Like a mutex's unlock, it is no edge.
+/// A stronger ordering than `release` is the default of many counters, whose first increment looks like a lock.
 #[inline(always)]
 fn unlocks_word(t: &Thread, next: &Operation) -> bool {
     matches!(next, Operation::Atomic(access)
-        if access.kind != SiteKind::AtomicLoad && events::innermost_lock_word(t) == Some(access.bytes.start))
+        if ORDER.get() == MemoryOrder::Release && events::innermost_lock_word(t) == Some(access.bytes.start))
 }
 
 /// The running thread has made this many operations in a batch, at addresses that the search was not told.

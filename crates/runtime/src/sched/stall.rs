@@ -61,7 +61,9 @@ pub fn start(ending: Ending) {
 #[inline]
 pub fn note(t: &Thread) {
     let stall = &mut *STALL.borrow_mut();
-    if clock::now() < stall.from {
+    // Long waits make every program look slow.
+    let has_long_waits = || crate::base::settings::plan().is_some_and(|plan| plan.extension.third.min_wait_ns > 0);
+    if clock::now() < stall.from || has_long_waits() {
         return;
     }
     if stall.stacks.insert(stacks::last_of(t, false)) {

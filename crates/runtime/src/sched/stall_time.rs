@@ -2,7 +2,7 @@
 
 use crate::os::clock;
 use core::cell::Cell;
-use deadheat_wire::extension::StallLimit;
+use deadheat_wire::extension::{Extension, StallLimit};
 
 /// The stalls of a run so far, in nanoseconds.
 pub struct StallTime {
@@ -11,6 +11,10 @@ pub struct StallTime {
     /// The time that passed by work.
     pub(super) worked: Cell<u64>,
     pub(super) limit: Cell<Option<StallLimit>>,
+    /// See [`Third::min_wait_ns`](deadheat_wire::extension::Third::min_wait_ns).
+    min_wait: Cell<u64>,
+    /// The latest deadline that was postponed for it.
+    late_until: Cell<u64>,
     /// [`clock::worked`] at the last look at the time.
     pub(super) last_look: Cell<u64>,
     /// Whether another thread could run then.
@@ -23,6 +27,8 @@ impl StallTime {
             skipped: Cell::new(0),
             worked: Cell::new(0),
             limit: Cell::new(None),
+            min_wait: Cell::new(0),
+            late_until: Cell::new(0),
             last_look: Cell::new(0),
             was_contended: Cell::new(false),
         }
@@ -33,8 +39,10 @@ impl StallTime {
         self.skipped.get().saturating_add(self.worked.get())
     }
 
-    /// Applies the plan's limit from now on.
-    pub fn restrict(&self, limit: Option<StallLimit>) {
+    /// Applies the plan's settings from now on.
+    pub fn restrict(&self, extension: &Extension) {
+        let limit = extension.second.stall_limit;
+        self.min_wait.set(extension.third.min_wait_ns);
         self.limit.set(limit);
         clock::speed_up(limit.map_or(0, |limit| limit.fast_steps));
     }
@@ -44,6 +52,20 @@ impl StallTime {
         self.limit
             .get()
             .map(|limit| limit.ns.saturating_sub(self.skipped.get()))
+    }
+
+    /// The deadline of a wait that asks for this one. Delays that overlap count once.
+    pub(super) fn postponed(&self, deadline: u64) -> u64 {
+        if self.min_wait.get() == 0 || deadline <= clock::now() {
+            return deadline;
+        }
+        let from = deadline.max(self.late_until.get());
+        let late = clock::after(self.min_wait.get()).min(from.saturating_add(self.left().unwrap_or(u64::MAX)));
+        if late > from {
+            self.skipped.update(|old| old.saturating_add(late - from));
+            self.late_until.set(late);
+        }
+        late.max(deadline)
     }
 
     /// This much time has passed by work while a thread could run.

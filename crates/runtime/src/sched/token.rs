@@ -242,7 +242,7 @@ pub fn wait(t: &Thread, wait: Wait, next: Operation, deadline: u64) -> Outcome {
         s.look_at_time(t);
     }
     t.wait.set(wait);
-    t.deadline.set(deadline);
+    t.deadline.set(s.stalls.postponed(deadline));
     events::waits(t, s.step.get());
     t.woken.set(false);
     t.ready.set(false);

@@ -70,6 +70,8 @@ struct Latest {
     /// Those that were not reversed, and those of them whose pause was exhausted.
     executions: u64,
     exhausted: u64,
+    /// Those of the latter that directly followed another thread's operation on the object.
+    overtaken: u64,
 }
 
 impl Latest {
@@ -102,16 +104,13 @@ impl Location {
         }
     }
 
-    /// No later execution is on the object of the latest ones. If other threads used that object before and none
-    /// follows, the pauses have put this location last.
+    /// No later execution is on the object of the latest ones. If another thread used that object directly before and none
+    /// follows, the pauses have put this location last. After the thread's own operation, nothing has come between the two yet.
     #[inline(always)]
     fn close(&mut self, objects: &[Object]) {
         if let Some(object) = self.latest.as_ref().and_then(|latest| objects.get(latest.object)) {
             self.settle(object);
-            let last = self
-                .latest
-                .filter(|_| object.changes > 0)
-                .map_or(0, |latest| latest.exhausted);
+            let last = self.latest.map_or(0, |latest| latest.overtaken);
             self.source.occurrences += last;
             self.source.reversed += last;
         }
@@ -217,9 +216,11 @@ impl EdgeLog {
             object.reads.iter().for_each(&mut follows);
         }
         follows(&object.write);
+        let follows_other = object.thread.is_some_and(|last| last != at.thread);
         object.record(at, touch.writes);
         location.settle(object);
-        let (executions, exhausted) = location.latest.map_or((0, 0), |l| (l.executions, l.exhausted));
+        let (executions, exhausted, overtaken) =
+            (location.latest).map_or((0, 0, 0), |l| (l.executions, l.exhausted, l.overtaken));
         location.latest = Some(Latest {
             at,
             touch,
@@ -228,6 +229,7 @@ impl EdgeLog {
             writes: object.writes,
             executions: executions + u64::from(test != Test::Reversed),
             exhausted: exhausted + u64::from(test == Test::Exhausted),
+            overtaken: overtaken + u64::from(test == Test::Exhausted && follows_other),
         });
     }
 
@@ -297,5 +299,32 @@ impl Object {
             }
             self.reads[0] = Some(at);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pause_that_an_earlier_one_has_made_pointless_tests_no_edge() {
+        let (mut log, mut observed) = (EdgeLog::default(), Observed::default());
+        // The second thread has made all its operations before the first is paused at locations 1 and 2.
+        for (thread, location, test) in [(2, 9, Test::None), (1, 1, Test::Exhausted), (1, 2, Test::Exhausted)] {
+            let at = Occurrence {
+                thread: ThreadId(thread),
+                point: location,
+                location,
+                slice: 0,
+            };
+            let touch = Touch {
+                object: 64,
+                writes: true,
+            };
+            log.executed(at, touch, test);
+        }
+        log.report(&mut observed);
+        let reversed = observed.sources.iter().filter(|source| source.reversed > 0);
+        assert_eq!(Vec::from_iter(reversed.map(|source| source.location)), [1]);
     }
 }

@@ -121,7 +121,8 @@ impl Work<'_> {
         }
         let has_passing_baseline = self.baseline.fifo.contains(&Outcome::Exit(0));
         let wavers = has_passing_baseline && self.baseline.fifo.iter().any(|outcome| outcome.as_harm().is_some());
-        let count = failures.len() as u32 + u32::from(wavers);
+        let fails_natively = self.baseline.fails_natively().is_some() && !self.baseline.is_bounded();
+        let count = failures.len() as u32 + u32::from(wavers || fails_natively);
         // An oracle has accepted the exit status of a run that ends with one.
         let is_accepted = |outcome: &Outcome| matches!(outcome, Outcome::Exit(_)) && !self.options.oracle.is_empty();
         let has_passed =
@@ -156,7 +157,10 @@ impl Work<'_> {
                 let differs = |(old, new): (&deadheat_confirm::Output, _)| {
                     oracle::difference(&(usual.end, old.clone()), other.end, new)
                 };
-                (outputs.find_map(differs).unwrap_or_default(), seen)
+                let mut paths = usual.files.keys().chain(other.files.keys());
+                let file = paths.find(|path| usual.files.get(*path) != other.files.get(*path));
+                let of_file = file.map(|path| format!("the file {path:?} has other contents"));
+                (outputs.find_map(differs).or(of_file).unwrap_or_default(), seen)
             }
             (None, Some(status)) if usual.end != End::Exit(status) => {
                 let (plan, hash) = (

@@ -25,7 +25,7 @@ impl Work<'_> {
             ..self.judge.rules.plan.clone()
         };
         plan.extension.weak.clone_from(&old.extension.weak);
-        plan.extension.third.clone_from(&old.extension.third);
+        plan.extension.third = old.extension.third;
         let run = self.stage.run(&plan)?;
         self.state.stopped_runs += u32::from(Outcome::of(&run).inconclusive());
         self.take_random(&plan, &run, &mut Observation::default(), phase)

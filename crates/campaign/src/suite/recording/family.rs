@@ -111,6 +111,7 @@ fn rules(root: &Invocation, matters: bool, context: Context<'_>) -> Harness {
             .status
             .filter(|status| context.has_passed && ![0, SKIPPED].contains(status)),
         is_output_read,
+        are_files_read: matters,
         may_print_tap: is_output_read || matters && context.rules.is_none(),
         notices_premature_exit: root.variables().any(|(name, _)| name == PREMATURE_EXIT_FILE),
         ..Harness::default()

@@ -1,0 +1,62 @@
+//! Records a hash of each file that the process has written and leaves behind, since a test's script may judge it.
+
+use super::usage;
+use crate::base::held::Held;
+use crate::base::real::real;
+use crate::base::sys::sys;
+use crate::base::{report, settings};
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::ffi::c_int;
+use deadheat_wire::record::Record;
+use deadheat_wire::usage::Use;
+
+static PATHS: Held<BTreeSet<Vec<u8>>> = Held::new(BTreeSet::new());
+
+/// The process has changed the file of this name, which may be relative to the descriptor `directory`.
+pub fn note(directory: c_int, name: &[u8]) {
+    if settings::plan().is_some_and(|plan| plan.extension.third.hashes_written_files) {
+        let path = usage::absolute(directory, name).filter(|path| !usage::is_temporary(path));
+        PATHS.borrow_mut().extend(path);
+    }
+}
+
+/// The last exit handler has run. This flushes the streams, as `exit` is about to.
+pub fn flush() {
+    if !PATHS.borrow().is_empty() {
+        // SAFETY: the function takes no lock, and leaves the streams usable.
+        unsafe { real!(fcloseall: fn() -> c_int)() };
+    }
+}
+
+/// Writes the records.
+pub fn finish() {
+    for path in core::mem::take(&mut *PATHS.borrow_mut()) {
+        if let Some(hash) = hash_of(&path) {
+            report::write(&Record::Used(Use::Written(path, hash)));
+        }
+    }
+}
+
+/// The FNV-1a hash of a regular file.
+fn hash_of(path: &[u8]) -> Option<u64> {
+    let (path, mut buffer) = ([path, b"\0"].concat(), alloc::vec![0u8; 1 << 16]);
+    // SAFETY: a terminated path, and buffers and a descriptor of ours.
+    unsafe {
+        let mut status: libc::stat = core::mem::zeroed();
+        // A name such as /dev/stdout leads to the run's own output.
+        if sys!(libc::SYS_lstat, path.as_ptr(), &raw mut status) != 0 || status.st_mode & libc::S_IFMT != libc::S_IFREG
+        {
+            return None;
+        }
+        let file = sys!(libc::SYS_open, path.as_ptr(), libc::O_RDONLY | libc::O_CLOEXEC);
+        let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+        while let length @ 1.. = sys!(libc::SYS_read, file, buffer.as_mut_ptr(), buffer.len()) {
+            for byte in &buffer[..length as usize] {
+                hash = (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+            }
+        }
+        sys!(libc::SYS_close, file);
+        Some(hash)
+    }
+}
