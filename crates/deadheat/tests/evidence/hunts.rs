@@ -146,19 +146,30 @@ fn verify_has_no_answer_without_the_findings_own_runs() {
 
 #[test]
 fn the_periodic_work_of_an_endless_program_is_reached_and_late_ticks_are_no_bug() {
-    let hunt = |flag: &str, option: &str| {
+    let hunt = |flag: &str| {
         let place = Place::new("daemon");
         place.build_with("cc", "t.c", include_str!("inputs/daemon.c"), &[flag]);
         report(
             &place,
-            &["hunt", "--effort=normal", "--budget=1h", "--runs=1", option, "./t"],
+            &[
+                "hunt",
+                "--effort=normal",
+                "--budget=1h",
+                "--runs=1",
+                "--fail-fast",
+                "./t",
+            ],
         )
         .1
     };
-    let racy = hunt("-O1", "--fail-fast");
+    let racy = hunt("-O1");
     assert_eq!(racy["findings"][0]["kind"], "data-race", "{racy:#}");
-    let watched = hunt("-DWATCHDOG", "--timeout=1s");
-    assert_eq!(watched["findings"], serde_json::json!([]), "{watched:#}");
+    let watched = hunt("-DWATCHDOG");
+    let mut findings = watched["findings"].as_array().unwrap().iter();
+    assert!(
+        findings.all(|finding| finding["needs_stall_ms"].is_u64()),
+        "{watched:#}"
+    );
 }
 
 #[test]

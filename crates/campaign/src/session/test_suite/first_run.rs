@@ -20,7 +20,7 @@ use deadheat_report::RunRecord;
 use deadheat_report::test_result::Reason;
 use deadheat_wire::extension::Ending;
 use deadheat_wire::record::Module;
-use std::path::Path;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -61,6 +61,8 @@ pub(super) struct FirstRun {
     pub runs: u64,
     /// The instrumented files that it loaded.
     pub modules: Vec<Module>,
+    /// Those, and the other files with code.
+    loaded: Vec<PathBuf>,
     /// The run itself, if the test's hunt can build on it.
     pub detection: Option<Detection>,
     /// The test's entry in the cache; none at the quick effort.
@@ -140,6 +142,9 @@ impl FirstRun {
             elapsed: run.elapsed,
             runs: 0,
             modules: run.records.modules.clone(),
+            loaded: (run.records.modules.iter().map(|module| PathBuf::from(&module.path)))
+                .chain(stage.usage().into_iter().flat_map(|usage| usage.loaded))
+                .collect(),
             detection,
             continuation,
             footprint: None,
@@ -191,20 +196,14 @@ impl FirstRun {
 
     /// The record of a test, from that of its hunt.
     pub fn complete(&self, test: &Test, of_runs: RunRecord) -> RunRecord {
-        let is_changed = |module: &Module| {
-            test.recorded
-                .as_ref()
-                .is_some_and(|real| real.has_changed(module.path.as_ref()))
+        // The executable is a copy if it has changed.
+        let is_changed = |file: &PathBuf| {
+            *file != test.program.file && test.recorded.as_ref().is_some_and(|real| real.has_changed(file))
         };
         RunRecord {
             has_all_threads: test.threads.is_none_or(|wanted| self.summary.threads >= wanted)
                 && test.one_thread.is_none(),
-            // The executable is a copy if it has changed.
-            has_same_libraries: !self
-                .modules
-                .iter()
-                .filter(|module| test.program.file != Path::new(&module.path))
-                .any(is_changed),
+            has_same_libraries: !self.loaded.iter().any(is_changed),
             ..of_runs
         }
     }

@@ -1,5 +1,5 @@
 // It never ends. The main thread reloads a setting every minute.
-// With WATCHDOG it has no race, and checks every second that the workers keep their pace.
+// With WATCHDOG it has no race, ends after 25 seconds, and checks every second that the workers keep their pace.
 #include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -32,6 +32,7 @@ int main(void) {
 #ifdef WATCHDOG
         // The pace of a native run depends on the machine.
         assert(ticks > 10 * WORKERS || !getenv("DEADHEAT_PLAN"));
+        if (second == 25 || !getenv("DEADHEAT_PLAN")) return 0;
 #endif
         ticks = 0;
         if (second % 60 == 0) level++;

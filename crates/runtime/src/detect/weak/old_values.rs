@@ -1,0 +1,221 @@
+//! Makes an atomic operation on an old value, once that is chosen.
+//!
+//! The program's own instruction makes a stale load: the old value is written to the location just before it, and the newest
+//! one is put back at the site right behind it. No other thread runs in between. The same site undoes a store that overtakes
+//! the newest one. A read-modify-write that overtakes needs both.
+
+use super::{HAS_REFUSED, HAS_REFUSED_EXCHANGE, Implied, Kind, OVERTAKING_VALUE, State, may_be_stale, scripted, write};
+use crate::detect::clocks;
+use crate::os::{clock, ending};
+use crate::site::Site;
+use crate::thread::{Thread, table};
+use deadheat_detect::{AtomicEvent, AtomicKind, HappensBefore, Missable};
+use deadheat_model::weak::{AtomicAction, MemoryModel};
+use deadheat_model::{MemoryOrder, SiteKind, ThreadId};
+use deadheat_wire::object::FLAG_PARKS;
+use deadheat_wire::weak::Choices;
+
+/// A thread reads one location stale at most this many times in a row, so that a spin loop sees the store.
+const MAX_IN_A_ROW: u8 = 2;
+/// Thread-local variables lie this far below a thread's descriptor at most.
+const THREAD_LOCALS: u64 = 1 << 20;
+
+impl State {
+    pub(super) fn before(
+        &mut self,
+        clocks: &mut HappensBefore,
+        thread: ThreadId,
+        site: &Site,
+        event: &mut AtomicEvent,
+    ) -> Option<Implied> {
+        if self.displaced.is_some() {
+            ending::refuse("the site behind an atomic operation is not enabled; hunt with --memory-model sc");
+        }
+        let action = match event.kind {
+            AtomicKind::Load => AtomicAction::Load,
+            AtomicKind::Store => AtomicAction::Store,
+            _ => AtomicAction::Update,
+        };
+        let is_locked = action == AtomicAction::Update && event.order == MemoryOrder::SequentiallyConsistent;
+        self.of(thread).after_locked = is_locked;
+        let order = self.note(thread, action, event.order, event.address);
+        if let AtomicKind::CompareExchange { failure, .. } = &mut event.kind
+            && order != event.order
+        {
+            *failure = match order {
+                MemoryOrder::SequentiallyConsistent => order,
+                _ => MemoryOrder::Acquire.max(*failure),
+            };
+        }
+        event.order = order;
+        clocks.set_moment(clock::now(), self.count);
+        let newest = event.before.unwrap_or_default();
+        let fails = site.kind == SiteKind::AtomicCompareExchange && core::mem::take(&mut self.of(thread).fails);
+        if fails {
+            self.record(None, newest, newest);
+        }
+        match action {
+            // As if another thread had unparked this one.
+            AtomicAction::Update if site.flags & FLAG_PARKS != 0 && self.wakes_spuriously(thread, event.address) => {
+                event.before = Some(1);
+                write(event.address, event.size as usize, 1);
+            }
+            _ if !may_be_stale(site) => {}
+            AtomicAction::Load => self.load(clocks, thread, event),
+            _ if site.kind == SiteKind::AtomicCompareExchange => self.exchange(clocks, thread, event, fails),
+            _ => self.store(clocks, thread, event),
+        }
+        // ThreadSanitizer's calls do not tell a `__sync` builtin, which is a fence, from an `__atomic` one.
+        if site.kind == SiteKind::Assembly || is_locked && crate::site::has_calls() {
+            return Some(Implied::Instruction);
+        }
+        let is_dummy =
+            is_locked && self.is_variable(thread, event.address) && self.is_dummy(clocks, thread, event.address);
+        is_dummy.then_some(Implied::Dummy)
+    }
+
+    /// Whether an update of this variable counts as a fence. Only the exhaustive search knows that a variable will be shared later
+    /// in the run. It records that as a choice, so that a replay agrees.
+    fn is_dummy(&mut self, clocks: &HappensBefore, thread: ThreadId, address: u64) -> bool {
+        let seems_dummy = clocks.is_scratch(thread, address);
+        let is_scripted = self.plan.choices == Choices::Scripted;
+        let is_shared = is_scripted && scripted(thread).is_shared;
+        let may_differ = seems_dummy && self.plan.model == MemoryModel::C11 && (is_shared || self.is_listed());
+        let differs = self.choose(thread, Kind::NoFence, may_differ.then_some(0)).is_some();
+        if is_scripted {
+            !is_shared
+        } else {
+            seems_dummy && !differs
+        }
+    }
+
+    /// Whether it is a static variable, or a local or thread-local one of this thread. A word on the heap is no dummy.
+    fn is_variable(&self, thread: ThreadId, address: u64) -> bool {
+        let is_own = |t: &Thread| {
+            (t.stack.get().0..t.stack.get().1).contains(&address)
+                || t.pthread.get().wrapping_sub(address) < THREAD_LOCALS
+        };
+        self.images.iter().any(|image| image.contains(&address)) || table::thread(thread).is_some_and(is_own)
+    }
+
+    fn allowed(&self, missable: Missable) -> u8 {
+        match self.plan.model {
+            MemoryModel::Sc => 0,
+            MemoryModel::Tso => missable.tso as u8,
+            MemoryModel::C11 => missable.c11 as u8,
+        }
+    }
+
+    /// Decides about a store or an update.
+    fn store(&mut self, clocks: &mut HappensBefore, thread: ThreadId, store: &mut AtomicEvent) {
+        let overtakable = clocks.overtakable(thread, store);
+        let most = Some(self.allowed(overtakable)).filter(|most| *most > 0);
+        if let Some(age) = self.choose(thread, Kind::Age, most) {
+            self.overtake(clocks, store, age, overtakable);
+        }
+    }
+
+    /// Takes back the last choice, which the model does not allow after all.
+    fn refuse(&mut self) -> bool {
+        self.run.choices.pop();
+        HAS_REFUSED.set(true);
+        false
+    }
+
+    /// Lets a write overtake `age` stores. Returns false if it may not.
+    fn overtake(&mut self, clocks: &mut HappensBefore, store: &mut AtomicEvent, age: u8, limit: Missable) -> bool {
+        let (is_allowed, age) = (age <= self.allowed(limit), usize::from(age));
+        let older = clocks.older(store.address, age).filter(|_| is_allowed);
+        let Some((older, label)) = older.and_then(|older| Some((older, clocks.overtake(store, age)?))) else {
+            return self.refuse();
+        };
+        let newest = store.before.unwrap_or_default();
+        self.run.on_x86 &= age <= limit.tso;
+        self.record(Some(label), 0, newest);
+        (self.displaced, self.overtaken) = (Some((store.address, store.size as usize, newest)), age);
+        if store.reads() {
+            store.before = Some(older.value);
+            write(store.address, store.size as usize, older.value);
+        }
+        true
+    }
+
+    /// Decides about a compare-exchange. On an old value it is a stale load if it fails, and overtakes if it succeeds.
+    fn exchange(&mut self, clocks: &mut HappensBefore, thread: ThreadId, exchange: &mut AtomicEvent, fails: bool) {
+        let update = AtomicEvent {
+            kind: AtomicKind::Update,
+            ..*exchange
+        };
+        let (missable, overtakable) = (clocks.missable(thread, exchange), clocks.overtakable(thread, &update));
+        // A script may want any store, to learn whether the operation would write.
+        let wanted = Some(scripted(thread).age).filter(|age| *age > 0 && self.plan.choices == Choices::Scripted);
+        let expected = self.of(thread).expected;
+        let writes = |clocks: &HappensBefore, age: u8| {
+            !fails
+                && clocks
+                    .older(update.address, age.into())
+                    .is_some_and(|older| older.value == expected)
+        };
+        let most = self.allowed(missable).max(self.allowed(overtakable));
+        let Some(age) = self.choose_stale(thread, update.address, most) else {
+            return HAS_REFUSED_EXCHANGE.set(wanted.is_some_and(|age| writes(clocks, age)));
+        };
+        if writes(clocks, age) {
+            HAS_REFUSED_EXCHANGE.set(!self.overtake(clocks, exchange, age, overtakable) && wanted.is_some());
+        } else if age > self.allowed(missable) {
+            self.refuse();
+        } else {
+            if let Some(noted) = self.operations.back_mut() {
+                (noted.1, noted.2) = (AtomicAction::Load, exchange.effective_order());
+            }
+            exchange.before = self.miss(clocks, exchange, age, missable).or(exchange.before);
+        }
+    }
+
+    /// The value of an overtaking store is known once it has executed.
+    #[cold]
+    pub(super) fn stored(&mut self, address: u64, size: usize) {
+        let mut bytes = [0; 8];
+        // SAFETY: the program has just stored to these bytes.
+        unsafe { core::ptr::copy_nonoverlapping(address as *const u8, bytes.as_mut_ptr(), size) };
+        let value = u64::from_le_bytes(bytes);
+        OVERTAKING_VALUE.set(Some(value));
+        let age = core::mem::take(&mut self.overtaken);
+        if let Some(clocks) = &mut clocks::clocks() {
+            clocks.overtaken_with(address, age, value);
+        }
+        if let Some(recorded) = self.run.reads.last_mut() {
+            recorded.value = value;
+        }
+    }
+
+    fn load(&mut self, clocks: &mut HappensBefore, thread: ThreadId, load: &AtomicEvent) {
+        let missable = clocks.missable(thread, load);
+        if let Some(age) = self.choose_stale(thread, load.address, self.allowed(missable)) {
+            self.miss(clocks, load, age, missable);
+        }
+    }
+
+    /// Decides how many stores a read misses.
+    fn choose_stale(&mut self, thread: ThreadId, address: u64, most: u8) -> Option<u8> {
+        let stale = &mut self.of(thread).stale;
+        let known = stale.iter().position(|(at, _)| *at == address);
+        let in_a_row = known.map_or(0, |at| core::mem::take(&mut stale[at].1));
+        let most = Some(most).filter(|most| *most > 0 && (in_a_row < MAX_IN_A_ROW || !self.is_random()));
+        let age = self.choose(thread, Kind::Age, most)?;
+        let stale = &mut self.of(thread).stale;
+        stale[..=known.unwrap_or(3)].rotate_right(1);
+        stale[0] = (address, in_a_row.saturating_add(1));
+        Some(age)
+    }
+
+    /// Lets a read miss `age` stores. Returns the value that it finds.
+    fn miss(&mut self, clocks: &mut HappensBefore, load: &AtomicEvent, age: u8, limit: Missable) -> Option<u64> {
+        let (older, newest) = (clocks.miss(load, age.into())?, load.before.unwrap_or_default());
+        self.run.on_x86 &= usize::from(age) <= limit.tso;
+        self.record(Some(older.missed), older.value, newest);
+        self.displaced = Some((load.address, load.size as usize, newest));
+        write(load.address, load.size as usize, older.value);
+        Some(older.value)
+    }
+}
