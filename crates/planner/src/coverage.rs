@@ -1,6 +1,7 @@
 //! The edges that the tests of a suite have tested, named by their code.
 //!
-//! The same code can meet other data in another test, so an edge is tested in a few tests before it counts as tested for all.
+//! The same code can meet other data and other assertions in another test. So each test has to test its edges in the user's code,
+//! and an edge inside a dependency is tested in a few tests before it counts as tested for all.
 
 use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, HashSet};
@@ -44,7 +45,7 @@ pub enum Novelty {
     New,
     /// It needs tests too, but another test has searched the code around its operation.
     Familiar,
-    /// Its code is tested, but not with this caller.
+    /// Its code is tested, but not with this caller or this test's data.
     NewCaller,
     /// It is new, and of [`Origin::Runtime`]. Such edges are tested together.
     Runtime,
@@ -92,7 +93,7 @@ impl Coverage {
         };
         let is_tested = |counts: &HashMap<u64, u32>, key| counts.get(&key).is_some_and(|tests| *tests >= needed);
         let novelty = match () {
-            () if is_tested(&self.stacks, edge.stack) => Novelty::Shared,
+            () if edge.origin != Origin::User && is_tested(&self.stacks, edge.stack) => Novelty::Shared,
             () if edge.origin == Origin::Runtime => Novelty::Runtime,
             () if is_tested(&self.inner, edge.inner) => Novelty::NewCaller,
             () if self.near.contains(&edge.near) => Novelty::Familiar,
@@ -111,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_edge_is_shared_after_two_tests_and_another_caller_is_still_tested() {
+    fn an_edge_is_shared_after_two_tests_unless_it_is_in_the_users_code() {
         let edge = |stack, origin| EdgeCode {
             stack,
             inner: 7,
@@ -129,7 +130,7 @@ mod tests {
         let elsewhere = |near| coverage.classify(&EdgeCode { inner: 9, near, ..user }).novelty;
         assert_eq!([8, 9].map(elsewhere), [Novelty::Familiar, Novelty::New]);
         coverage.add_test(&[user]);
-        let others = [user, edge(3, Origin::User), edge(4, Origin::Runtime)];
+        let others = [edge(1, Origin::Library), user, edge(4, Origin::Runtime)];
         assert_eq!(
             others.map(|e| coverage.classify(&e).novelty),
             [Novelty::Shared, Novelty::NewCaller, Novelty::Runtime]

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 const TESTS: usize = 12;
 
-/// Each test has two threads that add to a counter. Test 9 also checks, then acts; test 11 has a plain race. Both need `BUGS`.
+/// Each test has two threads that add to a counter. Only test 9 minds if they interleave; test 11 has a plain race. Both need `BUGS`.
 const SOURCE: &str = r#"
 #include <assert.h>
 #include <pthread.h>
@@ -22,11 +22,8 @@ __attribute__((noinline)) static long add(long n) {
 }
 static void *worker(void *test) {
     if (BUGS && (long)test == 11) unguarded++;
-    if (BUGS && (long)test == 9) {
-        if (add(0) == 0) assert(add(1) == 1);
-    } else {
-        add(1);
-    }
+    long before = add(0), after = add(1);
+    assert(!BUGS || (long)test != 9 || after == before + 1);
     return 0;
 }
 int main(int count, char **words) {
@@ -67,7 +64,7 @@ fn with_findings(report: &Value) -> Vec<usize> {
 const UNHURRIED: [&str; 4] = ["--effort", "normal", "--budget", "10m"];
 
 #[test]
-fn the_quick_effort_proves_the_race_and_the_normal_one_finds_the_rest_with_shared_edges() {
+fn the_quick_effort_proves_the_race_and_the_normal_one_finds_the_rest_in_code_that_other_tests_pass() {
     let place = project("search-efforts", true);
     place.write("deadheat.toml", "effort = \"quick\"\n");
     let quick = test(&place, &[]);
@@ -79,11 +76,9 @@ fn the_quick_effort_proves_the_race_and_the_normal_one_finds_the_rest_with_share
     );
     let normal = test(&place, &UNHURRIED);
     assert_eq!(with_findings(&normal), [9, 11]);
-    assert!(normal["stats"]["search"]["edges_shared"].as_u64() > Some(0));
-    let cheap = column(&normal, "runs")
-        .into_iter()
-        .filter(|runs| runs.as_u64() <= Some(12));
-    assert!(cheap.count() >= TESTS - 5, "{:?}", column(&normal, "runs"));
+    let runs = column(&normal, "runs");
+    let cheaper = runs.iter().filter(|later| later.as_u64() < runs[0].as_u64());
+    assert!(cheaper.count() >= TESTS - 5, "{runs:?}");
 }
 
 #[test]

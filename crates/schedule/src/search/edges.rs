@@ -217,6 +217,8 @@ impl EdgeLog {
         }
         follows(&object.write);
         let follows_other = object.thread.is_some_and(|last| last != at.thread);
+        // Threads that have used the object before this one's last operation might have come after that instead.
+        let is_exhausted = test == Test::Exhausted && (follows_other || object.changes == 0);
         object.record(at, touch.writes);
         location.settle(object);
         let (executions, exhausted, overtaken) =
@@ -228,8 +230,8 @@ impl EdgeLog {
             changes: object.changes,
             writes: object.writes,
             executions: executions + u64::from(test != Test::Reversed),
-            exhausted: exhausted + u64::from(test == Test::Exhausted),
-            overtaken: overtaken + u64::from(test == Test::Exhausted && follows_other),
+            exhausted: exhausted + u64::from(is_exhausted),
+            overtaken: overtaken + u64::from(is_exhausted && follows_other),
         });
     }
 
@@ -306,11 +308,16 @@ impl Object {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_pause_that_an_earlier_one_has_made_pointless_tests_no_edge() {
+    fn tested(count: usize) -> Vec<u64> {
         let (mut log, mut observed) = (EdgeLog::default(), Observed::default());
         // The second thread has made all its operations before the first is paused at locations 1 and 2.
-        for (thread, location, test) in [(2, 9, Test::None), (1, 1, Test::Exhausted), (1, 2, Test::Exhausted)] {
+        let operations = [
+            (2, 9, Test::None),
+            (1, 1, Test::Exhausted),
+            (1, 2, Test::Exhausted),
+            (0, 8, Test::None),
+        ];
+        for (thread, location, test) in operations.into_iter().take(count) {
             let at = Occurrence {
                 thread: ThreadId(thread),
                 point: location,
@@ -324,7 +331,16 @@ mod tests {
             log.executed(at, touch, test);
         }
         log.report(&mut observed);
-        let reversed = observed.sources.iter().filter(|source| source.reversed > 0);
-        assert_eq!(Vec::from_iter(reversed.map(|source| source.location)), [1]);
+        let tested = observed
+            .sources
+            .iter()
+            .filter(|source| source.reversed + source.forced > 0);
+        tested.map(|source| source.location).collect()
+    }
+
+    #[test]
+    fn a_pause_that_an_earlier_one_has_made_pointless_tests_no_edge() {
+        assert_eq!(tested(3), [1]);
+        assert_eq!(tested(4), [1], "the main thread follows");
     }
 }

@@ -5,14 +5,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { WORKERS = 40 };
+enum { WORKERS = 4 };
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 int level = 1;
 static long ticks;
 
 static void *work(void *unused) {
     for (;;) {
-        usleep(10000);
+        usleep(1000);
 #ifndef WATCHDOG
         if (level == 0) continue;
 #endif
@@ -32,7 +32,7 @@ int main(void) {
 #ifdef WATCHDOG
         // The pace of a native run depends on the machine.
         assert(ticks > 10 * WORKERS || !getenv("DEADHEAT_PLAN"));
-        if (second == 25 || !getenv("DEADHEAT_PLAN")) return 0;
+        if (second == 18 || !getenv("DEADHEAT_PLAN")) return 0;
 #endif
         ticks = 0;
         if (second % 60 == 0) level++;
