@@ -36,16 +36,16 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (trials, schedules): (u64, u32) = (trials.parse()?, schedules.parse()?);
     let program = Program::find(program.as_ref(), arguments.iter().map(Into::into).collect())?;
     let mut stage = Stage::new(program, StageOptions::default())?;
-    let baseline = Baseline::take(&stage, FIFO_RUNS)?;
+    let baseline = Baseline::take(stage.executor(), FIFO_RUNS)?;
     stage.leave_network(&baseline.run.records);
     stage.serve(&baseline.run.records);
     let rules = Rules::new(0);
     let hang_yields = baseline.hang_yields(&rules.plan);
     let mut phase = PhaseOne::default();
-    phase.look(&stage, hang_yields, Some(rules.seed))?;
+    phase.look(stage.executor(), hang_yields, Some(rules.seed))?;
     let mode = Mode::Confirm(watched(phase.candidates.in_order().iter().map(|c| &c.targets)));
     let run = |policy| {
-        stage.run(&Plan {
+        stage.executor().run(&Plan {
             hang_yields,
             ..Plan::new(mode.clone(), policy)
         })

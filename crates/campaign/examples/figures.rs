@@ -93,9 +93,9 @@ fn complete(rows: &[Row]) -> bool {
 fn measure(name: &std::ffi::OsStr) -> Result<Vec<Row>, Box<dyn std::error::Error>> {
     let stage = Stage::new(Program::find(name, Vec::new())?, StageOptions::default())?;
     let rules = Rules::new(0);
-    let baseline = Baseline::take(&stage, 1)?;
+    let baseline = Baseline::take(stage.executor(), 1)?;
     let mut phase = PhaseOne::default();
-    phase.look(&stage, baseline.hang_yields(&rules.plan), Some(rules.seed))?;
+    phase.look(stage.executor(), baseline.hang_yields(&rules.plan), Some(rules.seed))?;
     let shown = Path::new(name)
         .file_name()
         .unwrap_or(name)
@@ -121,11 +121,11 @@ fn try_seeds(stage: &Stage, rules: &Rules, candidate: &Candidate, program: &str)
     };
     for seed in 0..SEEDS {
         let plan = rules.directed(&candidate.targets, seed);
-        let run = stage.run(&plan)?;
+        let run = stage.executor().run(&plan)?;
         row.created += u32::from(!run.records.meetings.is_empty());
         row.error += u32::from(run.stdout.text().contains("ERROR"));
         if let Some(hash) = run.records.schedule_hash() {
-            row.repeated += u32::from(by_policy(stage, &plan, hash)?.same());
+            row.repeated += u32::from(by_policy(stage.executor(), &plan, hash)?.same());
         }
     }
     Ok(row)

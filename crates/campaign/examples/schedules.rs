@@ -12,12 +12,12 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut words = std::env::args_os().skip(1);
     let file = words.next().ok_or("usage: schedules PROGRAM [ARGUMENT...]")?;
     let mut stage = Stage::new(Program::find(&file, words.collect())?, StageOptions::default())?;
-    let baseline = Baseline::take(&stage, 1)?;
+    let baseline = Baseline::take(stage.executor(), 1)?;
     stage.leave_network(&baseline.run.records);
     stage.serve(&baseline.run.records);
     let hang_yields = baseline.hang_yields(&Plan::new(Mode::Schedule, Policy::Fifo));
     let mut phase = PhaseOne::default();
-    phase.look(&stage, hang_yields, None)?;
+    phase.look(stage.executor(), hang_yields, None)?;
     let targets = watched(phase.candidates.in_order().iter().map(|candidate| &candidate.targets));
     for mode in [
         Mode::Schedule,
@@ -26,7 +26,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     ] {
         let random = |seed, switch| Policy::Random { seed, switch };
         for policy in [Policy::Fifo, random(1, 205), random(2, 20)] {
-            let run = stage.run(&Plan {
+            let run = stage.executor().run(&Plan {
                 hang_yields,
                 ..Plan::new(mode.clone(), policy)
             })?;

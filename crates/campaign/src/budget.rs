@@ -94,6 +94,11 @@ impl Budget {
     }
 }
 
+/// The part of the remaining time that a run leaves for the repetitions and the proof of what it showed.
+pub fn reserve(remaining: Duration) -> Duration {
+    (remaining / 4).min(Duration::from_secs(4))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

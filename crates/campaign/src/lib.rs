@@ -12,7 +12,7 @@
 //! - [`budget`]: the time that a session has;
 //! - [`options`]: what a hunt may do, and what it returns;
 //! - [`search`]: what the planner learns from runs, and the cache of searches;
-//! - [`prove`]: proofs and minimisation, and the workers that run them;
+//! - [`prove`]: proofs and minimisation;
 //! - [`progress`]: the progress line;
 //! - [`bundle`]: a finding with its program and input in one file;
 //! - [`store`]: the database, replay tokens, replay;
@@ -48,7 +48,7 @@ pub use concolic::{coverage, explore, export};
 pub use deadheat_confirm as confirm;
 pub use deadheat_dpor::Shard as SearchShard;
 pub use deadheat_model::weak::MemoryModel;
-pub use deadheat_planner::Effort;
+pub use deadheat_planner::{Effort, price};
 pub use deadheat_report as report;
 pub use findings::{bad_end, describe, misuse, story};
 pub use options::{Extent, Hunt, HuntError, Options};

@@ -1,5 +1,9 @@
 //! What a hunt may do, what it comes to, and why it could not begin.
 
+mod effort;
+
+pub use effort::Asked;
+
 use crate::predict::earlier::{Earlier, HandedOn};
 use crate::program::embedded_suppressions;
 use crate::program::input::Input;
@@ -153,36 +157,18 @@ impl PreviousRun {
     }
 }
 
-/// The budget of a search for which the user gave none. The exhaustive effort runs until it is finished.
-pub fn default_budget(named: Option<Effort>, usual: Duration) -> Duration {
-    const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 60 * 60);
-    if named == Some(Effort::Exhaustive) {
-        UNLIMITED
-    } else {
-        usual
-    }
-}
-
-/// The effort that the user named, or else the one that the budget implies.
-pub fn effort(named: Option<Effort>, budget: Option<Duration>, runs: Option<u32>) -> Effort {
-    const LONG_BUDGET: Duration = Duration::from_secs(60);
-    let is_long = runs.is_none() && budget.is_some_and(|budget| budget > LONG_BUDGET);
-    named.unwrap_or(if is_long { Effort::Thorough } else { Effort::Normal })
-}
-
 impl Options {
     /// The cache of searches, for this store.
     pub fn cache_of(&self, store: &std::path::Path) -> Cache {
         Cache::new(self.cache.clone().unwrap_or_else(|| store.join(cache::DIRECTORY)))
     }
 
-    /// A hash of all that decides what a search finds, beside the program and its input.
+    /// A hash of all that decides what a search finds, beside the program, its input and the effort.
     pub fn search_settings(&self) -> String {
         // Raise it when the planner or the detector finds more than before.
-        const SEARCH_VERSION: u32 = 4;
+        const SEARCH_VERSION: u32 = 5;
         let version = (env!("CARGO_PKG_VERSION"), deadheat_wire::VERSION, SEARCH_VERSION);
         let search = (
-            self.effort,
             self.runs,
             self.tries,
             self.walks,
@@ -195,6 +181,20 @@ impl Options {
         let rules: Vec<&str> = self.suppressions.rules().collect();
         let warnings: Vec<&str> = self.warnings.iter().map(|warning| &*warning.fingerprint).collect();
         blake3::hash(format!("{:?}", (version, search, running, rules, warnings)).as_bytes()).to_string()
+    }
+
+    /// How runs are started, with this time limit unless the user gives one.
+    pub fn stage(&self, usual_limit: Duration) -> StageOptions {
+        StageOptions {
+            isolate: self.isolate,
+            setup: self.setup.clone(),
+            client: self.client.clone(),
+            oracle: self.oracle.clone(),
+            follow: self.follow,
+            limit: self.limit.unwrap_or(usual_limit),
+            interrupted: self.interrupted.clone(),
+            host: None,
+        }
     }
 
     /// Whether the hunt only follows the lead of a scenario.

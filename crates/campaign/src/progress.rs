@@ -1,5 +1,9 @@
 //! The progress line: phase, candidates, real, harmful, runs per second. Only on terminals.
 
+mod suite;
+
+pub use suite::SuiteProgress;
+
 use deadheat_confirm::Case;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::io::{IsTerminal, Write};
@@ -129,64 +133,6 @@ impl Progress {
     }
 
     /// Takes the line away.
-    pub fn finish(&self) {
-        self.bar.finish_and_clear();
-    }
-}
-
-/// The progress bar of a test suite, on standard error if that is a terminal.
-#[derive(Debug)]
-pub struct SuiteProgress {
-    bar: ProgressBar,
-    running: Mutex<Vec<String>>,
-}
-
-impl SuiteProgress {
-    /// A bar for this many tests.
-    pub fn new(tests: usize, quiet: bool) -> SuiteProgress {
-        let shown = std::io::stderr().is_terminal() && !quiet;
-        let target = if shown {
-            ProgressDrawTarget::stderr()
-        } else {
-            ProgressDrawTarget::hidden()
-        };
-        let bar = ProgressBar::with_draw_target(Some(tests as u64), target);
-        let template = "{prefix:>16.cyan.bold} [{elapsed_precise}] [{bar:20}] {pos}/{len}: {wide_msg}";
-        if let Ok(style) = ProgressStyle::with_template(template) {
-            bar.set_style(style.progress_chars("=> "));
-        }
-        bar.set_prefix("testing");
-        bar.enable_steady_tick(Duration::from_millis(200));
-        SuiteProgress {
-            bar,
-            running: Mutex::default(),
-        }
-    }
-
-    /// Shows a test as running.
-    pub fn start(&self, test: &str) {
-        self.change(|running| running.push(test.into()));
-    }
-
-    /// Shows that a test no longer runs, and counts it if its result is final.
-    pub fn end(&self, test: &str, is_final: bool) {
-        self.change(|running| running.retain(|name| name != test));
-        self.bar.inc(is_final.into());
-    }
-
-    fn change(&self, change: impl FnOnce(&mut Vec<String>)) {
-        if let Ok(mut running) = self.running.lock() {
-            change(&mut running);
-            self.bar.set_message(running.join(", "));
-        }
-    }
-
-    /// Hides the bar while something is printed.
-    pub fn suspend(&self, print: impl FnOnce()) {
-        self.bar.suspend(print);
-    }
-
-    /// Removes the bar.
     pub fn finish(&self) {
         self.bar.finish_and_clear();
     }

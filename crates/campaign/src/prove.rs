@@ -2,4 +2,3 @@
 
 pub mod allocation;
 pub mod minimisation;
-pub mod workers;

@@ -115,19 +115,13 @@ impl Target {
         let Some(execution) = self.execution.as_ref().filter(|_| is_same_file) else {
             return false;
         };
-        let usual = StageOptions::default();
         let options = StageOptions {
-            isolate: options.isolate,
-            setup: options.setup.clone(),
-            client: options.client.clone(),
-            follow: options.follow,
-            limit: options.limit.unwrap_or(usual.limit),
-            interrupted: options.interrupted.clone(),
-            ..usual
+            oracle: Default::default(),
+            ..options.stage(StageOptions::default().limit)
         };
         let run = Stage::new(program.clone(), options)
             .ok()
-            .and_then(|stage| stage.repeat(&execution.plan).ok());
+            .and_then(|stage| stage.executor().repeat(&execution.plan).ok());
         let (Some(run), finding) = (run, &self.entries[0]) else {
             return false;
         };

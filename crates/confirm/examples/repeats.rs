@@ -19,7 +19,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // How many runs had each hash; the switches of the first.
     let mut schedules = BTreeMap::new();
     for _ in 0..runs {
-        let records = stage.run(&plan)?.records;
+        let records = stage.executor().run(&plan)?.records;
         let hash = records.schedule_hash().ok_or("a run did not end")?;
         schedules.entry(hash).or_insert((0, records.switches)).0 += 1;
     }

@@ -19,7 +19,10 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     for test in tests {
         let program = Program::find(program.as_ref(), test.split(' ').map(Into::into).collect())?;
         let detection = Plan::new(Mode::Granules { per_signature: 16 }, Policy::Fifo);
-        let first = Stage::new(program.clone(), options.clone())?.run(&detection)?.records;
+        let first = Stage::new(program.clone(), options.clone())?
+            .executor()
+            .run(&detection)?
+            .records;
         if runs == 0 {
             continue;
         }
@@ -33,7 +36,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
                 atomics: true,
                 ..Targets::default()
             };
-            stage.run(&Plan::new(Mode::Confirm(targets), Policy::Random { seed, switch: 205 }))?;
+            stage
+                .executor()
+                .run(&Plan::new(Mode::Confirm(targets), Policy::Random { seed, switch: 205 }))?;
         }
     }
     // A server's time counts once it has ended.

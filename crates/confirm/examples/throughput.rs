@@ -15,7 +15,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let served = way != "alone";
     let program = Program::find(&words.next().ok_or(usage)?, words.collect())?;
     let mut stage = Stage::new(program, StageOptions::default())?;
-    let ordinary = stage.run(&Plan::new(Mode::Schedule, Policy::Fifo))?.records;
+    let ordinary = stage.executor().run(&Plan::new(Mode::Schedule, Policy::Fifo))?.records;
     stage.leave_network(&ordinary);
     if served {
         stage.serve(&ordinary);
@@ -31,7 +31,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             lock_order: true,
             ..Targets::default()
         };
-        let run = stage.run(&Plan::new(Mode::Confirm(targets), Policy::Random { seed, switch: 205 }))?;
+        let run = stage
+            .executor()
+            .run(&Plan::new(Mode::Confirm(targets), Policy::Random { seed, switch: 205 }))?;
         switches += run.records.ended.map_or(0, |ended| ended.switches);
     }
     if served && stage.served() < runs {

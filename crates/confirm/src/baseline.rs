@@ -7,7 +7,7 @@ mod ending;
 
 use crate::outcome::Outcome;
 use crate::run::{End, Run, RunError, StopReason, plans};
-use crate::stage::Stage;
+use crate::stage::Executor;
 use deadheat_model::{Harm, HarmKind};
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Plan;
@@ -47,7 +47,7 @@ pub const FIFO_RUNS: usize = 3;
 
 impl Baseline {
     /// The baseline of a program whose first run did not fail, until more is known.
-    pub fn assumed(stage: &Stage, first: &Run) -> Baseline {
+    pub fn assumed(executor: Executor<'_>, first: &Run) -> Baseline {
         let started = first.records.started.as_ref();
         Baseline {
             fifo: vec![Outcome::Exit(0)],
@@ -56,7 +56,7 @@ impl Baseline {
             repeatable: true,
             fixed_addresses: started.is_some_and(|s| s.fixed_addresses),
             elapsed: first.elapsed,
-            same_files: stage.isolation.same_files(),
+            same_files: executor.isolation.same_files(),
             opaque_libraries: started.map(|s| s.opaque_libraries.clone()).unwrap_or_default(),
             dying_children: 0,
             poison: true,
@@ -67,33 +67,42 @@ impl Baseline {
 
     /// Confirms an [assumed](Self::assumed) baseline with one run. If runs are cheap and its schedule hash differs, with two. None if the
     /// program does not pass and repeat, or has effects that further runs could depend on: it then needs [`Baseline::take`].
-    pub fn confirmed(&self, stage: &Stage, is_cheap: bool, runs_natively: bool) -> Result<Option<Baseline>, RunError> {
-        let is_closed = |run: &Run| run.records.ended.as_ref().is_some_and(|e| !e.others) && run.records.shared_file.is_none();
-        if !is_closed(&self.run) || !self.same_files {
+    pub fn confirmed(
+        &self,
+        executor: Executor<'_>,
+        is_cheap: bool,
+        runs_natively: bool,
+    ) -> Result<Option<Baseline>, RunError> {
+        if !self.is_closed() {
             return Ok(None);
         }
         let hash = |run: &Run| run.records.schedule_hash();
-        let mut runs = fifo(stage, &self.fifo_plan, 1)?;
+        let mut runs = fifo(executor, &self.fifo_plan, 1)?;
         let passes = |run: &Run| Outcome::of(run) == Outcome::Exit(0) && is_closed(run);
         // The time slices of detection are shorter, so a long run has other switches there.
         if is_cheap && runs.iter().all(|run| passes(run) && hash(run) != hash(&self.run)) {
-            runs.extend(fifo(stage, &self.fifo_plan, 1)?);
+            runs.extend(fifo(executor, &self.fifo_plan, 1)?);
         }
         if !runs.iter().all(|run| passes(run) && hash(run) == hash(&runs[0])) {
             return Ok(None);
         }
-        stage.expect_of_baseline(&self.fifo_plan, &Outcome::Exit(0));
-        let mut baseline = Baseline::assumed(stage, &runs[0]);
+        executor.expect_of_baseline(&self.fifo_plan, &Outcome::Exit(0));
+        let mut baseline = Baseline::assumed(executor, &runs[0]);
         if runs_natively {
-            let native = stage.run_natively()?;
+            let native = executor.run_natively()?;
             (baseline.native, baseline.native_elapsed) = (Outcome::of(&native), native.elapsed);
         }
         Ok(Some(baseline))
     }
 
+    /// Whether its run has left nothing behind that further runs could depend on.
+    pub fn is_closed(&self) -> bool {
+        is_closed(&self.run) && self.same_files
+    }
+
     /// Makes the ordinary runs, so many under `fifo`.
-    pub fn take(stage: &Stage, fifo_runs: usize) -> Result<Baseline, RunError> {
-        let first = ending::FirstRuns::take(stage, fifo_runs)?;
+    pub fn take(executor: Executor<'_>, fifo_runs: usize) -> Result<Baseline, RunError> {
+        let first = ending::FirstRuns::take(executor, fifo_runs)?;
         let (mut plan, mut runs, native) = (first.plan, first.fifo, first.native);
         let end = Outcome::of(&native);
         let as_native = |run: &Run| Outcome::of(run).alike(&end);
@@ -105,15 +114,15 @@ impl Baseline {
         // The native run's exit status may vary with the load, so it must not decide whether this run is made.
         let is_status_of_its_own = match runs.first().map(Outcome::of) {
             Some(Outcome::Exit(status)) if status != 0 => {
-                let unpoisoned = fifo(stage, &kept, 1)?;
+                let unpoisoned = fifo(executor, &kept, 1)?;
                 unpoisoned.iter().all(|run| Outcome::of(run) == Outcome::Exit(status))
             }
             _ => false,
         };
         if !is_status_of_its_own && !end.inconclusive() && otherwise(&runs) {
-            let again = fifo(stage, &kept, fifo_runs)?;
+            let again = fifo(executor, &kept, fifo_runs)?;
             // Runs that end now in one way, now in another, say nothing of it.
-            if again.iter().all(as_native) && otherwise(&fifo(stage, &plan, fifo_runs)?) {
+            if again.iter().all(as_native) && otherwise(&fifo(executor, &plan, fifo_runs)?) {
                 (plan, runs) = (kept, again);
             }
         }
@@ -128,7 +137,7 @@ impl Baseline {
         let hashes: Vec<_> = runs.iter().filter(ended).map(|r| r.records.schedule_hash()).collect();
         let fifo: Vec<Outcome> = runs.iter().map(Outcome::of).collect();
         if let Some(first) = fifo.first().filter(|first| fifo.iter().all(|other| other.alike(first))) {
-            stage.expect_of_baseline(&plan, first);
+            executor.expect_of_baseline(&plan, first);
         }
         let last = runs.iter().rposition(|r| ended(&r)).or(runs.len().checked_sub(1));
         let run = last.map_or_else(|| native.clone(), |n| runs.swap_remove(n));
@@ -140,8 +149,8 @@ impl Baseline {
             repeatable: hashes.windows(2).all(|w| w[0] == w[1]) && hashes.iter().all(Option::is_some),
             fixed_addresses: started.is_some_and(|s| s.fixed_addresses),
             elapsed,
-            same_files: stage.isolation.same_files(),
-            dying_children: stage.ordinary_ends.most(),
+            same_files: executor.isolation.same_files(),
+            dying_children: executor.ordinary_ends.most(),
             poison: plan.poison,
             opaque_libraries: started.map(|s| s.opaque_libraries.clone()).unwrap_or_default(),
             run,
@@ -294,17 +303,21 @@ impl Baseline {
     }
 }
 
+fn is_closed(run: &Run) -> bool {
+    run.records.ended.as_ref().is_some_and(|e| !e.others) && run.records.shared_file.is_none()
+}
+
 /// The runs under `fifo`. What they do with freed blocks is ordinary.
-fn fifo(stage: &Stage, plan: &Plan, number: usize) -> Result<Vec<Run>, RunError> {
+fn fifo(executor: Executor<'_>, plan: &Plan, number: usize) -> Result<Vec<Run>, RunError> {
     let mut runs = Vec::new();
     for _ in 0..number {
-        let mut run = stage.run(plan)?;
+        let mut run = executor.run(plan)?;
         ready(&run)?;
-        stage.freed_uses.learn(plan, &mut run.records);
-        stage.ordinary_ends.learn(&mut run);
+        executor.freed_uses.learn(plan, &mut run.records);
+        executor.ordinary_ends.learn(&mut run);
         runs.push(run);
         // A run that does not end is not waited for again.
-        if stage.interrupted() || matches!(runs.last(), Some(r) if Outcome::of(r).inconclusive()) {
+        if executor.interrupted() || matches!(runs.last(), Some(r) if Outcome::of(r).inconclusive()) {
             break;
         }
     }
@@ -340,22 +353,8 @@ fn ready(run: &Run) -> Result<(), RunError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::output::Output;
-    use crate::run::records::Records;
 
     fn baseline(fifo: [Outcome; 3], native: Outcome) -> Baseline {
-        let output = Output::default();
-        let run = Run {
-            trace: None,
-            client: None,
-            objection: None,
-            judgement: None,
-            records: Records::default(),
-            end: End::Exit(0),
-            stdout: output.clone(),
-            stderr: output,
-            elapsed: Duration::ZERO,
-        };
         Baseline {
             fifo: fifo.to_vec(),
             native,
@@ -367,7 +366,7 @@ mod tests {
             dying_children: 0,
             poison: true,
             opaque_libraries: vec![],
-            run,
+            run: Run::default(),
             fifo_plan: Baseline::plan(),
         }
     }

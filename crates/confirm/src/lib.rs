@@ -5,7 +5,7 @@
 //! - [`minimise`]: the fewest switches that still show a finding;
 //! - [`verdict`]: the verdict on a candidate, a cycle of waiting or a misuse, and whether an execution repeats;
 //! - [`baseline`]: the baseline runs, against which failures are measured;
-//! - [`stage`]: a series of runs under the same conditions, and what they showed so far;
+//! - [`stage`]: a series of runs under the same conditions, the executor that starts them, and what they showed so far;
 //! - [`outcome`]: how a run ended, and where;
 //! - [`run`]: programs, processes, isolation, the fork server, records; it holds no verdict state.
 //!
@@ -35,6 +35,7 @@ pub use run::output::Output;
 pub use run::per_file::PerFile;
 pub use run::working_copy::Copied;
 pub use run::{client, harness, isolation, oracle, program, records};
-pub use stage::{End, Executed, GeneratedTest, Host, Run, RunError, Stage, StageError, StageOptions, StopReason};
+pub use stage::{Account, End, Executed, Executor, GeneratedTest, Host, Run, RunError, Stage, StageError};
+pub use stage::{StageOptions, StopReason, workers};
 pub use verdict::{candidate, deadlock, hang, judge, replay, together, weak};
 pub use deadheat_wire::python::{LAUNCHER as PYTHON_LAUNCHER, TEST_OPTION as PYTEST_OPTION};

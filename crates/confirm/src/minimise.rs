@@ -24,7 +24,7 @@ use crate::outcome::bad_end::BadEnd;
 use crate::outcome::ends::stalled::is_stalled_failure;
 use crate::run::plans::{deviations, with};
 use crate::run::{Run, RunError};
-use crate::stage::Stage;
+use crate::stage::Executor;
 use crate::verdict::candidate::{meetings, unordered};
 use crate::verdict::cause;
 use crate::verdict::deadlock::is_at;
@@ -131,7 +131,7 @@ pub struct Minimal {
 #[derive(Clone, Copy)]
 pub struct Minimiser<'a> {
     /// Starts runs.
-    pub stage: &'a Stage,
+    pub executor: Executor<'a>,
     /// Most runs for one finding.
     pub runs: u32,
     /// Says when to stop.
@@ -143,7 +143,7 @@ pub struct Minimiser<'a> {
 impl Minimiser<'_> {
     /// The fewest switches of `run` that still show it; none if the run does not show it in this form.
     pub fn minimise(&self, plan: &Plan, run: &Run, showing: &Showing) -> Result<Option<Minimal>, RunError> {
-        let mut attempts = Attempts::new(self.stage, plan, showing, self.runs);
+        let mut attempts = Attempts::new(self.executor, plan, showing, self.runs);
         attempts.avoids_stalls = matches!(showing, Showing::Ends(_)) && !is_stalled_failure(run);
         let mut switches = run.records.switches.clone();
         if attempts.run(&deviations(&switches))?.is_none() {
@@ -321,14 +321,14 @@ impl Minimiser<'_> {
             return Ok(None);
         };
         let plan = with(&attempts.plan, kept);
-        if Outcome::of(&run) == Outcome::Hang && !hang::lasts(self.stage, &plan, &run)? {
+        if Outcome::of(&run) == Outcome::Hang && !hang::lasts(self.executor, &plan, &run)? {
             return Ok(None);
         }
         let traced = Plan {
             trace: true,
             ..plan.clone()
         };
-        let again = self.stage.run(&traced)?;
+        let again = self.executor.run(&traced)?;
         if again.records.schedule_hash() != Some(hash) || !attempts.showing.by(&again) {
             return Ok(None);
         }
@@ -373,7 +373,7 @@ impl Minimiser<'_> {
     ) -> Result<(), RunError> {
         minimal.meeting = meetings(pair, &minimal.run).next().map(|m| m.number);
         if let Some(torn) = meetings(pair, &minimal.run).find(|m| m.torn) {
-            let other = self.stage.run(&with_torn(&minimal.plan, false))?;
+            let other = self.executor.run(&with_torn(&minimal.plan, false))?;
             if let (Some(outcome), true) = (self.clean(&other), harms) {
                 // The read of the one came before what the other did.
                 let early = Meeting {
@@ -393,12 +393,19 @@ impl Minimiser<'_> {
                 ends_badly: &ends_badly,
                 suspicious: &[],
             });
-            let swapped = cause::swapped(self.stage, &attempts.plan, pair, &minimal.run, meeting, asked.as_ref())?;
+            let swapped = cause::swapped(
+                self.executor,
+                &attempts.plan,
+                pair,
+                &minimal.run,
+                meeting,
+                asked.as_ref(),
+            )?;
             let (other, turned) = match swapped {
                 Some(other) => (other, true),
                 None => {
                     let plan = orders::plan(&attempts.plan, &minimal.run, meeting, !meeting.arriving_first, false);
-                    let other = self.stage.run(&plan)?;
+                    let other = self.executor.run(&plan)?;
                     let resolved = orders::resolved(&other, &minimal.run, meeting);
                     (other, resolved.is_some_and(|first| first != meeting.arriving_first))
                 }
@@ -433,7 +440,7 @@ impl Minimiser<'_> {
                 break;
             }
             let without = [&kept[..n], &kept[n + 1..]].concat();
-            let other = self.stage.run(&with(&attempts.plan, &without))?;
+            let other = self.executor.run(&with(&attempts.plan, &without))?;
             let Some(outcome) = self.clean(&other) else { continue };
             let process = traced.records.processes.iter().position(|p| p.name == needed.process);
             let mut story = Story::of(traced, process.unwrap_or(minimal.story.process), minimal.story.runs);
@@ -454,7 +461,7 @@ impl Minimiser<'_> {
             }
         }
         if let Some((switches, hash)) = passing.filter(|_| minimal.story.swap.is_some() && !(self.stop)()) {
-            let other = self.stage.run(&Plan {
+            let other = self.executor.run(&Plan {
                 trace: true,
                 ..with(&attempts.plan, &switches)
             })?;

@@ -86,6 +86,9 @@ pub enum RunError {
         "the program ran, but deadheat's runtime was not in it ({0}); it must be built and linked with `deadheat cc` or `deadheat c++`"
     )]
     NoRuntime(String),
+    /// The run reached the limit of its account, and has no result.
+    #[error("a run was cut at the limit of its cost")]
+    Cut(Box<Records>),
     /// The runtime refused.
     #[error("deadheat's runtime could not control the program: {0}")]
     Refused(String),
@@ -116,7 +119,7 @@ impl std::ops::Deref for TraceBytes {
 }
 
 /// One run that took place.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Run {
     /// What the runtime wrote.
     pub records: Records,
@@ -154,6 +157,12 @@ pub enum End {
     Signal(i32),
     /// It was stopped, which says nothing of the program.
     Stopped(StopReason),
+}
+
+impl Default for End {
+    fn default() -> End {
+        End::Exit(0)
+    }
 }
 
 impl End {

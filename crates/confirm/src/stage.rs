@@ -6,6 +6,7 @@
 
 mod checkpoints;
 mod debugger;
+mod executor;
 mod host;
 mod judging;
 mod place;
@@ -16,9 +17,11 @@ mod switching;
 mod traced;
 pub mod usage;
 mod watching;
+pub mod workers;
 
 pub use crate::run::{End, Run, RunError, StageError, StopReason};
 use checkpoints::Checkpoints;
+pub use executor::{Account, Executor};
 pub use host::Host;
 use place::Prepared;
 pub use scenarios::{Executed, GeneratedTest};
@@ -39,7 +42,7 @@ use crate::run::output::{Growing, Output};
 use crate::run::program::Program;
 use crate::run::records::Records;
 use crate::run::scratch::{Input, Scratch};
-use deadheat_wire::plan::{Mode, Plan, Policy};
+use deadheat_wire::plan::Plan;
 use deadheat_wire::python;
 use deadheat_wire::record::{Module, Notice};
 use std::collections::BTreeMap;
@@ -47,7 +50,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How runs are started.
@@ -65,8 +68,6 @@ pub struct StageOptions {
     pub follow: bool,
     /// A run that takes longer than this is stopped.
     pub limit: Duration,
-    /// Runs are stopped at this moment, whatever their limit.
-    pub deadline: Option<Instant>,
     /// Set by the user's interrupt: running programs are stopped.
     pub interrupted: Arc<AtomicBool>,
     /// What this stage shares with others.
@@ -82,14 +83,13 @@ impl Default for StageOptions {
             oracle: Oracle::default(),
             follow: true,
             limit: Duration::from_secs(60),
-            deadline: None,
             interrupted: Arc::default(),
             host: None,
         }
     }
 }
 
-/// Starts the runs of one program.
+/// The conditions and the state that all runs of one program share. Its [`Executor`] starts them.
 #[derive(Debug)]
 pub struct Stage {
     /// What is run.
@@ -100,6 +100,8 @@ pub struct Stage {
     pub harness: Option<Harness>,
     options: StageOptions,
     limit_ms: AtomicU64,
+    /// Runs are stopped at this moment, whatever their limit.
+    deadline: Mutex<Option<Instant>>,
     runs: AtomicU64,
     /// How the controlled ones ended.
     pub ends: Ends,
@@ -190,6 +192,7 @@ impl Stage {
             isolation,
             options,
             limit_ms: AtomicU64::new(limit.as_millis() as u64),
+            deadline: Mutex::default(),
             runs: AtomicU64::new(0),
             ends: Ends::default(),
             freed_uses: OrdinaryUses::default(),
@@ -234,6 +237,7 @@ impl Stage {
             self.limit(),
             shared,
         )?;
+        stage.set_deadline(self.deadline());
         Ok(Stage {
             exchanges,
             is_known: self.is_known,
@@ -257,12 +261,12 @@ impl Stage {
 
     /// When no further run is wanted.
     pub fn deadline(&self) -> Option<Instant> {
-        self.options.deadline
+        *self.deadline.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Changes when no further run is wanted.
-    pub fn set_deadline(&mut self, deadline: Option<Instant>) {
-        self.options.deadline = deadline;
+    pub fn set_deadline(&self, deadline: Option<Instant>) {
+        *self.deadline.lock().unwrap_or_else(PoisonError::into_inner) = deadline;
     }
 
     /// Whether a client outside of control talks to the program.
@@ -273,7 +277,7 @@ impl Stage {
     /// Runs to come are not stopped by the deadline, nor by the interrupt that came: what was found is to be repeated. A second
     /// interrupt ends the tool.
     pub fn set_undisturbed(&mut self) {
-        self.options.deadline = None;
+        self.set_deadline(None);
         self.options.interrupted = Arc::default();
     }
 
@@ -308,17 +312,11 @@ impl Stage {
     }
 
     fn past_deadline(&self) -> bool {
-        self.options.deadline.is_some_and(|d| Instant::now() >= d)
+        self.deadline().is_some_and(|d| Instant::now() >= d)
     }
 
-    /// Runs the program under a plan, and demands that the runtime was in control. Uses of freed blocks that an ordinary
-    /// run shows too are left out of its records.
-    pub fn run(&self, plan: &Plan) -> Result<Run, RunError> {
-        self.run_with(plan, self.given(plan), Begin::Anywhere)
-    }
-
-    /// The same, with nothing left out.
-    pub(crate) fn run_whole(&self, plan: &Plan) -> Result<Run, RunError> {
+    /// A run from whose records nothing is left out.
+    fn run_whole(&self, plan: &Plan) -> Result<Run, RunError> {
         self.controlled(plan, &self.given(plan), Begin::FromScratch)
     }
 
@@ -371,6 +369,10 @@ impl Stage {
             self.first_stopped.get_or_init(|| run.records.clone());
         }
         self.note_usage(&run);
+        let limit = given.extension.third.max_cost;
+        if limit > 0 && run.records.ended_early && run.records.counts().cost(given.mode.detects()) >= limit {
+            return Err(RunError::Cut(run.records.into()));
+        }
         if let Ok(mut misuses) = self.misuses.lock() {
             misuses.note(plan, &run);
         }
@@ -407,20 +409,6 @@ impl Stage {
             }));
         }
         Ok(run)
-    }
-
-    /// Runs the program by itself, without a plan. A program for which random numbers or the time were chosen
-    /// cannot get them so: a run under `fifo` stands for it.
-    pub fn run_natively(&self) -> Result<Run, RunError> {
-        let _turn = self.shared_files.take_turn();
-        if self.program.chosen.values.is_empty() {
-            self.start(None)
-        } else {
-            let plan = self.given(&Plan::new(Mode::Schedule, Policy::Fifo));
-            let mut run = self.start(Some(&plan))?;
-            self.judge_scenario(&mut run, &plan.values);
-            Ok(run)
-        }
     }
 
     /// The plan with what was chosen for this program.

@@ -142,7 +142,11 @@ impl Built {
     /// of their own here.
     fn stages(&self) -> Option<[Stage; 2]> {
         let mut stages = [self.stage(), self.stage()];
-        let baseline = stages[0].run(&Plan::new(Mode::Schedule, Policy::Fifo)).unwrap().records;
+        let baseline = stages[0]
+            .executor()
+            .run(&Plan::new(Mode::Schedule, Policy::Fifo))
+            .unwrap()
+            .records;
         stages.iter_mut().for_each(|stage| stage.leave_network(&baseline));
         stages[1].serve(&baseline);
         if !stages[1].isolation.same_files() {
@@ -159,7 +163,13 @@ impl Built {
         for stage in &mut stages {
             stage.isolation = Isolation::Copy(Copied::AllButBuildOutput);
         }
-        stages[1].serve(&stages[0].run(&Plan::new(Mode::Schedule, Policy::Fifo)).unwrap().records);
+        stages[1].serve(
+            &stages[0]
+                .executor()
+                .run(&Plan::new(Mode::Schedule, Policy::Fifo))
+                .unwrap()
+                .records,
+        );
         stages
     }
 }
@@ -196,7 +206,7 @@ fn same(stages: &[Stage; 2], mode: Mode, policy: Policy) -> Run {
         trace,
         ..Plan::new(mode, policy)
     };
-    let [alone, forked] = stages.each_ref().map(|stage| stage.run(&plan).unwrap());
+    let [alone, forked] = stages.each_ref().map(|stage| stage.executor().run(&plan).unwrap());
     assert_eq!(observable(&alone), observable(&forked), "{plan:?}");
     alone
 }
@@ -358,14 +368,16 @@ fn forked_runs_share_a_working_copy_until_one_changes_it() {
 
 /// Directed runs at the program's only pair, each checked against the replay of its switches.
 fn directed_runs(stage: &Stage, unordered: bool, last: Option<ThreadId>) -> Vec<Run> {
-    let pairs = detect(false, |mode| stage.run(&Plan::new(mode, Policy::Fifo)).unwrap());
+    let pairs = detect(false, |mode| {
+        stage.executor().run(&Plan::new(mode, Policy::Fifo)).unwrap()
+    });
     let [targets] = <[Targets; 1]>::try_from(pairs).unwrap();
     let mode = Mode::Confirm(Targets { unordered, ..targets });
     let runs = (0..4).map(|seed| {
         let plan = Plan::new(mode.clone(), directed(seed, last));
-        let run = stage.run(&plan).unwrap();
+        let run = stage.executor().run(&plan).unwrap();
         let hash = run.records.schedule_hash().unwrap();
-        let again = replay::by_schedule(stage, &plan, &run.records.switches, hash).unwrap();
+        let again = replay::by_schedule(stage.executor(), &plan, &run.records.switches, hash).unwrap();
         assert!(again.same(), "seed {seed}");
         assert_eq!(again.run().records.meetings, run.records.meetings);
         assert_eq!(run.end, End::Exit(0));
@@ -434,7 +446,7 @@ int main(void) {
 fn a_busy_loop_takes_virtual_time_so_that_short_sleeps_beside_it_are_cheap() {
     let built = Built::new("busy", BUSY_LOOPS);
     let plan = Plan::new(Mode::Granules { per_signature: 16 }, Policy::Fifo);
-    let run = built.stage().run(&plan).unwrap();
+    let run = built.stage().executor().run(&plan).unwrap();
     let output = run.stdout.text();
     let turns = |line: &str| line.parse::<u32>().unwrap().div_ceil(plan.back_edges);
     // A sleep lasts for two turns of the plain loop, and for one with fences.

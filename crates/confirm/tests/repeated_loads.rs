@@ -115,7 +115,7 @@ fn search(prefix: Prefix) -> Policy {
 fn same_runs(stage: &Stage, mode: &Mode, policy: &Policy, quantum: u32) -> [Run; 2] {
     let runs = [false, true].map(|trace| {
         let plan = Plan::new(mode.clone(), policy.clone());
-        stage.run(&Plan { trace, quantum, ..plan }).unwrap()
+        stage.executor().run(&Plan { trace, quantum, ..plan }).unwrap()
     });
     let [fast, slow] = runs.each_ref().map(|run| {
         let ended = &run.records.ended.as_ref().unwrap().record;

@@ -196,7 +196,10 @@ fn compared(name: &str, source: &str, stdin: &[u8], seeds: u64) -> (Vec<End>, u6
     let place = Place::new(name);
     let mut one_by_one = place.stage(source, stdin);
     let mut by_servers = place.stage(source, stdin);
-    let ordinary = one_by_one.run(&Plan::new(Mode::Schedule, Policy::Fifo)).expect("a run");
+    let ordinary = one_by_one
+        .executor()
+        .run(&Plan::new(Mode::Schedule, Policy::Fifo))
+        .expect("a run");
     for stage in [&mut one_by_one, &mut by_servers] {
         stage.leave_network(&ordinary.records);
     }
@@ -222,7 +225,7 @@ fn compared(name: &str, source: &str, stdin: &[u8], seeds: u64) -> (Vec<End>, u6
             ),
         };
         let plan = Plan::new(mode, policy);
-        let [alone, served] = [&one_by_one, &by_servers].map(|stage| stage.run(&plan).expect("a run"));
+        let [alone, served] = [&one_by_one, &by_servers].map(|stage| stage.executor().run(&plan).expect("a run"));
         ends.push(alone.end);
         assert_eq!(shown(alone), shown(served), "{name}, seed {seed}");
     }
@@ -282,8 +285,8 @@ fn a_library_is_not_loaded_twice_after_a_run_that_wrote() {
     program.directory.clone_from(&place.0);
     let stage = Stage::new(program, StageOptions::default()).expect("a stage");
     let plan = Plan::new(Mode::Schedule, Policy::Fifo);
-    stage.serve(&stage.run(&plan).expect("a run").records);
-    let ends = [(); 3].map(|()| stage.run(&plan).expect("a run").end);
+    stage.serve(&stage.executor().run(&plan).expect("a run").records);
+    let ends = [(); 3].map(|()| stage.executor().run(&plan).expect("a run").end);
     assert_eq!((ends, stage.served()), ([End::Exit(0); 3], 3));
 }
 
@@ -336,7 +339,10 @@ fn a_schedule_is_the_same_wherever_the_allocator_puts_its_locks() {
     let place = Place::new("reuses");
     let [again, elsewhere] = [b"0", b"z"].map(|size| {
         let stage = place.stage(REUSES, size);
-        stage.run(&Plan::new(Mode::Schedule, Policy::Fifo)).expect("a run")
+        stage
+            .executor()
+            .run(&Plan::new(Mode::Schedule, Policy::Fifo))
+            .expect("a run")
     });
     assert_eq!((again.end, elsewhere.end), (End::Exit(1), End::Exit(0)));
     assert_eq!(again.records.schedule_hash(), elsewhere.records.schedule_hash());
@@ -371,7 +377,9 @@ fn the_tests_of_an_executable_share_its_servers_and_find_themselves_as_if_starte
         };
         for plan in [detection(), Plan::new(Mode::Schedule, Policy::Pos { seed: 1 })] {
             let stages = stages(&program, &host);
-            let [alone, served] = stages.each_ref().map(|stage| stage.run(&plan).expect("a run"));
+            let [alone, served] = stages
+                .each_ref()
+                .map(|stage| stage.executor().run(&plan).expect("a run"));
             assert_eq!(alone.end, End::Exit(1 + arguments.len() as i32));
             assert_eq!(shown(alone), shown(served), "{arguments:?} {variables:?}");
             assert_eq!(stages[1].served(), 1);
@@ -392,7 +400,13 @@ fn the_tests_of_an_executable_share_its_servers_and_find_themselves_as_if_starte
     // An overlay remembers that a file was missing. This is here because it ends the servers of every host.
     let place = Place::new("fixture");
     let program = place.build("int access(const char *, int); int main(void) { return !access(\"fixture\", 0); }");
-    let end = || stages(&program, &host)[1].run(&detection()).expect("a run").end;
+    let end = || {
+        stages(&program, &host)[1]
+            .executor()
+            .run(&detection())
+            .expect("a run")
+            .end
+    };
     assert_eq!(end(), End::Exit(0));
     std::fs::write(place.0.join("fixture"), "").expect("a file");
     pool::files_changed();
@@ -434,8 +448,12 @@ fn a_forked_run_starts_processes_as_one_that_was_started_alone() {
         let args = vec![way.into()];
         let stages = stages(&Program { args, ..built.clone() }, &host);
         let [alone, served] = stages.each_ref().map(|stage| {
-            let run = stage.run(&detection()).expect("a run");
-            assert_eq!((run.end, run.records.processes.len()), (End::Exit(0), processes), "{way}");
+            let run = stage.executor().run(&detection()).expect("a run");
+            assert_eq!(
+                (run.end, run.records.processes.len()),
+                (End::Exit(0), processes),
+                "{way}"
+            );
             assert_eq!(run.records.uncontrolled.is_empty(), way != "cleared", "{way}");
             let records = &run.records;
             let seen = format!("{:?} {:?}", records.granules, records.schedule_hash());
@@ -460,7 +478,7 @@ int main(int argc, char **argv) { return argv[1][0] == 'l' && !dlopen("./unknown
         let args = vec![argument.into()];
         let [_, mut stage] = stages(&Program { args, ..built.clone() }, &host);
         stage.try_exchanging_threads(|path| !path.ends_with("unknown.so"));
-        assert_eq!(stage.run(&detection()).expect("a run").end, End::Exit(0));
+        assert_eq!(stage.executor().run(&detection()).expect("a run").end, End::Exit(0));
         assert_eq!((stage.runs(), stage.served()), (1, forks), "{argument}");
     }
 }

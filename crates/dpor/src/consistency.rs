@@ -100,7 +100,8 @@ impl Clocks {
     }
 }
 
-pub fn is_consistent(graph: &Graph, model: MemoryModel) -> bool {
+/// Adds to `work` the visits of nodes that exceed a few passes over the graph.
+pub fn is_consistent(graph: &Graph, model: MemoryModel, work: &mut u64) -> bool {
     let index = Index::of(graph);
     if !is_atomic(&index) {
         return false;
@@ -112,7 +113,9 @@ pub fn is_consistent(graph: &Graph, model: MemoryModel) -> bool {
         return true;
     }
     let clocks = Clocks::of(&index, &order);
-    is_coherent(&index, &clocks) && has_total_order(&index, &clocks) && (model != MemoryModel::Tso || is_tso(&index))
+    is_coherent(&index, &clocks)
+        && has_total_order(&index, &clocks, work)
+        && (model != MemoryModel::Tso || is_tso(&index))
 }
 
 /// No write comes between a read-modify-write and its source.
@@ -142,9 +145,10 @@ fn is_coherent(index: &Index<'_>, clocks: &Clocks) -> bool {
 }
 
 /// The relation `psc` of RC11 has no cycle, so the `seq_cst` operations have a total order.
-fn has_total_order(index: &Index<'_>, clocks: &Clocks) -> bool {
+fn has_total_order(index: &Index<'_>, clocks: &Clocks, work: &mut u64) -> bool {
     let graph = index.graph;
     let nodes = Vec::from_iter(graph.ids().filter(|id| graph[*id].order() == SequentiallyConsistent));
+    *work += (nodes.len() * graph.nodes.len()) as u64;
     let precedes = |a: Id, b: Id| a != b && index.contains(clocks.at(b), a);
     let location = |id: Id| graph.place(id).map(|(location, _)| location);
     // The places that stand for a node, by location: the first of those after a fence, or the last of those before it.

@@ -1,6 +1,7 @@
 //! The graphs that wait for their runs.
 
 use crate::graph::Graph;
+use crate::revisit::Position;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -20,6 +21,8 @@ pub(crate) struct Branch {
     pub spurious_at: Option<u32>,
     /// Its run only finds out whether a loop ends by itself.
     pub is_probe: bool,
+    /// An earlier run of this graph has added its alternatives up to here.
+    pub rest: Option<Position>,
 }
 
 impl Branch {

@@ -78,6 +78,11 @@ impl<'a> Index<'a> {
         self.partners[id as usize].max(id)
     }
 
+    /// The number of reads and writes of a location.
+    pub fn accesses(&self, location: u32) -> u64 {
+        (self.reads[location as usize].len() + self.writes[location as usize].len()) as u64
+    }
+
     /// The changes of the reference count at a location.
     pub fn counts(&self, location: u32) -> impl Iterator<Item = Id> {
         let first = self.counts.partition_point(|count| count.0 < location);

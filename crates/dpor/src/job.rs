@@ -7,11 +7,16 @@ use crate::index::Index;
 use crate::merge::{Matching, Merged, merge};
 use crate::revisit::Branches;
 use crate::{aims, loops, preemptions, script};
+use deadheat_model::cost::Cost;
 use deadheat_model::execution::{Aim, ChoiceKind, Cut, Log, Obstacle, Operation, Role, Script};
 use deadheat_model::weak::MemoryModel;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// The passes over a log that make its graph, and the visits of a node that take one unit of cost.
+const PASSES_PER_RUN: u64 = 64;
+const VISITS_PER_COST: u64 = 40;
 
 /// Which executions are enumerated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,7 +75,7 @@ pub struct Job {
 pub(crate) enum Status {
     /// The run was a new execution.
     Executed,
-    /// It only showed that a compare-exchange writes, or was a probe.
+    /// It only showed that a compare-exchange writes, was a probe, or repeated an execution for its further branches.
     Auxiliary,
     #[default]
     Diverged,
@@ -86,6 +91,8 @@ pub struct Expansion {
     pub roles: Vec<(u32, Role)>,
     /// The run failed, or had a race. The caller sets it.
     pub has_failed: bool,
+    /// The cost of this analysis.
+    pub cost: Cost,
     pub(crate) status: Status,
     pub(crate) branches: Vec<Branch>,
     pub(crate) retried: Vec<u32>,
@@ -111,7 +118,8 @@ impl Job {
             .incomplete()
             .into_iter()
             .for_each(|read| _ = completed.complete(read));
-        let is_possible = completed.nodes.len() > graph.nodes.len() && is_consistent(&completed, self.bounds.model);
+        let is_possible =
+            completed.nodes.len() > graph.nodes.len() && is_consistent(&completed, self.bounds.model, &mut 0);
         Script {
             steps: script::steps(if is_possible { &completed } else { &graph }, self.bounds.model).unwrap_or_default(),
             roles: self.knowledge.roles.iter().map(|(key, role)| (*key, *role)).collect(),
@@ -132,6 +140,10 @@ impl Job {
             retried: &self.knowledge.retried,
             found: Vec::new(),
             limits_stale_rounds: false,
+            work: 0,
+            begin: self.branch.rest.unwrap_or_default(),
+            end: None,
+            cursor: None,
         };
         expansion.status = match &log.cut {
             _ if self.aim.is_some() => Status::Auxiliary,
@@ -146,7 +158,13 @@ impl Job {
         };
         if matches!(expansion.status, Status::Executed | Status::Auxiliary) {
             expansion.branches = branches.found.iter().map(|graph| self.child(graph)).collect();
+            expansion.branches.extend(branches.end.map(|rest| Branch {
+                rest: Some(rest),
+                depth: self.branch.depth + 1,
+                ..self.branch.clone()
+            }));
         }
+        expansion.cost = (branches.work + PASSES_PER_RUN * log.events.len() as u64) / VISITS_PER_COST;
         expansion
     }
 
@@ -160,7 +178,7 @@ impl Job {
             {
                 let mut completed = old.clone();
                 let write = completed.complete(read);
-                if !is_consistent(&completed, self.bounds.model) {
+                if !is_consistent(&completed, self.bounds.model, &mut branches.work) {
                     branches.of_conflict(&completed, write);
                     return Status::Auxiliary;
                 }
@@ -198,6 +216,7 @@ impl Job {
             )
         });
         match branches.of_run(&index, old.ids().end) {
+            true if self.branch.rest.is_some() => Status::Auxiliary,
             true => Status::Executed,
             false => Status::Diverged,
         }

@@ -56,19 +56,18 @@ impl Edges {
             index.causes(id, |cause| add(cause, id, true));
         }
         for (location, writes) in (0..).zip(&index.writes) {
-            for (at, &write) in writes.iter().enumerate() {
-                let earlier = writes[..at].iter().rev().copied().map(Some).chain([None]);
-                for (distance, source) in earlier.enumerate() {
-                    for &access in source.iter().chain(index.readers(location, source)) {
-                        if distance == 0 || is_strict(access) {
-                            add(access, write, is_strict(access));
-                        }
-                    }
-                    // That write has the edges from the accesses before it.
-                    if source.is_some_and(is_strict) {
-                        break;
-                    }
+            // The strict accesses before the previous write, back to a strict write, which has the edges from those before it.
+            let mut strict: Vec<Id> = Vec::new();
+            let sources = [None].into_iter().chain(writes.iter().copied().map(Some));
+            for (source, &write) in sources.zip(writes) {
+                if source.is_some_and(is_strict) {
+                    strict.clear();
                 }
+                let accesses = source.iter().chain(index.readers(location, source)).copied();
+                for access in accesses.clone().chain(strict.iter().rev().copied()) {
+                    add(access, write, is_strict(access));
+                }
+                strict.extend(accesses.rev().filter(|access| is_strict(*access)));
             }
         }
         Edges::from_list(graph.nodes.len(), list)

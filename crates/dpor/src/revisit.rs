@@ -3,6 +3,9 @@
 //! A read may read an earlier write, and a store may come earlier in modification order (*forward* alternatives). A write may be read by
 //! an earlier read, whose successors are then deleted (a *backward revisit*). That is allowed only if every deleted node is *maximal*: it
 //! is what a run would add by default. So each execution is reached in exactly one way.
+//!
+//! A graph can have quadratically many alternatives, and each is a copy of it. So the analysis of one run stops after an amount of work
+//! that is linear in the graph, and a later run of the same script goes on from there.
 
 use crate::consistency::{Clocks, is_consistent};
 use crate::graph::{Graph, Id, Kind, Outcome, Read};
@@ -13,6 +16,15 @@ use crate::order::Edges;
 use deadheat_model::execution::{ChoiceKind, CountChange};
 use std::collections::BTreeSet;
 
+/// The work of one run's analysis, in visits of a node: for each node of its graph, and at least.
+const WORK_PER_NODE: u64 = 256;
+const MIN_WORK: u64 = 1 << 18;
+/// The passes over a graph that make a branch of it.
+const PASSES_PER_BRANCH: u64 = 16;
+
+/// A node, and the number of one of its alternatives.
+pub type Position = (Id, u32);
+
 /// Collects the graphs that need a run.
 pub struct Branches<'a> {
     pub bounds: Bounds,
@@ -21,6 +33,14 @@ pub struct Branches<'a> {
     pub found: Vec<Graph>,
     /// A branch was left out because its loop would have missed a store too often.
     pub limits_stale_rounds: bool,
+    /// The visits of nodes so far.
+    pub work: u64,
+    /// The alternatives before this one are left out, because an earlier run has added them.
+    pub begin: Position,
+    /// The first alternative that is left for a later run.
+    pub end: Option<Position>,
+    /// The next alternative, and the work at which the analysis stops.
+    pub cursor: Option<(Position, u64)>,
 }
 
 impl Branches<'_> {
@@ -31,7 +51,14 @@ impl Branches<'_> {
             return false;
         };
         let (clocks, nothing) = (Clocks::of(index, &order), vec![0; index.threads.len()]);
-        for id in graph.ids().skip(first as usize) {
+        let max_work = MIN_WORK.max(WORK_PER_NODE * graph.nodes.len() as u64);
+        for id in graph.ids().skip(first.max(self.begin.0) as usize) {
+            if self.work >= max_work && id > self.begin.0 {
+                self.end.get_or_insert((id, 0));
+                break;
+            }
+            self.cursor = Some(((id, 0), max_work));
+            self.work += graph.place(id).map_or(0, |(location, _)| index.accesses(location));
             let is_update = graph[id].write().is_some_and(|write| write.is_update);
             if !is_update && !is_maximal(index, id, &nothing, id) {
                 return false;
@@ -43,7 +70,9 @@ impl Branches<'_> {
                 Kind::Write(_) if is_update => self.revisits(index, id, 0),
                 Kind::Write(write) => {
                     let oldest = oldest_visible(index, &clocks, id, write.location);
-                    self.place_store(graph.until(id), oldest, write.rank);
+                    if index.writes_after(write.location, oldest).first() != Some(&id) {
+                        self.place_store(graph.until(id), oldest, write.rank);
+                    }
                     self.revisits(index, id, oldest);
                 }
                 Kind::Choice { kind, count, .. } if self.may_choose(graph, id, *kind) => {
@@ -56,6 +85,24 @@ impl Branches<'_> {
         true
     }
 
+    /// Does `add` for the next alternative, if that belongs to this run. What it leads to counts as a part of it.
+    fn alternative(&mut self, add: impl FnOnce(&mut Self)) {
+        let Some((position, max_work)) = self.cursor.take() else {
+            return add(self);
+        };
+        if position > self.begin && self.work >= max_work {
+            self.end.get_or_insert(position);
+        } else if position >= self.begin {
+            add(self);
+        }
+        self.cursor = Some(((position.0, position.1 + 1), max_work));
+    }
+
+    fn is_consistent(&mut self, graph: &Graph) -> bool {
+        self.work += PASSES_PER_BRANCH * graph.nodes.len() as u64;
+        is_consistent(graph, self.bounds.model, &mut self.work)
+    }
+
     /// Adds a graph if it is consistent. If a read-modify-write in it conflicts with another, its revisits are added instead.
     fn add(&mut self, graph: Graph) {
         let writes = |id: &Id| graph[*id].read().is_some_and(|read| read.outcome == Outcome::Writes);
@@ -63,8 +110,8 @@ impl Branches<'_> {
         if let [read, ..] = open[..] {
             let mut completed = graph.clone();
             let write = completed.complete(read);
-            if !is_consistent(&completed, self.bounds.model) {
-                if is_consistent(&graph, self.bounds.model) {
+            if !self.is_consistent(&completed) {
+                if self.is_consistent(&graph) {
                     self.of_conflict(&completed, write);
                 }
                 return;
@@ -74,7 +121,7 @@ impl Branches<'_> {
                 self.of_conflict(&completed, write);
                 return self.add(completed);
             }
-        } else if !is_consistent(&graph, self.bounds.model) {
+        } else if !self.is_consistent(&graph) {
             return;
         }
         self.found.push(graph);
@@ -102,9 +149,11 @@ impl Branches<'_> {
             if loops::is_idle(index, id, &other) {
                 self.limits_stale_rounds |= other.repeat.is_some_and(|repeat| !repeat.is_wait);
             } else {
-                let mut child = graph.until(id);
-                (child[id].kind, child[id].is_fixed) = (Kind::Read(other), true);
-                self.add(child);
+                self.alternative(|branches| {
+                    let mut child = graph.until(id);
+                    (child[id].kind, child[id].is_fixed) = (Kind::Read(other), true);
+                    branches.add(child);
+                });
             }
         }
     }
@@ -126,9 +175,11 @@ impl Branches<'_> {
         for pair in ranks.windows(2) {
             let [(after, _), (next, splits_update)] = [pair[0], pair[1]];
             if after >= oldest && next < end && !splits_update {
-                let mut child = graph.clone();
-                child.move_write(id, after);
-                self.add(child);
+                self.alternative(|branches| {
+                    let mut child = graph.clone();
+                    child.move_write(id, after);
+                    branches.add(child);
+                });
             }
         }
     }
@@ -143,26 +194,30 @@ impl Branches<'_> {
         if reads.is_empty() {
             return;
         }
+        self.work += u64::from(id);
         let prefix = index.prefix(index.previous[id as usize]);
         reads.retain(|read| !index.contains(&prefix, *read));
         let first = first_deletable(index, &prefix, reads.iter().copied().min().unwrap_or(id), id);
         reads.sort_unstable();
         for revisited in reads.into_iter().filter(|read| *read >= first) {
-            let mut child = graph.until(id);
-            if let Kind::Read(read) = &mut child[revisited].kind {
-                *read = read.reading(Some(id), write.value);
-            }
-            child[id].is_fixed = true;
-            let kept = |other: Id| other <= revisited || other == id || index.contains(&prefix, other);
-            match restrict(index, child, kept, revisited) {
-                Some(child) if write.is_update => self.add(child),
-                Some(child) => self.place_store(child, oldest, u32::MAX),
-                None => {}
-            }
+            self.alternative(|branches| {
+                let mut child = graph.until(id);
+                if let Kind::Read(read) = &mut child[revisited].kind {
+                    *read = read.reading(Some(id), write.value);
+                }
+                child[id].is_fixed = true;
+                let kept = |other: Id| other <= revisited || other == id || index.contains(&prefix, other);
+                match restrict(index, child, kept, revisited) {
+                    Some(child) if write.is_update => branches.add(child),
+                    Some(child) => branches.place_store(child, oldest, u32::MAX),
+                    None => {}
+                }
+            });
         }
     }
 
-    fn may_choose(&self, graph: &Graph, id: Id, kind: ChoiceKind) -> bool {
+    fn may_choose(&mut self, graph: &Graph, id: Id, kind: ChoiceKind) -> bool {
+        self.work += u64::from(id);
         let taken = graph.nodes[..id as usize]
             .iter()
             .filter(|node| matches!(node.kind, Kind::Choice { kind, taken: 1.., .. } if kind != ChoiceKind::Waiter));
@@ -177,7 +232,7 @@ impl Branches<'_> {
                 *taken = alternative;
             }
             child[id].is_fixed = true;
-            self.add(child);
+            self.alternative(|branches| branches.add(child));
         }
     }
 
@@ -188,6 +243,7 @@ impl Branches<'_> {
             .decrements(location)
             .filter(|earlier| graph[*earlier].thread != graph[id].thread)
         {
+            self.work += u64::from(id);
             let others = index.decrements(location).filter(|other| *other != earlier);
             let prefix = index.prefix(others.chain(index.previous[id as usize]));
             if index.contains(&prefix, earlier) || first_deletable(index, &prefix, earlier, id) > earlier {
@@ -198,7 +254,7 @@ impl Branches<'_> {
             (child[id].kind, child[id].is_fixed) = (Kind::Count(location, CountChange::Down), true);
             let kept = |other: Id| other <= earlier || other == id || index.contains(&prefix, other);
             if let Some(child) = restrict(index, child, kept, id) {
-                self.add(child);
+                self.alternative(|branches| branches.add(child));
             }
         }
     }

@@ -8,6 +8,7 @@
 extern crate alloc;
 
 mod access;
+pub mod cost;
 pub mod execution;
 mod finding;
 mod function_span;

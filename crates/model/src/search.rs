@@ -80,6 +80,8 @@ pub enum PauseLength {
     Longest,
     /// Until another thread has operated on the object and reaches its next operation.
     Shortest,
+    /// As the longest, but a thread that meanwhile reaches another source is held too. Its pause follows the first.
+    Overlapping,
 }
 
 /// What a run does after its prefix.

@@ -1,4 +1,4 @@
-//! What a run did, in counts that are the same on every machine. The planner computes the cost of a run from them.
+//! What a run did, in counts that are the same on every machine. The [cost](crate::cost) of a run is computed from them.
 
 use serde::{Deserialize, Serialize};
 

@@ -3,59 +3,83 @@
 //! Unproven candidates are tried in rounds, so that each has some tries before any has all. A proven race gets all its tries at
 //! once: they look for the failure that makes it a good finding.
 
-use crate::effort::{Allowance, Tries};
-use crate::item::{Item, OpenGroup};
+use crate::effort::{Allowance, Settings, Tries};
+use crate::item::{Item, Observation};
+use crate::search::{Context, Found, OpenGroup, Search};
+use deadheat_model::cost::Cost;
 
 /// The groups of a batch. What they showed is stored after each batch.
 const BATCH: usize = 8;
 /// A candidate has 1/N of its tries after each round.
 const ROUND_DIVISORS: [u32; 3] = [10, 2, 1];
-/// The tries of candidates that other tests have tried, at least.
-const MIN_SHARED_TRIES: u32 = 1;
+/// The tries of an urgent candidate that count as its proof. A true race usually shows in them.
+const PROOF_TRIES: u32 = 2;
 
-/// A batch of directed runs, and the number of tries in it.
-pub(crate) struct Batch {
-    pub items: Vec<Item>,
-    pub tries: u32,
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct Directed {
+    /// The hunt's own settings. A resolved candidate is not tried again, so these runs do not begin with a lower effort.
+    pub settings: Settings,
+    /// The cost of a run without detection.
+    pub price: Cost,
+    /// Each item is one try, so that the purse can refuse the next.
+    pub tries_singly: bool,
 }
 
-/// The next batch. With `first_round`, it has only proven races and the first tries of the others. `shared` limits the
-/// tries of candidates that other tests have tried.
-pub(crate) fn next(open: &[OpenGroup], tries: Tries, shared: Allowance, first_round: bool) -> Option<Batch> {
-    let limits = |group: &OpenGroup| match group.is_shared && !group.is_proven {
-        true => Tries {
-            max: shared.at_most(tries.max).max(MIN_SHARED_TRIES),
-            ..tries
-        },
-        false => tries,
-    };
-    let rounds = ROUND_DIVISORS
-        .into_iter()
-        .take(if first_round { 1 } else { ROUND_DIVISORS.len() });
-    rounds
-        .map(|divisor| {
-            let mut batch = Batch {
-                items: Vec::new(),
-                tries: 0,
-            };
-            for (index, group) in open.iter().enumerate() {
-                let tries = limits(group);
-                let until = if group.is_proven {
-                    tries.max
-                } else {
-                    tries.max.div_ceil(divisor)
-                };
-                // A group that has its tries already is resolved by an item without runs.
-                if batch.items.len() < BATCH && (group.tries < until || group.tries >= tries.max) {
-                    batch.tries += until.saturating_sub(group.tries);
-                    batch.items.push(Item::Try {
-                        group: index,
-                        until,
-                        tries,
-                    });
-                }
-            }
-            batch
+impl Directed {
+    /// The allowance of runs that watch the statements of the proven races.
+    pub fn allowance(&self, found: &Found) -> Allowance {
+        self.settings.allowance(self.price.max(found.proof_cost))
+    }
+
+    /// The limits of a candidate's tries.
+    pub fn tries(&self, found: &Found) -> Tries {
+        let unproven = (self.settings.allowance(self.price), found.unproven);
+        self.settings.tries(unproven, self.allowance(found))
+    }
+
+    /// The tries that belong to proofs.
+    pub fn proofs(&self, context: &Context<'_>) -> Vec<Item> {
+        self.batch(context, |group, max| match group {
+            OpenGroup { is_proven: true, .. } => max,
+            OpenGroup { is_urgent: true, .. } => max.min(PROOF_TRIES),
+            _ => 0,
         })
-        .find(|batch| !batch.items.is_empty())
+    }
+
+    /// `until` gives the tries that a group is to have, from its maximum.
+    fn batch(&self, context: &Context<'_>, until: impl Fn(&OpenGroup, u32) -> u32) -> Vec<Item> {
+        let usual = self.tries(context.found);
+        let item = |(index, group): (usize, &OpenGroup)| {
+            let max = match group.is_shared && !group.is_proven {
+                true => context.allowance.at_most(usual.max).max(1),
+                false => usual.max,
+            };
+            let until = until(group, max);
+            // A group that has its tries already is resolved by an item without runs.
+            (group.tries < until || group.tries >= max).then_some(Item::Try {
+                group: index,
+                until,
+                tries: Tries { max, ..usual },
+            })
+        };
+        let groups = context.found.open.iter().enumerate();
+        groups.filter_map(item).take(BATCH).collect()
+    }
+}
+
+impl Search for Directed {
+    fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
+        let step = if self.tries_singly { 1 } else { u32::MAX };
+        let until = |group: &OpenGroup, max: u32, divisor| max.div_ceil(divisor).min(group.tries.saturating_add(step));
+        let rounds = ROUND_DIVISORS.into_iter();
+        let mut rounds = rounds.map(|divisor| self.batch(context, |group, max| until(group, max, divisor)));
+        let mut items = rounds.find(|items| !items.is_empty()).unwrap_or_default();
+        // An item names its group by an index, which holds for one turn.
+        items.truncate(if self.tries_singly { 1 } else { BATCH });
+        items
+    }
+
+    /// The results are in [`Found`].
+    fn apply(&mut self, _: &Settings, _: &Item, _: &Observation) {}
 }

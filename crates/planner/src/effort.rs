@@ -4,7 +4,7 @@
 //! pairs, directed runs at hand-offs, random schedules, the search for a proven race's failures, and minimisation. Each of them
 //! gets the runs that fit into the effort's allowance.
 
-use crate::cost::Cost;
+use deadheat_model::cost::Cost;
 use deadheat_model::weak::MemoryModel;
 use serde::{Deserialize, Serialize};
 
@@ -69,23 +69,9 @@ impl Effort {
     }
 }
 
-/// The part of a hunt that a command wants.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Goal {
-    /// All of it.
-    #[default]
-    Hunt,
-    /// The first run's candidates, without proofs.
-    Detect,
-    /// Directed runs at stored candidates.
-    Confirm,
-}
-
 /// What a planner is given at its start.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    /// The part of a hunt to plan.
-    pub goal: Goal,
     /// How far to search.
     pub effort: Effort,
     /// The seed of all random choices.
@@ -104,14 +90,6 @@ pub struct Settings {
     pub max_spurious: u32,
     /// This process's part of the exhaustive search.
     pub shard: Option<deadheat_dpor::Shard>,
-    /// The first run may end at a bound. A program that does not end is then searched without waiting for the time limit.
-    pub probes_length: bool,
-    /// The baseline runs come first, as a program with a client needs.
-    pub starts_with_baseline: bool,
-    /// The hunt only proves and explains what [`crate::Item::Lead`] shows.
-    pub has_lead: bool,
-    /// The first proof ends the hunt.
-    pub fails_fast: bool,
     /// Schedules without news at the end of the hunts with earlier inputs.
     pub earlier_quiet: u32,
     /// The places of the object groups that hunts with earlier inputs have tried, ascending.
@@ -120,7 +98,7 @@ pub struct Settings {
 
 impl Settings {
     /// The allowance of runs that cost `price` each.
-    pub(crate) fn allowance(&self, price: Cost) -> Allowance {
+    pub fn allowance(&self, price: Cost) -> Allowance {
         match self.effort == Effort::Thorough || self.has_fixed_tries {
             true => Allowance::Unlimited,
             false => Allowance::of(self.effort.table().allowance, price),
@@ -133,7 +111,7 @@ impl Settings {
     }
 
     /// The limits of directed runs, with the allowances for unproven candidates and for proven ones.
-    pub(crate) fn tries(&self, unproven: (Allowance, usize), proven: Allowance) -> Tries {
+    pub fn tries(&self, unproven: (Allowance, usize), proven: Allowance) -> Tries {
         let table = self.effort.table();
         let max = match unproven {
             (Allowance::Limited(runs), candidates) => {
@@ -189,6 +167,11 @@ impl Allowance {
     pub(crate) fn of(total: Cost, price: Cost) -> Allowance {
         let runs = (total / price.max(1)).clamp(1, MAX_RUNS.into());
         Allowance::Limited(1 << runs.ilog2())
+    }
+
+    /// The usual allowance of runs at `price` each.
+    pub fn usual(price: Cost) -> Allowance {
+        Allowance::of(Effort::Normal.table().allowance, price)
     }
 
     /// This share of the allowance.

@@ -4,9 +4,11 @@
 //! come first, and then go on only while the estimate says that it will finish. Otherwise an equal share goes to runs that aim at
 //! intermediate values.
 
-use crate::effort::{Allowance, Effort, Settings};
-use crate::item::{Facts, Item, Observation, RunSummary};
+use crate::effort::{Effort, Settings};
+use crate::item::{Item, Observation, Scope};
+use crate::search::{Context, Search};
 use deadheat_dpor::{Bounds, Explorer, Job, Progress};
+use deadheat_model::cost::Cost;
 
 /// The other efforts leave a program alone if its first run has more scheduling points or threads than this.
 const MAX_STEPS: u64 = 4096;
@@ -28,24 +30,23 @@ const MAX_FAILED: u64 = 16;
 #[derive(Debug, Default)]
 pub(crate) struct ExhaustiveSearch {
     pub explorer: Option<Explorer>,
-    /// It has had the runs that the effort gives it.
-    pub is_over: bool,
+    /// The cost of the analysis of its runs.
+    analysis: Cost,
 }
 
-impl ExhaustiveSearch {
-    /// The next batch, if any is due.
-    pub fn next(
-        &mut self,
-        settings: &Settings,
-        facts: &Facts,
-        first: &RunSummary,
-        allowance: Allowance,
-    ) -> Option<Vec<Item>> {
+impl Search for ExhaustiveSearch {
+    fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
+        let Context {
+            settings,
+            first,
+            allowance,
+            ..
+        } = *context;
         let is_small =
             first.counts.steps <= MAX_STEPS && first.counts.threads <= MAX_THREADS && allowance.runs() >= MIN_RUNS;
-        self.is_over |= !facts.can_enumerate || facts.has_finding || !is_small && settings.effort != Effort::Exhaustive;
-        if self.is_over {
-            return None;
+        let is_possible = context.traits.can_enumerate && context.scope == Scope::Whole;
+        if !is_possible || context.found.has_finding || !is_small && settings.effort != Effort::Exhaustive {
+            return Vec::new();
         }
         let bounds = Bounds {
             model: settings.memory_model,
@@ -57,21 +58,27 @@ impl ExhaustiveSearch {
             .explorer
             .get_or_insert_with(|| Explorer::new(bounds, seed, settings.shard));
         let progress = explorer.progress();
-        let jobs = if progress.failed < MAX_FAILED {
-            due_jobs(explorer, settings, allowance)
-        } else {
-            Vec::new()
-        };
-        self.is_over = jobs.is_empty();
-        (!self.is_over).then(|| jobs.into_iter().map(Item::Execute).collect())
+        if progress.failed >= MAX_FAILED {
+            return Vec::new();
+        }
+        // Where the analysis of a run costs as much as N runs, there are 1/N of them.
+        let analysis = self.analysis / progress.runs.max(1) / first.counts.detection_cost().max(1);
+        let runs = u64::from(allowance.runs()) / analysis.max(1);
+        due_jobs(explorer, settings, runs)
+            .into_iter()
+            .map(Item::Execute)
+            .collect()
     }
 
-    pub fn apply(&mut self, job: &Job, result: &Observation) {
-        if let (Some(explorer), Some(expansion)) = (&mut self.explorer, &result.expansion) {
+    fn apply(&mut self, _: &Settings, item: &Item, result: &Observation) {
+        if let (Item::Execute(job), Some(explorer), Some(expansion)) = (item, &mut self.explorer, &result.expansion) {
             explorer.apply(job, expansion);
+            self.analysis += expansion.cost;
         }
     }
+}
 
+impl ExhaustiveSearch {
     pub fn progress(&self) -> Option<Progress> {
         self.explorer.as_ref().map(Explorer::progress)
     }
@@ -82,13 +89,13 @@ impl ExhaustiveSearch {
     }
 }
 
-fn due_jobs(explorer: &mut Explorer, settings: &Settings, allowance: Allowance) -> Vec<Job> {
+fn due_jobs(explorer: &mut Explorer, settings: &Settings, allowance: u64) -> Vec<Job> {
     let factor = if settings.effort == Effort::Thorough {
         THOROUGH_FACTOR
     } else {
         1
     };
-    let (progress, runs) = (explorer.progress(), factor * u64::from(allowance.runs()));
+    let (progress, runs) = (explorer.progress(), factor * allowance);
     let share = runs / SHARE_DIVISOR;
     let is_promising = progress.diverged == 0 && progress.failed == 0 && progress.estimate <= ALLOWANCES * runs;
     let goes_on = progress.runs < share || is_promising && progress.runs < 2 * ALLOWANCES * runs;

@@ -1,23 +1,47 @@
-//! The schedules under which runs look for uses of freed blocks that are no race.
+//! The runs that look for uses of freed blocks that are no race.
 
-use crate::item::{Choice, Item, Scope};
+use crate::effort::Settings;
+use crate::item::{Choice, Item, Observation, Scope};
 use crate::policies::Policies;
-use crate::schedules::Schedule;
+use crate::search::{Context, Search};
 
 /// Schedules in which critical sections overtake each other. The edge search reverses two only if one reads what the other
 /// wrote, and a `free` is no such write.
-const OVERTAKING: usize = 24;
+const OVERTAKING: u32 = 24;
 
-/// At most `runs` items: the schedules of the edge search and overtaking ones alternate.
-pub(crate) fn items(scope: Scope, searched: &[Schedule], policies: &Policies, runs: u32) -> Vec<Item> {
-    let pair = |number: usize| {
-        let overtaking =
-            (number < OVERTAKING).then(|| Choice::Policy(policies.overtaken(!(number as u32), Vec::new())));
-        [searched.get(number).cloned().map(Choice::Search), overtaking]
-    };
-    let choices = (0..searched.len().max(OVERTAKING)).flat_map(pair).flatten();
-    choices
-        .take(runs as usize)
-        .map(|choice| Item::FreedUses(scope, choice))
-        .collect()
+/// The baseline's schedule comes first. Then those of the edge search and overtaking ones alternate.
+#[derive(Debug, Default)]
+pub(crate) struct FreedUses {
+    has_checked_baseline: bool,
+    /// The runs of each kind so far.
+    recorded: u32,
+    overtaking: u32,
+}
+
+impl Search for FreedUses {
+    fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
+        let Context { settings, scope, .. } = *context;
+        if scope == Scope::Whole && !std::mem::replace(&mut self.has_checked_baseline, true) {
+            return vec![Item::FreedUses(scope, Choice::Baseline)];
+        }
+        let runs = settings.optional(context.allowance.runs());
+        if !context.traits.frees || context.found.has_harmful_race {
+            return Vec::new();
+        }
+        let mut choices = Vec::new();
+        let overtaking = OVERTAKING.min(runs / 2);
+        let recorded = context.recorded.get(self.recorded as usize);
+        if let Some(schedule) = recorded.filter(|_| self.recorded < runs - overtaking) {
+            choices.push(Choice::Search(schedule.clone()));
+            self.recorded += 1;
+        }
+        if self.overtaking < overtaking {
+            let policies = Policies::new(settings.seed, settings.switch, &context.first.thread_steps);
+            choices.push(Choice::Policy(policies.overtaken(!self.overtaking, Vec::new())));
+            self.overtaking += 1;
+        }
+        Vec::from_iter(choices.into_iter().map(|choice| Item::FreedUses(scope, choice)))
+    }
+
+    fn apply(&mut self, _: &Settings, _: &Item, _: &Observation) {}
 }

@@ -3,12 +3,16 @@
 //! Edges are counted by the location of their source. Such an edge is tested by pausing a thread there for as long as
 //! other threads can run. If one of them reaches the object first, the edge was *reversed*; if not, it is *forced*.
 //! A test follows the schedule that showed the edge up to that point, so it reaches the edge however rare that schedule
-//! is, and then pauses at later occurrences too. One run can carry the tests of all untested edges.
+//! is, and then pauses at later occurrences too. One run carries the tests of all untested edges.
 //!
-//! Each pair of a source and a target location also gets a test of its own while runs are cheap: the thread is paused
+//! While runs are cheap, each edge then gets a run of its own, since other pauses may have hidden what it breaks. So does each
+//! pair of a source and a target location: the thread is paused
 //! just until the target has executed. That interleaves the two threads as closely as possible. When every pair has had
 //! one, pairs are tested again in each run whose set of pairs is new. That combines reversals, and visits every order of
 //! a small program.
+//!
+//! Some bugs need one thread to be overtaken for long and a second one to be late after that. So any two edges that can be reversed
+//! get a run in which their pauses overlap.
 
 use crate::edge_search::EdgeCounts;
 use deadheat_model::search::{Edge, Observed, PauseLength, Prefix, Slice};
@@ -79,6 +83,11 @@ pub struct Frontier {
     sources: BTreeMap<u64, Source>,
     /// Sources that have no test under way, oldest first; some may have been tested meanwhile.
     queue: VecDeque<u64>,
+    /// The edges that were only tested together with others.
+    packed: VecDeque<Witness>,
+    /// The sources in the order in which they were reversed, and the positions of the next two whose pauses are to overlap.
+    reversed: Vec<u64>,
+    overlap: (usize, usize),
     seen_pairs: HashSet<(u64, u64)>,
     /// The pairs that wait for a test: by priority, occurrences and age. Rare edges come first: frequent ones are mostly
     /// bookkeeping, and random schedules reverse them anyway.
@@ -198,7 +207,10 @@ impl Frontier {
 
     fn resolve(&mut self, location: u64, status: Status) {
         if let Some(source) = self.sources.get_mut(&location) {
-            (source.status, source.witness) = (source.status.max(status), None);
+            self.reversed
+                .extend((status == Status::Reversed && source.status != status).then_some(location));
+            source.status = source.status.max(status);
+            self.packed.extend(source.witness.take());
         }
     }
 
@@ -212,9 +224,14 @@ impl Frontier {
         self.queue.iter().filter(|location| self.is_open(**location)).count()
     }
 
-    /// Whether some pair of locations waits for a test.
+    /// Whether some edge was only tested together with others.
+    pub fn has_packed(&self) -> bool {
+        !self.packed.is_empty()
+    }
+
+    /// Whether some edge or pair of locations waits for a run of its own.
     pub fn has_pairs(&self) -> bool {
-        !self.pairs.is_empty()
+        !self.pairs.is_empty() || self.has_packed() || self.overlap.1 + 1 < self.reversed.len()
     }
 
     /// Whether some pair of locations has had no test at all.
@@ -236,9 +253,12 @@ impl Frontier {
         if witness.is_none() {
             self.queue.push_back(location);
         }
+        let prefixes = witness.as_ref().map(Witness::prefixes).unwrap_or_default();
+        let sources = if all { self.untested().collect() } else { vec![location] };
+        self.packed.extend(witness.filter(|_| sources.len() > 1));
         Some(Test {
-            prefixes: witness.map(|witness| witness.prefixes()).unwrap_or_default(),
-            sources: if all { self.untested().collect() } else { vec![location] },
+            prefixes,
+            sources,
             length: PauseLength::Longest,
         })
     }
@@ -254,6 +274,28 @@ impl Frontier {
     /// Forgets all edges, because their locations are made differently from now on.
     pub fn restart(&mut self) {
         *self = Frontier::default();
+    }
+
+    /// The test of the next edge that has had no run of its own.
+    pub fn test_alone(&mut self) -> Option<Test> {
+        self.packed.pop_front().map(|witness| Test {
+            prefixes: witness.prefixes(),
+            sources: vec![witness.edge.source.location],
+            length: PauseLength::Longest,
+        })
+    }
+
+    /// The test of the next two reversed edges together.
+    pub fn test_overlap(&mut self) -> Option<Test> {
+        let (first, last) = self.overlap;
+        let mut sources = vec![*self.reversed.get(first)?, *self.reversed.get(last + 1)?];
+        self.overlap = if first < last { (first + 1, last) } else { (0, last + 1) };
+        sources.sort_unstable();
+        Some(Test {
+            prefixes: Vec::new(),
+            sources,
+            length: PauseLength::Overlapping,
+        })
     }
 
     /// The test of the next pair of locations.

@@ -1,14 +1,17 @@
-//! What passes between the planner and the executor.
+//! The work that a search hands out, and its results.
 
-use crate::cost::{Cost, Counts};
-use crate::coverage::EdgeClass;
+use crate::edge_class::EdgeClass;
 use crate::effort::{Allowance, Tries};
 use crate::schedules::Schedule;
+use deadheat_model::cost::{Cost, Counts};
 use deadheat_model::search::Observed;
 use deadheat_wire::plan::{Mode, Plan, Policy, ProcessName};
 use deadheat_wire::record::{Busy, Visited};
 use deadheat_wire::weak::Weak;
 use serde::{Deserialize, Serialize};
+
+/// A run is costly if an optional step cannot afford this many.
+const COSTLY_RUNS: u32 = 16;
 
 /// How much of a program a run executes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -24,7 +27,9 @@ pub enum Scope {
 
 impl Scope {
     /// The scheduling points of a beginning.
-    pub(crate) const BEGINNING_STEPS: u64 = 1 << 12;
+    pub const BEGINNING_STEPS: u64 = 1 << 12;
+    /// Those from which a run is long.
+    pub const LONG_STEPS: u64 = 1 << 15;
     const BEGINNING_SLICE: u32 = 128;
     const PROBE_STEPS: u64 = 1 << 18;
     /// Watched accesses are scheduling points too, so a run with some needs a larger bound to get as far.
@@ -102,48 +107,15 @@ pub struct RandomRun {
 /// A piece of work. The items of one batch do not depend on each other.
 #[derive(Clone, Debug, Serialize)]
 pub enum Item {
-    /// The first detection run of a scope, under the default schedule.
-    Check(Scope),
-    /// Runs without detection under the default schedule, against which failures are measured.
-    Baseline {
-        /// Whether one more run, and a native one, cost little.
-        is_cheap: bool,
-    },
-    /// The run in which the search of a scenario has seen something.
-    Lead,
-    /// Proves the candidates that are new or have become unordered.
-    Prove {
-        /// The scope of the runs that showed them.
-        scope: Scope,
-        /// Whether a few of them get a directed run at once.
-        directs: bool,
-        /// Whether a proof may end at its last observation, because whole runs are costly.
-        ends_early: bool,
-    },
-    /// Repeats the new failures, misuses and uses of freed blocks that runs have shown.
-    JudgeFailures,
-    /// Reduces the new failures that needed a long stall to their shortest stall.
-    ShortenStalls(Allowance),
-    /// The random schedules that looked for those failures without a stall are finished.
-    EndStallSearch,
-    /// Sorts the candidates into the groups that get directed runs.
-    Rank {
-        /// Limits the directed runs at hand-offs. None until the edge search is finished.
-        hand_offs: Option<Allowance>,
-        /// Limits the proven races of one object whose failures are sought.
-        proven: Allowance,
-    },
     /// Directed runs at one group of candidates.
     Try {
-        /// Its index in [`Facts::open`].
+        /// Its index in [`Found::open`](crate::Found::open).
         group: usize,
         /// The tries that it has afterwards.
         until: u32,
         /// When it is resolved.
         tries: Tries,
     },
-    /// Minimises the schedules of the findings whose directed runs are finished.
-    Minimise(Allowance),
     /// Detection under one schedule.
     Detect {
         /// How much it executes.
@@ -186,6 +158,8 @@ pub enum RunEnd {
     Failed,
     /// A time limit stopped it.
     Stopped,
+    /// It reached the limit of its cost, and has no result.
+    Cut,
 }
 
 /// What the planner learns from one run.
@@ -203,7 +177,7 @@ pub struct RunSummary {
     pub order: u64,
     /// The schedule and the edges of each process.
     pub processes: Vec<(ProcessName, Observed)>,
-    /// The classes of the edges' locations. One that is missing is new.
+    /// The classes of the edges' locations. One that is missing has the default.
     pub classes: Vec<(u64, EdgeClass)>,
     /// Where threads used objects.
     pub places: Vec<Visited>,
@@ -216,6 +190,16 @@ pub struct RunSummary {
 }
 
 impl RunSummary {
+    /// Whether an optional step can afford only a few runs like this one.
+    pub fn is_costly(&self) -> bool {
+        Allowance::usual(self.counts.detection_cost()).runs() < COSTLY_RUNS
+    }
+
+    /// Whether it has many times the scheduling points of a beginning.
+    pub fn is_long(&self) -> bool {
+        self.counts.steps >= Scope::LONG_STEPS
+    }
+
     /// The scheduling points of the first process, at least 1.
     pub(crate) fn steps(&self) -> u64 {
         self.thread_steps.iter().sum::<u64>().max(1)
@@ -227,80 +211,10 @@ impl RunSummary {
 pub struct Observation {
     /// Its first run, if it runs a schedule.
     pub run: RunSummary,
-    /// The cost of all runs under that schedule.
+    /// The cost of its runs and of their analysis, without proofs.
     pub cost: Cost,
     /// The candidates, lock cycles and failures that were new.
     pub news: u32,
     /// What an [`Item::Execute`] has led to.
     pub expansion: Option<deadheat_dpor::Expansion>,
-}
-
-/// Candidates that share their directed runs, and need more of them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct OpenGroup {
-    /// Its tries so far.
-    pub tries: u32,
-    /// It is proven, so that further tries look for failures.
-    pub is_proven: bool,
-    /// Other tests have tried it.
-    pub is_shared: bool,
-}
-
-/// What the executor knows about the program and its findings so far.
-#[derive(Clone, Debug, Default)]
-pub struct Facts {
-    /// The program has one thread and repeats.
-    pub has_one_schedule: bool,
-    /// No baseline run ended, not even at a bound.
-    pub is_endless: bool,
-    /// The program does not end, so all its runs end at a bound.
-    pub is_bounded: bool,
-    /// Runs change files for each other, so one that is cut short would leave some behind.
-    pub shares_files: bool,
-    /// Every baseline run fails, and no passing schedule is known.
-    pub needs_passing_run: bool,
-    /// Every baseline run fails, and a passing schedule is known.
-    pub has_passing_run: bool,
-    /// The program frees memory.
-    pub frees: bool,
-    /// It is small enough for all its statements to be scheduling points.
-    pub has_few_statements: bool,
-    /// It has atomics that can read stale values, and nothing prevents such runs.
-    pub can_read_stale: bool,
-    /// Nothing prevents runs with spurious wake-ups, and whether it has atomics with which threads may wait.
-    pub can_vary_wake_ups: Option<bool>,
-    /// Nothing is known to prevent the exhaustive search.
-    pub can_enumerate: bool,
-    /// A run has had a race, a misuse or a failure.
-    pub has_finding: bool,
-    /// Some candidate waits for [`Item::Prove`].
-    pub has_new_candidates: bool,
-    /// Some run waits for [`Item::JudgeFailures`].
-    pub has_new_failures: bool,
-    /// Some failure waits for [`Item::ShortenStalls`].
-    pub has_new_stalls: bool,
-    /// Some failure waits for random schedules without stalls.
-    pub needs_stall_search: bool,
-    /// The candidates have changed since [`Item::Rank`].
-    pub needs_ranking: bool,
-    /// Some finding waits for [`Item::Minimise`].
-    pub needs_minimising: bool,
-    /// Detection has listed pairs that locks order.
-    pub has_hand_offs: bool,
-    /// Random runs have statements of candidates to watch.
-    pub has_watched_statements: bool,
-    /// The groups that need directed runs, most promising first.
-    pub open: Vec<OpenGroup>,
-    /// The unordered candidates that are not proven.
-    pub unproven: usize,
-    /// The proven races whose failures no other test has sought.
-    pub races: u32,
-    /// The cost of the cheapest proof. A racing statement in a hot loop makes runs much longer.
-    pub proof_cost: Cost,
-    /// A race is known to cause a failure.
-    pub has_harmful_race: bool,
-    /// A failure without stale reads is proven.
-    pub has_failure: bool,
-    /// A failure with stale reads is proven, and whether x86-64 can show it.
-    pub stale_failure_on_x86: Option<bool>,
 }

@@ -1,14 +1,14 @@
-//! Decides which runs a hunt makes, and when it is finished.
+//! Decides which runs a hunt makes, when it is finished, and what a suite may cost.
 //!
-//! The [`Planner`] is a state machine. It hands out batches of typed work [`Item`]s and takes their results in the same
-//! order. It does no I/O, starts no thread and reads no clock: the cost of a run is computed from what the run counted.
-//! So its decisions do not depend on the number of workers or on the machine's load, and a hunt that a budget stops is a
-//! prefix of the whole hunt. [`suite`] orders the tests of a suite, which share their [`Coverage`].
+//! Each [`Search`] is a state machine that hands out [`Item`]s and takes their results in the same order. The [`Planner`] gives the searches
+//! turns, as long as its [`Purse`] lasts. The crate does no I/O, starts no thread and reads no clock: the cost of a run is computed from
+//! what the run counted. So its decisions do not depend on the number of workers or on the machine's load, and a hunt that is stopped is a
+//! prefix of the whole hunt.
 #![forbid(unsafe_code)]
 
-mod cost;
-mod coverage;
+mod calls;
 mod directed;
+mod edge_class;
 mod edge_search;
 mod effort;
 mod exhaustive;
@@ -16,19 +16,22 @@ mod freed_uses;
 pub mod frontier;
 mod item;
 mod own_code;
-mod pass;
 mod planner;
 pub mod policies;
+pub mod price;
 mod random_search;
 pub mod scenarios;
 mod schedules;
+mod search;
 mod stale_reads;
-pub mod suite;
 
-pub use cost::{Cost, Counts};
-pub use coverage::{Coverage, EdgeClass, EdgeCode, Novelty, Origin};
+pub use deadheat_model::cost::{Cost, Counts};
+pub use edge_class::{EdgeClass, EdgeCode, Origin};
 pub use edge_search::EdgeCounts;
-pub use effort::{Allowance, Effort, Goal, Settings, Tries};
-pub use item::{Choice, Facts, Item, Observation, OpenGroup, Passes, RandomRun, RunEnd, RunSummary, Scope, Watch};
-pub use planner::{Planner, Progress};
+pub use effort::{Allowance, Effort, Settings, Tries};
+pub use item::{Choice, Item, Observation, Passes, RandomRun, RunEnd, RunSummary, Scope, Watch};
+pub use planner::{Batch, Planner, Progress, Reach};
+pub use price::Purse;
+pub use random_search::RandomSearch;
 pub use schedules::Schedule;
+pub use search::{Context, Found, OpenGroup, Search, Traits};

@@ -2,10 +2,10 @@
 //!
 //! When there are too many edges, the search tells them apart by fewer stack frames. That merges the few edges of the
 //! user's code with those inside an async runtime or a thread pool, which use the same atomics and locks. So these edges
-//! keep their full stacks here, and each gets a run of its own before the merged ones are tested. A complete hunt needs those
+//! keep their full stacks here, and each gets a run of its own after the merged ones are tested. A complete hunt needs those
 //! runs, however long they take. Only the tests of pairs depend on the price of a run.
 
-use crate::coverage::{EdgeClass, Novelty};
+use crate::edge_class::Origin;
 use crate::frontier::{Frontier, Test};
 use crate::item::RunSummary;
 use deadheat_model::search::Observed;
@@ -36,9 +36,11 @@ impl OwnEdges {
 
     /// Takes in a run whose locations have full stacks.
     pub fn observe(&mut self, test: &Test, run: &RunSummary) {
-        let is_new = |class: &EdgeClass| class.is_own && class.novelty != Novelty::Shared;
-        self.is_own
-            .extend(run.classes.iter().map(|(location, class)| (*location, is_new(class))));
+        self.is_own.extend(
+            run.classes
+                .iter()
+                .map(|(location, class)| (*location, class.origin == Origin::User)),
+        );
         let mut processes: Vec<(ProcessName, Observed)> = run.processes.clone();
         for (_, observed) in &mut processes {
             let is_own = |location| self.is_own.get(&location) == Some(&true);
@@ -55,16 +57,18 @@ impl OwnEdges {
 
     /// Whether a test is left. Only the first `single` may test a pair.
     pub fn has_tests(&self, single: u32) -> bool {
-        self.frontier.open() > 0 || self.made < single && self.frontier.has_new_pairs()
+        self.frontier.open() > 0 || self.frontier.has_packed() || self.made < single && self.frontier.has_new_pairs()
     }
 
-    /// The next test; `single` is as in [`OwnEdges::has_tests`].
-    pub fn next(&mut self, single: u32) -> Option<Test> {
-        if !self.has_tests(single) {
+    /// The next test; `single` is as in [`OwnEdges::has_tests`]. While `others_wait` for their first test, no edge has a second one.
+    pub fn next(&mut self, single: u32, others_wait: bool) -> Option<Test> {
+        if !self.has_tests(single) || others_wait && self.frontier.open() == 0 {
             return None;
         }
         self.made += 1;
-        self.frontier.test_source(false).or_else(|| self.frontier.test_pair())
+        let frontier = &mut self.frontier;
+        let test = frontier.test_source(true).or_else(|| frontier.test_alone());
+        test.or_else(|| frontier.test_pair())
     }
 }
 
@@ -72,7 +76,7 @@ impl OwnEdges {
 mod tests {
     use super::*;
     use deadheat_model::ThreadId;
-    use deadheat_model::search::{Edge, Occurrence, Slice, SliceEnd};
+    use deadheat_model::search::{Edge, Occurrence, Slice, SliceEnd, Source};
 
     #[test]
     fn every_edge_gets_a_run_even_if_no_optional_run_is_affordable() {
@@ -98,8 +102,24 @@ mod tests {
         let mut own = OwnEdges::default();
         own.frontier
             .observe(&Test::default(), &[(ProcessName::default(), &observed)]);
-        let tested: Vec<Vec<u64>> = std::iter::from_fn(|| own.next(0)).map(|test| test.sources).collect();
-        assert_eq!(tested, (1..=40).map(|location| vec![location]).collect::<Vec<_>>());
+        let mut tested = Vec::new();
+        while let Some(test) = own.next(0, false) {
+            let source = |&location| Source {
+                location,
+                occurrences: 1,
+                reversed: 1,
+                forced: 0,
+            };
+            let observed = Observed {
+                sources: test.sources.iter().map(source).collect(),
+                reached: true,
+                ..Observed::default()
+            };
+            own.frontier.observe(&test, &[(ProcessName::default(), &observed)]);
+            tested.push(test.sources);
+        }
+        assert_eq!(tested[0].len(), 40);
+        assert_eq!(tested[1..], (1..=40).map(|location| vec![location]).collect::<Vec<_>>());
         assert!(own.has_tests(41), "the pairs are left for a hunt that can afford them");
     }
 }

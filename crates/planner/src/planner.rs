@@ -1,28 +1,77 @@
-//! The order of a hunt's work.
+//! Gives the searches of one scope their turns.
 //!
-//! | priority | work |
-//! |---|---|
-//! | 0 | the first detection run |
-//! | 1 | making what was seen a good finding: proofs, repetitions, directed runs at proven races, minimisation |
-//! | 2 | the edge search and the other directed runs, which share the cost equally |
-//! | 3 | uses of freed blocks, the exhaustive search, random schedules, stale reads |
-//!
-//! A long run is searched twice: its beginning with every kind of run, and then the whole, where the edges that the
-//! beginning has reversed count as tested.
+//! The fixed schedules come first, since they find most candidates, and then the directed runs that belong to proofs. After that, the search
+//! that has cost least for its weight has the next turn. So a hunt that ends at any point has had a balanced search. Random schedules wait
+//! for all others. A higher effort goes on from where the normal one is finished.
 
-use crate::cost::Cost;
-use crate::directed;
-use crate::edge_search::EdgeCounts;
-use crate::effort::{Allowance, Effort, Goal, Settings, Tries};
-use crate::item::{Choice, Facts, Item, Observation, Passes, RunEnd, RunSummary, Scope};
-use crate::pass::Pass;
+use crate::calls::CallEdges;
+use crate::directed::Directed;
+use crate::edge_search::{EdgeCounts, EdgeSearch};
+use crate::effort::{Allowance, Effort, Settings, Share, Tries, WHOLE_SHARE};
+use crate::exhaustive::ExhaustiveSearch;
+use crate::freed_uses::FreedUses;
+use crate::item::{Choice, Item, Observation, RandomRun, RunEnd, RunSummary, Scope};
+use crate::price::Purse;
 use crate::random_search::RandomSearch;
 use crate::schedules::Schedule;
+use crate::search::{Context, Found, Search, Traits};
+use crate::stale_reads::StaleReads;
 use deadheat_dpor::Explorer;
+use deadheat_model::cost::Cost;
+use std::collections::VecDeque;
 
-/// A run is long if a step could not afford this many, and if it has this many times the scheduling points of a beginning.
-const LONG_RUNS: u32 = 16;
-const LONG_FACTOR: u64 = 8;
+/// The items of a turn, at least. Later turns have an eighth of all items so far, which keeps many workers busy.
+const MIN_TURN: usize = 8;
+/// Schedules of the edge search that are kept for the other searches.
+const KEPT_SCHEDULES: usize = 64;
+/// After every execution, random schedules add only what that search leaves out, such as blocks that another thread reuses.
+const SHARE_AFTER_ALL: Share = WHOLE_SHARE / 4;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    FreedUses,
+    Edges,
+    Directed,
+    Exhaustive,
+    StaleReads,
+    Calls,
+    Random,
+}
+
+/// The searches, with their weights. These follow the bugs that each finds first. With 0, a search waits for all others.
+const WEIGHTS: [(Kind, u64); 7] = [
+    (Kind::FreedUses, 1),
+    (Kind::Edges, 4),
+    (Kind::Directed, 4),
+    (Kind::Exhaustive, 3),
+    (Kind::StaleReads, 2),
+    (Kind::Calls, 2),
+    (Kind::Random, 0),
+];
+/// The weight of the edge search while edges are untested, and of random schedules while no run has passed.
+const URGENT_WEIGHT: u64 = 64;
+
+/// The searches that take part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reach {
+    /// Only directed runs.
+    Candidates,
+    /// Also tests of the edges that the beginning of a long run lacks.
+    LateEdges,
+    /// All.
+    All,
+}
+
+/// Items that do not depend on each other.
+#[derive(Clone, Debug)]
+pub struct Batch {
+    /// They are all of one variant.
+    pub items: Vec<Item>,
+    /// The cost at which the run of each is cut.
+    pub limit: Option<Cost>,
+    /// They belong to proofs, so the purse does not pay for them.
+    pub is_proof: bool,
+}
 
 /// How far a hunt has come.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,8 +88,8 @@ pub struct Progress {
     pub untested: u32,
     /// The figures of the edge search.
     pub edges: EdgeCounts,
-    /// The locations of the edges that further tests need not test.
-    pub tested: Vec<u64>,
+    /// The locations of the tested edges, and of the groups of objects that have had their runs.
+    pub places: Vec<u64>,
     /// Runs with stale reads are left.
     pub has_stale_reads_left: bool,
     /// The runs with stale reads.
@@ -53,432 +102,371 @@ pub struct Progress {
     pub random_runs: u32,
     /// The groups of objects that got no run.
     pub groups_left_out: usize,
-    /// The places of the groups that have had their runs.
-    pub tried_places: Vec<u64>,
-    /// For each of those, a stack and the number of its runs.
+    /// For each group that has had its runs, a stack and their number.
     pub harmless_groups: Vec<(Vec<u64>, u32)>,
 }
 
-/// The state of one hunt. See the module.
+/// The turns of one search.
+#[derive(Debug, Default)]
+struct Lane {
+    /// The rest of its last batch.
+    queue: VecDeque<Item>,
+    spent: Cost,
+    items: u32,
+}
+
+/// See the module.
 #[derive(Debug)]
 pub struct Planner {
+    /// The hunt's settings, with the effort that it has reached.
     settings: Settings,
-    /// The first run that counts, and its scope.
-    first: Option<(Scope, Observation)>,
-    /// The first run failed or was not made, so the baseline runs must say how the program is to be run.
-    needs_baseline: bool,
-    baseline: Option<RunSummary>,
-    /// The scope of the last detection run.
+    reach: Reach,
+    traits: Traits,
     scope: Scope,
-    has_tried_beginning: bool,
-    beginning: Option<Pass>,
-    whole: Option<Pass>,
-    /// The random schedules that look for a failure without its long stall.
-    stall_search: Option<RandomSearch>,
-    /// The exhaustive search of an earlier hunt, until the pass that continues it begins.
-    stored: Option<Explorer>,
-    has_followed_lead: bool,
-    has_tried_long_waits: bool,
-    has_checked_freed_uses: bool,
-    has_final_ranking: bool,
-    directed_cost: Cost,
+    first: RunSummary,
+    lanes: [Lane; WEIGHTS.len()],
+    edges: Option<EdgeSearch>,
+    directed: Directed,
+    freed_uses: FreedUses,
+    exhaustive: ExhaustiveSearch,
+    stale: StaleReads,
+    calls: CallEdges,
+    /// With the allowance that it began with.
+    random: Option<(RandomSearch, Allowance)>,
+    edge_tests: Vec<Schedule>,
+    recorded: Vec<Schedule>,
+    /// That of the beginning.
+    earlier: Progress,
+    has_searched_edges: bool,
     is_finished: bool,
 }
 
-fn one(item: Item) -> Option<Vec<Item>> {
-    Some(vec![item])
-}
-
 impl Planner {
-    /// A planner that has handed out nothing.
-    pub fn new(settings: Settings) -> Planner {
+    /// The planner that follows this first run of a scope. The whole of a long run follows its `beginning`.
+    pub fn new(
+        settings: &Settings,
+        reach: Reach,
+        traits: Traits,
+        (scope, first): (Scope, &RunSummary),
+        beginning: Option<&Planner>,
+    ) -> Planner {
+        let normal = Settings {
+            effort: settings.effort.min(Effort::Normal),
+            ..settings.clone()
+        };
+        let earlier = beginning.and_then(|planner| planner.edges.as_ref());
+        let edges = || EdgeSearch::new(&normal, scope, first, earlier, reach == Reach::LateEdges);
         Planner {
-            needs_baseline: settings.starts_with_baseline || settings.goal == Goal::Confirm,
-            settings,
-            first: None,
-            baseline: None,
-            scope: Scope::Whole,
-            has_tried_beginning: false,
-            beginning: None,
-            whole: None,
-            stall_search: None,
-            stored: None,
-            has_followed_lead: false,
-            has_tried_long_waits: false,
-            has_checked_freed_uses: false,
-            has_final_ranking: false,
-            directed_cost: 0,
+            edges: (reach != Reach::Candidates).then(edges),
+            settings: normal,
+            reach,
+            traits,
+            scope,
+            first: first.clone(),
+            lanes: Default::default(),
+            directed: Directed {
+                settings: settings.clone(),
+                price: first.counts.plain_cost(),
+                tries_singly: false,
+            },
+            freed_uses: FreedUses::default(),
+            exhaustive: ExhaustiveSearch::default(),
+            stale: StaleReads::default(),
+            calls: CallEdges::default(),
+            random: None,
+            edge_tests: Vec::new(),
+            recorded: Vec::new(),
+            earlier: beginning
+                .map(|planner| planner.progress(&Found::default()))
+                .unwrap_or_default(),
+            has_searched_edges: false,
             is_finished: false,
         }
     }
 
-    /// Continues the exhaustive search of an earlier hunt with the same settings.
-    pub fn resume(&mut self, explorer: Option<Explorer>) {
-        self.stored = explorer;
+    /// Continues the exhaustive search of an earlier hunt, which has had this cost.
+    pub fn resume(&mut self, explorer: Explorer, spent: Cost) {
+        self.exhaustive.explorer = Some(explorer);
+        self.lanes[Kind::Exhaustive as usize].spent = spent;
     }
 
-    /// The exhaustive search, for a later hunt.
-    pub fn take_explorer(&mut self) -> Option<Explorer> {
-        self.stored
-            .take()
-            .or_else(|| self.whole.as_mut()?.exhaustive.explorer.take())
+    /// The exhaustive search and its cost, for a later hunt.
+    pub fn take_explorer(&mut self) -> Option<(Explorer, Cost)> {
+        Some((
+            self.exhaustive.explorer.take()?,
+            self.lanes[Kind::Exhaustive as usize].spent,
+        ))
     }
 
     /// How far the exhaustive search has come, if it has begun.
     pub fn executions(&self) -> Option<deadheat_dpor::Progress> {
-        self.stored
-            .as_ref()
-            .map(Explorer::progress)
-            .or_else(|| self.whole.as_ref()?.exhaustive.progress())
-    }
-
-    /// The next batch; none when the hunt is finished. The results of the last batch must have been applied.
-    pub fn next(&mut self, facts: &Facts) -> Option<Vec<Item>> {
-        if let Some(items) = self.next_urgent(facts).or_else(|| self.next_search(facts)) {
-            return Some(items);
-        }
-        self.is_finished = true;
-        let can_extend = !facts.is_endless && !facts.has_one_schedule && self.has_final_ranking;
-        self.whole
-            .as_mut()
-            .filter(|_| can_extend)?
-            .extend(&self.settings, facts)
-    }
-
-    /// The next batch among the first run and the proofs of what runs have shown. A test's own budget does not stop these.
-    pub fn next_urgent(&mut self, facts: &Facts) -> Option<Vec<Item>> {
-        if self.needs_baseline {
-            return self.baseline_item();
-        }
-        if self.first.is_none() && self.settings.goal != Goal::Confirm {
-            let probes =
-                self.settings.probes_length && self.settings.effort != Effort::Quick && self.baseline.is_none();
-            return one(Item::Check(if probes { Scope::Probe } else { Scope::Whole }));
-        }
-        if self.settings.goal == Goal::Detect || facts.is_endless {
-            return None;
-        }
-        if self.settings.has_lead && !self.has_followed_lead {
-            self.has_followed_lead = self.baseline.is_some();
-            return self.baseline_item().or_else(|| one(Item::Lead));
-        }
-        if facts.has_new_candidates {
-            return one(Item::Prove {
-                scope: self.scope,
-                directs: self.settings.fails_fast || self.scope != Scope::Whole,
-                ends_early: self.is_costly(),
-            });
-        }
-        if facts.has_new_failures {
-            return self.baseline_item().or_else(|| one(Item::JudgeFailures));
-        }
-        None
+        self.exhaustive.progress()
     }
 
     /// Whether the work that the effort asks for is done.
     pub fn is_finished(&self) -> bool {
-        self.is_finished
+        self.is_finished && self.scope == Scope::Whole
     }
 
-    fn baseline_item(&self) -> Option<Vec<Item>> {
-        let is_cheap = self.first.is_none() || !self.is_costly();
-        self.baseline.is_none().then(|| vec![Item::Baseline { is_cheap }])
+    /// Whether the fixed schedules have run.
+    pub fn has_begun(&self) -> bool {
+        self.edges.as_ref().is_none_or(EdgeSearch::has_begun)
     }
 
-    /// The first run, if it went to the program's end.
-    fn whole_run(&self) -> Option<&Observation> {
-        let (scope, first) = self.first.as_ref()?;
-        (*scope == Scope::Whole).then_some(first)
-    }
-
-    fn is_costly(&self) -> bool {
-        self.first.as_ref().is_some_and(|(scope, first)| {
-            let allowance = Allowance::of(Effort::Normal.table().allowance, first.run.counts.detection_cost());
-            *scope != Scope::Whole || first.run.end == RunEnd::Stopped || allowance.runs() < LONG_RUNS
-        })
-    }
-
-    fn is_long(&self) -> bool {
-        let has_steps = |run: &RunSummary| run.counts.steps >= LONG_FACTOR * Scope::BEGINNING_STEPS;
-        self.is_costly() && self.first.as_ref().is_some_and(|(_, first)| has_steps(&first.run))
-    }
-
-    /// The cost of a whole run without detection.
-    fn price(&self) -> Cost {
-        let runs = self
-            .whole_run()
-            .map(|first| &first.run)
-            .into_iter()
-            .chain(&self.baseline);
-        let known = runs.map(|run| run.counts.plain_cost()).max().unwrap_or(0);
-        self.whole.as_ref().map_or(known, |pass| pass.edges.price.1)
-    }
-
-    /// The allowance of whole runs that watch the statements of the proven races.
-    pub fn allowance(&self, facts: &Facts) -> Allowance {
-        self.settings.allowance(self.price().max(facts.proof_cost))
+    /// The allowance of the runs that prove and explain findings.
+    pub fn proof_allowance(&self, found: &Found) -> Allowance {
+        match self.scope {
+            Scope::Whole => self.directed.allowance(found),
+            _ => self.allowance(Kind::Random, found),
+        }
     }
 
     /// The limits of directed runs.
-    pub fn tries(&self, facts: &Facts) -> Tries {
-        self.settings.tries(
-            (self.settings.allowance(self.price()), facts.unproven),
-            self.allowance(facts),
-        )
+    pub fn tries(&self, found: &Found) -> Tries {
+        self.directed.tries(found)
     }
 
-    fn searches(&self) -> bool {
-        self.settings.goal == Goal::Hunt && self.settings.effort != Effort::Quick && !self.settings.has_lead
-    }
-
-    fn next_search(&mut self, facts: &Facts) -> Option<Vec<Item>> {
-        let is_probe = self.first.as_ref().is_some_and(|(scope, _)| *scope == Scope::Probe);
-        let is_stopped = self.whole_run().is_some_and(|first| first.run.end == RunEnd::Stopped);
-        let may_not_end = is_probe || facts.is_bounded;
-        if self.searches() && may_not_end && !std::mem::replace(&mut self.has_tried_long_waits, true) {
-            return one(Item::Detect {
-                scope: Scope::Probe,
-                schedule: Schedule::with_long_waits(),
-                passes: Passes::ReadsFrom,
-                samples: false,
-            });
-        }
-        if (self.searches() || is_probe) && self.baseline.is_none() {
-            // A whole baseline run can use up the budget of a long test, and its beginning needs none until a run fails.
-            let has_passed = self.whole_run().is_some_and(|first| first.run.end == RunEnd::Passed);
-            let in_beginning = has_passed.then(|| self.next_in_beginning(facts)).flatten();
-            return in_beginning.or_else(|| self.baseline_item());
-        }
-        if let Some(items) = self
-            .next_without_stalls(facts)
-            .or_else(|| self.next_in_beginning(facts))
-        {
-            return Some(items);
-        }
-        if is_probe || is_stopped && facts.is_bounded && self.whole.is_none() && !self.has_tried_beginning {
-            self.has_tried_beginning = true;
-            return one(Item::Check(Scope::Whole));
-        }
-        if self.settings.goal == Goal::Detect {
-            return None;
-        }
-        // Further whole runs would be stopped too. Those of a program that does not end are short, and show other beginnings.
-        if self.searches() && self.whole.is_none() && !facts.has_one_schedule && (!is_stopped || facts.is_endless) {
-            let mut pass = Pass::new(&self.settings, Scope::Whole, self.whole_run()?, self.beginning.as_ref());
-            pass.exhaustive.explorer = self.stored.take();
-            self.whole = Some(pass);
-        }
-        let settings = &self.settings;
-        // The first schedules find most candidates, whose statements the directed runs need for attribution.
-        if let Some(pass) = self.whole.as_mut().filter(|pass| !pass.edges.has_begun()) {
-            return Some(pass.edges.next(settings, facts));
-        }
-        if self.searches() && !std::mem::replace(&mut self.has_checked_freed_uses, true) {
-            return one(Item::FreedUses(Scope::Whole, Choice::Baseline));
-        }
-        if facts.is_endless || is_stopped {
-            return None;
-        }
-        self.next_in_whole(facts)
-    }
-
-    /// Decides whether a failed check needs its long stall.
-    fn next_without_stalls(&mut self, facts: &Facts) -> Option<Vec<Item>> {
-        if self.settings.goal == Goal::Detect || facts.is_endless {
-            return None;
-        }
-        let allowance = self.settings.allowance(self.price());
-        if facts.has_new_stalls && self.stall_search.is_none() {
-            return self.baseline_item().or_else(|| one(Item::ShortenStalls(allowance)));
-        }
-        if !facts.needs_stall_search {
-            return None;
-        }
-        let search = self
-            .baseline
+    /// The allowance of the directed runs at hand-offs. None until the edge search is finished, which resolves most of them.
+    pub fn hand_off_allowance(&mut self) -> Option<Allowance> {
+        self.has_searched_edges |= self
+            .edges
             .as_ref()
-            .filter(|_| self.settings.goal == Goal::Hunt)
-            .map(|baseline| {
-                let new = || RandomSearch::new(&self.settings, Scope::Whole, baseline, allowance, true);
-                self.stall_search.get_or_insert_with(new)
-            });
-        search.and_then(|search| search.next(facts)).or_else(|| {
-            self.stall_search = None;
-            one(Item::EndStallSearch)
-        })
+            .is_none_or(|edges| edges.is_finished(&self.settings));
+        (self.has_searched_edges && self.scope == Scope::Whole)
+            .then(|| self.allowance(Kind::Directed, &Found::default()))
     }
 
-    fn next_in_beginning(&mut self, facts: &Facts) -> Option<Vec<Item>> {
-        let is_excluded = facts.is_endless || facts.is_bounded || facts.shares_files || facts.has_one_schedule;
-        if self.searches() && self.is_long() && !is_excluded && !std::mem::replace(&mut self.has_tried_beginning, true)
-        {
-            return one(Item::Check(Scope::Beginning));
-        }
-        let (settings, proven) = (&self.settings, self.allowance(facts));
-        let pass = self.beginning.as_mut().filter(|_| self.whole.is_none())?;
-        if facts.needs_minimising {
-            return one(Item::Minimise(pass.plain_allowance(settings, facts)));
-        }
-        if !pass.edges.is_finished(settings) {
-            return Some(pass.next_with_edges(settings, facts));
-        }
-        if facts.needs_ranking {
-            return one(Item::Rank {
-                hand_offs: None,
-                proven,
-            });
-        }
-        pass.next(settings, facts)
-    }
-
-    fn next_in_whole(&mut self, facts: &Facts) -> Option<Vec<Item>> {
-        let proven = self.allowance(facts);
-        let is_searching = self
-            .whole
-            .as_ref()
-            .is_some_and(|pass| !pass.edges.is_finished(&self.settings));
-        if !is_searching && !std::mem::replace(&mut self.has_final_ranking, true) {
-            return one(Item::Rank {
-                hand_offs: Some(self.shared_allowance()),
-                proven,
-            });
-        }
-        if is_searching && facts.needs_ranking {
-            return one(Item::Rank {
-                hand_offs: None,
-                proven,
-            });
-        }
-        if let Some(items) = self.directed(facts, true) {
-            return Some(items);
-        }
-        if facts.needs_minimising {
-            return self.baseline_item().or_else(|| one(Item::Minimise(proven)));
-        }
-        let search_cost = self.whole.as_ref().map_or(0, |pass| pass.edges.spent);
-        if (!is_searching || self.directed_cost < search_cost)
-            && let Some(items) = self.directed(facts, false)
-        {
-            return Some(items);
-        }
-        let pass = self.whole.as_mut()?;
-        match is_searching {
-            true => Some(pass.next_with_edges(&self.settings, facts)),
-            false => pass.next(&self.settings, facts),
-        }
-    }
-
-    /// The allowance of the directed runs that are optional: at hand-offs, and at what other tests have tried.
-    fn shared_allowance(&self) -> Allowance {
-        match &self.whole {
-            Some(pass) => pass.edges.allowance(&self.settings, self.price()),
-            None if self.settings.effort == Effort::Quick && !self.settings.has_fixed_tries => Allowance::Limited(1),
-            None => self.settings.allowance(self.price()),
-        }
-    }
-
-    fn directed(&mut self, facts: &Facts, first_round: bool) -> Option<Vec<Item>> {
-        let batch = directed::next(&facts.open, self.tries(facts), self.shared_allowance(), first_round)?;
-        self.baseline_item().or_else(|| {
-            self.directed_cost += u64::from(batch.tries) * self.price();
-            Some(batch.items)
-        })
-    }
-
-    fn pass(&mut self, scope: Scope) -> Option<(&mut Pass, &Settings)> {
-        let pass = self
-            .beginning
-            .iter_mut()
-            .chain(&mut self.whole)
-            .find(|pass| pass.scope == scope)?;
-        Some((pass, &self.settings))
-    }
-
-    /// Takes in the result of an item. Results must come in the order of their items.
-    pub fn apply(&mut self, item: &Item, result: &Observation) {
-        match item {
-            Item::Check(Scope::Beginning) => {
-                self.scope = Scope::Beginning;
-                // If the start-up is most of a run, its beginning is no cheaper than the whole.
-                let whole = self
-                    .whole_run()
-                    .map_or(Cost::MAX, |first| first.run.counts.detection_cost());
-                let saves = result.run.end == RunEnd::Bounded && result.run.counts.detection_cost() < whole / 2;
-                self.beginning = saves.then(|| Pass::new(&self.settings, Scope::Beginning, result, None));
-            }
-            Item::Check(_) if result.run.end == RunEnd::Failed && self.baseline.is_none() => self.needs_baseline = true,
-            Item::Check(scope) => {
-                self.scope = if result.run.end == RunEnd::Bounded {
-                    *scope
-                } else {
-                    Scope::Whole
-                };
-                self.first = Some((self.scope, result.clone()));
-            }
-            Item::Baseline { .. } => (self.needs_baseline, self.baseline) = (false, Some(result.run.clone())),
-            Item::Detect { scope, schedule, .. } => {
-                self.scope = *scope;
-                if let Some((pass, settings)) = self.pass(*scope) {
-                    pass.edges.apply(settings, schedule, result);
-                }
-            }
-            Item::Random(run) if run.limits_stalls => self
-                .stall_search
-                .iter_mut()
-                .for_each(|search| search.apply(run, result)),
-            Item::Random(run) => {
-                if let Some(search) = self.pass(run.scope).and_then(|(pass, _)| pass.random.as_mut()) {
-                    search.apply(run, result);
-                }
-            }
-            Item::StaleReads { scope, .. } => {
-                if let Some((pass, _)) = self.pass(*scope) {
-                    pass.stale.apply(result);
-                }
-            }
-            Item::Execute(job) => self
-                .whole
-                .iter_mut()
-                .for_each(|pass| pass.exhaustive.apply(job, result)),
-            // Their results are in the facts.
-            Item::Prove { .. }
-            | Item::Lead
-            | Item::JudgeFailures
-            | Item::ShortenStalls(_)
-            | Item::EndStallSearch
-            | Item::Rank { .. }
-            | Item::Try { .. }
-            | Item::Minimise(_)
-            | Item::FreedUses(..) => {}
-        }
-    }
-
-    /// How far the hunt has come.
-    pub fn progress(&mut self, facts: &Facts) -> Progress {
-        let is_needless = !self.searches() || facts.has_one_schedule;
-        let settings = &self.settings;
-        let mut progress = Progress {
-            is_finished: self.is_finished,
-            executions: self.executions(),
-            is_quiet: is_needless && self.first.as_ref().is_some_and(|(scope, _)| *scope == Scope::Whole),
-            ..Progress::default()
+    fn allowance(&self, kind: Kind, found: &Found) -> Allowance {
+        let settings = if kind == Kind::Directed {
+            &self.directed.settings
+        } else {
+            &self.settings
         };
-        for pass in self.beginning.iter_mut().chain(&mut self.whole) {
-            let is_whole = pass.scope == Scope::Whole;
-            (progress.quiet, progress.untested, progress.edges) =
-                (pass.edges.quiet, pass.edges.untested(), pass.edges.counts());
-            progress.is_quiet = is_whole && pass.edges.is_quiet(settings);
-            progress.has_tested_all = progress.is_quiet && progress.untested == 0;
-            progress.tested.extend(pass.edges.tested(settings));
-            progress.has_stale_reads_left =
-                !self.is_finished && !pass.exhaustive.has_made_all() && pass.has_stale_reads(settings, facts);
-            progress.stale_runs += pass.stale.runs;
-            progress.stale_reads += pass.stale.stale_reads;
-            if let Some(random) = &pass.random {
-                progress.random_runs += random.runs;
-                progress.groups_left_out = random.groups_left_out;
-                (progress.tried_places, progress.harmless_groups) = (random.tried_places(), random.harmless_groups());
+        let Some(edges) = &self.edges else {
+            return match settings.effort == Effort::Quick && !settings.has_fixed_tries {
+                true => Allowance::Limited(1),
+                false => settings.allowance(self.directed.price),
+            };
+        };
+        // These runs watch the statements of the proven races.
+        let watching = match self.scope {
+            // A race that is new to the suite deserves a search for its failures, whatever share of the edges is background.
+            Scope::Whole if found.races > 0 => settings.allowance(edges.price.1.max(found.proof_cost)),
+            Scope::Whole => edges.allowance(settings, edges.price.1.max(found.proof_cost)),
+            _ => edges.allowance(settings, edges.price.1),
+        };
+        match kind {
+            Kind::Directed => edges.allowance(settings, edges.price.1),
+            Kind::Random if self.exhaustive.has_made_all() => watching.scaled(SHARE_AFTER_ALL),
+            Kind::Random | Kind::StaleReads => watching,
+            _ => edges.allowance(settings, edges.price.0),
+        }
+    }
+
+    fn context<'a>(&'a self, kind: Kind, found: &'a Found) -> Context<'a> {
+        let others = [Kind::Edges, Kind::FreedUses, Kind::Random];
+        Context {
+            settings: &self.settings,
+            traits: self.traits,
+            found,
+            scope: self.scope,
+            first: &self.first,
+            allowance: self.allowance(kind, found),
+            edge_tests: &self.edge_tests,
+            recorded: &self.recorded,
+            other_runs: others.map(|kind| self.lanes[kind as usize].items).iter().sum(),
+        }
+    }
+
+    /// The next items of one search.
+    fn ask(&mut self, kind: Kind, found: &Found) -> Vec<Item> {
+        let Context {
+            allowance, other_runs, ..
+        } = self.context(kind, found);
+        let context = Context {
+            settings: &self.settings,
+            traits: self.traits,
+            found,
+            scope: self.scope,
+            first: &self.first,
+            allowance,
+            edge_tests: &self.edge_tests,
+            recorded: &self.recorded,
+            other_runs,
+        };
+        let is_random_useful =
+            !found.has_harmful_race && found.has_passing_run.map_or(allowance.runs() > 1, |has| !has);
+        match (kind, &mut self.edges) {
+            (Kind::Directed, _) if self.scope == Scope::Whole => self.directed.next(&context),
+            (Kind::Edges, Some(edges)) => edges.next(&context),
+            _ if self.reach != Reach::All => Vec::new(),
+            (Kind::FreedUses, _) => self.freed_uses.next(&context),
+            (Kind::Calls, _) if !self.exhaustive.has_made_all() => self.calls.next(&context),
+            (Kind::Exhaustive, _) => self.exhaustive.next(&context),
+            (Kind::StaleReads, _) if !self.exhaustive.has_made_all() => self.stale.next(&context),
+            (Kind::Random, _) if is_random_useful => {
+                let new = || (RandomSearch::new(&context, false), allowance);
+                let (search, _) = self.random.get_or_insert_with(new);
+                match search.next(&context) {
+                    items if items.is_empty() && self.is_finished && found.stale_failure_on_x86.is_none() => {
+                        search.extend(&context)
+                    }
+                    items => items,
+                }
             }
+            _ => Vec::new(),
+        }
+    }
+
+    /// The search that has the next turn, with items in its queue.
+    fn choose(&mut self, found: &Found) -> Option<Kind> {
+        let has_untested = self.edges.as_ref().is_some_and(|edges| edges.untested() > 0);
+        let mut order = WEIGHTS.map(|(kind, weight)| {
+            let weight = match kind {
+                Kind::Edges if has_untested => URGENT_WEIGHT,
+                Kind::Random if found.has_passing_run == Some(false) => URGENT_WEIGHT,
+                _ => weight,
+            };
+            let time = (self.lanes[kind as usize].spent + self.first.counts.detection_cost()).checked_div(weight);
+            (kind != Kind::Edges || self.has_begun(), time.unwrap_or(Cost::MAX), kind)
+        });
+        order.sort_by_key(|(may_wait, time, _)| (*may_wait, *time));
+        order.into_iter().map(|(.., kind)| kind).find(|kind| {
+            if self.lanes[*kind as usize].queue.is_empty() {
+                self.lanes[*kind as usize].queue = self.ask(*kind, found).into();
+            }
+            !self.lanes[*kind as usize].queue.is_empty()
+        })
+    }
+
+    /// Goes on from the normal effort to a higher one, or from that to the runs which it adds while they show something new.
+    fn raise(&mut self, found: &Found) -> bool {
+        let wanted = self.directed.settings.effort;
+        if self.scope != Scope::Whole || self.settings.effort == wanted {
+            return !std::mem::replace(&mut self.is_finished, true);
+        }
+        self.settings.effort = wanted;
+        let allowance = self.allowance(Kind::Random, found);
+        if let Some((search, _)) = self.random.take_if(|(_, before)| before.runs() < allowance.runs()) {
+            self.earlier.random_runs += search.runs;
+        }
+        true
+    }
+
+    /// The next batch; none when nothing is left or the purse is closed. The results of the last one must have been applied.
+    pub fn next(&mut self, found: &Found, purse: &mut Purse) -> Option<Batch> {
+        if let Some(proofs) = self.proofs(found).filter(|_| self.has_begun()) {
+            return Some(proofs);
+        }
+        self.directed.tries_singly = purse.left().is_some();
+        let kind = loop {
+            match self.choose(found) {
+                Some(kind) => break kind,
+                None if purse.is_closed() || self.reach == Reach::LateEdges => {
+                    purse.close();
+                    return None;
+                }
+                None if self.raise(found) => {}
+                None => return None,
+            }
+        };
+        let all_items: u32 = self.lanes.iter().map(|lane| lane.items).sum();
+        let lane = &mut self.lanes[kind as usize];
+        let usual = self.first.counts.cost(!matches!(kind, Kind::Directed | Kind::Random));
+        if !purse.affords(lane.spent.checked_div(lane.items.into()).unwrap_or(usual)) {
+            return self.proofs(found);
+        }
+        // With a limit, each run may have all that is left. So they are made one by one.
+        let size = match purse.left() {
+            Some(_) => 1,
+            None => MIN_TURN.max(all_items as usize / 8).min(lane.queue.len()),
+        };
+        Some(Batch {
+            items: lane.queue.drain(..size).collect(),
+            limit: purse.left(),
+            is_proof: false,
+        })
+    }
+
+    /// The directed runs that belong to proofs, if any are due.
+    pub fn proofs(&self, found: &Found) -> Option<Batch> {
+        let is_due = self.scope == Scope::Whole && !found.open.is_empty();
+        let items = is_due.then(|| self.directed.proofs(&self.context(Kind::Directed, found)))?;
+        (!items.is_empty()).then_some(Batch {
+            items,
+            limit: None,
+            is_proof: true,
+        })
+    }
+
+    /// Takes in the results of the first items of a batch, and pays for them.
+    pub fn apply(&mut self, batch: &Batch, results: &[Observation], purse: &mut Purse) {
+        for (item, result) in batch.items.iter().zip(results).filter(|_| !batch.is_proof) {
+            purse.pay_for(result);
+            if result.run.end == RunEnd::Cut {
+                return;
+            }
+            let is_fixed = !self.has_begun() || self.lanes[Kind::Edges as usize].items < crate::schedules::FIXED;
+            let (kind, search): (Kind, Option<&mut dyn Search>) = match item {
+                Item::Try { .. } => (Kind::Directed, Some(&mut self.directed)),
+                Item::Detect { .. } => (Kind::Edges, self.edges.as_mut().map(|edges| edges as _)),
+                Item::FreedUses(..) => (Kind::FreedUses, Some(&mut self.freed_uses)),
+                Item::Random(RandomRun {
+                    schedule: Choice::Search(schedule),
+                    ..
+                }) if schedule.is_at_calls => (Kind::Calls, Some(&mut self.calls)),
+                Item::Random(_) => (Kind::Random, self.random.as_mut().map(|(search, _)| search as _)),
+                Item::StaleReads { .. } => (Kind::StaleReads, Some(&mut self.stale)),
+                Item::Execute(_) => (Kind::Exhaustive, Some(&mut self.exhaustive)),
+            };
+            search
+                .into_iter()
+                .for_each(|search| search.apply(&self.settings, item, result));
+            let lane = &mut self.lanes[kind as usize];
+            (lane.spent, lane.items) = (lane.spent + result.cost, lane.items + 1);
+            if let (Item::Detect { schedule, .. }, Some(edges)) = (item, &self.edges) {
+                self.directed.price = edges.price.1;
+                self.keep(schedule, &result.run, is_fixed);
+            }
+        }
+    }
+
+    /// Keeps a schedule of the edge search for the other searches.
+    fn keep(&mut self, schedule: &Schedule, run: &RunSummary, is_fixed: bool) {
+        if (is_fixed || schedule.tests_edges()) && run.end != RunEnd::Stopped && self.recorded.len() < KEPT_SCHEDULES {
+            self.recorded.push(schedule.as_recorded(run));
+        }
+        if schedule.tests_edges() && self.edge_tests.len() < KEPT_SCHEDULES {
+            self.edge_tests.push(schedule.clone());
+        }
+    }
+
+    /// How far the hunt has come, with its beginning.
+    pub fn progress(&self, found: &Found) -> Progress {
+        let mut progress = Progress {
+            is_finished: self.is_finished(),
+            executions: self.executions(),
+            ..self.earlier.clone()
+        };
+        let Some(edges) = &self.edges else {
+            return progress;
+        };
+        (progress.quiet, progress.untested, progress.edges) = (edges.quiet, edges.untested(), edges.counts());
+        // Edges with fewer frames cannot be matched with those of the whole run.
+        if self.reach == Reach::LateEdges && self.earlier.edges.tested() > progress.edges.tested() {
+            (progress.untested, progress.edges) = (self.earlier.untested, self.earlier.edges);
+        }
+        progress.is_quiet = self.scope == Scope::Whole && self.reach == Reach::All && edges.is_quiet(&self.settings);
+        progress.has_tested_all = progress.is_quiet && progress.untested == 0;
+        progress.places.extend(edges.tested());
+        let may_read_stale = !self.is_finished && !self.exhaustive.has_made_all();
+        progress.has_stale_reads_left = may_read_stale && self.stale.is_due(&self.context(Kind::StaleReads, found));
+        progress.stale_runs += self.stale.runs;
+        progress.stale_reads += self.stale.stale_reads;
+        if let Some((random, _)) = &self.random {
+            progress.random_runs += random.runs;
+            progress.places.extend(random.tried_places());
+            (progress.groups_left_out, progress.harmless_groups) = (random.groups_left_out, random.harmless_groups());
         }
         progress
     }

@@ -6,11 +6,12 @@
 mod groups;
 mod orders;
 
-use crate::cost::Cost;
 use crate::effort::{Allowance, Effort, Settings};
-use crate::item::{Choice, Facts, Item, Observation, RandomRun, RunEnd, RunSummary, Scope, Watch};
+use crate::item::{Choice, Item, Observation, RandomRun, RunEnd, Watch};
 use crate::policies::Policies;
-use crate::schedules::{FIXED, Schedules, Singles};
+use crate::schedules::{FIXED, Schedules};
+use crate::search::{Context, Search};
+use deadheat_model::cost::Cost;
 use deadheat_wire::plan::Policy;
 use deadheat_wire::record::Visited;
 use orders::Orders;
@@ -56,11 +57,11 @@ enum Step {
 
 /// See the module.
 #[derive(Debug)]
-pub(crate) struct RandomSearch {
+pub struct RandomSearch {
     /// The runs whose results are known.
-    pub runs: u32,
+    pub(crate) runs: u32,
     /// The groups of objects that got no run.
-    pub groups_left_out: usize,
+    pub(crate) groups_left_out: usize,
     /// The groups that have had their runs, and how many each had.
     tried: (Vec<Vec<u64>>, u32),
     settings: Settings,
@@ -84,15 +85,62 @@ pub(crate) struct RandomSearch {
     has_news: bool,
 }
 
+impl Search for RandomSearch {
+    fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
+        let has_news = std::mem::take(&mut self.has_news);
+        if self.has_failed && (!has_news || self.step == Step::Accesses) {
+            self.step = Step::Done;
+            self.queue.clear();
+        }
+        while self.queue.is_empty() && self.step != Step::Done {
+            self.advance(context);
+        }
+        let size = self.queue.len().min(BATCH as usize);
+        self.queue.drain(..size).map(Item::Random).collect()
+    }
+
+    fn apply(&mut self, _: &Settings, item: &Item, result: &Observation) {
+        let Item::Random(item) = item else { return };
+        let run = &result.run;
+        self.runs += 1;
+        self.has_failed |= run.end == RunEnd::Failed;
+        self.has_news |= result.news > 0;
+        self.places.extend_from_slice(&run.places);
+        self.policies.busy.extend_from_slice(&run.busy);
+        match &item.schedule {
+            Choice::Baseline if item.watch == Watch::EachAccess => self.all_price = run.counts.plain_cost(),
+            Choice::Baseline if !run.thread_steps.is_empty() => {
+                let settings = &self.settings;
+                self.policies = Policies::new(settings.seed, settings.switch, &run.thread_steps);
+                self.accesses =
+                    (!item.limits_stalls).then(|| (Schedules::new(settings.seed, settings.switch, run, true), 0));
+                // All racing statements together can cost much more than any one pair.
+                let by_price = settings.allowance(run.counts.plain_cost());
+                self.allowance = std::cmp::min_by_key(self.allowance, by_price, |allowance| allowance.runs());
+            }
+            Choice::Search(schedule) => {
+                if let Some((schedules, runs)) = &mut self.accesses {
+                    schedules.observe(schedule, run, *runs);
+                }
+            }
+            // A run that aims at some objects is no sample of all orders.
+            Choice::Policy(Policy::Overtaken { places, .. }) if !places.is_empty() => {}
+            Choice::Baseline | Choice::Policy(Policy::Delayed { .. }) => {}
+            Choice::Policy(_) => self.orders.add(run.order),
+        }
+    }
+}
+
 impl RandomSearch {
-    /// The search in a program with this `first` run.
-    pub fn new(
-        settings: &Settings,
-        scope: Scope,
-        first: &RunSummary,
-        allowance: Allowance,
-        limits_stalls: bool,
-    ) -> RandomSearch {
+    /// A search that has made no run. With `limits_stalls`, no thread stalls for long in its runs.
+    pub fn new(context: &Context<'_>, limits_stalls: bool) -> RandomSearch {
+        let Context {
+            settings,
+            scope,
+            first,
+            allowance,
+            ..
+        } = *context;
         RandomSearch {
             runs: 0,
             groups_left_out: 0,
@@ -127,45 +175,33 @@ impl RandomSearch {
         self.allowance.at_most(self.settings.optional(by_length))
     }
 
-    /// The next batch.
-    pub fn next(&mut self, facts: &Facts) -> Option<Vec<Item>> {
-        let has_news = std::mem::take(&mut self.has_news);
-        if self.has_failed && (!has_news || self.step == Step::Accesses) {
-            self.step = Step::Done;
-            self.queue.clear();
-        }
-        while self.queue.is_empty() && self.step != Step::Done {
-            self.advance(facts);
-        }
-        let size = self.queue.len().min(BATCH as usize);
-        (size > 0).then(|| self.queue.drain(..size).map(Item::Random).collect())
-    }
-
     /// A batch beyond the normal effort. The thorough effort makes them while they show new orders.
-    pub fn extend(&mut self, facts: &Facts) -> Option<Vec<Item>> {
+    pub(crate) fn extend(&mut self, context: &Context<'_>) -> Vec<Item> {
         let has_news = std::mem::take(&mut self.has_news);
-        if self.settings.effort != Effort::Thorough || self.has_failed && !has_news {
-            return None;
+        if context.settings.effort != Effort::Thorough || self.has_failed && !has_news {
+            return Vec::new();
         }
-        let runs = self.more(self.settings.optional(u32::MAX), facts);
-        (!runs.is_empty()).then(|| runs.into_iter().map(Item::Random).collect())
+        let runs = self.more(self.settings.optional(u32::MAX), context);
+        runs.into_iter().map(Item::Random).collect()
     }
 
     /// Queues the runs of the current step, and goes to the next step if it has no further ones.
-    fn advance(&mut self, facts: &Facts) {
+    fn advance(&mut self, context: &Context<'_>) {
         let first = self.usual_runs().min(BATCH);
-        let checks_all =
-            facts.frees && facts.has_few_statements && self.allowance.affords(FREED_RUNS as usize) && first > 0;
+        let checks_all = context.traits.frees
+            && context.traits.has_few_statements
+            && self.allowance.affords(FREED_RUNS as usize)
+            && first > 0;
         let (runs, next) = match self.step {
             Step::Measure => (
-                Vec::from_iter(facts.has_watched_statements.then(|| self.template.clone())),
+                Vec::from_iter(context.found.has_watched_statements.then(|| self.template.clone())),
                 Step::Accesses,
             ),
-            Step::Accesses => match self.at_accesses(facts) {
+            Step::Accesses => match self.at_accesses(context) {
                 runs if runs.is_empty() => (runs, Step::First),
                 runs => (runs, Step::Accesses),
             },
-            Step::First => (self.more(first, facts), Step::Delays),
+            Step::First => (self.more(first, context), Step::Delays),
             Step::Delays => (self.delays(), Step::Groups),
             Step::Groups => (self.at_groups(first), Step::MeasureAll),
             Step::MeasureAll if checks_all => (vec![self.checking_all(Choice::Baseline)], Step::FreedUses),
@@ -175,7 +211,7 @@ impl RandomSearch {
                 let run = |number: u32| self.checking_all(Choice::Policy(self.policies.overtaken(!number, Vec::new())));
                 ((0..runs).map(run).collect(), Step::More)
             }
-            Step::More | Step::Done => match self.more(self.usual_runs(), facts) {
+            Step::More | Step::Done => match self.more(self.usual_runs(), context) {
                 runs if runs.is_empty() => (runs, Step::Done),
                 runs => (runs, Step::More),
             },
@@ -199,16 +235,15 @@ impl RandomSearch {
     }
 
     /// The next batch of the edge search over racing accesses. The costlier a run, the fewer races count.
-    fn at_accesses(&mut self, facts: &Facts) -> Vec<RandomRun> {
-        let races = facts.races.min(self.allowance.runs().div_ceil(2));
+    fn at_accesses(&mut self, context: &Context<'_>) -> Vec<RandomRun> {
+        let races = context.found.races.min(self.allowance.runs().div_ceil(2));
         let limit = self.settings.optional(self.allowance.runs_per_object() * races);
         let Some((schedules, runs)) = self.accesses.as_mut().filter(|_| limit > FIXED) else {
             return Vec::new();
         };
         *runs = limit;
-        let singles = Singles::up_to(limit);
         let size = match schedules.made() {
-            made if made >= limit || !schedules.has_tests(singles) => 0,
+            made if made >= limit || !schedules.has_tests(limit) => 0,
             made if made < FIXED => 1,
             made => ACCESS_BATCH.min(limit - made),
         };
@@ -217,7 +252,7 @@ impl RandomSearch {
             if n % 2 == 1 {
                 schedules.random()
             } else {
-                schedules.next(singles)
+                schedules.next(limit)
             }
         };
         let run = |schedule| RandomRun {
@@ -228,13 +263,13 @@ impl RandomSearch {
     }
 
     /// The next batch of random schedules below the number `end`.
-    fn more(&mut self, end: u32, facts: &Facts) -> Vec<RandomRun> {
+    fn more(&mut self, end: u32, context: &Context<'_>) -> Vec<RandomRun> {
         if self.number > 0 && !self.wakes && !self.orders.are_promising() {
             return Vec::new();
         }
         let numbers = self.number..end.min(self.number.saturating_add(BATCH));
         self.number = self.number.max(numbers.end);
-        let run = |number: u32| match facts.has_few_statements && number > MAX_RUNS && number % 2 == 1 {
+        let run = |number: u32| match context.traits.has_few_statements && number > MAX_RUNS && number % 2 == 1 {
             // An algorithm without locks may race in its failing schedule alone, so that no candidate has its statements.
             true => RandomRun {
                 watch: Watch::All,
@@ -288,43 +323,12 @@ impl RandomSearch {
         runs
     }
 
-    /// Takes in the result of a run.
-    pub fn apply(&mut self, item: &RandomRun, result: &Observation) {
-        let run = &result.run;
-        self.runs += 1;
-        self.has_failed |= run.end == RunEnd::Failed;
-        self.has_news |= result.news > 0;
-        self.places.extend_from_slice(&run.places);
-        self.policies.busy.extend_from_slice(&run.busy);
-        match &item.schedule {
-            Choice::Baseline if item.watch == Watch::EachAccess => self.all_price = run.counts.plain_cost(),
-            Choice::Baseline if !run.thread_steps.is_empty() => {
-                let settings = &self.settings;
-                self.policies = Policies::new(settings.seed, settings.switch, &run.thread_steps);
-                self.accesses =
-                    (!item.limits_stalls).then(|| (Schedules::new(settings.seed, settings.switch, run, true), 0));
-                // All racing statements together can cost much more than any one pair.
-                let by_price = settings.allowance(run.counts.plain_cost());
-                self.allowance = std::cmp::min_by_key(self.allowance, by_price, |allowance| allowance.runs());
-            }
-            Choice::Search(schedule) => {
-                if let Some((schedules, runs)) = &mut self.accesses {
-                    schedules.observe(schedule, run, Singles::up_to(*runs));
-                }
-            }
-            // A run that aims at some objects is no sample of all orders.
-            Choice::Policy(Policy::Overtaken { places, .. }) if !places.is_empty() => {}
-            Choice::Baseline | Choice::Policy(Policy::Delayed { .. }) => {}
-            Choice::Policy(_) => self.orders.add(run.order),
-        }
-    }
-
     fn has_tried_groups(&self) -> bool {
         self.queue.is_empty() && !self.has_failed
     }
 
     /// The places of the groups that have had all their runs.
-    pub fn tried_places(&self) -> Vec<u64> {
+    pub(crate) fn tried_places(&self) -> Vec<u64> {
         if self.has_tried_groups() {
             self.tried.0.concat()
         } else {
@@ -333,7 +337,7 @@ impl RandomSearch {
     }
 
     /// For each of those groups, the stack of a thread that returned to one of its objects, and the number of its runs.
-    pub fn harmless_groups(&self) -> Vec<(Vec<u64>, u32)> {
+    pub(crate) fn harmless_groups(&self) -> Vec<(Vec<u64>, u32)> {
         let stack = |group: &Vec<u64>| {
             let mut objects = self
                 .places

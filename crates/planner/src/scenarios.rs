@@ -11,11 +11,11 @@ mod search;
 pub use pairs::{Paths, Probe};
 pub use search::{Known, ScenarioRun, ScenarioSearch, Searched};
 
-use crate::cost::Cost;
 use crate::effort::Effort;
 use candidates::Candidates;
 use deadheat_api::protocol::description::Description;
 use deadheat_api::protocol::scenario::Scenario;
+use deadheat_model::cost::Cost;
 use std::collections::HashSet;
 
 /// The sizes, in steps before the suffix, each with its share of the effort.

@@ -1,7 +1,7 @@
 //! The sequence of schedules of one search.
 //!
 //! Four fixed schedules come first: oldest thread first, newest thread first, short time slices, and all threads at
-//! their first lock together. Then untested edges are tested, then pairs of locations while runs are cheap, and then
+//! their first lock together. Then untested edges are tested together, then single edges, pairs and overlapping pauses while runs are cheap, and then
 //! random schedules fill the time until nothing new appears. Every second random schedule pauses at known edges, which
 //! samples further occurrences and combinations of them.
 
@@ -25,9 +25,8 @@ const MAX_SWITCHES: u64 = 4000;
 /// Stack frames that tell locations apart. When there are too many edges to test, the search starts again with the next
 /// smaller number.
 const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
-/// Edges are too many if they outnumber the runs that may test a single one, within these limits.
-const MIN_EDGE_LIMIT: usize = 128;
-const MAX_EDGE_LIMIT: usize = 256;
+/// Edges are too many if they outnumber the runs that may test a single one, within these limits. Four tested ones count as one, since their tests are lost too.
+const MAX_EDGES: [usize; 2] = [128, 256];
 /// Random schedules switch with these multiples of the requested probability in turn, in tenths.
 const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
 /// A random schedule pauses at one in this many edges.
@@ -44,6 +43,9 @@ pub struct Schedule {
     reversals: Reversals,
     quantum: Option<u32>,
     has_long_waits: bool,
+    has_fork_edges: bool,
+    /// Its edges are those between calls of the C library.
+    pub(crate) is_at_calls: bool,
 }
 
 impl Schedule {
@@ -62,15 +64,28 @@ impl Schedule {
             reversals: Reversals::default(),
             quantum: None,
             has_long_waits: false,
+            has_fork_edges: false,
+            is_at_calls: false,
         }
     }
 
     /// The default schedule, with long sleeps and timeouts. Threads that tick quickly then do not use up a
     /// bounded run before a program's periodic work is due.
-    pub(crate) fn with_long_waits() -> Schedule {
+    pub fn with_long_waits() -> Schedule {
         Schedule {
             has_long_waits: true,
             ..Schedule::of(Base::Fifo)
+        }
+    }
+
+    /// The default schedule with this test of the edges between calls of the C library.
+    pub(crate) fn at_calls(test: Test, first: &RunSummary) -> Schedule {
+        let mut schedule = Schedule::first();
+        (schedule.reversals.sources, schedule.reversals.patience.0) = (test.sources.clone(), first.steps());
+        Schedule {
+            test,
+            is_at_calls: true,
+            ..schedule
         }
     }
 
@@ -100,7 +115,9 @@ impl Schedule {
 
     /// Whether it is the default schedule, except that threads are paused at edges.
     pub fn tests_edges(&self) -> bool {
-        self.base == Base::Fifo && !(self.test.sources.is_empty() && self.test.prefixes.is_empty())
+        self.base == Base::Fifo
+            && self.test.length != PauseLength::Overlapping
+            && !(self.test.sources.is_empty() && self.test.prefixes.is_empty())
     }
 
     /// `plan` with this schedule.
@@ -115,30 +132,12 @@ impl Schedule {
             quantum: self.quantum.unwrap_or(plan.quantum),
             ..plan.clone()
         };
+        plan.extension.third.has_fork_edges = self.has_fork_edges;
+        plan.extension.third.schedules_calls = self.is_at_calls;
         if self.has_long_waits {
             (plan.extension.third.min_wait_ns, plan.extension.second.max_steps) = (LONG_WAIT_NS, LONG_WAITS_STEPS);
         }
         plan
-    }
-}
-
-/// The numbers of schedules up to which a run may test a single edge, and a single pair.
-#[derive(Clone, Copy, Debug)]
-pub struct Singles {
-    pub edges: u32,
-    pub pairs: u32,
-    /// The edges whose code other tests have tested. They are tested together, so they never make the edges too many.
-    pub known: u32,
-}
-
-impl Singles {
-    /// This many schedules for either.
-    pub fn up_to(runs: u32) -> Singles {
-        Singles {
-            edges: runs,
-            pairs: runs,
-            known: 0,
-        }
     }
 }
 
@@ -160,6 +159,10 @@ pub struct Schedules {
     random: u32,
     /// Whether the last random walk with all untested edges tested several.
     walks_pay: bool,
+    /// The number of edges that were forgotten, until a run has shown them with fewer frames.
+    pub forgotten: u32,
+    /// The program has threads and child processes.
+    has_fork_edges: bool,
 }
 
 impl Schedules {
@@ -185,12 +188,14 @@ impl Schedules {
             made: 0,
             random: 0,
             walks_pay: true,
+            forgotten: 0,
+            has_fork_edges: (2..first.counts.threads).contains(&(first.processes.len() as u64)),
         }
     }
 
-    /// Leaves out the first schedule, which has run already.
-    pub fn skip_first(&mut self) {
-        self.made = 1;
+    /// Leaves out this many of the fixed schedules.
+    pub fn skip(&mut self, fixed: u32) {
+        self.made = fixed;
     }
 
     /// The number of schedules made so far.
@@ -208,18 +213,21 @@ impl Schedules {
         self.own.iter().map(OwnEdges::frontier).chain([&self.frontier])
     }
 
-    /// Whether fixed schedules or tests are left.
-    pub fn has_tests(&self, singles: Singles) -> bool {
-        let own = self.own.as_ref().is_some_and(|own| own.has_tests(singles.pairs));
-        own || self.made < FIXED || self.frontier.open() > 0 || self.made < singles.pairs && self.frontier.has_pairs()
+    /// Whether fixed schedules or tests are left. Only the first `singles` schedules may test a single edge or pair.
+    pub fn has_tests(&self, singles: u32) -> bool {
+        let own = self.own.as_ref().is_some_and(|own| own.has_tests(singles));
+        own || self.forgotten > 0
+            || self.made < FIXED
+            || self.frontier.open() > 0
+            || self.made < singles && self.frontier.has_pairs()
     }
 
     /// The next schedule.
-    pub fn next(&mut self, singles: Singles) -> Schedule {
+    pub fn next(&mut self, singles: u32) -> Schedule {
         let number = self.made;
         self.made += 1;
         let own = self.own.as_mut().filter(|_| number >= FIXED);
-        if let Some(test) = own.and_then(|own| own.next(singles.pairs)) {
+        if let Some(test) = own.and_then(|own| own.next(singles, self.frontier.open() > 0)) {
             let mut schedule = self.schedule(number, Base::Fifo, test);
             schedule.reversals.frames = FULL_STACK;
             return schedule;
@@ -273,22 +281,33 @@ impl Schedules {
                 .then(|| u32::try_from(short_slice).unwrap_or(u32::MAX))
                 .or(self.quantum),
             has_long_waits: false,
+            has_fork_edges: self.has_fork_edges,
+            is_at_calls: false,
         }
     }
 
-    fn next_test(&mut self, singles: Singles) -> Option<(Base, Test)> {
-        // Half of the single runs are kept for pairs.
-        let (left, open) = ((singles.edges + 1).saturating_sub(self.made), self.frontier.open());
-        let alone = open <= left as usize / 2;
-        if !alone && open > 1 && self.made.is_multiple_of(if self.walks_pay { 2 } else { 8 }) {
+    fn next_test(&mut self, singles: u32) -> Option<(Base, Test)> {
+        let open = self.frontier.open();
+        if open > 1 && self.made.is_multiple_of(if self.walks_pay { 2 } else { 8 }) {
             // Pauses are one at a time, so a test hides those that fall into it. Another base reaches those first.
             return Some((self.walk(self.switch / 8), self.frontier.test_all()));
         }
-        if let Some(test) = self.frontier.test_source(!alone) {
-            return Some((Base::Fifo, test));
-        }
-        let test = (self.made <= singles.pairs).then(|| self.frontier.test_pair())??;
-        Some((Base::Fifo, test))
+        let frontier = &mut self.frontier;
+        let test = match frontier.test_source(true) {
+            None if self.made > singles => None,
+            // The three kinds take turns.
+            None => {
+                let kinds = [
+                    Frontier::test_alone,
+                    Frontier::test_pair,
+                    Frontier::test_overlap,
+                    Frontier::test_pair,
+                ];
+                (0..kinds.len()).find_map(|next| kinds[(self.made as usize + next) % kinds.len()](frontier))
+            }
+            test => test,
+        };
+        Some((Base::Fifo, test?))
     }
 
     /// A random walk that switches with this probability, or less in a long run.
@@ -324,7 +343,7 @@ impl Schedules {
     }
 
     /// Takes in the run of a schedule. Returns the number of new edges.
-    pub fn observe(&mut self, schedule: &Schedule, run: &RunSummary, singles: Singles) -> usize {
+    pub fn observe(&mut self, schedule: &Schedule, run: &RunSummary, singles: u32) -> usize {
         let processes: Vec<(ProcessName, &Observed)> = run.processes.iter().map(|(name, seen)| (*name, seen)).collect();
         let steps = if run.thread_steps.is_empty() {
             u64::MAX
@@ -342,16 +361,18 @@ impl Schedules {
         }
         let (open, tested) = (self.frontier.open(), self.frontier.tested().count());
         let new = self.frontier.observe(&schedule.test, &processes);
+        self.forgotten = 0;
         if schedule.test.prefixes.is_empty() && matches!(schedule.base, Base::Random { .. }) && open > 0 {
             self.walks_pay = tested + 1 < self.frontier.tested().count();
         }
-        let limit = (singles.edges as usize).clamp(MIN_EDGE_LIMIT, MAX_EDGE_LIMIT) + singles.known as usize;
+        let edges = self.frontier.untested().count() + self.frontier.tested().count() / 4;
         let coarser = FRAMES.into_iter().find(|frames| *frames < self.reversals.frames);
-        if let Some(frames) = coarser.filter(|_| self.frontier.locations().count() > limit) {
+        if let Some(frames) = coarser.filter(|_| edges > (singles as usize).clamp(MAX_EDGES[0], MAX_EDGES[1])) {
             if self.has_full_stacks() {
                 self.own = OwnEdges::of(&schedule.test, run);
             }
             (self.reversals.frames, self.walks_pay) = (frames, true);
+            self.forgotten = self.frontier.locations().count() as u32;
             self.frontier.restart();
         }
         new

@@ -3,10 +3,10 @@
 //! Each run detects under a random schedule or one that tested an edge, and makes some or all loads stale that may be. The first
 //! runs use `tso`, so that a bug which x86-64 can show is found as that.
 
-use crate::cost::Cost;
-use crate::effort::{Allowance, Settings};
-use crate::item::{Facts, Item, Observation, Scope};
+use crate::effort::Settings;
+use crate::item::{Item, Observation};
 use crate::schedules::Schedule;
+use crate::search::{Context, Search};
 use deadheat_model::weak::MemoryModel;
 use deadheat_schedule::Rng;
 use deadheat_wire::plan::Base;
@@ -46,8 +46,6 @@ pub(crate) struct StaleReads {
     pub runs: u32,
     /// The stale reads and spurious failures in them.
     pub stale_reads: u64,
-    /// Their cost.
-    pub spent: Cost,
     /// How many of the first runs use `tso`, once that is decided.
     tso_runs: Option<u32>,
     /// The runs that had been made when a failure was found that x86-64 cannot show.
@@ -56,78 +54,59 @@ pub(crate) struct StaleReads {
     opportunities: u64,
 }
 
-/// What the rest of the search gives these runs.
-pub(crate) struct Context<'a> {
-    pub settings: &'a Settings,
-    pub scope: Scope,
-    /// The scheduling points of a run.
-    pub steps: u64,
-    /// Schedules that pause a thread between two of its operations, where most bugs of this kind need a switch.
-    pub edge_tests: &'a [Schedule],
-    /// The other schedules so far.
-    pub other_runs: u32,
-    pub allowance: Allowance,
-    /// The first run signalled a condition variable.
-    pub wakes: bool,
+/// The runs that the search may have by now.
+fn wanted(context: &Context<'_>) -> u32 {
+    let share = (context.other_runs.saturating_mul(PERCENT) / 100).min(MAX_RUNS);
+    let runs = share.max(context.allowance.at_most(MIN_RUNS).min(2 * share));
+    let settings = context.settings;
+    settings.optional(runs * settings.effort.table().stale_factor)
 }
 
-impl Context<'_> {
-    fn wanted(&self) -> u32 {
-        let share = (self.other_runs.saturating_mul(PERCENT) / 100).min(MAX_RUNS);
-        let runs = share.max(self.allowance.at_most(MIN_RUNS).min(2 * share));
-        self.settings.optional(runs * self.settings.effort.table().stale_factor)
+impl Search for StaleReads {
+    fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
+        let batch = |end: u32| self.runs..end.min(self.runs + BATCH);
+        // A failure that was found under `c11` is sought under `tso`.
+        if context.found.stale_failure_on_x86 == Some(false) && self.runs > 0 {
+            let most = wanted(context).max(context.settings.optional(context.allowance.at_most(MIN_RUNS)));
+            let numbers = batch(self.failed_at.unwrap_or(self.runs) + most);
+            self.failed_at.get_or_insert(self.runs);
+            return numbers.map(|number| self.item(context, number, true)).collect();
+        }
+        let numbers = batch(if self.is_due(context) { wanted(context) } else { 0 });
+        let usual = context.settings.optional(context.allowance.at_most(3 * TSO_RUNS)) / 3;
+        let tso_runs = *self.tso_runs.get_or_insert(usual);
+        let item = |number: u32| match number.checked_sub(tso_runs) {
+            None => self.item(context, number, true),
+            Some(later) => self.item(context, later, false),
+        };
+        numbers.map(item).collect()
+    }
+
+    fn apply(&mut self, _: &Settings, _: &Item, result: &Observation) {
+        self.runs += 1;
+        self.stale_reads += result.run.stale_reads;
+        self.opportunities = self.opportunities.max(result.run.stale_opportunities);
     }
 }
 
 impl StaleReads {
     /// Whether runs are left. Where the program fails without stale reads, most of these runs would too.
-    pub fn is_due(&self, context: &Context<'_>, facts: &Facts) -> bool {
+    pub fn is_due(&self, context: &Context<'_>) -> bool {
+        let Context { traits, found, .. } = context;
         let is_barren = self.opportunities == 0 && self.runs >= BARREN_RUNS.max(self.tso_runs.unwrap_or(0) + BATCH);
-        let may_wait = facts
+        let may_wait = traits
             .can_vary_wake_ups
-            .is_some_and(|has_atomics| has_atomics || context.wakes);
-        let is_wanted = (facts.can_read_stale || may_wait && self.runs < WAKE_UP_RUNS)
-            && !facts.has_failure
-            && !facts.has_harmful_race;
-        is_wanted && !is_barren && facts.stale_failure_on_x86.is_none() && self.runs < context.wanted()
+            .is_some_and(|has_atomics| has_atomics || context.first.wakes);
+        let is_wanted = (traits.can_read_stale || may_wait && self.runs < WAKE_UP_RUNS)
+            && !found.has_failure
+            && !found.has_harmful_race;
+        is_wanted && !is_barren && found.stale_failure_on_x86.is_none() && self.runs < wanted(context)
     }
 
-    /// The next batch, if any is due.
-    pub fn next(&mut self, context: &Context<'_>, facts: &Facts) -> Option<Vec<Item>> {
-        if !self.is_due(context, facts) {
-            return None;
-        }
-        let wanted = context.wanted();
-        let tso_runs = *self.tso_runs.get_or_insert(TSO_RUNS.min(wanted / 3));
-        let item = |number: u32| match number.checked_sub(tso_runs) {
-            None => self.item(context, facts, number, true),
-            Some(later) => self.item(context, facts, later, false),
-        };
-        Some((self.runs..wanted.min(self.runs + BATCH)).map(item).collect())
-    }
-
-    /// The next runs that look for a failure under `tso` after it was found under `c11`.
-    pub fn next_on_x86(&mut self, context: &Context<'_>, facts: &Facts) -> Option<Vec<Item>> {
-        if facts.stale_failure_on_x86 != Some(false) || self.runs == 0 {
-            return None;
-        }
-        let end = *self.failed_at.get_or_insert(self.runs) + context.wanted();
-        let numbers = self.runs..end.min(self.runs + BATCH);
-        (!numbers.is_empty()).then(|| numbers.map(|number| self.item(context, facts, number, true)).collect())
-    }
-
-    /// Takes in the result of a run.
-    pub fn apply(&mut self, result: &Observation) {
-        self.runs += 1;
-        self.spent += result.cost;
-        self.stale_reads += result.run.stale_reads;
-        self.opportunities = self.opportunities.max(result.run.stale_opportunities);
-    }
-
-    fn item(&self, context: &Context<'_>, facts: &Facts, number: u32, is_tso: bool) -> Item {
-        let settings = context.settings;
+    fn item(&self, context: &Context<'_>, number: u32, is_tso: bool) -> Item {
+        let (settings, steps) = (context.settings, context.first.steps());
         let seed = Rng::new(settings.seed ^ u64::from(number) << 32 ^ u64::from(is_tso) << 31).bits();
-        let max_switch = (1024 * MAX_SWITCHES / context.steps).clamp(1, 1024) as u32;
+        let max_switch = (1024 * MAX_SWITCHES / steps).clamp(1, 1024) as u32;
         let switch = SWITCHES[number as usize % SWITCHES.len()].min(max_switch);
         let is_c11 = !is_tso && settings.memory_model == MemoryModel::C11;
         let base = match number % BATCH {
@@ -135,7 +114,7 @@ impl StaleReads {
             4 if is_c11 && number < UNPREEMPTED_RUNS => Base::Newest,
             0 if number.is_multiple_of(2 * BATCH) => Base::Fifo,
             0 => Base::Newest,
-            2 | 4 | 6 if context.steps <= MAX_SWITCHES => Base::Pos { seed },
+            2 | 4 | 6 if steps <= MAX_SWITCHES => Base::Pos { seed },
             _ => Base::Random { seed, switch },
         };
         let chance = match CHANCES[number as usize % CHANCES.len()] {
@@ -155,9 +134,9 @@ impl StaleReads {
             false if test.is_some() && !is_c11 => Choices::Random { seed, chance: 1024 },
             false => Choices::Random { seed, chance },
         };
-        let is_due = !facts.can_read_stale || number % RUNS_PER_WAKE_UP_RUN == RUNS_PER_WAKE_UP_RUN - 1;
+        let is_due = !context.traits.can_read_stale || number % RUNS_PER_WAKE_UP_RUN == RUNS_PER_WAKE_UP_RUN - 1;
         Item::StaleReads {
-            varies_wake_ups: is_due && facts.can_vary_wake_ups.is_some(),
+            varies_wake_ups: is_due && context.traits.can_vary_wake_ups.is_some(),
             scope: context.scope,
             schedule: test.cloned().unwrap_or_else(|| Schedule::of(base)),
             weak: Weak {

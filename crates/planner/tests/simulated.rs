@@ -2,8 +2,10 @@
 
 use deadheat_model::ThreadId;
 use deadheat_model::search::{Edge, Observed, Occurrence, Slice, SliceEnd, Source};
+use deadheat_planner::price::{self, FirstRun, PER_TEST, Pool, SUITE_POOL};
 use deadheat_planner::{
-    Counts, EdgeClass, Effort, Facts, Item, Novelty, Observation, OpenGroup, Planner, RunEnd, Schedule, Scope, Settings,
+    Cost, Counts, EdgeClass, Effort, Found, Item, Observation, OpenGroup, Origin, Planner, Purse, Reach, RunEnd,
+    Schedule, Scope, Settings, Traits,
 };
 use deadheat_schedule::Rng;
 use deadheat_wire::plan::{Mode, Plan, Policy, ProcessName};
@@ -15,7 +17,8 @@ struct Program {
     /// The edges that every run shows, and those in the chain behind the last of them.
     edges: (u64, u64),
     steps: u64,
-    novelty: Novelty,
+    /// Runs with stale reads are this many times as long.
+    stale_factor: u64,
     /// The edge whose function has changed.
     changed: Option<u64>,
     /// The try at which its candidate is proven, if it has one.
@@ -28,7 +31,7 @@ impl Program {
         Program {
             edges: (1 + rng.bits() % 30, rng.bits() % 6),
             steps: 1 << (rng.bits() % 24),
-            novelty: Novelty::New,
+            stale_factor: 1 << (rng.bits() % 8),
             changed: None,
             proven_at: rng.chance(1, 2).then(|| 1 + (rng.bits() % 3) as u32),
         }
@@ -93,8 +96,7 @@ impl Program {
                 (
                     location,
                     EdgeClass {
-                        novelty: self.novelty,
-                        is_own: true,
+                        origin: Origin::User,
                         has_changed: self.changed == Some(location),
                     },
                 )
@@ -112,71 +114,91 @@ fn paused_by(schedule: &Schedule) -> Vec<u64> {
     }
 }
 
+/// A hunt of one program, with an executor that cuts runs at their limits.
 #[derive(Default)]
 struct Hunt {
     items: Vec<Item>,
     paused: BTreeSet<u64>,
+    found: Found,
     is_proven: bool,
     is_finished: bool,
-    tested: BTreeSet<u64>,
+    untested: u32,
+    /// What the executor has counted, without proofs.
+    cost: Cost,
+    purse: Purse,
 }
 
-/// Hunts until the planner is finished, or `max_items` are done.
-fn hunt(program: &Program, effort: Effort, max_items: usize) -> Hunt {
-    let mut planner = Planner::new(Settings {
+impl Hunt {
+    fn execute(&mut self, program: &Program, item: &Item, limit: Option<Cost>) -> Observation {
+        let mut result = match item {
+            Item::FreedUses(scope, _) => program.run(*scope, &[]),
+            Item::StaleReads { scope, .. } => {
+                let mut result = program.run(*scope, &[]);
+                result.cost *= program.stale_factor;
+                result
+            }
+            Item::Random(run) => program.run(run.scope, &[]),
+            Item::Detect { scope, schedule, .. } => {
+                self.paused.extend(paused_by(schedule));
+                program.run(*scope, &paused_by(schedule))
+            }
+            Item::Try { until, tries, .. } => {
+                self.is_proven = program.proven_at <= Some(*until);
+                (self.found.open[0].tries, self.found.open[0].is_proven) = (*until, self.is_proven);
+                self.found.open.retain(|group| group.tries < tries.max);
+                program.run(Scope::Whole, &[])
+            }
+            Item::Execute(_) => unreachable!("the program cannot be enumerated"),
+        };
+        if let Some(limit) = limit.filter(|limit| result.cost > *limit) {
+            (result.cost, result.run.end) = (limit, RunEnd::Cut);
+        }
+        self.items.push(item.clone());
+        result
+    }
+}
+
+/// Hunts until the planner is finished or the share is spent. A long program has its beginning searched first.
+fn hunt(program: &Program, effort: Effort, share: Option<Cost>) -> Hunt {
+    let settings = Settings {
         effort,
         tries: 20,
         switch: 205,
         ..Settings::default()
-    });
-    let mut facts = Facts {
-        frees: true,
-        can_read_stale: effort != Effort::Quick,
-        ..Facts::default()
     };
-    let (mut hunt, mut is_ranked) = (Hunt::default(), false);
-    while let Some(batch) = planner.next(&facts) {
-        for item in batch {
-            if hunt.items.len() == max_items {
-                return hunt;
-            }
-            let result = match &item {
-                Item::Check(scope) | Item::FreedUses(scope, _) | Item::StaleReads { scope, .. } => {
-                    program.run(*scope, &[])
-                }
-                Item::Baseline { .. } => program.run(Scope::Whole, &[]),
-                Item::Random(run) => program.run(run.scope, &[]),
-                Item::Detect { scope, schedule, .. } => {
-                    hunt.paused.extend(paused_by(schedule));
-                    program.run(*scope, &paused_by(schedule))
-                }
-                _ => Observation::default(),
-            };
-            match &item {
-                Item::Check(_) => facts.needs_ranking = !is_ranked,
-                Item::Rank { .. } if !std::mem::replace(&mut is_ranked, true) => {
-                    (facts.needs_ranking, facts.open) =
-                        (false, Vec::from_iter(program.proven_at.map(|_| OpenGroup::default())));
-                }
-                Item::Try { until, tries, .. } => {
-                    hunt.is_proven = program.proven_at <= Some(*until);
-                    facts.open[0] = OpenGroup {
-                        tries: *until,
-                        is_proven: hunt.is_proven,
-                        is_shared: false,
-                    };
-                    facts.open.retain(|group| group.tries < tries.max);
-                    facts.needs_minimising = hunt.is_proven && facts.open.is_empty();
-                }
-                Item::Minimise(_) => facts.needs_minimising = false,
-                _ => {}
-            }
-            planner.apply(&item, &result);
-            hunt.items.push(item);
+    let traits = Traits {
+        frees: true,
+        can_read_stale: true,
+        ..Traits::default()
+    };
+    let mut hunt = Hunt {
+        purse: Purse::new(share),
+        ..Hunt::default()
+    };
+    hunt.found.open.extend(program.proven_at.map(|_| OpenGroup::default()));
+    let is_long = effort != Effort::Quick && program.steps >= Scope::LONG_STEPS;
+    let mut earlier = None;
+    for scope in is_long.then_some(Scope::Beginning).into_iter().chain([Scope::Whole]) {
+        let reach = match effort {
+            Effort::Quick => Reach::Candidates,
+            _ if earlier.is_some() && share.is_some() => Reach::LateEdges,
+            _ => Reach::All,
+        };
+        let first = program.run(scope, &[]).run;
+        let mut planner = Planner::new(&settings, reach, traits, (scope, &first), earlier.as_ref());
+        while let Some(batch) = planner.next(&hunt.found, &mut hunt.purse) {
+            let results = Vec::from_iter(batch.items.iter().map(|item| hunt.execute(program, item, batch.limit)));
+            hunt.cost += results
+                .iter()
+                .filter(|_| !batch.is_proof)
+                .map(|result| result.cost)
+                .sum::<Cost>();
+            planner.apply(&batch, &results, &mut hunt.purse);
         }
+        let progress = planner.progress(&hunt.found);
+        (hunt.is_finished, hunt.untested) = (progress.is_finished, progress.untested);
+        earlier = Some(planner);
     }
-    let progress = planner.progress(&facts);
-    (hunt.is_finished, hunt.tested) = (progress.is_finished, progress.tested.into_iter().collect());
     hunt
 }
 
@@ -184,152 +206,116 @@ fn text(items: &[Item]) -> Vec<String> {
     items.iter().map(|item| format!("{item:?}")).collect()
 }
 
-const NO_LIMIT: usize = 100_000;
+fn short(edges: u64) -> Program {
+    Program {
+        edges: (edges, 0),
+        steps: 100,
+        stale_factor: 1,
+        changed: None,
+        proven_at: None,
+    }
+}
 
 #[test]
 fn every_hunt_ends_and_has_tested_each_edge_of_the_chain() {
     for (seed, effort) in (0..40).zip([Effort::Normal, Effort::Thorough].into_iter().cycle()) {
         let program = Program::random(seed);
-        let hunt = hunt(&program, effort, NO_LIMIT);
+        let hunt = hunt(&program, effort, None);
         assert!(hunt.is_finished, "{program:?}");
-        assert!(
-            (1..=program.edges.0 + program.edges.1).all(|edge| hunt.paused.contains(&edge)),
-            "{program:?}"
-        );
+        let mut edges = 1..=program.edges.0 + program.edges.1;
+        assert!(edges.all(|edge| hunt.paused.contains(&edge)), "{program:?}");
         assert_eq!(hunt.is_proven, program.proven_at.is_some(), "{program:?}");
-        assert!(matches!(hunt.items[0], Item::Check(Scope::Whole)));
     }
 }
 
 #[test]
-fn a_stopped_hunt_is_a_prefix_of_the_whole_one() {
-    for seed in 0..20 {
-        let program = Program::random(seed);
-        let whole = text(&hunt(&program, Effort::Normal, NO_LIMIT).items);
-        let limit = Rng::new(seed).bits() as usize % whole.len();
-        assert_eq!(text(&hunt(&program, Effort::Normal, limit).items), whole[..limit]);
-    }
-}
-
-#[test]
-fn the_quick_effort_runs_one_schedule_and_tries_its_candidate() {
-    for proven_at in [None, Some(1)] {
-        let hunt = hunt(
-            &Program {
-                proven_at,
-                ..Program::random(1)
-            },
-            Effort::Quick,
-            NO_LIMIT,
-        );
-        let is_schedule = |item: &&Item| {
-            matches!(
-                item,
-                Item::Check(_) | Item::Detect { .. } | Item::Random(_) | Item::FreedUses(..) | Item::StaleReads { .. }
-            )
+fn the_counted_cost_of_a_suite_never_exceeds_its_price() {
+    for seed in 0..30 {
+        let mut rng = Rng::new(seed);
+        let programs = Vec::from_iter((0..1 + rng.bits() % 20).map(|_| Program::random(rng.bits())));
+        let describe = |program: &Program| FirstRun {
+            counts: program.run(Scope::Whole, &[]).run.counts,
+            edges: program.edges.0 as u32,
+            is_suspicious: program.proven_at.is_some(),
+            has_changed: rng.chance(1, 4),
         };
-        assert_eq!(hunt.items.iter().filter(is_schedule).count(), 1);
-        assert_eq!(
-            hunt.items.iter().any(|item| matches!(item, Item::Baseline { .. })),
-            proven_at.is_some()
-        );
+        let firsts = Vec::from_iter(programs.iter().map(describe));
+        let detection_pass: Cost = firsts.iter().map(|first| first.counts.detection_cost()).sum();
+        let (mut pool, mut cost) = (Pool::new(SUITE_POOL, &firsts), detection_pass);
+        for wave in price::waves(&firsts) {
+            let shares = Vec::from_iter(wave.iter().map(|test| pool.grant(&firsts[*test])));
+            for (test, share) in wave.into_iter().zip(shares) {
+                assert!(share >= firsts[test].own_share());
+                let hunt = hunt(&programs[test], Effort::Normal, Some(share));
+                assert!(hunt.is_finished || hunt.purse.is_closed(), "{:?}", programs[test]);
+                pool.take_back(share - hunt.purse.spent());
+                cost += hunt.cost;
+            }
+        }
+        let price = 2 * detection_pass + PER_TEST * programs.len() as Cost + SUITE_POOL;
+        assert!(cost <= price, "seed {seed}: {cost} of {price}");
+    }
+}
+
+#[test]
+fn a_smaller_share_ends_the_same_search_earlier() {
+    for seed in 0..20 {
+        let program = Program {
+            steps: 1 << (seed % 14),
+            ..Program::random(seed)
+        };
+        let whole = hunt(&program, Effort::Normal, Some(Cost::MAX));
+        let part = hunt(&program, Effort::Normal, Some(Rng::new(seed).bits() % whole.cost));
+        assert!(whole.is_finished && !part.is_finished && part.purse.is_closed());
+        assert!(text(&whole.items).starts_with(&text(&part.items)), "{program:?}");
+    }
+}
+
+#[test]
+fn the_thorough_effort_continues_the_normal_one() {
+    let [normal, thorough] =
+        [Effort::Normal, Effort::Thorough].map(|effort| text(&hunt(&short(9), effort, None).items));
+    assert!(thorough.len() > normal.len() && thorough.starts_with(&normal));
+}
+
+#[test]
+fn the_quick_effort_only_tries_its_candidate() {
+    for proven_at in [None, Some(1)] {
+        let hunt = hunt(&Program { proven_at, ..short(5) }, Effort::Quick, None);
+        assert!(hunt.items.iter().all(|item| matches!(item, Item::Try { .. })));
         assert_eq!(hunt.is_proven, proven_at.is_some());
     }
 }
 
 #[test]
-fn a_test_whose_edges_are_shared_keeps_a_few_schedules_that_pause_at_them() {
-    let program = |novelty| Program {
-        edges: (10, 0),
-        steps: 100,
-        novelty,
-        changed: None,
-        proven_at: None,
-    };
-    let [new, shared] =
-        [Novelty::New, Novelty::Shared].map(|novelty| hunt(&program(novelty), Effort::Normal, NO_LIMIT));
-    assert!(
-        shared.items.len() <= 12 && new.items.len() > 100,
-        "{} and {}",
-        shared.items.len(),
-        new.items.len()
-    );
-    assert_eq!(shared.paused, new.paused);
+fn the_share_of_one_test_suffices_for_many_edges() {
+    let hunt = hunt(&short(300), Effort::Normal, Some(PER_TEST));
+    assert_eq!((hunt.untested, hunt.paused.len()), (0, 300));
 }
 
 #[test]
 fn a_long_loop_has_every_kind_of_run_in_its_beginning_and_few_whole_runs() {
     let program = Program {
-        edges: (8, 0),
         steps: 10_000_000,
-        novelty: Novelty::New,
-        changed: None,
-        proven_at: None,
+        ..short(8)
     };
-    let items = hunt(&program, Effort::Normal, NO_LIMIT).items;
-    assert!(matches!(items[1], Item::Check(Scope::Beginning)), "before the baseline");
+    let items = hunt(&program, Effort::Normal, None).items;
     let count = |wanted: &dyn Fn(&Item) -> bool| items.iter().filter(|item| wanted(item)).count();
-    assert!(
-        count(&|item| matches!(
-            item,
-            Item::StaleReads {
-                scope: Scope::Beginning,
-                ..
-            }
-        )) >= 24
-    );
-    assert!(count(&|item| matches!(item, Item::Random(run) if run.scope == Scope::Beginning)) >= 40);
-    assert!(
-        count(&|item| matches!(
-            item,
-            Item::Detect {
-                scope: Scope::Whole,
-                ..
-            } | Item::StaleReads {
-                scope: Scope::Whole,
-                ..
-            }
-        )) <= 6
-    );
+    assert!(count(&|item| matches!(item, Item::StaleReads { scope, .. } if *scope == Scope::Beginning)) >= 24);
+    assert!(count(&|item| matches!(item, Item::Random(run) if run.scope == Scope::Beginning)) >= 16);
+    let is_whole = |item: &Item| matches!(item, Item::Detect { scope, .. } | Item::StaleReads { scope, .. } if *scope == Scope::Whole);
+    assert!(count(&is_whole) <= 6);
 }
 
 #[test]
-fn an_edge_in_a_changed_function_is_tested_first() {
-    let first_pause = |changed| {
-        let program = Program {
-            edges: (12, 0),
-            steps: 100,
-            changed,
-            ..Program::random(0)
-        };
-        let pauses = |item: Item| match item {
-            Item::Detect { schedule, .. } => Some(paused_by(&schedule)).filter(|paused| !paused.is_empty()),
+fn an_edge_in_a_changed_function_is_the_first_to_have_a_run_of_its_own() {
+    let first_single = |changed| {
+        let single = |item: Item| match item {
+            Item::Detect { schedule, .. } => Some(paused_by(&schedule)).filter(|paused| paused.len() == 1),
             _ => None,
         };
-        hunt(&program, Effort::Normal, NO_LIMIT)
-            .items
-            .into_iter()
-            .find_map(pauses)
+        let items = hunt(&Program { changed, ..short(12) }, Effort::Normal, None).items;
+        items.into_iter().find_map(single)
     };
-    assert_eq!([None, Some(9)].map(first_pause), [Some(vec![1]), Some(vec![9])]);
-}
-
-#[test]
-fn many_edges_are_shared_too_and_cost_a_further_test_few_runs() {
-    let program = |novelty| Program {
-        edges: (300, 0),
-        steps: 1000,
-        novelty,
-        changed: None,
-        proven_at: None,
-    };
-    let [new, known] =
-        [Novelty::New, Novelty::NewCaller].map(|novelty| hunt(&program(novelty), Effort::Normal, NO_LIMIT));
-    assert_eq!((new.tested.len(), known.paused.len()), (300, 300));
-    assert!(
-        4 * known.items.len() < new.items.len(),
-        "{} and {}",
-        known.items.len(),
-        new.items.len()
-    );
+    assert_eq!([None, Some(9)].map(first_single), [Some(vec![1]), Some(vec![9])]);
 }

@@ -27,7 +27,7 @@ pub struct Search {
     pub stale_reads: u64,
     /// Schedules in a row, at the end of the hunt, that showed nothing new.
     pub quiet_schedules: u32,
-    /// Further edges, which other tests or inputs had tested.
+    /// Further edges, which other tests had tested. Only reports of earlier versions have any.
     pub edges_shared: u32,
     /// Further edges inside an async runtime or Rust's test harness, which a few runs tested together.
     pub edges_in_runtime: u32,
@@ -209,6 +209,15 @@ impl Remaining {
     /// Whether a part of the job failed, as opposed to running out of time.
     pub fn is_error(&self) -> bool {
         matches!(self, Remaining::Error | Remaining::MissingShards { .. })
+    }
+
+    /// Whether only a longer search is left, so that nothing is wrong with the runs that were made.
+    pub(crate) fn is_depth(&self) -> bool {
+        use Remaining::{NotQuiet, RandomSchedules, StaleReads, UntestedEdges, UntriedCandidates};
+        matches!(
+            self,
+            UntriedCandidates { .. } | UntestedEdges { .. } | NotQuiet { .. } | StaleReads | RandomSchedules
+        )
     }
 
     /// Adds a reason to a list that has each kind once.

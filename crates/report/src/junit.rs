@@ -132,6 +132,7 @@ fn of_test(test: &TestResult, bugs: &[Bug<'_>]) -> TestCase {
         TestStatus::Clean | TestStatus::SingleThreaded if test.remaining.is_empty() && !test.earlier_build => {
             TestCaseStatus::success()
         }
+        TestStatus::Checked if !test.earlier_build => TestCaseStatus::success(),
         TestStatus::FailedByItself | TestStatus::Findings => error(message.clone(), &test.output),
         TestStatus::Incomplete if test.remaining.contains(&Remaining::Error) => error(message.clone(), ""),
         _ => skipped(message.clone()),

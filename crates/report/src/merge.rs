@@ -21,6 +21,8 @@ impl Stats {
             suppressed,
             stopped,
             complete,
+            checked: _,
+            price,
             record,
             exhaustive: _,
             executions,
@@ -45,6 +47,14 @@ impl Stats {
             suppressions,
         } = later;
         self.first_failure = self.first_failure.or(first_failure.map(|run| self.runs + run));
+        self.price = self
+            .price
+            .into_iter()
+            .chain(price)
+            .reduce(|sum, more| crate::stats::Price {
+                seconds: sum.seconds + more.seconds,
+                spent_seconds: sum.spent_seconds + more.spent_seconds,
+            });
         self.runs += runs;
         self.seconds += seconds;
         self.schedules += schedules;

@@ -19,6 +19,8 @@ pub struct RunRecord {
     pub has_same_libraries: bool,
     /// Whatever judges the test's output would have accepted that of every passing run.
     pub has_checked_output: bool,
+    /// Its search has ended because its share of the price was spent.
+    pub has_had_share: bool,
 }
 
 impl RunRecord {
@@ -95,6 +97,7 @@ pub(crate) mod tests {
         has_all_threads: true,
         has_same_libraries: true,
         has_checked_output: true,
+        has_had_share: false,
     };
 
     #[test]
@@ -107,6 +110,7 @@ pub(crate) mod tests {
                 has_all_threads: has(2),
                 has_same_libraries: has(3),
                 has_checked_output: has(4),
+                has_had_share: false,
             };
             let mut stats = Stats::default();
             stats.conclude(record, Vec::new());

@@ -40,6 +40,12 @@ pub struct Stats {
     #[serde(default)]
     #[cfg_attr(feature = "schema", schemars(with = "bool"))]
     pub complete: Complete,
+    /// Whether a suite is not complete only because tests have had their share of its price.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub checked: bool,
+    /// The price of a suite, if any of its tests has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub price: Option<Price>,
     /// What the verdict of a single hunt rests on.
     #[serde(skip)]
     pub record: Option<RunRecord>,
@@ -107,6 +113,27 @@ pub struct Stats {
     /// The suppressions that the hunts applied.
     #[serde(skip)]
     pub suppressions: Suppressions,
+}
+
+/// What a suite may cost without its proofs, and what it has cost. Both are computed from what runs have counted, and are not measured.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct Price {
+    /// The price, in CPU seconds.
+    pub seconds: f64,
+    /// The part of it that was spent.
+    pub spent_seconds: f64,
+}
+
+impl Price {
+    /// For a line of text.
+    pub fn words(&self) -> String {
+        format!(
+            "{:.0} % of the price of {:.1} s spent",
+            100.0 * self.spent_seconds / self.seconds,
+            self.seconds
+        )
+    }
 }
 
 /// Locks or atomics to which a thread comes more than once, and others too: its visits may be meant to be one step.
@@ -181,7 +208,7 @@ impl Stats {
 
     /// Adds a reason why the job is incomplete.
     pub fn leave(&mut self, reason: Remaining) {
-        (self.complete, self.exhaustive) = (Complete::new(false), false);
+        (self.complete, self.exhaustive, self.checked) = (Complete::new(false), false, false);
         reason.add_to(&mut self.remaining);
     }
 

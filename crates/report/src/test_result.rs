@@ -49,7 +49,10 @@ pub struct TestResult {
     /// The candidate pairs that these showed.
     #[serde(default)]
     pub candidates: u32,
-    /// Why it is incomplete. Empty if nothing is left to do.
+    /// Whether its search has ended because its share of the price was spent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub share_spent: bool,
+    /// Why it is not complete. Empty if nothing is left to do.
     pub remaining: Vec<Remaining>,
     /// Why it failed, was skipped or could not be hunted.
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
@@ -82,7 +85,7 @@ pub struct TestResult {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Reused {
-    /// Its search was complete and nothing has changed, so it had only its first run.
+    /// Its search was complete or had its share, and nothing has changed, so it had only its first run.
     Result,
     /// Its search went on from where it had ended.
     Progress,
@@ -97,9 +100,12 @@ pub enum TestStatus {
     /// The hunt is complete and found nothing real.
     #[non_exhaustive]
     Clean,
+    /// It has had its detection run and its share of the price, and nothing was found. Its search is not complete.
+    #[non_exhaustive]
+    Checked,
     /// It has real findings.
     Findings,
-    /// Nothing real was found, but the hunt did not finish or could not start.
+    /// Nothing real was found, but it got less than its effort promises.
     #[default]
     Incomplete,
     /// It fails without any change to its schedule.
@@ -232,8 +238,9 @@ impl fmt::Display for Reason {
 }
 
 impl TestStatus {
-    const ALL: [TestStatus; 6] = [
+    const ALL: [TestStatus; 7] = [
         TestStatus::Clean,
+        TestStatus::Checked,
         TestStatus::Findings,
         TestStatus::Incomplete,
         TestStatus::FailedByItself,
@@ -245,6 +252,7 @@ impl TestStatus {
     pub fn words(self) -> &'static str {
         match self {
             TestStatus::Clean => "clean",
+            TestStatus::Checked => "checked",
             TestStatus::Findings => "findings",
             TestStatus::Incomplete => "incomplete",
             TestStatus::FailedByItself => "failed by itself",
@@ -253,9 +261,12 @@ impl TestStatus {
         }
     }
 
-    /// Whether the test was checked completely, and nothing was found.
+    /// Whether the test has had all that its effort promises, and nothing was found.
     pub fn has_passed(self) -> bool {
-        matches!(self, TestStatus::Clean | TestStatus::SingleThreaded)
+        matches!(
+            self,
+            TestStatus::Clean | TestStatus::Checked | TestStatus::SingleThreaded
+        )
     }
 
     /// Whether it passed and started no thread.
@@ -266,6 +277,7 @@ impl TestStatus {
     fn style(self) -> Style {
         match self {
             TestStatus::Clean => AnsiColor::Green.on_default().bold(),
+            TestStatus::Checked => AnsiColor::Green.on_default(),
             TestStatus::Findings | TestStatus::FailedByItself => AnsiColor::Red.on_default().bold(),
             TestStatus::Incomplete => AnsiColor::Yellow.on_default().bold(),
             TestStatus::SingleThreaded | TestStatus::Skipped => Style::new().dimmed(),
@@ -293,6 +305,8 @@ impl Stats {
                 self.leave(unfinished);
             }
         }
+        let is_checked = |test: &TestResult| !test.earlier_build && (test.is_complete() || test.is_checked());
+        self.checked = !self.complete.get() && tests.iter().all(is_checked);
     }
 }
 
@@ -302,9 +316,11 @@ impl TestResult {
     pub fn conclude(&mut self, record: RunRecord, mut remaining: Vec<Remaining>) {
         record.add_gaps(&mut remaining);
         let fails = |left: &Remaining| matches!(left, Remaining::FailingScenarios { .. });
+        self.share_spent = record.has_had_share && !remaining.is_empty();
         self.status = match &remaining[..] {
             [] if self.threaded => TestStatus::Clean,
             [] => TestStatus::SingleThreaded,
+            left if self.share_spent && left.iter().all(Remaining::is_depth) => TestStatus::Checked,
             left if left.iter().any(fails) => TestStatus::FailedByItself,
             _ => TestStatus::Incomplete,
         };
@@ -324,6 +340,12 @@ impl TestResult {
         has_verdict && self.remaining.is_empty() && self.reason != Some(Reason::VerdictNotStored)
     }
 
+    /// Whether only the price has kept it from being complete.
+    fn is_checked(&self) -> bool {
+        let has_verdict = matches!(self.status, TestStatus::Checked | TestStatus::Findings);
+        has_verdict && self.share_spent && self.remaining.iter().all(Remaining::is_depth)
+    }
+
     /// Replaces its findings. If it had some and none is left, the baseline has accepted them.
     pub fn set_findings(&mut self, ids: Vec<String>) {
         let fails = |left: &Remaining| matches!(left, Remaining::FailingTests { .. });
@@ -333,10 +355,11 @@ impl TestResult {
         } else if self.status == TestStatus::Findings {
             self.status = match &self.remaining[..] {
                 _ if self.is_complete() => TestStatus::Clean,
+                _ if self.is_checked() => TestStatus::Checked,
                 left if left.iter().any(fails) => TestStatus::FailedByItself,
                 _ => TestStatus::Incomplete,
             };
-            if self.status == TestStatus::Clean {
+            if self.status.has_passed() {
                 self.reason = Some(Reason::Accepted);
             }
         }
@@ -364,11 +387,21 @@ impl TestResult {
     pub fn explanation(&self) -> Option<String> {
         let mut left = self.remaining.clone();
         left.retain(|left| !((self.reason.is_some() || self.earlier_build) && repeats_the_reason(left)));
+        left.retain(|_| !self.is_checked());
+        let edges = self
+            .search
+            .as_ref()
+            .filter(|_| self.status == TestStatus::Checked)
+            .map(|search| {
+                let tested = search.edges_reversed + search.edges_forced;
+                format!("{tested} of {} tested", count(search.edges.into(), "edge"))
+            });
         let mut timing = self.timing.clone();
         timing.retain(|id| !self.findings.contains(id));
         let parts = [
             (!timing.is_empty()).then(|| format!("timing: {}", timing.join(", "))),
             self.reason.as_ref().map(Reason::to_string),
+            edges,
             self.executions
                 .filter(|_| self.findings.is_empty())
                 .and_then(|made| if self.exhaustive { Some(made.all()) } else { made.some() }),
@@ -395,15 +428,14 @@ impl TestResult {
             count(self.candidates.into(), "candidate"),
         );
         let edges = format!(
-            "{} between threads: {} reversed, {} forced by the program, and {} more tested by other tests",
+            "{} between threads: {} reversed, and {} forced by the program",
             count(search.edges.into(), "edge"),
             search.edges_reversed,
             search.edges_forced,
-            search.edges_shared
         );
         let lines = [
             Some(format!("race detection under {schedules}, which showed {candidates}")),
-            (search.edges + search.edges_shared > 0).then_some(edges),
+            (search.edges > 0).then_some(edges),
             (search.weak_runs > 0)
                 .then(|| format!("{} with stale reads allowed", count(search.weak_runs.into(), "run"))),
             self.executions

@@ -1,4 +1,4 @@
-//! The last line of a hunt's report: exhaustive, complete or incomplete, the coverage reached, what is left and how to go on.
+//! The last line of a hunt's report: exhaustive, complete, checked or incomplete, the coverage reached, what is left and how to go on.
 
 use crate::completeness::{Effort, Remaining};
 use crate::stats::Stats;
@@ -32,6 +32,14 @@ pub(crate) fn line_for_terminal(stats: &Stats, verbose: bool) -> Option<String> 
     }
     if stats.remaining.is_empty() {
         return None;
+    }
+    if stats.checked {
+        let price = stats.price.map(|price| format!("; {}", price.words()));
+        return Some(format!(
+            "checked: {}{}. To search further: --require-complete, or a --budget.{disabled}",
+            coverage(stats, verbose),
+            price.unwrap_or_default()
+        ));
     }
     let mut advice: Vec<&str> = Vec::new();
     for reason in &stats.remaining {

@@ -15,6 +15,7 @@ const PASSED: RunRecord = RunRecord {
     has_all_threads: true,
     has_same_libraries: true,
     has_checked_output: true,
+    has_had_share: false,
 };
 
 fn clean() -> TestResult {

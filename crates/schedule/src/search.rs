@@ -24,6 +24,8 @@ use pause::{Pauses, Wait};
 
 /// Time slices that are recorded.
 const MAX_SLICES: usize = 1 << 18;
+/// An imaginary object that each `fork` writes and each unlock reads.
+const FORKS: u64 = u64::MAX - 1;
 
 /// The operation that a thread has reached and not executed yet.
 #[derive(Clone, Copy, Debug)]
@@ -58,6 +60,10 @@ pub struct Search {
     running: ThreadId,
     observes: bool,
     accesses: bool,
+    has_fork_edges: bool,
+    has_only_call_edges: bool,
+    /// What the next operation does, if it is a `fork` or a call of the C library.
+    announced: Option<Touch>,
 }
 
 impl Search {
@@ -72,7 +78,37 @@ impl Search {
             running: first,
             observes: reversals.frames > 0,
             accesses: reversals.accesses,
+            has_fork_edges: false,
+            has_only_call_edges: false,
+            announced: None,
         }
+    }
+
+    /// Makes a `fork` conflict with every unlock. A test of such an edge forks while the other thread holds its lock.
+    pub fn with_fork_edges(self, has_fork_edges: bool) -> Search {
+        Search { has_fork_edges, ..self }
+    }
+
+    /// The running thread is about to reach a `fork`. Returns whether that can be part of an edge.
+    pub fn reaches_fork(&mut self) -> bool {
+        self.announced = self.has_fork_edges.then_some(Touch {
+            object: FORKS,
+            writes: true,
+        });
+        self.has_fork_edges
+    }
+
+    /// Leaves out all edges but those between calls of the C library.
+    pub fn with_only_call_edges(self, has_only_call_edges: bool) -> Search {
+        Search {
+            has_only_call_edges,
+            ..self
+        }
+    }
+
+    /// The running thread is about to reach a call that reads or writes this part of the C library's state.
+    pub fn reaches_call(&mut self, object: u64, writes: bool) {
+        self.announced = Some(Touch { object, writes });
     }
 
     /// Whether the run departs from its base policy, and so may have to wake sleeping threads.
@@ -207,7 +243,14 @@ impl Search {
         let Some(paused) = self.pauses.paused() else {
             return base(q);
         };
-        let others: Vec<Enabled> = q.enabled.iter().filter(|e| e.thread != paused).copied().collect();
+        self.progress(q.running);
+        if let Some(pending) = &mut self.threads[q.running.index()].pending
+            && self.pauses.hold(q.running, pending)
+        {
+            pending.pause = false;
+        }
+        let may_run = |e: &&Enabled| e.thread != paused && Some(e.thread) != self.pauses.held();
+        let others: Vec<Enabled> = q.enabled.iter().filter(may_run).copied().collect();
         let beside = Question { enabled: &others, ..*q };
         let at_operation = self.progress(q.running).pending.is_some();
         match self.pauses.wait(&beside, at_operation) {
@@ -217,6 +260,7 @@ impl Search {
                 if let Some(pending) = &mut self.progress(paused).pending {
                     pending.test = test;
                 }
+                self.pauses.go_on_with_held(q.step);
                 if q.entry(paused).is_some() { paused } else { base(q) }
             }
         }
@@ -235,7 +279,7 @@ impl Search {
         }
         self.running = to;
         // The runtime overrides the policy for a thread that starves.
-        if self.pauses.paused() == Some(to) {
+        if self.pauses.paused() == Some(to) || self.pauses.held() == Some(to) {
             self.pauses.cancel();
         }
         self.execute(to);
@@ -278,7 +322,11 @@ impl Search {
 
     #[inline(always)]
     fn reach(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
-        let Some(touch) = touch(next).filter(|_| self.observes) else {
+        let touch = match self.has_fork_edges || self.has_only_call_edges {
+            true => self.special_touch(next),
+            false => touch(next),
+        };
+        let Some(touch) = touch.filter(|_| self.observes) else {
             return;
         };
         let Some(location) = location() else { return };
@@ -289,6 +337,18 @@ impl Search {
             pause,
             test: Test::None,
         });
+    }
+
+    #[inline(never)]
+    fn special_touch(&mut self, next: &Operation) -> Option<Touch> {
+        self.announced.take().or(match next {
+            _ if self.has_only_call_edges => None,
+            Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, _) => Some(Touch {
+                object: FORKS,
+                writes: false,
+            }),
+            _ => touch(next),
+        })
     }
 
     /// The thread executes the operation that it has reached.

@@ -34,6 +34,10 @@ pub struct Third {
     pub min_wait_ns: u64,
     /// A process records the hashes of the files that it has written.
     pub hashes_written_files: bool,
+    /// A process with threads ends soon after its [cost](deadheat_model::cost) has reached this; 0 if it does not.
+    pub max_cost: u64,
+    /// A `fork` has edges with the unlocks of other threads.
+    pub has_fork_edges: bool,
 }
 
 /// The settings that plans gained after layout 24. They are released, so further ones belong in [`Third`].

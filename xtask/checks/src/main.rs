@@ -3,6 +3,8 @@
 
 mod cases;
 #[cfg(test)]
+mod claims;
+#[cfg(test)]
 mod cycles;
 #[cfg(test)]
 mod edges;

@@ -250,7 +250,7 @@ pub(super) fn repeat(
     is_same: impl Fn(&Run) -> bool,
 ) -> Result<Replayed, BundleError> {
     let mut attempt = |plan| -> Result<Replayed, BundleError> {
-        let run = stage()?.repeat(plan)?;
+        let run = stage()?.executor().repeat(plan)?;
         let is_same = is_same(&run);
         Ok(Replayed { run, is_same })
     };

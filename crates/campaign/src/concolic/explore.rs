@@ -182,17 +182,11 @@ pub fn explore<'a>(
 ) -> Result<Explorer<'a>, HuntError> {
     program.check()?;
     let stage_options = StageOptions {
-        isolate: options.isolate,
-        setup: options.setup.clone(),
-        client: options.client.clone(),
         oracle: Oracle::default(),
-        follow: options.follow,
-        limit: options.limit.unwrap_or(LIMIT),
-        deadline: budget.deadline(),
-        interrupted: options.interrupted.clone(),
-        host: None,
+        ..options.stage(LIMIT)
     };
     let plain = Stage::new(program.clone(), stage_options)?;
+    plain.set_deadline(budget.deadline());
     let flavour = Program {
         file: how.flavour.clone(),
         ..program.clone()

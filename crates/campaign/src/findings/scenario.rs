@@ -145,7 +145,7 @@ fn broken_order(history: &History, serial: &[History]) -> Vec<(usize, usize)> {
 pub fn of(stage: &Stage, run: &Run, executed: &Executed, finding: &Finding) -> Scenario {
     let (test, violation) = (&executed.test.description, violation(run));
     let serial = violation
-        .and_then(|_| stage.serial_runs(&executed.test, &executed.scenario).ok()?)
+        .and_then(|_| stage.executor().serial_runs(&executed.test, &executed.scenario).ok()?)
         .unwrap_or_default();
     let (blamed, exemptions) = violation
         .map(|violation| blame(stage, executed, violation))

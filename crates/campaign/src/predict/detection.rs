@@ -5,7 +5,7 @@
 //! object that is handed from thread to thread under a lock. The reads-from pass leaves those out. It is the cheaper
 //! one for programs with such hand-offs, because it rarely needs its second run.
 
-use deadheat_confirm::{Outcome, Records, Run, RunError, Stage};
+use deadheat_confirm::{Executor, Outcome, Records, Run, RunError};
 use deadheat_model::search::{Prefix, Reversals};
 pub use deadheat_planner::Passes;
 use deadheat_wire::plan::{Base, Mode, Plan, Policy, Scheduling, Search};
@@ -79,12 +79,12 @@ fn granules_mode(follows_reads: bool) -> Mode {
 
 impl Detection {
     /// Makes the first run alone.
-    pub fn first_run(stage: &Stage, plan: Plan, follows_reads: bool) -> Result<Detection, RunError> {
+    pub fn first_run(executor: Executor<'_>, plan: Plan, follows_reads: bool) -> Result<Detection, RunError> {
         let plan = Plan {
             mode: granules_mode(follows_reads),
             ..plan
         };
-        let first = stage.run(&plan)?;
+        let first = executor.run(&plan)?;
         Ok(Detection {
             schedule: recorded_schedule(&plan, &first.records),
             plan,
@@ -96,8 +96,8 @@ impl Detection {
 
     /// Makes the runs. A pass with only `examined` suspicions has no second run. Nor has a first run that was stopped:
     /// see [`Detection::list_until_stopped`].
-    pub fn run(stage: &Stage, plan: Plan, passes: Passes, examined: &Examined) -> Result<Detection, RunError> {
-        Detection::first_run(stage, plan, passes == Passes::ReadsFrom)?.finish(stage, passes, examined)
+    pub fn run(executor: Executor<'_>, plan: Plan, passes: Passes, examined: &Examined) -> Result<Detection, RunError> {
+        Detection::first_run(executor, plan, passes == Passes::ReadsFrom)?.finish(executor, passes, examined)
     }
 
     /// Whether the first run flagged memory, so that a second run must find the statements.
@@ -107,19 +107,19 @@ impl Detection {
     }
 
     /// Makes the runs that follow the first.
-    pub fn finish(self, stage: &Stage, passes: Passes, examined: &Examined) -> Result<Detection, RunError> {
+    pub fn finish(self, executor: Executor<'_>, passes: Passes, examined: &Examined) -> Result<Detection, RunError> {
         let mut detection = self;
         if detection.was_stopped() {
             return Ok(detection);
         }
-        let listing = detection.list(stage, &detection.first, passes, examined)?;
+        let listing = detection.list(executor, &detection.first, passes, examined)?;
         let has_ordered =
             |Listing { run, .. }: &Listing| run.records.sampled || run.records.pairs.iter().any(|pair| !pair.precise);
         let needs_ranking = passes == Passes::Ranked && listing.as_ref().is_some_and(has_ordered);
         detection.listings.extend(listing);
         if needs_ranking {
-            let ranking = detection.repeat(stage, granules_mode(true))?;
-            let listing = detection.list(stage, &ranking, Passes::ReadsFrom, examined)?;
+            let ranking = detection.repeat(executor, granules_mode(true))?;
+            let listing = detection.list(executor, &ranking, Passes::ReadsFrom, examined)?;
             detection.listings.extend(listing);
             detection.ranking = Some(ranking);
         }
@@ -132,15 +132,15 @@ impl Detection {
     }
 
     /// Makes the second run for the granules that a stopped first run had flagged. Returns whether there are any.
-    pub fn list_until_stopped(&mut self, stage: &Stage) -> Result<bool, RunError> {
-        if !stage.stopped() {
+    pub fn list_until_stopped(&mut self, executor: Executor<'_>) -> Result<bool, RunError> {
+        if !executor.stopped() {
             let follows_reads = matches!(self.plan.mode, Mode::ReadsFromGranules { .. });
             let passes = if follows_reads {
                 Passes::ReadsFrom
             } else {
                 Passes::Hybrid
             };
-            let listing = self.list(stage, &self.first, passes, &Examined::default())?;
+            let listing = self.list(executor, &self.first, passes, &Examined::default())?;
             self.listings.extend(listing);
         }
         Ok(self.has_flags())
@@ -166,21 +166,21 @@ impl Detection {
         }
     }
 
-    fn repeat(&self, stage: &Stage, mode: Mode) -> Result<Run, RunError> {
+    fn repeat(&self, executor: Executor<'_>, mode: Mode) -> Result<Run, RunError> {
         let plan = self.plan_in(mode);
-        let run = stage.run(&plan)?;
+        let run = executor.run(&plan)?;
         // Another schedule may put the heap's blocks elsewhere. The first run's own policy is the second way to repeat it.
         let same = run.records.schedule_hash() == self.first.records.schedule_hash();
-        if same || plan.policy == self.plan.policy || stage.has_client() || Outcome::of(&run).inconclusive() {
+        if same || plan.policy == self.plan.policy || executor.has_client() || Outcome::of(&run).inconclusive() {
             return Ok(run);
         }
         let policy = self.plan.policy.clone();
-        stage.run(&Plan { policy, ..plan })
+        executor.run(&Plan { policy, ..plan })
     }
 
     fn list(
         &self,
-        stage: &Stage,
+        executor: Executor<'_>,
         flagging: &Run,
         passes: Passes,
         examined: &Examined,
@@ -200,7 +200,7 @@ impl Detection {
             Passes::ReadsFrom => Mode::ReadsFromStatements { granules, lock_words },
         };
         let follows_reads = passes == Passes::ReadsFrom;
-        let mut run = self.repeat(stage, mode)?;
+        let mut run = self.repeat(executor, mode)?;
         if python_layout(&run)
             .zip(python_layout(flagging))
             .is_some_and(|(second, first)| second != first)

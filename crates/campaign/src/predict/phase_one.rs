@@ -8,7 +8,7 @@ use crate::predict::waiting_cycle::{Seen, WaitingCycles};
 use crate::program::site_index::SiteIndex;
 use deadheat_confirm::ends::stalled::{Example, is_stalled_failure};
 use deadheat_confirm::outcome::Outcome;
-use deadheat_confirm::{BadEnd, Run, RunError, Stage};
+use deadheat_confirm::{BadEnd, Executor, Run, RunError};
 use deadheat_model::SiteId;
 use deadheat_report::notice::Limit;
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
@@ -108,7 +108,7 @@ impl PhaseOne {
     }
 
     /// Detects under `fifo`. With a seed, also under two schedules that spread a pool's jobs over its workers.
-    pub fn look(&mut self, stage: &Stage, hang_yields: u64, seed: Option<u64>) -> Result<(), RunError> {
+    pub fn look(&mut self, executor: Executor<'_>, hang_yields: u64, seed: Option<u64>) -> Result<(), RunError> {
         let bounds = Plan {
             hang_yields,
             ..detection::plan(Policy::Fifo)
@@ -116,11 +116,18 @@ impl PhaseOne {
         let plan = self.plan(&bounds);
         let random = |seed| Policy::Random { seed, switch: FREQUENT_SWITCH };
         let others = seed.map(|seed| [(Policy::Fifo, SHORT_SLICE), (random(seed), plan.quantum)]);
-        for (policy, quantum) in [(Policy::Fifo, plan.quantum)].into_iter().chain(others.into_iter().flatten()) {
-            let plan = Plan { policy, quantum, ..plan.clone() };
-            let detection = Detection::run(stage, plan, Passes::Hybrid, &Examined::default())?;
+        for (policy, quantum) in [(Policy::Fifo, plan.quantum)]
+            .into_iter()
+            .chain(others.into_iter().flatten())
+        {
+            let plan = Plan {
+                policy,
+                quantum,
+                ..plan.clone()
+            };
+            let detection = Detection::run(executor, plan, Passes::Hybrid, &Examined::default())?;
             let has_exited = matches!(Outcome::of(&detection.first), Outcome::Exit(_));
-            self.take_in(stage, detection, self.schedules == 0)?;
+            self.take_in(executor, detection, self.schedules == 0)?;
             if !has_exited {
                 break;
             }
@@ -129,7 +136,7 @@ impl PhaseOne {
     }
 
     /// Adds the results of one schedule, which is the default one if `first`. Returns the number of new candidates, cycles and failures.
-    pub fn take_in(&mut self, stage: &Stage, detection: Detection, first: bool) -> Result<usize, RunError> {
+    pub fn take_in(&mut self, executor: Executor<'_>, detection: Detection, first: bool) -> Result<usize, RunError> {
         self.schedules += 1;
         let mut stopped = 0;
         for run in detection.runs() {
@@ -139,11 +146,11 @@ impl PhaseOne {
         }
         self.inconclusive += stopped;
         let outcome = Outcome::of(&detection.first);
-        if stopped == 0 && !stage.has_client() && detection.runs().any(|run| !Outcome::of(run).alike(&outcome)) {
+        if stopped == 0 && !executor.has_client() && detection.runs().any(|run| !Outcome::of(run).alike(&outcome)) {
             self.limits.say(Limit::DetectionNotRepeated);
         }
         self.sampled |= detection.runs().any(|run| run.records.sampled);
-        let mut added = self.waits(stage, &detection)?;
+        let mut added = self.waits(executor, &detection)?;
         for listing in &detection.listings {
             added += self
                 .candidates
@@ -155,7 +162,7 @@ impl PhaseOne {
 
     /// Adds the cycles of waiting of a run. The code of detecting bodies lies elsewhere than that of a directed run, so
     /// the cycles are taken from a run in plain bodies under the same schedule; says how many are new.
-    fn waits(&mut self, stage: &Stage, detection: &Detection) -> Result<usize, RunError> {
+    fn waits(&mut self, executor: Executor<'_>, detection: &Detection) -> Result<usize, RunError> {
         if !self.seen.add(&detection.first.records) {
             return Ok(0);
         }
@@ -165,7 +172,7 @@ impl PhaseOne {
             lock_order: true,
             ..Targets::default()
         };
-        let run = stage.run(&detection.plan_in(Mode::Confirm(watched)))?;
+        let run = executor.run(&detection.plan_in(Mode::Confirm(watched)))?;
         self.limits.add(&run);
         self.know(&run);
         Ok(self.cycles.add(&run.records))

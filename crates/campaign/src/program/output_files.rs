@@ -117,7 +117,7 @@ fn observe(files: &[PathBuf], program: &Program, options: StageOptions) -> io::R
     };
     let stage = Stage::new(program.clone(), options).map_err(io::Error::other)?;
     std::thread::scope(|scope| {
-        let run = std::thread::Builder::new().spawn_scoped(scope, || stage.run_natively())?;
+        let run = std::thread::Builder::new().spawn_scoped(scope, || stage.executor().run_natively())?;
         while !is_readable(&ready) {
             if run.is_finished() {
                 return Ok(Vec::new());

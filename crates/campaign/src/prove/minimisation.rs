@@ -2,7 +2,6 @@
 //!
 //! What is not minimised keeps its execution as it was found.
 
-use crate::prove::workers::Workers;
 use deadheat_confirm::candidate::{BadRun, Settled, Shown};
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::minimise::{self, Minimiser, Showing, Story};
@@ -80,10 +79,15 @@ pub fn tasks<'a>(
 }
 
 /// Minimises each in at most `most_runs` runs. Returns whether the failures among them were finished.
-pub fn minimise(minimiser: Minimiser<'_>, tasks: &mut [Task<'_>], most_runs: u32, workers: Workers<'_>) -> Result<bool, RunError> {
+pub fn minimise(
+    minimiser: Minimiser<'_>,
+    tasks: &mut [Task<'_>],
+    most_runs: u32,
+    jobs: usize,
+) -> Result<bool, RunError> {
     let has_failure = tasks.iter().any(|task| task.harms);
     let wanted = tasks.iter_mut().filter(|task| task.harms || most_runs >= MIN_RUNS);
-    let results = workers.map(wanted.collect(), |task| {
+    let results = minimiser.executor.map(jobs, wanted.collect(), &|| false, |task| {
         let minimiser = Minimiser {
             runs: RUNS[usize::from(!task.harms)].min(most_runs.div_ceil(EXTENSIONS)),
             ..minimiser

@@ -5,8 +5,8 @@
 
 use super::journal::Journal;
 use crate::program::footprint::Footprint;
-use deadheat_planner::EdgeCode;
-use deadheat_report::completeness::Search;
+use deadheat_planner::Effort;
+use deadheat_report::completeness::{Remaining, Search};
 use deadheat_report::unproven::DisabledSearch;
 use flate2::Compression;
 use flate2::read::GzDecoder;
@@ -30,25 +30,18 @@ pub struct Entry {
     pub footprint: Footprint,
     /// The schedule hash of the first run.
     pub first_run: Option<u64>,
-    /// The result, if the search was complete and found nothing.
+    /// The hashes of the functions at its edges.
+    pub functions: Vec<u64>,
+    /// The result, if a later run may reuse it.
     pub clean: Option<Clean>,
     /// A hash of the executable. The journal has addresses in it.
     pub build: u64,
-    /// Otherwise, how far the search came.
+    /// How far the search came.
     #[serde(skip)]
     pub journal: Option<Journal>,
 }
 
-impl Entry {
-    /// The edges that the search has tested or seen.
-    pub fn edges(&self) -> impl Iterator<Item = &EdgeCode> {
-        let seen = self.journal.iter().flat_map(|journal| journal.edges.values());
-        let tested = self.clean.iter().flat_map(|clean| &clean.tested);
-        tested.chain(seen.map(|(code, _)| code))
-    }
-}
-
-/// A complete search without findings.
+/// A search without findings that was complete, or has had its share of a price.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Clean {
     /// Its figures.
@@ -57,8 +50,10 @@ pub struct Clean {
     pub executions: Option<deadheat_report::executions::Executions>,
     /// The kinds of search that had to stay off.
     pub disabled: Vec<DisabledSearch>,
-    /// The edges that it tested.
-    pub tested: Vec<EdgeCode>,
+    /// Its effort.
+    pub effort: Effort,
+    /// What it has left; nothing if it was complete.
+    pub remaining: Vec<Remaining>,
 }
 
 /// See the module.

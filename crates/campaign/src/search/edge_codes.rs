@@ -1,4 +1,4 @@
-//! Names edges by their source code, so that tests and executables can share them.
+//! Finds out whose code an edge is in, and which functions are on its stack.
 
 use crate::findings::describe::Names;
 use crate::program::context::Context;
@@ -33,17 +33,6 @@ const RUST_SCAFFOLDING: [&str; 6] = [
     "/src/thread/spawnhook.rs",
     "/src/thread/current.rs",
     "/thread_local/key/racy.rs",
-];
-/// The frames outside system code that are near an operation: enough for a lock's wrapper, its guard and their user.
-const NEAR_FRAMES: usize = 3;
-/// Parts of the names that test frameworks give to test functions.
-const TEST_FUNCTIONS: [&str; 6] = [
-    "TestBody",
-    "CATCH2_INTERNAL_TEST",
-    "C_A_T_C_H_T_E_S_T",
-    "DOCTEST_ANON",
-    "::tests::",
-    "::test::",
 ];
 /// Parts of the paths of test frameworks' own files.
 const FRAMEWORK_FILES: [&str; 6] = [
@@ -101,7 +90,7 @@ impl<'a> EdgeCodes<'a> {
             for (location, stack) in &of.record {
                 let new = || EdgeCode {
                     functions: self.functions(records, of.process, stack),
-                    ..code(&names.of(&context).stack(stack, false), *location)
+                    origin: origin(&names.of(&context).stack(stack, false)),
                 };
                 codes.push((*location, *known.entry((files, *location)).or_insert_with(new)));
             }
@@ -110,46 +99,13 @@ impl<'a> EdgeCodes<'a> {
     }
 }
 
-/// The code of a stack, innermost frame first.
-fn code(frames: &[Frame], location: u64) -> EdgeCode {
-    let hash = |frames: &[Frame], has_names: bool| {
-        let mut hash = Fnv::default();
-        for frame in frames {
-            hash.text(if has_names || frame.line == 0 {
-                &frame.function
-            } else {
-                ""
-            })
-            .text(&frame.file)
-            .bytes(&frame.line.to_le_bytes())
-            .bytes(&frame.column.to_le_bytes());
-        }
-        // Without line numbers, only the address tells two operations of a function apart.
-        if frames.iter().all(|frame| frame.line == 0) {
-            hash.bytes(&location.to_le_bytes());
-        }
-        hash.number()
-    };
-    let origin = match () {
+/// The origin of a stack, innermost frame first.
+fn origin(frames: &[Frame]) -> Origin {
+    match () {
         () if is_scaffolding(frames) => Origin::Runtime,
         () if frames.iter().any(|frame| frame.of_user() && !is_framework(frame)) => Origin::User,
         () if frames.iter().any(is_runtime) => Origin::Runtime,
-        () if frames.iter().all(|frame| frame.line > 0 && is_system(frame)) => Origin::System,
         () => Origin::Library,
-    };
-    // A test that synchronises by itself is the code under test.
-    let inner = frames.iter().position(is_test).map_or(frames.len(), |test| {
-        test + usize::from(frames[..test].iter().all(is_system))
-    });
-    let mut own_frames = (0..inner).filter(|index| !is_system(&frames[*index]));
-    let near = own_frames.nth(NEAR_FRAMES).unwrap_or(inner);
-    EdgeCode {
-        stack: hash(frames, true),
-        near: hash(&frames[..near], false),
-        // The instances of a template have different names.
-        inner: hash(&frames[..inner], false),
-        functions: 0,
-        origin,
     }
 }
 
@@ -184,36 +140,11 @@ fn is_runtime(frame: &Frame) -> bool {
     path.iter().filter_map(|part| part.to_str()).any(is_crate) && !path.to_string_lossy().contains(RUNTIME_LIBRARY)
 }
 
-/// Whether the frame is in a test, by the name of its function, its file or that file's directory.
-fn is_test(frame: &Frame) -> bool {
-    let path = frame.path();
-    let names = path.iter().rev().take(2).filter_map(|part| part.to_str());
-    let mut words = names.flat_map(|name| name.split(|c: char| !c.is_ascii_alphabetic()));
-    let is_test_file =
-        words.any(|word| ["test", "tests", "testing", "unittest"].contains(&&*word.to_ascii_lowercase()));
-    let function = without_template_arguments(&frame.function);
-    !is_system(frame) && (is_test_file || TEST_FUNCTIONS.iter().any(|part| function.contains(part)))
-}
-
-/// A library's template can have a test's lambda among its arguments.
-fn without_template_arguments(name: &str) -> String {
-    let mut depth = 0_usize;
-    let is_outside = |c: &char| {
-        depth = match c {
-            '<' => depth + 1,
-            '>' => depth.saturating_sub(1),
-            _ => depth,
-        };
-        depth == 0
-    };
-    name.chars().filter(is_outside).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn of(frames: &[(&str, &str)]) -> EdgeCode {
+    fn of(frames: &[(&str, &str)]) -> Origin {
         let frame = |(function, file): &(&str, &str)| Frame {
             function: (*function).into(),
             file: (*file).into(),
@@ -224,47 +155,16 @@ mod tests {
             module: String::new(),
             directory: String::new(),
         };
-        code(&frames.iter().map(frame).collect::<Vec<_>>(), 1)
+        origin(&frames.iter().map(frame).collect::<Vec<_>>())
     }
 
     const LOCK: (&str, &str) = ("std::mutex::lock", "/usr/include/c++/12/mutex");
 
     #[test]
-    fn two_tests_share_the_inner_code_of_a_library_but_not_their_own_locks() {
-        let tests = [("A::TestBody", "/p/queue.cc"), ("b", "/p/test/queue.cc")];
-        let through_library = tests.map(|test| of(&[LOCK, ("push", "/p/src/queue.h"), test]));
-        assert_eq!(through_library[0].inner, through_library[1].inner);
-        assert_ne!(through_library[0].stack, through_library[1].stack);
-        assert_ne!(of(&[LOCK, tests[0]]).inner, of(&[LOCK, tests[1]]).inner);
-    }
-
-    #[test]
-    fn two_paths_to_a_function_are_near_but_two_users_of_a_lock_wrapper_are_not() {
-        let through = |user: &str, entry: &str| {
-            let wrapper = [LOCK, ("lock", "/p/mutex.h"), ("Guard", "/p/guard.h")];
-            of(&[&wrapper[..], &[("f", user), ("g", entry), ("A::TestBody", "/p/all.cc")]].concat())
-        };
-        let first = through("/p/pool.c", "/p/a.c");
-        let [other_path, other_user] = [through("/p/pool.c", "/p/b.c"), through("/p/queue.c", "/p/a.c")];
-        assert!(first.near == other_path.near && first.inner != other_path.inner);
-        assert_ne!(first.near, other_user.near);
-    }
-
-    #[test]
-    fn the_instances_of_a_template_share_their_inner_code() {
-        let through = |test: &str, caller: &str| {
-            let (run, schedule) = (format!("run<{test}::$_0>"), format!("schedule<{test}::$_0>"));
-            of(&[LOCK, (&run, "/p/pool.h"), (&schedule, caller), (test, "/p/all.cc")]).inner
-        };
-        assert_eq!(through("A::TestBody", "/p/a.h"), through("B::TestBody", "/p/a.h"));
-        assert_ne!(through("A::TestBody", "/p/a.h"), through("A::TestBody", "/p/b.h"));
-    }
-
-    #[test]
     fn what_only_starts_and_ends_a_test_is_sampled_like_a_runtime() {
         let rust = |file: &str| format!("/rustc/0123/library/{file}");
         let tokio = |file: &str| format!("/h/.cargo/registry/src/index/tokio-1.40.0/src/{file}");
-        let origin = |files: &[&str]| of(&Vec::from_iter(files.iter().map(|file| ("f", *file)))).origin;
+        let origin = |files: &[&str]| of(&Vec::from_iter(files.iter().map(|file| ("f", *file))));
         let (send, harness, own) = (rust("std/src/sync/mpsc.rs"), rust("test/src/lib.rs"), "/p/src/lib.rs");
         assert_eq!(origin(&[&send, &harness, own]), Origin::Runtime);
         assert_eq!(origin(&[&send, own, &harness]), Origin::User);
@@ -275,10 +175,10 @@ mod tests {
 
     #[test]
     fn only_the_scheduler_of_an_async_runtime_counts_as_runtime() {
-        let origin = |file: &str| of(&[("f", &format!("/h/.cargo/registry/src/index/{file}"))]).origin;
+        let origin = |file: &str| of(&[("f", &format!("/h/.cargo/registry/src/index/{file}"))]);
         assert_eq!(origin("tokio-1.40.0/src/runtime/park.rs"), Origin::Runtime);
         assert_eq!(origin("tokio-1.40.0/src/sync/mutex.rs"), Origin::Library);
         assert_eq!(origin("tokio-util-0.7.1/src/lib.rs"), Origin::Library);
-        assert_eq!(of(&[LOCK]).origin, Origin::System);
+        assert_eq!(of(&[LOCK]), Origin::Library);
     }
 }

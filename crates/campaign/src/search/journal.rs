@@ -3,9 +3,9 @@
 //! The planner is deterministic, so it hands out the same schedules again. The result of one that changed nothing but the planner's
 //! state is taken from the journal. One that showed a candidate or a failure runs again, so every finding is proven in this hunt.
 
-use deadheat_planner::{EdgeClass, EdgeCode, Observation};
+use deadheat_planner::{Cost, EdgeClass, EdgeCode, Observation};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, HashSet};
 
 /// The most bytes of results that a journal keeps. A longer search continues from there.
 const MAX_BYTES: usize = 32 << 20;
@@ -19,80 +19,58 @@ pub struct Uneventful {
     pub suspicions: Vec<u64>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-struct Entry {
-    /// A hash of the schedule's plan.
-    plan: u64,
-    /// An encoded [`Uneventful`]; empty if the schedule must run again.
-    result: Vec<u8>,
-}
-
 /// See the module.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Journal {
     /// The edges by location, with the class that each had when it was first seen.
     pub edges: BTreeMap<u64, (EdgeCode, EdgeClass)>,
-    /// The exhaustive search, which is stored as it stands and not replayed.
-    pub explorer: Option<deadheat_dpor::Explorer>,
-    /// The entries of an earlier hunt that this one has not reached.
-    ahead: VecDeque<Entry>,
-    #[serde(skip)]
-    passed: Vec<Entry>,
-    #[serde(skip)]
+    /// The exhaustive search, which is stored as it stands and not replayed, and its cost so far.
+    pub explorer: Option<(deadheat_dpor::Explorer, Cost)>,
+    /// The hashes of the plans that must run again, in their order.
+    eventful: Vec<u64>,
+    /// For each other plan, how many of those came before it, and its encoded [`Uneventful`].
+    results: BTreeMap<u64, (usize, Vec<u8>)>,
     bytes: usize,
+    /// The plans that this hunt has asked for, and how many of the first eventful ones are among them.
     #[serde(skip)]
-    is_closed: bool,
+    asked: (HashSet<u64>, usize),
+    /// The results of earlier hunts that this one has used.
+    #[serde(skip)]
+    pub recalled: u32,
 }
 
 impl Journal {
-    /// The results of these plans, which follow each other. A plan that differs ends what the journal knows.
-    pub fn recall(&mut self, plans: &[u64]) -> Vec<Option<Uneventful>> {
-        let same = self
-            .ahead
-            .iter()
-            .zip(plans)
-            .take_while(|(entry, plan)| entry.plan == **plan)
-            .count();
-        if same < plans.len() {
-            self.ahead.truncate(same);
+    /// The result of a plan. It holds only after the runs that came before it and showed something, since it may show the same.
+    pub fn recall(&mut self, plan: u64) -> Option<Uneventful> {
+        let (asked, repeated) = &mut self.asked;
+        let is_new = asked.insert(plan);
+        while self.eventful.get(*repeated).is_some_and(|next| asked.contains(next)) {
+            *repeated += 1;
         }
-        (0..plans.len())
-            .map(|at| postcard::from_bytes(&self.ahead.get(at)?.result).ok())
-            .collect()
+        let (_, bytes) = self.results.get(&plan).filter(|(earlier, _)| earlier <= repeated)?;
+        self.recalled += u32::from(is_new);
+        postcard::from_bytes(bytes).ok()
     }
 
-    /// Appends the next schedule, with its result unless it must run again.
+    /// Adds a schedule, with its result unless it must run again.
     pub fn record(&mut self, plan: u64, result: Option<&Uneventful>) {
-        if self.is_closed {
+        if self.bytes > MAX_BYTES || result.is_some() && self.results.contains_key(&plan) {
             return;
         }
-        self.ahead.pop_front();
-        let result = result
-            .and_then(|result| postcard::to_stdvec(result).ok())
-            .unwrap_or_default();
-        self.bytes += result.len();
-        self.passed.push(Entry { plan, result });
-        if self.bytes > MAX_BYTES {
-            self.close();
-        }
-    }
-
-    /// Ends the journal. What follows a run that a time limit stopped depends on the clock.
-    pub fn close(&mut self) {
-        if !std::mem::replace(&mut self.is_closed, true) {
-            self.passed.extend(self.ahead.drain(..));
+        match result.and_then(|result| postcard::to_stdvec(result).ok()) {
+            Some(bytes) => {
+                self.bytes += bytes.len();
+                self.results.insert(plan, (self.eventful.len(), bytes));
+            }
+            None if self.eventful.contains(&plan) => {}
+            None => self.eventful.push(plan),
         }
     }
 
     /// The journal for the next hunt; none if it has no entry.
     pub fn finish(mut self) -> Option<Journal> {
-        self.close();
-        (!self.passed.is_empty()).then(|| Journal {
-            edges: self.edges,
-            explorer: self.explorer,
-            ahead: self.passed.into(),
-            ..Journal::default()
-        })
+        (self.asked, self.recalled) = Default::default();
+        (!self.results.is_empty() || !self.eventful.is_empty()).then_some(self)
     }
 }
 
@@ -101,14 +79,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn results_are_recalled_up_to_the_first_plan_that_differs() {
+    fn a_result_is_recalled_only_after_the_eventful_runs_before_it() {
         let mut journal = Journal::default();
         for plan in 1..=4 {
             journal.record(plan, Some(&Uneventful::default()).filter(|_| plan != 2));
         }
         let mut journal = journal.finish().unwrap();
-        let mut known = |plans: &[u64]| journal.recall(plans).iter().map(Option::is_some).collect::<Vec<_>>();
-        assert_eq!(known(&[1, 2, 3, 4, 5]), [true, false, true, true, false]);
-        assert_eq!(known(&[1, 9, 3]), [true, false, false]);
+        let known = [3, 1, 9, 2, 4, 3].map(|plan| journal.recall(plan).is_some());
+        assert_eq!(known, [false, true, false, false, true, true]);
     }
 }

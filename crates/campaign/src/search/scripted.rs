@@ -6,7 +6,7 @@ use crate::predict::detection::{Detection, Examined, Passes};
 use crate::program::context::Context;
 use crate::program::site_index::SiteIndex;
 use deadheat_confirm::weak::{choices, listed};
-use deadheat_confirm::{Run, RunError, Stage};
+use deadheat_confirm::{Executor, Run, RunError};
 use deadheat_dpor::{Expansion, Job};
 use deadheat_model::execution::Role;
 use deadheat_model::search::Reversals;
@@ -40,12 +40,13 @@ pub fn plan(mut plan: Plan, model: MemoryModel) -> Plan {
 }
 
 /// The run of a job, with the plan that repeats it without a script.
-pub fn run(stage: &Stage, usual: &Plan, job: &Job) -> Result<(Detection, Expansion), RunError> {
+pub fn run(executor: Executor<'_>, usual: &Plan, job: &Job) -> Result<(Detection, Expansion), RunError> {
     let mut plan = usual.clone();
     plan.extension.second.script = Some(job.script());
-    let mut detection = Detection::first_run(stage, plan, true)?;
+    let mut detection = Detection::first_run(executor, plan, true)?;
     let log = detection.first.records.log.as_ref();
     let expansion = log.map(|log| job.expand(log)).unwrap_or_default();
+    executor.charge(expansion.cost);
     detection.plan = listed(
         &detection.plan_in(detection.plan.mode.clone()),
         choices(&detection.first),
@@ -57,7 +58,7 @@ pub fn run(stage: &Stage, usual: &Plan, job: &Job) -> Result<(Detection, Expansi
         .weak
         .take_if(|_| choices(&detection.first).is_empty());
     if !detection.first.records.ended_early {
-        detection = detection.finish(stage, Passes::ReadsFrom, &Examined::default())?;
+        detection = detection.finish(executor, Passes::ReadsFrom, &Examined::default())?;
     }
     Ok((detection, expansion))
 }

@@ -46,7 +46,7 @@ impl WeakProofs<'_> {
         }
         if is_stalled_failure(first) {
             return match judge.set_aside(&detection.plan, first) {
-                Some(limited) => self.failure(&Detection::first_run(judge.stage, limited, true)?),
+                Some(limited) => self.failure(&Detection::first_run(judge.executor, limited, true)?),
                 None => Ok(None),
             };
         }
@@ -84,7 +84,7 @@ impl WeakProofs<'_> {
         };
         if case.shown.is_none() {
             let plan = self.watching(detection, case.targets.clone());
-            case.note_unseen(&self.judge.stage.run(&plan)?);
+            case.note_unseen(&self.judge.executor.run(&plan)?);
         }
         (case.tries, case.hits) = (1, case.shown.is_some().into());
         (case.reached, case.settled) = (true, Some(Settled::Tried));
@@ -117,7 +117,7 @@ impl WeakProofs<'_> {
             plan.extension.weak.clone_from(&detection.plan.extension.weak);
             plan.extension.second.varies_wake_ups = detection.plan.extension.second.varies_wake_ups;
             plan.extension.second.max_steps = detection.plan.extension.second.max_steps;
-            let run = self.judge.stage.run(&plan)?;
+            let run = self.judge.executor.run(&plan)?;
             if races(&run)
                 && let Some((plan, run)) = self.judge.with_fewest(&plan, choices(&run), &races)?
             {

@@ -5,6 +5,7 @@ use crate::program::footprint::{Footprint, Footprints};
 use crate::search::cache::{Cache, Clean, Entry};
 use crate::search::journal::Journal;
 use deadheat_confirm::Program;
+use deadheat_planner::Effort;
 use std::collections::HashSet;
 use std::io;
 
@@ -45,8 +46,7 @@ impl Continuation {
     pub fn load(&mut self, program: &Program, footprints: &Footprints) {
         let stored = self.cache.load(&self.name);
         self.has_changed = stored.is_some();
-        let edges = stored.iter().flat_map(Entry::edges);
-        self.earlier_functions = edges.map(|edge| edge.functions).collect();
+        self.earlier_functions = stored.iter().flat_map(|entry| &entry.functions).copied().collect();
         self.entry = stored
             .filter(|entry| entry.settings == self.settings && footprints.is_unchanged(&entry.footprint, program));
         self.has_changed &= self.entry.is_none();
@@ -61,7 +61,17 @@ impl Continuation {
         self.first_run = (footprint, schedule);
     }
 
-    /// The complete search that need not be repeated.
+    /// Drops the stored result unless it is at least what this effort asks for. A test without a price needs a complete one.
+    pub fn require(&mut self, effort: Effort, has_price: bool) {
+        let suffices = |clean: &Clean| {
+            (effort == clean.effort || effort == Effort::Normal) && (has_price || clean.remaining.is_empty())
+        };
+        self.entry
+            .iter_mut()
+            .for_each(|entry| drop(entry.clean.take_if(|clean| !suffices(clean))));
+    }
+
+    /// The search that need not be repeated.
     pub fn clean(&self) -> Option<&Clean> {
         self.entry.as_ref()?.clean.as_ref()
     }
@@ -72,7 +82,7 @@ impl Continuation {
         entry.and_then(|entry| entry.journal.take()).unwrap_or_default()
     }
 
-    /// Stores a `clean` search, or else the journal. Without either, or without a footprint, the entry is removed.
+    /// Stores a `clean` search and the journal. Without either, or without a footprint, the entry is removed.
     pub fn save(
         &self,
         searched: &mut Searched,
@@ -83,7 +93,7 @@ impl Continuation {
         if searched.is_empty {
             return Ok(());
         }
-        let journal = searched.journal.take().filter(|_| clean.is_none());
+        let journal = searched.journal.take();
         let earlier = self.entry.iter().map(|entry| &entry.footprint).chain(&self.first_run.0);
         let own = searched
             .footprint
@@ -104,6 +114,7 @@ impl Continuation {
                 settings,
                 footprint,
                 first_run,
+                functions: std::mem::take(&mut searched.functions),
                 clean,
                 build: self.build,
                 journal,

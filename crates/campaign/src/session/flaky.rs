@@ -11,9 +11,8 @@ use super::unstored;
 use crate::findings::output;
 use crate::options::{Hunt, HuntError, Options};
 use crate::program::input::Input;
-use crate::prove::workers::Workers;
 use crate::store::token::Token;
-use deadheat_confirm::{BadEnd, Baseline, Isolation, Outcome, Run, RunError, Stage, StageOptions};
+use deadheat_confirm::{BadEnd, Baseline, Outcome, Run, RunError, Stage, StageOptions};
 use deadheat_model::{Harm, HarmKind, Verdict};
 use deadheat_planner::policies::Policies;
 use deadheat_report::flaky::{Experiment, Factor, Failure, Flakiness, Native, Replay};
@@ -100,7 +99,7 @@ pub fn examine(mut suite: TestSuite, options: &Options, question: &Question) -> 
         .settings
         .iter_mut()
         .flatten()
-        .for_each(|settings| (settings.budget, settings.scenario_budget) = (left, left));
+        .for_each(|settings| (settings.budget, settings.scenario_budget) = (Some(left), left));
     let hunt = Session::start(options).run_tests(suite, &|_| {})?;
     lab.take_in(&hunt)?;
     if lab.result.failures.is_empty() {
@@ -135,7 +134,7 @@ impl Lab<'_> {
     }
 
     /// Gives the next runs their share of the budget.
-    fn begin_share(&mut self) {
+    fn begin_share(&self) {
         self.stage
             .set_deadline(Instant::now().checked_add(self.question.budget / BUDGET_DIVISOR));
     }
@@ -147,13 +146,8 @@ impl Lab<'_> {
         all: u32,
         make: &(dyn Fn(u32) -> Result<Run, RunError> + Sync),
     ) -> Result<Vec<(u32, Run)>, RunError> {
-        let (stage, is_alone) = (&self.stage, matches!(self.stage.isolation, Isolation::Shared(_)));
-        let workers = Workers {
-            stage,
-            count: if is_alone { 1 } else { self.options.jobs.max(1) },
-            stop: &|| stage.stopped(),
-        };
-        let runs = workers.map((first..all.min(first.saturating_add(BATCH))).collect(), |number| {
+        let (stage, numbers) = (&self.stage, (first..all.min(first.saturating_add(BATCH))).collect());
+        let runs = (stage.executor()).map(self.options.jobs, numbers, &|| false, |number| {
             Ok((number, make(number)?))
         });
         let mut runs = runs.into_iter().collect::<Result<Vec<(u32, Run)>, RunError>>()?;
@@ -168,7 +162,9 @@ impl Lab<'_> {
             ..Native::default()
         };
         while native.runs < self.question.native_runs && !self.stage.stopped() {
-            for (_, run) in self.batch(native.runs, self.question.native_runs, &|_| self.stage.run_natively())? {
+            for (_, run) in self.batch(native.runs, self.question.native_runs, &|_| {
+                self.stage.executor().run_natively()
+            })? {
                 let fails = self.failure(&run).is_some();
                 (native.runs, native.failures) = (native.runs + 1, native.failures + u32::from(fails));
                 native.matching = native
@@ -188,7 +184,7 @@ impl Lab<'_> {
         }
         let (mut runs, mut found, mut is_answered) = (0, 0, false);
         while runs < all && !is_answered && !self.stage.stopped() {
-            for (number, run) in self.batch(runs, all, &|number| self.stage.run(&plan(number)))? {
+            for (number, run) in self.batch(runs, all, &|number| self.stage.executor().run(&plan(number)))? {
                 runs += 1;
                 let end = BadEnd::of(&run);
                 let (Some(harm), Some(hash)) = (Outcome::of(&run).as_harm(), run.records.schedule_hash()) else {
@@ -198,7 +194,7 @@ impl Lab<'_> {
                 if matches != Some(true) && (found == MAX_FAILURES || self.ends.iter().any(|known| known.same(&end))) {
                     continue;
                 }
-                let again = self.stage.repeat(&plan(number))?;
+                let again = self.stage.executor().repeat(&plan(number))?;
                 if again.records.schedule_hash() == Some(hash) && BadEnd::of(&again).same(&end) {
                     let token = Token::new(self.input.program, self.input.hash(), &plan(number), hash).encode();
                     let replay = Replay::Command(unstored::command(&token, &self.input));
@@ -237,7 +233,7 @@ impl Lab<'_> {
                 continue;
             };
             let matches = match self.question.message {
-                Some(_) => self.matches(&self.stage.repeat(&plan)?),
+                Some(_) => self.matches(&self.stage.executor().repeat(&plan)?),
                 None => None,
             };
             let factor = if finding.verdict == Verdict::Timing {

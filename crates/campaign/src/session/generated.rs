@@ -44,13 +44,10 @@ pub(super) fn hunt(
     let stats = &mut hunt.report.stats;
     (stats.executions, stats.scenarios) = (None, Some(Default::default()));
     let stage_options = StageOptions {
-        isolate: options.isolate,
-        setup: options.setup.clone(),
-        follow: options.follow,
-        limit: options.limit.unwrap_or(RUN_LIMIT),
-        interrupted: options.interrupted.clone(),
+        client: None,
+        oracle: Default::default(),
         host: Some(host),
-        ..StageOptions::default()
+        ..options.stage(RUN_LIMIT)
     };
     let mut stage = Stage::new(program, stage_options)?;
     stage.know_modules(&records.modules);
@@ -88,7 +85,7 @@ pub(super) fn hunt(
             has_harness_thread,
             description,
         };
-        Driver::new(&mut stage, &test, options, collector, footprints, &mut hunt).run()?;
+        Driver::new(&stage, &test, options, collector, footprints, &mut hunt).run()?;
         hunt.report.stats.seconds += begun.elapsed().as_secs_f64();
     }
     let stats = &mut hunt.report.stats;

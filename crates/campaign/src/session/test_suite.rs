@@ -1,7 +1,7 @@
 //! A session over a test suite: each test is hunted by itself, several at a time, and the results form one report.
 //!
-//! Every test gets its first run, with detection, before any test gets more. The searches then follow in waves, each of which
-//! shares the coverage of those before it.
+//! Every test gets its first run, with detection, before any test gets more. The searches then follow in waves, which divide
+//! the [price](deadheat_planner::price).
 
 mod beginning;
 mod examination;
@@ -39,9 +39,9 @@ use std::time::Duration;
 /// The options that may differ from test to test.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The budget of the test's search, which follows its first run and the proofs of what that showed.
-    pub budget: Duration,
-    /// The same if it is a generated test.
+    /// The budget of the test's search, which follows its first run and the proofs of what that showed. Without one, it has a share of the price.
+    pub budget: Option<Duration>,
+    /// The budget of its scenarios, if it is a generated test.
     pub scenario_budget: Duration,
     /// How far it is searched.
     pub effort: Effort,
@@ -70,6 +70,8 @@ pub struct TestSuite {
     pub tests: Vec<Test>,
     /// The settings of each test; none if it is not selected.
     pub settings: Vec<Option<Settings>>,
+    /// The part of the price that belongs to no test.
+    pub pool: deadheat_planner::Cost,
     /// They come before those of the hunts.
     pub notices: Vec<Notice>,
     /// Other shards have further tests, so it is no error if none of these can be tested.
@@ -98,7 +100,7 @@ impl Session<'_> {
         self.totals.store = store.directory().map(Path::to_path_buf);
         let unstarted: Vec<&Examination> = selected.iter().map(|test| &examinations[*test]).collect();
         let recorder = Recorder::begin(&suite, store, &unstarted);
-        let (examinations, unstored) =
+        let (examinations, unstored, price) =
             Runner::new(&self, &suite, workers, examinations, observer, &recorder).run_all(&selected);
         let all = examinations.into_iter().zip(&suite.settings);
         let examinations: Vec<Examination> = all
@@ -115,6 +117,7 @@ impl Session<'_> {
             .map(|((test, settings), result)| self.take_test(result, test, settings))
             .collect();
         self.totals.stats.conclude_tests(&tests);
+        self.totals.stats.price = price;
         self.totals.put_first(suite.notices.clone());
         let stopped = self.collector.has_enough().then_some(Stop::FailFast);
         self.totals.stats.stopped = stopped.or(trouble.clone().map(Stop::Trouble));

@@ -33,7 +33,7 @@ impl Debugging {
         if !is_unplaced && debugging.can_step() {
             return Ok(debugging);
         }
-        let run = stage.repeat(&Plan {
+        let run = stage.executor().repeat(&Plan {
             record_schedule: true,
             ..execution.plan.clone()
         })?;
@@ -68,7 +68,9 @@ impl Debugging {
             Trigger::Event(thread, at) => Some(StopAt::Step(ProcessName(at.process), ThreadId(thread), at.step)),
         };
         let stops: Vec<_> = self.guide.stops.iter().map(stop_at).collect();
-        stage.debug(&self.plan, &stops, &serde_json::to_string(&self.guide)?)
+        stage
+            .executor()
+            .debug(&self.plan, &stops, &serde_json::to_string(&self.guide)?)
     }
 }
 
@@ -88,7 +90,7 @@ fn without_detection(stage: &Stage, plan: &Plan, run: &Run) -> Result<Option<Pla
             functions: None,
             ..plan.clone()
         };
-        if result(&stage.repeat(&plan)?) == result(run) {
+        if result(&stage.executor().repeat(&plan)?) == result(run) {
             return Ok(Some(plan));
         }
     }

@@ -95,11 +95,16 @@ pub struct Again {
 /// Runs an execution again, both ways.
 pub fn again(stage: &Stage, execution: &Execution) -> Result<Again, ReplayError> {
     let hash = execution.schedule_hash;
-    let by_policy = by_policy(stage, &execution.plan, hash)?;
+    let by_policy = by_policy(stage.executor(), &execution.plan, hash)?;
     let by_schedule = if execution.switches.is_empty() {
         None
     } else {
-        Some(by_schedule(stage, &execution.plan, &execution.switches, hash)?)
+        Some(by_schedule(
+            stage.executor(),
+            &execution.plan,
+            &execution.switches,
+            hash,
+        )?)
     };
     Ok(Again { by_policy, by_schedule })
 }

@@ -138,17 +138,11 @@ pub fn measure(
         .share(programs.len().min(ENDLESS) as u32)
         .map_or(LIMIT, |share| share.min(LIMIT));
     let stage_options = StageOptions {
-        isolate: options.isolate,
-        setup: options.setup.clone(),
-        client: options.client.clone(),
         oracle: Oracle::default(),
-        follow: options.follow,
-        limit: options.limit.unwrap_or(share),
-        deadline: budget.deadline(),
-        interrupted: options.interrupted.clone(),
-        host: None,
+        ..options.stage(share)
     };
     let mut stage = Stage::new(base.clone(), stage_options)?;
+    stage.set_deadline(budget.deadline());
     let mut inputs: Vec<(One, u64)> = Vec::new();
     for program in programs {
         if budget.is_interrupted() {
@@ -197,13 +191,7 @@ pub fn measure(
             }
         }
     };
-    std::thread::scope(|scope| {
-        for _ in 1..jobs.min(total) {
-            // Where the machine gives no more threads, there are fewer at work.
-            let _ = std::thread::Builder::new().spawn_scoped(scope, work);
-        }
-        work();
-    });
+    deadheat_confirm::workers::each(jobs.min(total), &work);
     drop(slots);
     progress.finish();
     store.together(|| {
@@ -263,7 +251,7 @@ impl<'a> Measuring<'a> {
         let mut runs = 0;
         let mut module = self.module.load(Ordering::Relaxed);
         loop {
-            let run = match own.run(&self.plan(module)) {
+            let run = match own.executor().run(&self.plan(module)) {
                 Ok(run) => run,
                 Err(error) => {
                     one.notices.push(error.to_string());

@@ -7,7 +7,7 @@ use super::{fifo, ready};
 use crate::outcome::Outcome;
 use crate::outcome::ends::stalled::{TOLERATED_NS, is_stalled_failure};
 use crate::run::{Run, RunError, plans};
-use crate::stage::Stage;
+use crate::stage::Executor;
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Plan;
 use std::time::Duration;
@@ -36,10 +36,10 @@ pub(super) struct FirstRuns {
 }
 
 impl FirstRuns {
-    pub fn take(stage: &Stage, count: usize) -> Result<FirstRuns, RunError> {
+    pub fn take(executor: Executor<'_>, count: usize) -> Result<FirstRuns, RunError> {
         let under = |ending: Ending| -> Result<(Plan, Vec<Run>), RunError> {
             let plan = plans::baseline().with_ending(ending);
-            fifo(stage, &plan, count).map(|runs| (plan, runs))
+            fifo(executor, &plan, count).map(|runs| (plan, runs))
         };
         let (mut plan, mut runs) = under(Ending::after(0))?;
         let is_stuck = |run: &&Run| matches!(Outcome::of(run), Outcome::Hang | Outcome::Deadlock);
@@ -49,19 +49,19 @@ impl FirstRuns {
             let steps = steps.saturating_mul(LONGER).max(MOST_STEPS);
             (plan, runs) = under(Ending::Bounded { steps })?;
         }
-        if let Some(limited) = without_stall(stage, &plan, &runs)? {
-            runs = fifo(stage, &limited, count)?;
+        if let Some(limited) = without_stall(executor, &plan, &runs)? {
+            runs = fifo(executor, &limited, count)?;
             plan = limited;
         }
         let is_cut = |run: &Run| run.records.reached_bound();
         let has_ended = runs.iter().any(|run| !is_cut(run) && !Outcome::of(run).inconclusive());
-        let limit = stage.limit();
+        let limit = executor.limit();
         if stuck_after.is_some() && !has_ended {
-            stage.set_limit(limit.min((limit / NATIVE_DIVISOR).max(LEAST_NATIVE)));
+            executor.set_limit(limit.min((limit / NATIVE_DIVISOR).max(LEAST_NATIVE)));
         }
-        let native = stage.run_natively();
-        stage.set_limit(limit);
-        let native = accepted_native_run(stage, native?, &runs)?;
+        let native = executor.run_natively();
+        executor.set_limit(limit);
+        let native = accepted_native_run(executor, native?, &runs)?;
         ready(&native)?;
         let threads = |run: &Run| {
             run.records
@@ -72,13 +72,13 @@ impl FirstRuns {
         };
         // If the time limit came before the smallest bound, bounded runs would be stopped too.
         let reaches_bound = |run: &Run| !Outcome::of(run).inconclusive() || run.records.steps >= LEAST_STEPS;
-        if has_ended || stage.stopped() {
+        if has_ended || executor.stopped() {
         } else if !Outcome::of(&native).inconclusive() {
             if stuck_after.is_some() {
                 (plan, runs) = under(Ending::after(native.elapsed.as_nanos() as u64))?;
             }
-        } else if runs.iter().any(threads) && !stage.has_client() && runs.iter().any(reaches_bound) {
-            let steps = affordable_steps(stage)?;
+        } else if runs.iter().any(threads) && !executor.has_client() && runs.iter().any(reaches_bound) {
+            let steps = affordable_steps(executor)?;
             (plan, runs) = under(Ending::Bounded { steps })?;
         }
         Ok(FirstRuns {
@@ -91,13 +91,13 @@ impl FirstRuns {
 
 /// An oracle that rejects the native run is ignored, since it may mind what varies by itself, such as a printed time. But the
 /// run may also have met the bug. So this returns a further native run that the oracle accepts, if there is one.
-fn accepted_native_run(stage: &Stage, first: Run, fifo: &[Run]) -> Result<Run, RunError> {
+fn accepted_native_run(executor: Executor<'_>, first: Run, fifo: &[Run]) -> Result<Run, RunError> {
     let is_rejected = |run: &Run| matches!(Outcome::of(run), Outcome::Check(_) | Outcome::Client(_));
     if !is_rejected(&first) || first.judgement.is_some() || fifo.iter().any(is_rejected) {
         return Ok(first);
     }
-    for _ in (0..NATIVE_RETRIES_PER_RUN * fifo.len()).take_while(|_| !stage.stopped()) {
-        let run = stage.run_natively()?;
+    for _ in (0..NATIVE_RETRIES_PER_RUN * fifo.len()).take_while(|_| !executor.stopped()) {
+        let run = executor.run_natively()?;
         if matches!(Outcome::of(&run), Outcome::Exit(_)) {
             return Ok(run);
         }
@@ -106,7 +106,7 @@ fn accepted_native_run(stage: &Stage, first: Run, fifo: &[Run]) -> Result<Run, R
 }
 
 /// If the default schedule itself stalls a thread until a check fails: a plan that does not, and passes.
-fn without_stall(stage: &Stage, plan: &Plan, runs: &[Run]) -> Result<Option<Plan>, RunError> {
+fn without_stall(executor: Executor<'_>, plan: &Plan, runs: &[Run]) -> Result<Option<Plan>, RunError> {
     let Some(failed) = runs.first().filter(|run| is_stalled_failure(run)) else {
         return Ok(None);
     };
@@ -114,17 +114,17 @@ fn without_stall(stage: &Stage, plan: &Plan, runs: &[Run]) -> Result<Option<Plan
         .clone()
         .with_stall_limit(plans::stall_limit(TOLERATED_NS, &[failed]));
     limited.quantum = SHORT_SLICE;
-    if Outcome::of(&stage.run(&limited)?) != Outcome::Exit(0) {
+    if Outcome::of(&executor.run(&limited)?) != Outcome::Exit(0) {
         return Ok(None);
     }
-    stage.ends.stalled.note(plan, failed);
+    executor.ends.stalled.note(plan, failed);
     Ok(Some(limited))
 }
 
 /// The largest bound with which runs are short.
-fn affordable_steps(stage: &Stage) -> Result<u64, RunError> {
+fn affordable_steps(executor: Executor<'_>) -> Result<u64, RunError> {
     let is_short = |steps: u64| {
-        let run = stage.run(&plans::baseline().with_ending(Ending::Bounded { steps }));
+        let run = executor.run(&plans::baseline().with_ending(Ending::Bounded { steps }));
         run.map(|run| run.records.ended.is_some_and(|ended| ended.back_edges < LONG_RUN))
     };
     let mut steps = LEAST_STEPS;

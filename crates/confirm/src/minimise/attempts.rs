@@ -4,7 +4,7 @@ use super::Showing;
 use crate::outcome::ends::stalled::is_stalled_failure;
 use crate::run::plans::with;
 use crate::run::{Run, RunError};
-use crate::stage::Stage;
+use crate::stage::Executor;
 use deadheat_model::ThreadId;
 use deadheat_wire::plan::{Deviation, Mode, Plan, Policy, ProcessName, Switch};
 use std::cmp::Reverse;
@@ -16,7 +16,7 @@ const AGAIN: u32 = 3;
 
 /// Makes the attempts, up to a bound.
 pub(super) struct Attempts<'a> {
-    stage: &'a Stage,
+    executor: Executor<'a>,
     /// What each attempt's schedule is but for the switches.
     pub plan: Plan,
     pub showing: &'a Showing,
@@ -36,10 +36,10 @@ pub(super) struct Attempts<'a> {
 impl<'a> Attempts<'a> {
     /// At most so many, before [`longer`](Self::longer). Turns are long: where the recorded ones were short, that is
     /// among the switches, and other policies than `fifo` have none that end by themselves.
-    pub fn new(stage: &'a Stage, plan: &Plan, showing: &'a Showing, runs: u32) -> Attempts<'a> {
+    pub fn new(executor: Executor<'a>, plan: &Plan, showing: &'a Showing, runs: u32) -> Attempts<'a> {
         let long = Plan::new(Mode::Confirm(Default::default()), Policy::Fifo).quantum;
         Attempts {
-            stage,
+            executor,
             plan: Plan {
                 quantum: plan.quantum.max(long),
                 ..plan.clone()
@@ -58,7 +58,7 @@ impl<'a> Attempts<'a> {
     pub fn run(&mut self, kept: &[Deviation]) -> Result<Option<Run>, RunError> {
         self.left = self.left.saturating_sub(1);
         self.made += 1;
-        let run = match self.stage.run(&with(&self.plan, kept)) {
+        let run = match self.executor.run(&with(&self.plan, kept)) {
             Err(RunError::NoRuntime(_)) => return Ok(None),
             other => Some(other?).filter(|run| self.showing.by(run) && !(self.avoids_stalls && is_stalled_failure(run))),
         };

@@ -59,7 +59,7 @@ impl Minimiser<'_> {
         for example in examples.iter().take_while(|_| !(self.stop)()) {
             let limit = judge.stall_limit(&example.run);
             let plan = example.plan.clone().with_stall_limit(StallLimit { ns, ..limit });
-            let run = self.stage.run(&plan)?;
+            let run = self.executor.run(&plan)?;
             if showing.by(&run) && stall_ns(&run) <= ns {
                 return self.repeated(judge, &plan, &run, showing);
             }
@@ -74,7 +74,7 @@ impl Minimiser<'_> {
             return self.repeated(judge, plan, run, showing);
         }
         let plan = plan.clone().with_stall_limit(StallLimit { ns: u64::MAX, ..limit });
-        let run = self.stage.run(&plan)?;
+        let run = self.executor.run(&plan)?;
         match showing.by(&run) {
             true => self.repeated(judge, &plan, &run, showing),
             false => Ok(None),

@@ -26,7 +26,7 @@ impl Minimiser<'_> {
         let mut moved = kept.to_vec();
         for _ in (0..LATER_POINTS).take_while(|_| !kept[needed].waits && !(self.stop)()) {
             moved[needed].point += 1;
-            if attempts.showing.by(&self.stage.run(&with(&attempts.plan, &moved))?) {
+            if attempts.showing.by(&self.executor.run(&with(&attempts.plan, &moved))?) {
                 return Ok(true);
             }
         }
@@ -50,7 +50,7 @@ impl Minimiser<'_> {
         let points = first.max(preemption.point.saturating_sub(MAX_POINTS))..preemption.point;
         for point in points.rev().take_while(|_| !preemption.waits && !(self.stop)()) {
             moved[needed].point = point;
-            let run = self.stage.run(&with(plan, &moved))?;
+            let run = self.executor.run(&with(plan, &moved))?;
             if self.clean(&run).is_some() {
                 let mut switches = run.records.switches_of(preemption.process);
                 let switch =

@@ -177,20 +177,9 @@ impl Ends {
 mod tests {
     use super::*;
     use crate::run::plans;
-    use crate::run::records::Records;
 
     fn note(end: End) -> Note {
-        let run = Run {
-            records: Records::default(),
-            trace: None,
-            end,
-            stdout: Output::default(),
-            stderr: Output::default(),
-            elapsed: std::time::Duration::ZERO,
-            client: None,
-            objection: None,
-            judgement: None,
-        };
+        let run = Run { end, ..Run::default() };
         Note::of(&plans::baseline(), &run, || None)
     }
 

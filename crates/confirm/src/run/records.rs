@@ -1,5 +1,6 @@
 //! The records of one run, sorted by kind.
 
+mod counts;
 mod details;
 mod helpers;
 mod launches;

@@ -153,10 +153,8 @@ impl Checkpoints {
 /// What a forked run and its repetition from scratch must agree in. They may differ in how they switch threads.
 fn summary(plan: &Plan, run: &Run) -> (u64, End, Option<u64>) {
     let mut digest = DefaultHasher::new();
-    let plan = Plan {
-        exchanges: None,
-        ..plan.clone()
-    };
+    let mut plan = plan.clone();
+    (plan.exchanges, plan.extension.third.max_cost) = (None, 0);
     digest.write(&plan.encode());
     (digest.finish(), run.end, run.records.schedule_hash())
 }
@@ -186,7 +184,7 @@ impl Stage {
                 let mut pool = self.checkpoints.pool();
                 pool.forked += 1;
                 pool.runs_are_long = run.elapsed > checkpoint.start_up;
-                if !matches!(run.end, End::Stopped(_)) {
+                if !matches!(run.end, End::Stopped(_)) && !run.records.ended_early {
                     pool.recent.push_front(summary(plan, run));
                     pool.recent.truncate(REMEMBERED);
                 }

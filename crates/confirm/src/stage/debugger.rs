@@ -3,7 +3,7 @@
 //! Each place at which the user can stop has a plan of its own, at which the runtime raises SIGTRAP. The scripts in
 //! `debugger/` go to a place by starting the program again with that plan, and hide the runtime's frames.
 
-use super::Stage;
+use super::Executor;
 use deadheat_wire::plan::{PLAN_VARIABLE, Plan, RECORD_VARIABLE, StopAt};
 use deadheat_wire::released;
 use std::ffi::OsStr;
@@ -28,7 +28,7 @@ import deadheat_gdb.session
 deadheat_gdb.session.main()
 ";
 
-impl Stage {
+impl Executor<'_> {
     /// Starts gdb and waits for it to end. `guide` is the JSON that describes `stops` to the scripts.
     pub fn debug(&self, plan: &Plan, stops: &[Option<StopAt>], guide: &str) -> io::Result<ExitStatus> {
         if let Some((name, _)) = self.program.chosen.files.first() {

@@ -3,7 +3,7 @@
 //! The stage makes those runs when it first needs them. So a replay, a bundle and a rebuilt program are judged by their own code, and
 //! no expected result is stored.
 
-use super::{End, Run, RunError, Stage};
+use super::{End, Executor, Run, RunError, Stage};
 use crate::outcome::Outcome;
 use crate::run::records::Records;
 use deadheat_api::protocol::check::{Check, SerialRuns, Verdict};
@@ -99,13 +99,13 @@ impl Executed {
             history: &self.history,
             is_real_time: self.is_real_time,
         };
-        check.verdict(&mut |scenario| stage.serial_runs(&self.test, scenario).ok().flatten())
+        check.verdict(&mut |scenario| stage.executor().serial_runs(&self.test, scenario).ok().flatten())
     }
 }
 
-impl Stage {
+impl Executor<'_> {
     /// A run under the default schedule with these values, which is not judged.
-    pub fn run_serially(&self, values: Values) -> Result<Run, RunError> {
+    pub fn run_serially(self, values: Values) -> Result<Run, RunError> {
         let plan = Plan {
             values,
             ..Plan::new(Mode::Schedule, Policy::Fifo)
@@ -120,16 +120,8 @@ impl Stage {
         }
     }
 
-    /// Has further runs forked where a generated test begins, if a run that only described it has shown that they can be served.
-    pub fn serve_scenarios(&self, described: &Records) {
-        self.serve(described);
-        if self.serves() && described.processes.len() == 1 && described.shared_file.is_none() {
-            self.checkpoints.open();
-        }
-    }
-
     /// The serial runs of a scenario; none if they crash or are stopped.
-    pub fn serial_runs(&self, test: &GeneratedTest, scenario: &Scenario) -> Result<Option<SerialRuns>, RunError> {
+    pub fn serial_runs(self, test: &GeneratedTest, scenario: &Scenario) -> Result<Option<SerialRuns>, RunError> {
         let known = || self.specifications.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (scenarios, request) = (
             std::slice::from_ref(scenario),
@@ -159,6 +151,16 @@ impl Stage {
         }
         Ok(runs)
     }
+}
+
+impl Stage {
+    /// Has further runs forked where a generated test begins, if a run that only described it has shown that they can be served.
+    pub fn serve_scenarios(&self, described: &Records) {
+        self.serve(described);
+        if self.serves() && described.processes.len() == 1 && described.shared_file.is_none() {
+            self.checkpoints.open();
+        }
+    }
 
     /// Records the verdict on a run's scenario. A run that is stuck where a serial run is too has passed.
     pub(super) fn judge_scenario(&self, run: &mut Run, values: &Values) {
@@ -172,7 +174,11 @@ impl Stage {
             return;
         }
         let serial_ends = || {
-            let runs = self.serial_runs(&executed.test, &executed.scenario).ok().flatten();
+            let runs = self
+                .executor()
+                .serial_runs(&executed.test, &executed.scenario)
+                .ok()
+                .flatten();
             runs.is_some_and(|runs| runs.iter().all(|run| run.leaked.is_some() || run.has_pending()))
         };
         let verdict = match executed.verdict(self, &executed.test.description) {

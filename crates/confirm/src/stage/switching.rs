@@ -1,6 +1,6 @@
 //! How runs switch between threads: in user space, where that is safe, or by the kernel.
 
-use super::{Begin, Run, RunError, Stage};
+use super::{Run, Stage};
 use deadheat_wire::plan::Plan;
 
 /// Environment variable: how runs switch between threads.
@@ -40,19 +40,5 @@ impl Stage {
             self.host.with_unknown_code.add(&self.program.file);
         }
         fails
-    }
-
-    /// Runs the program as [`Stage::run`] does, from scratch and with switches by the kernel, whatever other runs do: what was found does
-    /// not come from how they switch.
-    pub fn repeat(&self, plan: &Plan) -> Result<Run, RunError> {
-        let exchanges = None;
-        self.run_with(
-            plan,
-            Plan {
-                exchanges,
-                ..self.given(plan)
-            },
-            Begin::FromScratch,
-        )
     }
 }

@@ -29,7 +29,7 @@ impl Judge<'_> {
             ends_badly: &ends_badly,
             suspicious: &case.suspicious,
         };
-        let reversed = cause::swapped(self.stage, plan, &case.targets, run, meeting, Some(&asked))?;
+        let reversed = cause::swapped(self.executor, plan, &case.targets, run, meeting, Some(&asked))?;
         Ok(reversed.is_some_and(|reversed| !ends_badly(&reversed)))
     }
 

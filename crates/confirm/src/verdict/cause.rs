@@ -12,7 +12,7 @@ use crate::outcome::bad_end::BadEnd;
 use crate::run::plans::{deviations, with};
 use crate::run::records::Of;
 use crate::run::{Run, RunError};
-use crate::stage::Stage;
+use crate::stage::Executor;
 use crate::verdict::candidate::meetings;
 use crate::verdict::drift::EventLog;
 use crate::verdict::moved::moved;
@@ -43,14 +43,14 @@ const LOG_LIMIT: usize = 100_000;
 /// If `asked`, the result is a run that ends badly if there is one, else a clean run that did not drift. There is none if
 /// the failure does not recur with the order unchanged, or if every reversed run drifts.
 pub(crate) fn swapped(
-    stage: &Stage,
+    executor: Executor<'_>,
     plan: &Plan,
     pair: &Targets,
     run: &Run,
     meeting: &Of<Meeting>,
     asked: Option<&Asked<'_>>,
 ) -> Result<Option<Run>, RunError> {
-    let Some(reversal) = Reversal::new(stage, plan, pair, run, meeting) else {
+    let Some(reversal) = Reversal::new(executor, plan, pair, run, meeting) else {
         return Ok(None);
     };
     let Some(asked) = asked else {
@@ -76,7 +76,7 @@ pub(crate) fn swapped(
 
 /// A recorded run and one of its meetings, from which runs with that meeting reversed are made.
 struct Reversal<'a> {
-    stage: &'a Stage,
+    executor: Executor<'a>,
     plan: Plan,
     pair: &'a Targets,
     run: &'a Run,
@@ -91,7 +91,13 @@ struct Reversal<'a> {
 }
 
 impl<'a> Reversal<'a> {
-    fn new(stage: &'a Stage, plan: &Plan, pair: &'a Targets, run: &'a Run, meeting: &'a Of<Meeting>) -> Option<Self> {
+    fn new(
+        executor: Executor<'a>,
+        plan: &Plan,
+        pair: &'a Targets,
+        run: &'a Run,
+        meeting: &'a Of<Meeting>,
+    ) -> Option<Self> {
         let process = run.records.name(meeting.process);
         let (own, others): (Vec<Switch>, Vec<Switch>) = run.records.switches.iter().partition(|s| s.process == process);
         let (turned, made, later) = turns(process, &own, meeting)?;
@@ -101,7 +107,7 @@ impl<'a> Reversal<'a> {
             usual => usual.max(longest_slice(run).saturating_mul(2)),
         };
         Some(Reversal {
-            stage,
+            executor,
             plan: Plan {
                 quantum,
                 ..plan.clone()
@@ -152,7 +158,7 @@ impl<'a> Reversal<'a> {
         if let Mode::Confirm(targets) = &mut plan.mode {
             targets.stop = stop;
         }
-        match self.stage.run(&plan) {
+        match self.executor.run(&plan) {
             Err(RunError::NoRuntime(_)) => Ok(None),
             other => other.map(Some),
         }

@@ -80,7 +80,7 @@ impl Judge<'_> {
 
     fn attempt_cycle(&self, case: &mut CycleCase) -> Result<(), RunError> {
         let plan = self.rules.cycle_plan(&case.places, case.tries);
-        let run = match self.stage.run(&plan) {
+        let run = match self.executor.run(&plan) {
             Err(RunError::NoRuntime(_)) => None,
             other => Some(other?),
         };
@@ -116,7 +116,7 @@ impl Judge<'_> {
         let run = &self.baseline.run;
         let outcome = Outcome::of(run);
         let is_stuck = outcome == Outcome::Deadlock || outcome == Outcome::Hang && run.records.has_stalled();
-        if !is_stuck || self.stage.freed_uses.blocks(&run.records) {
+        if !is_stuck || self.executor.freed_uses.blocks(&run.records) {
             return Ok(None);
         }
         let Some(harm) = outcome.as_harm() else {

@@ -16,7 +16,7 @@ impl Judge<'_> {
     /// meetings that it proves, one for each two stacks.
     pub fn every_meeting(&self, pair: &Targets, number: u32) -> Result<Option<(Shown, Vec<u32>)>, RunError> {
         let plan = self.rules.directed(pair, number);
-        let run = match self.stage.run(&plan) {
+        let run = match self.executor.run(&plan) {
             Err(RunError::NoRuntime(_)) => return Ok(None),
             other => other?,
         };

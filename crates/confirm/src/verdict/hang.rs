@@ -6,7 +6,7 @@
 //! is said. That takes long, so it is asked once of each schedule.
 
 use crate::run::{Run, RunError};
-use crate::stage::Stage;
+use crate::stage::Executor;
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Plan;
 use deadheat_wire::record::EndKind;
@@ -30,24 +30,24 @@ pub fn patient(mut plan: Plan) -> Plan {
 }
 
 /// Whether a run that was stopped as a hang goes no further under the larger bound.
-pub fn lasts(stage: &Stage, plan: &Plan, run: &Run) -> Result<bool, RunError> {
+pub fn lasts(executor: Executor<'_>, plan: &Plan, run: &Run) -> Result<bool, RunError> {
     let key = run.records.schedule_hash().map(|hash| (hash, plan.hang_yields));
-    if let (Some(key), Ok(known)) = (key, stage.hangs.lock())
+    if let (Some(key), Ok(known)) = (key, executor.hangs.lock())
         && let Some(lasts) = known.get(&key)
     {
         return Ok(*lasts);
     }
-    let longer = match stage.with(stage.program.clone()) {
+    let longer = match executor.with(executor.program.clone()) {
         Ok(longer) => longer,
         Err(_) => return Ok(false),
     };
-    longer.set_limit(stage.limit().max(run.elapsed * (PATIENCE as u32 * SLACK)));
-    let again = longer.run(&patient(plan.clone()))?;
+    longer.set_limit(executor.limit().max(run.elapsed * (PATIENCE as u32 * SLACK)));
+    let again = longer.executor().run(&patient(plan.clone()))?;
     let lasts = again
         .records
         .worst_end()
         .is_some_and(|ended| ended.how == EndKind::Hang);
-    if let (Some(key), Ok(mut known)) = (key, stage.hangs.lock()) {
+    if let (Some(key), Ok(mut known)) = (key, executor.hangs.lock()) {
         known.insert(key, lasts);
     }
     Ok(lasts)

@@ -11,7 +11,7 @@
 use crate::baseline::Baseline;
 use crate::outcome::Outcome;
 use crate::run::{Run, RunError};
-use crate::stage::Stage;
+use crate::stage::Executor;
 use crate::verdict::candidate::{BAD_RUNS, BadRun, Case, Rules, Shown, flipped, meetings};
 use crate::verdict::hang;
 use crate::verdict::orders;
@@ -35,7 +35,7 @@ pub(crate) fn with_torn(plan: &Plan, torn: bool) -> Plan {
 #[derive(Clone, Copy)]
 pub struct Judge<'a> {
     /// Starts runs.
-    pub stage: &'a Stage,
+    pub executor: Executor<'a>,
     /// The ordinary runs.
     pub baseline: &'a Baseline,
     /// How to try.
@@ -60,7 +60,7 @@ impl Judge<'_> {
             ..case.targets.clone()
         };
         let plan = self.rules.directed(&once, 0);
-        let run = match self.stage.run(&plan) {
+        let run = match self.executor.run(&plan) {
             Err(RunError::NoRuntime(_)) => return Ok(()),
             other => other?,
         };
@@ -76,7 +76,7 @@ impl Judge<'_> {
 
     fn attempt(&self, case: &mut Case) -> Result<(), RunError> {
         let plan = self.rules.try_plan(case);
-        let run = match self.stage.run(&plan) {
+        let run = match self.executor.run(&plan) {
             Err(RunError::NoRuntime(_)) => None,
             other => Some(other?),
         };
@@ -94,7 +94,7 @@ impl Judge<'_> {
             return Ok(());
         }
         if outcome == Outcome::Hang && case.hang_lasts.is_none() {
-            let lasts = hang::lasts(self.stage, &plan, &run)?;
+            let lasts = hang::lasts(self.executor, &plan, &run)?;
             case.hang_lasts = Some(lasts);
             if !lasts {
                 case.inconclusive += 1;
@@ -137,7 +137,7 @@ impl Judge<'_> {
         let ways = ends.iter().flat_map(|m| [(*m, false), (*m, true)]);
         for (meeting, interrupted) in ways {
             let plans = [true, false].map(|first| orders::plan(plan, run, meeting, first, interrupted));
-            let runs = [self.stage.run(&plans[0])?, self.stage.run(&plans[1])?];
+            let runs = [self.executor.run(&plans[0])?, self.executor.run(&plans[1])?];
             let outcomes = [Outcome::of(&runs[0]), Outcome::of(&runs[1])];
             let turned = match (
                 orders::resolved(&runs[0], run, meeting),
@@ -206,14 +206,14 @@ impl Judge<'_> {
                 }
                 let whole = orders::plan(plan, run, meeting, arriving_first, false);
                 let apart = with_torn(&whole, true);
-                let bad = self.stage.run(&apart)?;
+                let bad = self.executor.run(&apart)?;
                 let outcome = Outcome::of(&bad);
                 let came = meetings(&case.targets, &bad).find(|m| m.torn);
                 let (Some(harm), Some(came)) = (self.baseline.harm(&outcome), came) else {
                     continue;
                 };
                 let number = came.number;
-                let other = self.stage.run(&whole)?;
+                let other = self.executor.run(&whole)?;
                 let end = Outcome::of(&other);
                 if end.inconclusive() || self.baseline.harm(&end).is_some() {
                     continue;
@@ -244,7 +244,7 @@ impl Judge<'_> {
         let Some(hash) = run.records.schedule_hash() else {
             return Ok(None);
         };
-        let again = replay::by_policy(self.stage, plan, hash)?;
+        let again = replay::by_policy(self.executor, plan, hash)?;
         let same = again.same() && Outcome::of(again.run()).alike(&Outcome::of(run));
         Ok(same.then_some(hash))
     }
@@ -254,7 +254,7 @@ impl Judge<'_> {
         let Some(hash) = self.repeated(plan, run)? else {
             return Ok(None);
         };
-        let stands = Outcome::of(run) != Outcome::Hang || hang::lasts(self.stage, plan, run)?;
+        let stands = Outcome::of(run) != Outcome::Hang || hang::lasts(self.executor, plan, run)?;
         Ok(stands.then_some(hash))
     }
 
@@ -267,11 +267,11 @@ impl Judge<'_> {
             case.unrepeated += 1;
             return Ok(());
         };
-        let again = replay::by_policy(self.stage, plan, hash)?;
+        let again = replay::by_policy(self.executor, plan, hash)?;
         let same = again.same() && Outcome::of(again.run()).alike(&Outcome::of(&run));
         let of_pair_alone = matches!(&plan.mode, Mode::Confirm(of) if (&of.first, &of.second) == (&case.targets.first, &case.targets.second));
         let met_in = |run: &Run| meetings(&case.targets, run).next().is_some();
-        let varies = !same && self.stage.has_client() && of_pair_alone && met_in(&run) && met_in(again.run());
+        let varies = !same && self.executor.has_client() && of_pair_alone && met_in(&run) && met_in(again.run());
         if !same && !varies {
             case.unrepeated += 1;
             return Ok(());
@@ -307,7 +307,7 @@ impl Judge<'_> {
         run: &Run,
         number: u32,
     ) -> Result<Option<Run>, RunError> {
-        let other = match self.stage.run(&flipped(plan, number)) {
+        let other = match self.executor.run(&flipped(plan, number)) {
             Err(RunError::NoRuntime(_)) => return Ok(None),
             other => other?,
         };
@@ -370,7 +370,7 @@ impl Judge<'_> {
             ..Targets::default()
         };
         let plan = self.rules.plan.scheduled(Mode::Confirm(watched), plan.scheduling());
-        let run = self.stage.run(&plan)?;
+        let run = self.executor.run(&plan)?;
         let outcome = Outcome::of(&run);
         let (Outcome::FreedUse { .. }, Some(harm)) = (&outcome, self.baseline.harm(&outcome)) else {
             return Ok(None);

@@ -13,9 +13,9 @@ impl Judge<'_> {
         let (mut plan, mut expected) = (seen.plan.clone(), seen.hash);
         if expected.is_none() {
             plan.extension.second.ends_after = seen.observations;
-            expected = self.stage.run_whole(&plan)?.records.schedule_hash();
+            expected = self.executor.run_unfiltered(&plan)?.records.schedule_hash();
         }
-        let mut run = self.stage.run_whole(&plan)?;
+        let mut run = self.executor.run_unfiltered(&plan)?;
         let wanted = key(&seen.freed_use, &seen.context);
         let mut freed_uses = std::mem::take(&mut run.records.freed_uses);
         freed_uses.retain(|freed_use| key(freed_use, &run.records) == wanted);

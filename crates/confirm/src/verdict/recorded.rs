@@ -27,7 +27,7 @@ impl Judge<'_> {
     pub fn repeat_with_end(&self, plan: &Plan, records: &Records) -> Result<(Plan, Run), RunError> {
         let mut plan = plan.clone();
         plan.extension.second.ends_after = records.observations;
-        let run = self.stage.run(&plan)?;
+        let run = self.executor.run(&plan)?;
         Ok((plan, run))
     }
 
@@ -47,7 +47,7 @@ impl Judge<'_> {
             ..case.targets.clone()
         };
         let plan = self.rules.directed(&once, 0);
-        let run = self.stage.run(&plan)?;
+        let run = self.executor.run(&plan)?;
         let (plan, run) = self.with_end(plan, run)?;
         let met = meetings(&case.targets, &run).next().is_some();
         if !Outcome::of(&run).inconclusive() && (met || case.unordered(&run).is_some()) {
@@ -61,7 +61,7 @@ impl Judge<'_> {
     /// Proves those of the cases that a run with this schedule leaves unordered. The others are unchanged.
     pub fn prove_recorded(&self, cases: &mut [&mut Case], schedule: &Scheduling) -> Result<(), RunError> {
         let plan = self.scheduled(schedule, joined(cases));
-        let run = match self.stage.run(&plan) {
+        let run = match self.executor.run(&plan) {
             Err(RunError::NoRuntime(_)) => return Ok(()),
             other => other?,
         };

@@ -1,7 +1,7 @@
 //! Whether an execution repeats: by the same policy and seed, and by its recorded switches.
 
 use crate::run::{Run, RunError};
-use crate::stage::Stage;
+use crate::stage::Executor;
 use deadheat_model::ThreadId;
 use deadheat_wire::plan::{Plan, Policy, Switch};
 
@@ -31,8 +31,8 @@ impl Repetition {
 }
 
 /// Runs the plan again, with switches by the kernel, and compares the schedule's hash.
-pub fn by_policy(stage: &Stage, plan: &Plan, hash: u64) -> Result<Repetition, RunError> {
-    let run = stage.repeat(plan)?;
+pub fn by_policy(executor: Executor<'_>, plan: &Plan, hash: u64) -> Result<Repetition, RunError> {
+    let run = executor.repeat(plan)?;
     // A schedule that is given only up to a meeting leaves the record there, in the same way each time.
     Ok(match (run.records.diverged, run.records.schedule_hash()) {
         (_, Some(h)) if h == hash => Repetition::Same(run),
@@ -52,6 +52,11 @@ pub fn schedule_plan(plan: &Plan, switches: &[Switch]) -> Plan {
 }
 
 /// Follows recorded switches and compares the schedule's hash.
-pub fn by_schedule(stage: &Stage, plan: &Plan, switches: &[Switch], hash: u64) -> Result<Repetition, RunError> {
-    by_policy(stage, &schedule_plan(plan, switches), hash)
+pub fn by_schedule(
+    executor: Executor<'_>,
+    plan: &Plan,
+    switches: &[Switch],
+    hash: u64,
+) -> Result<Repetition, RunError> {
+    by_policy(executor, &schedule_plan(plan, switches), hash)
 }

@@ -10,6 +10,6 @@ impl Judge<'_> {
     pub fn failure_with_reuse(&self, plan: &Plan, reuses_blocks: bool) -> Result<Option<BadRun>, RunError> {
         let mut plan = plan.clone();
         plan.extension.reuses_blocks = reuses_blocks;
-        self.failure(&plan, &self.stage.run(&plan)?)
+        self.failure(&plan, &self.executor.run(&plan)?)
     }
 }

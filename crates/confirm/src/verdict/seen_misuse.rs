@@ -13,7 +13,7 @@ impl Judge<'_> {
     /// Judges the misuses seen so far that were not judged yet; those that were shown, all so far.
     pub fn misuses(&self, stop: &dyn Fn() -> bool) -> Result<Vec<SeenMisuse>, RunError> {
         let fresh: Vec<(Key, Sighting)> = {
-            let Ok(sightings) = self.stage.misuses.lock() else {
+            let Ok(sightings) = self.executor.misuses.lock() else {
                 return Ok(Vec::new());
             };
             let open = |key: &Key| !matches!(sightings.judged.get(key), Some(Some(seen)) if seen.repeated);
@@ -25,11 +25,11 @@ impl Judge<'_> {
                 break;
             }
             let seen = self.misuse(&key, &sighting)?;
-            if let Ok(mut sightings) = self.stage.misuses.lock() {
+            if let Ok(mut sightings) = self.executor.misuses.lock() {
                 sightings.judged.insert(key, seen);
             }
         }
-        let Ok(sightings) = self.stage.misuses.lock() else {
+        let Ok(sightings) = self.executor.misuses.lock() else {
             return Ok(Vec::new());
         };
         let judged = sightings.judged.values().flatten();
@@ -42,7 +42,7 @@ impl Judge<'_> {
             let Ok(plan) = Plan::decode(&execution.plan_bytes) else {
                 continue;
             };
-            let again = replay::by_policy(self.stage, &plan, execution.hash)?;
+            let again = replay::by_policy(self.executor, &plan, execution.hash)?;
             let repeated = again.same();
             let run = again.run();
             let Some(misuse) = run.records.misuses.iter().find(|m| key(m) == *wanted) else {

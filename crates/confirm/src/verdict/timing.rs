@@ -30,7 +30,7 @@ impl Judge<'_> {
         let Some(limited) = self.set_aside(plan, run) else {
             return Ok(None);
         };
-        match self.stage.run(&limited) {
+        match self.executor.run(&limited) {
             Err(RunError::NoRuntime(_)) => Ok(None),
             again => self.failure(&limited, &again?),
         }
@@ -42,7 +42,7 @@ impl Judge<'_> {
         if plan.extension.third.min_wait_ns > 0 {
             return None;
         }
-        self.stage.ends.stalled.note(plan, run);
+        self.executor.ends.stalled.note(plan, run);
         let is_limited = plan.extension.second.stall_limit.is_some();
         (!is_limited).then(|| plan.clone().with_stall_limit(self.stall_limit(run)))
     }

@@ -39,7 +39,7 @@ impl Judge<'_> {
 
     fn attempt_together(&self, cases: &mut [&mut Case], number: u32) -> Result<(), RunError> {
         let plan = self.rules.directed_or_walk(&joined(cases), number);
-        let run = match self.stage.run(&plan) {
+        let run = match self.executor.run(&plan) {
             Err(RunError::NoRuntime(_)) => None,
             other => Some(other?),
         };

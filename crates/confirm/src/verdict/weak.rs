@@ -39,7 +39,7 @@ impl Judge<'_> {
         all: &[Choice],
         shows: &dyn Fn(&Run) -> bool,
     ) -> Result<Option<(Plan, Run)>, RunError> {
-        let mut best = self.stage.run(&listed(plan, all))?;
+        let mut best = self.executor.run(&listed(plan, all))?;
         if !shows(&best) {
             return Ok(None);
         }
@@ -47,10 +47,10 @@ impl Judge<'_> {
         let mut chunk = kept.len();
         while chunk > 0 {
             let mut end = kept.len();
-            while end > 0 && runs < MINIMISING_RUNS && !self.stage.stopped() {
+            while end > 0 && runs < MINIMISING_RUNS && !self.executor.stopped() {
                 let start = end.saturating_sub(chunk);
                 let run = self
-                    .stage
+                    .executor
                     .run(&listed(plan, &[&kept[..start], &kept[end..]].concat()))?;
                 runs += 1;
                 if shows(&run) {
@@ -87,7 +87,7 @@ impl Judge<'_> {
                 weak.model = model;
                 weak.strengthened = changes.iter().map(|(of, order)| (of.key, *order)).collect();
             }
-            let run = self.stage.run(&plan)?;
+            let run = self.executor.run(&plan)?;
             Ok(run.records.weak.is_some_and(|other| other.choices != weak.choices))
         };
         let mut operations: Vec<&AtomicOperation> = Vec::new();
@@ -118,7 +118,7 @@ impl Judge<'_> {
             }
             for index in (0..changes.len()).rev() {
                 let dropped = changes.remove(index);
-                if self.stage.stopped() || changes.is_empty() || !forbids(&changes)? {
+                if self.executor.stopped() || changes.is_empty() || !forbids(&changes)? {
                     changes.insert(index, dropped);
                 }
             }

@@ -10,6 +10,7 @@ use clap::Args as _;
 use deadheat_campaign::confirm::{Oracle, Program};
 use deadheat_campaign::guided::Suite;
 use deadheat_campaign::inputs::{self, List};
+use deadheat_campaign::options::Asked;
 use deadheat_campaign::report::coverage::Coverage;
 use deadheat_campaign::report::{Format, Notice, Suppressions, Verdict};
 use deadheat_campaign::shard::job::{Whole, Work};
@@ -45,13 +46,15 @@ pub fn hunt(mut hunt: Hunt, has_budget: bool, notices: Vec<Notice>) -> ExitCode 
         Ok(config) => {
             let named = hunt.runs.effort;
             config.complete(&mut hunt.runs, &mut hunt.completeness);
-            let usual = deadheat_campaign::options::default_budget(hunt.runs.effort, hunt.budget);
-            let implied = hunt.completeness.require_exhaustive.then_some(Effort::Exhaustive);
-            hunt.runs.effort = named.or(implied).or(hunt.runs.effort);
             hunt.output.fail_by_default_on(config.fail_on);
-            if !has_budget {
-                hunt.budget = config.defaults.budget.unwrap_or(usual);
-            }
+            let asked = Asked {
+                effort: named,
+                default_effort: config.defaults.effort,
+                budget: has_budget.then_some(hunt.budget).or(config.defaults.budget),
+                requires_exhaustive: hunt.completeness.require_exhaustive,
+                ..asked(&hunt.runs, None)
+            };
+            (hunt.runs.effort, hunt.budget) = (Some(asked.effort()), asked.budget(hunt.budget));
         }
         Err(refusal) => return refusal.exit(),
     }
@@ -269,6 +272,16 @@ pub fn program(words: &[OsString], runs: &Runs, options: &Options) -> Result<Pro
     }
 }
 
+/// What these options say about the effort.
+pub fn asked(runs: &Runs, budget: Option<Duration>) -> Asked {
+    Asked {
+        effort: runs.effort,
+        budget,
+        has_runs: runs.runs.is_some(),
+        ..Asked::default()
+    }
+}
+
 /// How programs are to be run.
 pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: bool) -> Result<Options, Refusal> {
     if budget.is_some_and(|b| b.is_zero()) && runs.runs.is_none() {
@@ -291,7 +304,7 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
     Ok(Options {
         extent,
         budget,
-        effort: deadheat_campaign::options::effort(runs.effort, budget, runs.runs),
+        effort: asked(runs, budget).effort(),
         reuse: !runs.no_reuse,
         cache: runs.cache.clone(),
         runs: runs.runs,

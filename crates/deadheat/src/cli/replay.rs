@@ -173,7 +173,6 @@ fn run(
         oracle: Oracle::default(),
         follow: input.follow,
         limit: arguments.timeout.unwrap_or(USUAL_LIMIT),
-        deadline: None,
         interrupted: interrupted.clone(),
         host: None,
     };

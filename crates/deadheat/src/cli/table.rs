@@ -31,7 +31,10 @@ pub fn table(arguments: arguments::Table, notices: &[Notice]) -> ExitCode {
         arguments.quiet,
         arguments.format != "human" && arguments.output.is_none(),
     );
-    arguments.completeness.apply(&mut options, arguments.runs.effort);
+    options.requires_exhaustive = arguments.completeness.require_exhaustive;
+    let mut asked = hunting::asked(&arguments.runs, Some(arguments.budget));
+    asked.requires_exhaustive = options.requires_exhaustive;
+    options.effort = asked.effort();
     for notice in notices {
         anstream::eprintln!("deadheat: note: {notice}");
     }

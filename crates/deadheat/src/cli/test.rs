@@ -16,13 +16,14 @@ use super::sharding::{Request, Sharding};
 use super::{duration, output, stdin};
 use clap::Args;
 use deadheat_campaign::confirm::Program;
+use deadheat_campaign::options::Asked;
 use deadheat_campaign::report::test_result::TestResult;
 use deadheat_campaign::report::{Format, Notice};
 use deadheat_campaign::session::test_suite::{Settings, TestSuite};
 use deadheat_campaign::shard::job::{Whole, Work};
 use deadheat_campaign::suite::discovery::{BuildSystem, Discovered, Discovery};
 use deadheat_campaign::suite::test_case;
-use deadheat_campaign::{Extent, HuntError, Options, Session, store};
+use deadheat_campaign::{Extent, HuntError, Options, Session, price, store};
 use regex_lite::Regex;
 use std::ffi::OsString;
 use std::io::Write;
@@ -31,6 +32,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+/// The budget of a test that has no price.
 const DEFAULT_BUDGET: Duration = Duration::from_secs(10);
 /// That of a Python test, which may be the one that pays for the suite's start-ups.
 const DEFAULT_PYTHON_BUDGET: Duration = Duration::from_secs(60);
@@ -50,7 +52,9 @@ Examples:
   deadheat test build --total-budget 10m --format junit -o deadheat.xml
 
 Each test case is hunted by itself, and a test that starts no thread costs one run. A test
-ends as clean, findings, incomplete, failed by itself, single-threaded or skipped.
+ends as clean, checked, findings, incomplete, failed by itself, single-threaded or skipped.
+By default, a suite costs at most twice its detection pass, 0.4 s for each threaded test,
+and 5 s, plus proofs. A test that has had its share of that price is checked.
 deadheat.toml holds defaults and per-test overrides.
 
 Exit status: 0 no bug found, 1 a bug was proven or a race was observed, 2 wrong usage,
@@ -90,11 +94,12 @@ pub struct Test {
 /// The options that `deadheat test` and `cargo deadheat test` share.
 #[derive(Debug, Args)]
 pub struct TestOptions {
-    /// Maximum time for each test's search, after its first run and the proofs of what that showed; 10s by default
+    /// Maximum time for each test's search, after its first run and the proofs of what that showed. It replaces the suite's price. Where there
+    /// is no price, the default is 10s
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
     budget: Option<Duration>,
     /// Maximum time for the suite, without building. Every threaded test is first checked for races; the rest goes first to the
-    /// tests that showed a conflict, have changed, or have new edges
+    /// tests that showed a conflict or have changed
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, conflicts_with = "runs")]
     total_budget: Option<Duration>,
     /// Select the tests whose name matches; may be repeated
@@ -303,13 +308,11 @@ impl TestOptions {
 
     /// The suite of these tests, with the settings of those that are selected.
     fn suite(&self, name: String, store: PathBuf, found: Discovered, prepared: &Prepared) -> TestSuite {
-        let settings = |test| {
-            self.selects(test)
-                .then(|| settings(test, &prepared.config, &prepared.command_line, &prepared.options))
-        };
+        let settings = |test| self.selects(test).then(|| settings(test, prepared, self.completeness));
         TestSuite {
             name,
             store,
+            pool: price::SUITE_POOL,
             is_part: false,
             is_narrowed: false,
             settings: found.tests.iter().map(settings).collect(),
@@ -438,29 +441,33 @@ impl TestOptions {
 }
 
 /// The command line wins over an override, and an override over the defaults, which `options` already has.
-fn settings(test: &test_case::Test, config: &Config, command_line: &Scope, options: &Options) -> Settings {
-    let own = config.overrides_of(test, command_line);
-    let named = command_line.effort.or(own.effort).or(config.defaults.effort);
-    let budget = command_line.budget.or(own.budget).or(config.defaults.budget);
-    let or_default = |usual| budget.unwrap_or(deadheat_campaign::options::default_budget(named, usual));
+fn settings(test: &test_case::Test, prepared: &Prepared, completeness: Completeness) -> Settings {
+    let Prepared {
+        config,
+        command_line,
+        options,
+    } = prepared;
+    let (own, defaults) = (config.overrides_of(test, command_line), &config.defaults);
+    let required = command_line.require_exhaustive.or(own.require_exhaustive);
+    let asked = Asked {
+        effort: command_line.effort.or(own.effort),
+        default_effort: defaults.effort,
+        budget: command_line.budget.or(own.budget).or(defaults.budget),
+        has_runs: options.runs.is_some(),
+        has_tries: options.tries.or(options.walks).is_some(),
+        requires_exhaustive: required.or(defaults.require_exhaustive) == Some(true),
+        requires_complete: completeness.require_complete,
+    };
     let usual = if test.program.is_python() {
         DEFAULT_PYTHON_BUDGET
     } else {
         DEFAULT_BUDGET
     };
-    let (budget, scenario_budget) = (or_default(usual), or_default(DEFAULT_SCENARIO_BUDGET));
-    let required = command_line
-        .require_exhaustive
-        .or(own.require_exhaustive)
-        .or(config.defaults.require_exhaustive);
-    let requires_exhaustive = required == Some(true);
-    let implied = requires_exhaustive.then_some(deadheat_campaign::Effort::Exhaustive);
-    let named = command_line.effort.or(own.effort).or(implied).or(named);
     Settings {
-        budget,
-        scenario_budget,
-        effort: deadheat_campaign::options::effort(named, Some(budget), options.runs),
-        requires_exhaustive,
+        budget: (!asked.has_price()).then(|| asked.budget(usual)),
+        scenario_budget: asked.budget(DEFAULT_SCENARIO_BUDGET),
+        effort: asked.effort(),
+        requires_exhaustive: asked.requires_exhaustive,
         limit: own.timeout.or(options.limit),
         warnings: options.warnings.clone(),
         suppressions: own.suppressions.unwrap_or_else(|| options.suppressions.clone()),

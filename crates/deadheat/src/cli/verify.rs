@@ -5,6 +5,7 @@ use super::refusal::Refusal;
 use super::{duration, output, replay};
 use clap::{Args, FromArgMatches};
 use deadheat_campaign::confirm::{Oracle, Program};
+use deadheat_campaign::options::Asked;
 use deadheat_campaign::verify::{self, Target};
 use deadheat_campaign::{Extent, Options, Store};
 use std::ffi::OsString;
@@ -120,13 +121,17 @@ fn options(arguments: &Verify, store: PathBuf) -> Result<Options, Refusal> {
         store: Some(store),
         ..Runs::from_arg_matches(&nothing_given).map_err(refusal)?
     };
-    let mut options = Options {
+    let asked = Asked {
+        requires_exhaustive: arguments.completeness.require_exhaustive,
+        ..super::hunting::asked(&runs, Some(arguments.budget))
+    };
+    Ok(Options {
+        effort: asked.effort(),
+        requires_exhaustive: asked.requires_exhaustive,
         oracle: Oracle {
             check: arguments.oracles.check.clone(),
             same_output: arguments.oracles.expect_output.is_some(),
         },
         ..super::hunting::options(Extent::Hunt, Some(arguments.budget), &runs, arguments.quiet)?
-    };
-    arguments.completeness.apply(&mut options, None);
-    Ok(options)
+    })
 }

@@ -123,7 +123,9 @@ fn what_only_a_rare_schedule_runs_is_covered_and_a_fresh_build_changes_nothing()
             atomics: true,
             ..Targets::default()
         };
-        let run = search.run(&Plan::new(Mode::Confirm(targets), Policy::Random { seed, switch: 512 }));
+        let run = search
+            .executor()
+            .run(&Plan::new(Mode::Confirm(targets), Policy::Random { seed, switch: 512 }));
         let run = run.unwrap();
         search.serve(&run.records);
         run.stdout.text().contains("rare")

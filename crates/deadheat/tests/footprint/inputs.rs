@@ -73,6 +73,6 @@ fn the_input_and_the_variables_that_are_read_are_covered_and_not_stored() {
         ..StageOptions::default()
     };
     let stage = Stage::new(test.program, options).unwrap();
-    stage.run(&Plan::new(Mode::Schedule, Policy::Fifo)).unwrap();
+    stage.executor().run(&Plan::new(Mode::Schedule, Policy::Fifo)).unwrap();
     assert_eq!(project.footprints.of(&stage), None);
 }

@@ -62,7 +62,7 @@ impl Project {
     pub fn first_run(&self, program: &Program) -> Option<Footprint> {
         let stage = stage(program);
         let plan = Plan::new(Mode::Granules { per_signature: 0 }, Policy::Fifo);
-        let run = stage.run(&plan).unwrap();
+        let run = stage.executor().run(&plan).unwrap();
         assert_eq!(run.end, End::Exit(0), "{:?}: {}", program.args, run.stderr.text());
         self.footprints.of(&stage)
     }

@@ -1,4 +1,4 @@
-//! The search as users meet it: it repeats under any load, continues where it was stopped, and is shared within a suite.
+//! The search as users meet it: it repeats under any load, continues where it was stopped, and has a price in a suite.
 
 mod exhaustive;
 mod polling;

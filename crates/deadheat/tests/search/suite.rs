@@ -1,4 +1,4 @@
-//! Efforts, shared coverage and the cache in a suite of many tests of one library.
+//! Efforts, the price and the cache in a suite of many tests of one library.
 
 use super::report;
 use crate::programs::Place;
@@ -36,8 +36,21 @@ int main(int count, char **words) {
 "#;
 
 fn project(name: &str, has_bugs: bool) -> Place {
+    project_of(name, SOURCE, has_bugs)
+}
+
+/// The same tests, with a large block that makes each run count for so much that no search can be completed within the price.
+fn costly_project(name: &str, has_bugs: bool) -> Place {
+    let source = SOURCE.replace(
+        "pthread_t a, b;",
+        "pthread_t a, b; void *volatile block = malloc(96 << 20);",
+    );
+    project_of(name, &source, has_bugs)
+}
+
+fn project_of(name: &str, source: &str, has_bugs: bool) -> Place {
     let place = Place::new(name);
-    let program = place.build("counter", &SOURCE.replace("BUGS", if has_bugs { "1" } else { "0" }));
+    let program = place.build("counter", &source.replace("BUGS", if has_bugs { "1" } else { "0" }));
     let tests = (0..TESTS).map(|number| format!("add_test(t{number} {} {number})\n", program.display()));
     place.write("CTestTestfile.cmake", &tests.collect::<String>());
     place
@@ -76,9 +89,7 @@ fn the_quick_effort_proves_the_race_and_the_normal_one_finds_the_rest_in_code_th
     );
     let normal = test(&place, &UNHURRIED);
     assert_eq!(with_findings(&normal), [9, 11]);
-    let runs = column(&normal, "runs");
-    let cheaper = runs.iter().filter(|later| later.as_u64() < runs[0].as_u64());
-    assert!(cheaper.count() >= TESTS - 5, "{runs:?}");
+    assert!(normal["stats"]["price"].is_null(), "a budget lifts the price");
 }
 
 #[test]
@@ -111,4 +122,35 @@ fn a_budget_that_is_too_short_for_any_run_stops_neither_detection_nor_its_proof(
     assert_eq!(with_findings(&report), [11]);
     assert_eq!(column(&report, "status")[..11], ["incomplete"; 11]);
     assert_eq!(report["stats"]["schedules"], TESTS);
+}
+
+#[test]
+fn tests_that_have_had_their_share_are_checked_and_are_not_searched_again_until_more_is_asked() {
+    let place = costly_project("search-price", false);
+    let first = test(&place, &["-j", "1"]);
+    let (stats, price) = (&first["stats"], &first["stats"]["price"]);
+    assert_eq!(column(&first, "status"), ["checked"; TESTS]);
+    assert_eq!((&stats["checked"], &stats["complete"]), (&true.into(), &false.into()));
+    let [seconds, spent] = ["seconds", "spent_seconds"].map(|key| price[key].as_f64().unwrap());
+    assert!(spent <= seconds && spent > seconds / 2.0, "{price}");
+
+    let unchanged = test(&place, &[]);
+    assert_eq!(column(&unchanged, "status"), ["checked"; TESTS]);
+    assert_eq!(column(&unchanged, "runs"), [1; TESTS]);
+    assert_eq!(
+        column(&test(&place, &["-j", "3", "--no-reuse"]), "runs"),
+        column(&first, "runs")
+    );
+
+    let further = test(&place, &[&UNHURRIED[..], &["--filter", "t3"]].concat());
+    assert_eq!(column(&further, "status"), ["clean"]);
+    assert_eq!(column(&further, "reused"), ["progress"]);
+}
+
+#[test]
+fn a_small_share_finds_the_bug_of_one_test_in_code_that_others_pass() {
+    assert_eq!(
+        with_findings(&test(&costly_project("search-price-bugs", true), &[])),
+        [9, 11]
+    );
 }

@@ -4,11 +4,11 @@
 //! or a random one. The search goes on while it shows edges or paths that are new to the test.
 
 use super::pairs::{self, Paths};
-use crate::cost::Cost;
 use crate::policies::Policies;
 use deadheat_api::protocol::history::History;
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_dpor::{Bounds, Expansion, Explorer, Job, Lessons};
+use deadheat_model::cost::Cost;
 use deadheat_model::execution::{Action, Log};
 use deadheat_wire::plan::Policy;
 use std::collections::HashSet;

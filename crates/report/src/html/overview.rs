@@ -147,8 +147,9 @@ fn urgency(status: TestStatus) -> u8 {
         TestStatus::Findings => 0,
         TestStatus::FailedByItself => 1,
         TestStatus::Incomplete => 2,
-        TestStatus::Clean => 3,
-        TestStatus::SingleThreaded => 4,
-        TestStatus::Skipped => 5,
+        TestStatus::Checked => 3,
+        TestStatus::Clean => 4,
+        TestStatus::SingleThreaded => 5,
+        TestStatus::Skipped => 6,
     }
 }

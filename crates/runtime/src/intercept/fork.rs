@@ -105,6 +105,7 @@ extern "C" fn in_child() {
 pub unsafe extern "C" fn fork() -> pid_t {
     if let Some(t) = me() {
         t.frame.set(frame!());
+        crate::sched::search::reaches_fork();
         point(Operation::External);
         state::scheduler().others.set(true);
         state::scheduler().trail.flush();

@@ -1,4 +1,4 @@
-//! Makes calls of the C library events of the exhaustive search, by the list in `library_calls.txt`.
+//! Makes calls of the C library events of the exhaustive search and of the search at calls, by the list in `library_calls.txt`.
 //!
 //! The library's shared state counts as three variables. A call that reads or writes one of them is a scheduling point. A call that
 //! is on no list ends the enumeration. This happens only if the plan asks for it, and only while other threads exist.
@@ -139,13 +139,21 @@ fn schedule(t: &Thread, symbol: &str) {
         systematic::give_up(Obstacle::UnlistedCall(name));
     }
     let (part, writes) = match effect(symbol) {
-        None => return systematic::give_up(Obstacle::UnlistedCall(CallName::new(symbol))),
+        None => {
+            systematic::give_up(Obstacle::UnlistedCall(CallName::new(symbol)));
+            // Most of these, such as `setlocale` and `localtime`, change what `strftime` and the like read.
+            (Part::Environment, true)
+        }
         Some(Effect::External) => return systematic::give_up(Obstacle::External),
         Some(Effect::Independent) => return,
         Some(Effect::Reads(part)) => (part, false),
         Some(Effect::Writes(part)) => (part, true),
     };
-    systematic::calls(t, &raw const PARTS[part as usize] as u64, writes);
+    let object = &raw const PARTS[part as usize] as u64;
+    systematic::calls(t, object, writes);
+    if let Some(mut search) = crate::sched::state::scheduler().search() {
+        search.reaches_call(object, writes);
+    }
     point(Operation::Continue);
 }
 

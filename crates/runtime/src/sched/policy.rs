@@ -37,7 +37,9 @@ fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
             let prefix = prefix.map(|(_, prefix)| prefix.clone()).unwrap_or_default();
             crate::sched::search::start(search.reversals.frames);
             let base = policy_of(plan, &search.base.clone().into(), first);
-            return base.searching(Search::new(first, prefix, &search.reversals));
+            let third = &plan.extension.third;
+            let search = Search::new(first, prefix, &search.reversals).with_fork_edges(third.has_fork_edges);
+            return base.searching(search.with_only_call_edges(third.schedules_calls));
         }
         Policy::Fifo => Kind::Fifo { quantum: plan.quantum },
         Policy::Newest => Kind::Newest { quantum: plan.quantum },

@@ -37,6 +37,16 @@ pub fn reaches_shared_state() {
     IS_SHARED_STATE.set(true);
 }
 
+/// The running thread's next call of the kernel is a `fork`.
+pub fn reaches_fork() {
+    if state::scheduler()
+        .search()
+        .is_some_and(|mut search| search.reaches_fork())
+    {
+        reaches_shared_state();
+    }
+}
+
 /// The location that was computed since the last call, if any.
 #[inline(always)]
 pub fn take_last_location() -> Option<u64> {

@@ -63,7 +63,13 @@ pub struct Scheduler {
     pub(super) ending: Cell<Ending>,
     /// The step at which a bounded run ends.
     pub(super) last_step: Cell<u64>,
-    /// The step of the next snapshot, or `last_step`.
+    /// The back edges that threads have used.
+    pub(super) iterations: Cell<u64>,
+    /// The step of the next snapshot.
+    pub(super) next_snapshot: Cell<u64>,
+    /// The cost at which the run ends; 0 if there is none.
+    pub(super) max_cost: Cell<u64>,
+    /// The next step at which the end or a snapshot may be due.
     pub(super) next_look: Cell<u64>,
 }
 
@@ -95,6 +101,9 @@ static SCHEDULER: Shared<Scheduler> = Shared(Scheduler {
     back_edges: Cell::new(i64::MAX),
     ending: Cell::new(Ending::Unknown),
     last_step: Cell::new(u64::MAX),
+    next_snapshot: Cell::new(FIRST_SNAPSHOT),
+    iterations: Cell::new(0),
+    max_cost: Cell::new(0),
     next_look: Cell::new(FIRST_SNAPSHOT),
 });
 

@@ -494,6 +494,7 @@ pub fn spent(thread: ThreadId, used: u64, turn: i64) {
     if used == 0 || turn == i64::MAX {
         return;
     }
+    s.iterations.update(|old| old + used);
     let Some(t) = table::thread(thread) else { return };
     s.count_anew(t);
     t.spent.update(|old| old + used as i64);

@@ -1,6 +1,6 @@
 //! Pauses a thread before an operation so that other threads can reach the object first.
 //!
-//! One thread is paused at a time, so when no other thread can run, the pause is not the reason. Threads that poll or
+//! Unless pauses overlap, one thread is paused at a time, so when no other thread can run, the pause is not the reason. Threads that poll or
 //! sleep may be waiting for the paused one. Each pause therefore waits for a few operations, yields and sleeps only,
 //! and draws on an allowance of about one baseline run for more. That bounds a run at a small multiple of its length.
 
@@ -66,6 +66,8 @@ pub(super) struct Pauses {
     length: PauseLength,
     rng: Rng,
     current: Option<Pause>,
+    /// The thread whose pause comes next.
+    held: Option<(ThreadId, Pending)>,
     points_left: u64,
     yields_left: u64,
     sleeps_left: u32,
@@ -81,6 +83,7 @@ impl Pauses {
             length: reversals.length,
             rng: Rng::new(reversals.seed),
             current: None,
+            held: None,
             points_left: reversals.patience.0.saturating_add(EXTRA_POINTS),
             yields_left: reversals.patience.1.saturating_add(EXTRA_YIELDS),
             sleeps_left: SLEEPS_PER_RUN,
@@ -129,14 +132,40 @@ impl Pauses {
     }
 
     pub fn cancel(&mut self) {
-        self.current = None;
+        (self.current, self.held) = (None, None);
+    }
+
+    pub fn held(&self) -> Option<ThreadId> {
+        self.held.map(|(thread, _)| thread)
+    }
+
+    #[inline]
+    fn may_hold(&self, pause: &Pause, next: &Pending) -> bool {
+        let is_other_source = next.pause && next.location != pause.operation.location;
+        self.length == PauseLength::Overlapping && is_other_source && self.held.is_none()
+    }
+
+    /// Holds a thread that has reached `next` during a pause, if pauses overlap there. Returns whether it does.
+    pub fn hold(&mut self, thread: ThreadId, next: &Pending) -> bool {
+        let holds = self.current.is_some_and(|pause| self.may_hold(&pause, next));
+        self.held = self.held.or(holds.then_some((thread, *next)));
+        holds
+    }
+
+    /// A pause is over, so that of the held thread begins.
+    pub fn go_on_with_held(&mut self, step: u64) {
+        if let Some((thread, operation)) = self.held.take() {
+            self.begin(thread, operation, step, None);
+        }
     }
 
     /// Whether a pause may begin or end where the running thread has reached `next`.
     #[inline]
     pub fn needs_decision(&self, step: u64, next: Option<&Pending>) -> bool {
         match &self.current {
-            Some(pause) => pause.due && next.is_some() || self.is_overdue(pause, step),
+            Some(pause) => {
+                next.is_some_and(|next| pause.due || self.may_hold(pause, next)) || self.is_overdue(pause, step)
+            }
             None => next.is_some_and(|next| next.pause),
         }
     }
@@ -170,7 +199,12 @@ impl Pauses {
     }
 
     fn decide(&mut self, pause: &mut Pause, q: &Question<'_>, at_operation: bool) -> Wait {
-        let over = |test| Wait::Over(if pause.overtaken { Test::Reversed } else { test });
+        // The held thread may be why nobody else can run.
+        let is_valid = self.held.is_none();
+        let over = |test| match pause.overtaken {
+            true => Wait::Over(Test::Reversed),
+            false => Wait::Over(if is_valid { test } else { Test::None }),
+        };
         if pause.due && (at_operation || q.cause != Cause::Point) {
             return over(Test::Reversed);
         }

@@ -47,7 +47,7 @@ impl Explorer<'_> {
                 continue;
             };
             stage.set_undisturbed();
-            let Ok(again) = stage.repeat(&ending.plan) else {
+            let Ok(again) = stage.executor().repeat(&ending.plan) else {
                 self.queue.unrepeated += 1;
                 continue;
             };
@@ -109,7 +109,7 @@ impl Explorer<'_> {
             hang_yields: Rules::new(self.options.seed).plan.hang_yields / HANG,
             ..ending.plan
         };
-        let run = stage.run(&plan).ok()?;
+        let run = stage.executor().run(&plan).ok()?;
         self.runs += 1;
         let outcome = Outcome::of(&run);
         (outcome == Outcome::Hang).then_some(Ending {

@@ -22,7 +22,6 @@ use deadheat_wire::plan::{Mode, Plan, Policy, Symbolic};
 use deadheat_wire::trace::{Trace, note, source};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 /// Inputs that are made before the first of them runs.
@@ -127,7 +126,7 @@ impl Runner<'_> {
         if let Some(limit) = limit {
             stage.set_limit(limit);
         }
-        let run = stage.run(&plan)?;
+        let run = stage.executor().run(&plan)?;
         Ok((!matches!(run.end, End::Stopped(_)) || !self.plain.stopped()).then_some(run))
     }
 
@@ -140,7 +139,7 @@ impl Runner<'_> {
         };
         let mut phase = PhaseOne::of(self.sites.clone());
         let yields = Rules::new(self.options.seed).plan.hang_yields / SUSPECTED_HANG;
-        let looked = phase.look(&stage, yields, interleaves.then_some(self.options.seed));
+        let looked = phase.look(stage.executor(), yields, interleaves.then_some(self.options.seed));
         (stage.runs(), looked.map(|()| phase))
     }
 }
@@ -458,27 +457,7 @@ pub(super) fn needed(path: &Path) -> Path {
 
 /// Does the work on each item, so many at a time; results in the items' order.
 pub(super) fn side_by_side<T: Sync, R: Send>(items: &[T], jobs: usize, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
-    if jobs == 1 || items.len() < 2 {
-        return items.iter().map(work).collect();
-    }
-    let next = AtomicUsize::new(0);
-    let share = || {
-        let mut done = Vec::new();
-        loop {
-            let n = next.fetch_add(1, Ordering::Relaxed);
-            let Some(item) = items.get(n) else { break done };
-            done.push((n, work(item)));
-        }
-    };
-    let mut done: Vec<(usize, R)> = std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..jobs.min(items.len())).map(|_| scope.spawn(share)).collect();
-        let results = threads.into_iter().map(|t| t.join());
-        results
-            .flat_map(|r| r.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-            .collect()
-    });
-    done.sort_by_key(|(n, _)| *n);
-    done.into_iter().map(|(_, result)| result).collect()
+    deadheat_confirm::workers::map(jobs, items.iter().collect(), &|| false, work)
 }
 
 impl Explorer<'_> {

@@ -6,13 +6,12 @@ use crate::options::{Hunt, HuntError, Options, ScenarioHunt};
 use crate::predict::earlier::Earlier;
 use crate::program::footprint::Footprints;
 use crate::progress::Progress;
-use crate::prove::workers::Workers;
 use crate::session::collector::Collector;
 use crate::session::hunt::{Given, hunt_one};
 use deadheat_api::protocol::RUN;
 use deadheat_api::protocol::generate::smaller;
 use deadheat_api::protocol::scenario::Scenario;
-use deadheat_confirm::{GeneratedTest, Isolation, RunError, Stage};
+use deadheat_confirm::{GeneratedTest, RunError, Stage};
 use deadheat_model::Verdict;
 use deadheat_planner::Effort;
 use deadheat_planner::scenarios::{Known, ScenarioItem, ScenarioPlanner};
@@ -33,7 +32,7 @@ const PROOF_TIME: Duration = Duration::from_secs(30);
 const MAX_DISMISSED: usize = 32;
 
 pub(super) struct Driver<'a> {
-    stage: &'a mut Stage,
+    stage: &'a Stage,
     test: &'a GeneratedTest,
     options: &'a Options,
     collector: &'a Collector,
@@ -51,7 +50,7 @@ pub(super) struct Driver<'a> {
 
 impl<'a> Driver<'a> {
     pub fn new(
-        stage: &'a mut Stage,
+        stage: &'a Stage,
         test: &'a GeneratedTest,
         options: &'a Options,
         collector: &'a Collector,
@@ -123,15 +122,9 @@ impl<'a> Driver<'a> {
         let is_wanted = |sign: &Sign| {
             like.is_none_or(|like| like.is_like(sign)) && !dismissed.iter().any(|other| other.is_same(sign))
         };
-        let is_alone = matches!(self.stage.isolation, Isolation::Shared(_));
-        let has_lead = AtomicBool::new(false);
-        let stop = || searcher.stage.stopped() || has_lead.load(Relaxed);
-        let workers = Workers {
-            stage: searcher.stage,
-            count: if is_alone { 1 } else { self.options.jobs.max(1) },
-            stop: &stop,
-        };
-        let results = workers.map(scenarios.iter().collect(), |scenario| {
+        let (executor, has_lead) = (self.stage.executor(), AtomicBool::new(false));
+        let stop = || has_lead.load(Relaxed);
+        let results = executor.map(self.options.jobs, scenarios.iter().collect(), &stop, |scenario| {
             let search = searcher.search(scenario, patience, &is_wanted)?;
             has_lead.fetch_or(search.lead.is_some(), Relaxed);
             Ok(search)
@@ -262,7 +255,7 @@ impl<'a> Driver<'a> {
                 Effort::Normal
             },
             requires_exhaustive: self.options.requires_exhaustive && is_named,
-            budget: self.options.budget.map(|budget| budget.max(PROOF_TIME)),
+            budget: Some(self.options.budget.map_or(PROOF_TIME, |budget| budget.max(PROOF_TIME))),
             earlier: Earlier {
                 sites: self.hunt.handed_on.sites.clone(),
                 ..Earlier::default()

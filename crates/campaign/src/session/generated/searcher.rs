@@ -9,7 +9,7 @@ use deadheat_api::protocol::check::{Verdict, varying_operations};
 use deadheat_api::protocol::history::{self, History};
 use deadheat_api::protocol::scenario::Scenario;
 use deadheat_api::protocol::{PROBE, RUN};
-use deadheat_confirm::{GeneratedTest, Outcome, RunError, Stage};
+use deadheat_confirm::{Executor, GeneratedTest, Outcome, RunError, Stage};
 use deadheat_dpor::Bounds;
 use deadheat_planner::policies::Policies;
 use deadheat_planner::scenarios::{Known, Probe, ScenarioRun, ScenarioSearch, Searched};
@@ -91,11 +91,11 @@ impl Searcher<'_> {
     pub fn probe(&self, mut left: &[Scenario]) -> Result<Probes, RunError> {
         let mut result = Probes::default();
         while !left.is_empty() {
-            let run = self.stage.run_serially(self.test.request(PROBE, left))?;
+            let run = self.stage.executor().run_serially(self.test.request(PROBE, left))?;
             if self.stage.stopped() {
                 break;
             }
-            result.cost += summary::counts(&run.records).plain_cost();
+            result.cost += run.records.counts().plain_cost();
             let executions = run.records.generated.executions(left);
             let begun = executions.iter().filter(|runs| !runs.is_empty()).count().max(1);
             let outcome = Outcome::of(&run);
@@ -131,7 +131,7 @@ impl Searcher<'_> {
                 Some("it uses a handle that its thread cannot have, or does not release a guard".into());
             return Ok(result);
         }
-        let serial = stage.serial_runs(self.test, scenario)?;
+        let serial = stage.executor().serial_runs(self.test, scenario)?;
         result.serial_failure = serial.as_ref().map_or_else(
             || Some("a serial run crashes or does not end".into()),
             |runs| self.panic(scenario, runs.iter()),
@@ -157,7 +157,7 @@ impl Searcher<'_> {
                 sign,
             })
         };
-        let detect = |plan| Detection::run(stage, plan, Passes::ReadsFrom, &Examined::default());
+        let detect = |plan| Detection::run(stage.executor(), plan, Passes::ReadsFrom, &Examined::default());
         let first = detect(Schedule::first().apply(&usual))?;
         let policies = Policies::new(options.seed, options.switch, &summary::of(&first.first).thread_steps);
         let bounds = Bounds {
@@ -178,16 +178,13 @@ impl Searcher<'_> {
                 .executions(scenarios)
                 .pop()
                 .and_then(|mut executions| executions.pop());
-            let cost: Cost = detection
-                .runs()
-                .map(|run| summary::counts(&run.records).detection_cost())
-                .sum();
+            let cost: Cost = detection.runs().map(|run| run.records.counts().detection_cost()).sum();
             let has_news = search.apply(execution.as_ref().filter(|_| !run.records.ended_early), cost);
             // Detection cannot see a use of a freed block that is ordered after the `free`.
             if has_news && result.lead.is_none() && detection.plan.extension.weak.is_none() && !run.records.ended_early
             {
-                let plan = Stage::freed_access_plan(&detection.plan_in(detection.plan.mode.clone()));
-                result.lead = lead(Sign::of_listing(&stage.run(&plan)?), &plan);
+                let plan = Executor::freed_access_plan(&detection.plan_in(detection.plan.mode.clone()));
+                result.lead = lead(Sign::of_listing(&stage.executor().run(&plan)?), &plan);
                 search.charge(cost);
             }
             result
@@ -206,7 +203,7 @@ impl Searcher<'_> {
                     None,
                 ),
                 Some(ScenarioRun::Execute(job)) => {
-                    let (detection, mut expansion) = scripted::run(stage, &scripted_plan, &job)?;
+                    let (detection, mut expansion) = scripted::run(stage.executor(), &scripted_plan, &job)?;
                     let signs = Sign::of(stage, &detection);
                     expansion.roles = scripted::new_roles(&detection.first, self.sites, &mut roles);
                     expansion.has_failed = !signs.is_empty() || detection.was_stopped();

@@ -3,9 +3,9 @@
 //! Each step proves what it looks for, and may drop the rest. So at the end, each failure that no finding covers gets an attempt
 //! at a proof, and is listed with a replay token if that fails.
 
-use super::proving::Trials;
-use super::results::{Judged, proven_ends};
-use super::work::Work;
+use super::findings::Findings;
+use super::results::Judged;
+use super::subject::Subject;
 use crate::options::Extent;
 use crate::predict::phase_one::PhaseOne;
 use crate::store::token::Token;
@@ -25,7 +25,45 @@ pub(super) struct Account {
     pub remaining: Option<Remaining>,
 }
 
-impl Work<'_> {
+impl Findings {
+    /// Tries to prove a failure, if runs have failed and no finding explains that.
+    pub(super) fn prove_dropped_failure(&mut self, subject: &Subject<'_>) -> Result<(), RunError> {
+        let (failures, ends) = (subject.new_failures(), self.proven_ends());
+        let (trials, phase) = (&self.races.trials, &self.phase);
+        let has_others = self.weak.bad.is_some() || !trials.left_out.is_empty();
+        let cases = trials.cases.iter().chain(&trials.suspects.cases);
+        if failures.is_empty()
+            || !subject.has_baseline()
+            || has_others
+            || subject.has_explanation(&ends, cases, &trials.rings)
+        {
+            return Ok(());
+        }
+        // Detecting bodies have frames of their own, so a failure of their default schedule may be deadheat's doing.
+        let is_of_detection = |outcome| {
+            phase
+                .ordinary
+                .as_ref()
+                .is_some_and(|ending| ending.outcome.alike(outcome))
+        };
+        for failure in failures
+            .iter()
+            .filter(|failure| !failure.is_candidate && !is_of_detection(&failure.outcome))
+        {
+            if subject.stop() {
+                break;
+            }
+            let plan = &failure.seen.plan;
+            if let Some(bad) = subject.judge().failure(plan, &subject.executor().run(plan)?)? {
+                self.failures.add(subject, bad, phase);
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Subject<'_> {
     /// The failures of runs that the baseline does not have.
     fn new_failures(&self) -> Vec<Failure> {
         if self.options.extent == Extent::Detect || self.options.scenario.is_some() {
@@ -47,54 +85,17 @@ impl Work<'_> {
         mut cases: impl Iterator<Item = &'c Case>,
         rings: &[CycleCase],
     ) -> bool {
-        let state = &self.state;
         !ends.is_empty()
-            || state.weak.bad.is_some()
-            || !state.left_out.is_empty()
             || !self.stage.freed_uses.told().is_empty()
             || rings.iter().any(|ring| ring.shown.is_some())
             || cases.any(|case| case.harm.is_some() || !case.bad.is_empty() || case.settled == Some(Settled::Proven))
             || self.has_stored_harmful_race()
     }
 
-    /// Tries to prove a failure, if runs have failed and no finding explains that.
-    pub(super) fn prove_dropped_failure(&mut self, trials: &Trials, phase: &PhaseOne) -> Result<(), RunError> {
-        let (failures, ends) = (
-            self.new_failures(),
-            proven_ends(&self.state.failures, &trials.cases, &trials.rings),
-        );
-        let cases = trials.cases.iter().chain(&trials.suspects.cases);
-        if failures.is_empty() || !self.state.has_baseline || self.has_explanation(&ends, cases, &trials.rings) {
-            return Ok(());
-        }
-        // Detecting bodies have frames of their own, so a failure of their default schedule may be deadheat's doing.
-        let is_of_detection = |outcome| {
-            phase
-                .ordinary
-                .as_ref()
-                .is_some_and(|ending| ending.outcome.alike(outcome))
-        };
-        for failure in failures
-            .iter()
-            .filter(|failure| !failure.is_candidate && !is_of_detection(&failure.outcome))
-        {
-            if self.stop() {
-                break;
-            }
-            let plan = &failure.seen.plan;
-            if let Some(bad) = self.judge.failure(plan, &self.stage.run(plan)?)? {
-                self.found_ends(std::slice::from_ref(&bad), phase);
-                self.state.failures.push(bad);
-                break;
-            }
-        }
-        Ok(())
-    }
-
     /// Lists what runs have shown beside the findings, and returns what that means for the verdict.
-    pub(super) fn account(&mut self, judged: &Judged, phase: &PhaseOne) -> Account {
+    pub(super) fn account(&self, judged: &Judged, phase: &PhaseOne, has_had_share: bool) -> Account {
         let (ends, cases) = (judged.ends(), judged.cases.iter().chain(&judged.suspects.cases));
-        let is_explained = self.has_explanation(&ends, cases, &judged.rings);
+        let is_explained = !judged.left_out.is_empty() || self.has_explanation(&ends, cases, &judged.rings);
         let rings = judged.rings.iter().filter_map(|ring| ring.shown.as_ref());
         let uses = judged.ordinary_uses.iter().flatten().map(|bad| bad.end());
         let ends = Vec::from_iter(
@@ -117,7 +118,7 @@ impl Work<'_> {
                 .outcome
                 .as_harm()
                 .map(|harm| self.odd_run(oddity(harm), &failure.seen));
-            self.state.notices.extend(notice);
+            self.note_all(notice);
         }
         let has_passing_baseline = self.baseline.fifo.contains(&Outcome::Exit(0));
         let wavers = has_passing_baseline && self.baseline.fifo.iter().any(|outcome| outcome.as_harm().is_some());
@@ -135,13 +136,14 @@ impl Work<'_> {
                 has_all_threads: true,
                 has_same_libraries: true,
                 has_checked_output: self.check_output(),
+                has_had_share,
             },
             remaining: (count > 0 && !is_explained).then_some(Remaining::UnprovenFailures { count }),
         }
     }
 
     /// Whether a script that judges the program would see the same in every passing run.
-    fn check_output(&mut self) -> bool {
+    fn check_output(&self) -> bool {
         let run = &self.baseline.run;
         let Some(usual) = self
             .stage
@@ -175,7 +177,7 @@ impl Work<'_> {
             _ => return true,
         };
         let notice = self.odd_run(Oddity::Output(difference), &seen);
-        self.state.notices.push(notice);
+        self.note(notice);
         false
     }
 

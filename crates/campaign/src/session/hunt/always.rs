@@ -1,17 +1,17 @@
 //! The bad end that every ordinary run comes to: a schedule's doing, or a crash that the program comes to by itself.
 
 use crate::options::Extent;
-use super::work::Work;
+use super::subject::Subject;
 use crate::findings::bad_end;
 use crate::findings::describe::Names;
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::minimisation;
-use deadheat_confirm::candidate::BadRun;
+use deadheat_confirm::candidate::{BadRun, Shown};
 use deadheat_confirm::minimise::Minimiser;
 use deadheat_confirm::{BadEnd, Case, Outcome};
 use deadheat_model::Harm;
-use deadheat_report::Trouble;
 use deadheat_report::notice::BaselineNotice;
+use deadheat_report::{Notice, Trouble};
 
 /// A bad end that every ordinary run comes to.
 pub(super) enum AlwaysBad {
@@ -21,11 +21,17 @@ pub(super) enum AlwaysBad {
     Crash(BadRun),
 }
 
-impl Work<'_> {
+impl Subject<'_> {
     /// The bad end of all ordinary runs: if a run under another schedule ended well it is a schedule's doing, else it is a
     /// crash that the program comes to by itself, as the run without deadheat must have shown too. A status is told by
     /// the notices on ordinary runs.
-    pub(super) fn fails_always(&mut self, other_runs: u32, cases: &[Case], phase: &PhaseOne) -> Option<AlwaysBad> {
+    pub(super) fn fails_always(
+        &self,
+        other_runs: u32,
+        cases: &[Case],
+        passing: Option<Shown>,
+        phase: &PhaseOne,
+    ) -> Option<AlwaysBad> {
         let outcome = self.baseline.always_fails()?.clone();
         // A program that serves is asked to end when its client has.
         if self.stage.has_client() && outcome.was_asked_for()
@@ -50,7 +56,7 @@ impl Work<'_> {
             return None;
         }
         let (outcome, harm) = (&bad.outcome, bad.harm.clone());
-        if self.state.passing.is_none() {
+        if passing.is_none() {
             if matches!(outcome, Outcome::Exit(_)) {
                 return None;
             }
@@ -60,17 +66,17 @@ impl Work<'_> {
                 other_runs,
                 natively: by_itself,
             };
-            self.state.notices.push(notice.into());
+            self.note(notice.into());
             if !by_itself || self.options.extent == Extent::Detect {
                 return None;
             }
         }
-        let Some(good) = self.state.passing.take() else {
+        let Some(good) = passing else {
             return Some(AlwaysBad::Crash(bad));
         };
-        let stage = self.stage;
+        let stage = self.executor();
         let minimiser = Minimiser {
-            stage,
+            executor: stage,
             runs: 0,
             stop: &|| stage.stopped(),
             harm: &|_| None,
@@ -81,22 +87,20 @@ impl Work<'_> {
             None
         });
         if stage.stopped() {
-            self.note_cut_minimisation();
+            self.note_once(Notice::MinimisationCut);
         }
         let token = self.token(&self.execution(averted.as_ref().unwrap_or(&good)));
         let command = self.input.command();
-        self.state.notices
-            .push(BaselineNotice::OtherSchedulePasses { harm, token, command }.into());
+        self.note(BaselineNotice::OtherSchedulePasses { harm, token, command }.into());
         Some(AlwaysBad::Schedule(bad))
     }
 
     /// The end of the ordinary runs as an execution that shows itself.
-    fn always_bad(&mut self, outcome: Outcome, harm: Harm) -> Option<BadRun> {
-        let judge = self.judge;
+    fn always_bad(&self, outcome: Outcome, harm: Harm) -> Option<BadRun> {
+        let judge = self.judge();
         match judge.happened(&self.baseline.fifo_plan, &self.baseline.run) {
             Ok(None) if self.stop() && !matches!(outcome, Outcome::Exit(_)) => {
-                self.state.trouble
-                    .get_or_insert(Trouble::BaselineFailureNotExamined { detail: harm.detail });
+                self.note_trouble(Trouble::BaselineFailureNotExamined { detail: harm.detail });
                 None
             }
             Ok(shown) => shown.map(|shown| BadRun {

@@ -1,13 +1,14 @@
-//! The end of a hunt, whatever ended it: joins what the work items have found into the findings of its report.
+//! The end of a hunt, whatever ended it: joins what its searches and proofs have found into the findings of its report.
 
 use super::always::AlwaysBad;
-use super::proving::Trials;
-use super::results::Judged;
-use super::work::Work;
+use super::findings::Findings;
+use super::results::{Judged, SearchOutcome, proven_ends};
+use super::subject::Subject;
 use crate::findings::describe;
 use crate::options::{Extent, Hunt, HuntError};
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::allocation;
+use deadheat_confirm::BadEnd;
 use deadheat_confirm::candidate::Settled;
 use deadheat_model::Verdict;
 use deadheat_planner::{Allowance, Progress};
@@ -15,49 +16,90 @@ use deadheat_report::notice::{BaselineNotice, Limit};
 use deadheat_report::{Notice, Trouble};
 use std::collections::BTreeSet;
 
-impl Work<'_> {
+impl Findings {
+    /// The report, and what detection has seen.
     pub(super) fn conclude(
         mut self,
-        mut trials: Trials,
-        phase: &mut PhaseOne,
-        progress: &Progress,
-        allowance: Allowance,
-    ) -> Result<Hunt, HuntError> {
-        self.note_missing_detection(phase);
-        if !trials.is_final {
-            self.rank(&mut trials, phase, Some(Allowance::Limited(1)), allowance);
-        }
-        self.judge_baseline();
-        if self.directs() {
-            self.prove_dropped_failure(&trials, phase)
-                .unwrap_or_else(|error| self.note_error(error));
-            self.conclude_stalls(&trials, allowance, phase);
-            let has_failure = !self.state.failures.is_empty() || self.state.weak.bad.is_some();
-            if has_failure || !(self.has_enough() && self.options.is_enough(Verdict::Real)) {
-                self.minimise(&mut trials, allowance, true, phase);
+        subject: &mut Subject<'_>,
+        search: &SearchOutcome,
+    ) -> Result<(Hunt, PhaseOne), HuntError> {
+        let (progress, allowance) = (&search.progress, search.allowance);
+        subject.note_missing_detection(&self.phase);
+        self.races
+            .rank(subject, &mut self.phase, Some(Allowance::Limited(1)), true, allowance);
+        self.failures.judge_baseline(subject);
+        if subject.directs() {
+            subject.or_note(self.prove_dropped_failure(subject));
+            self.conclude_stalls(subject, allowance);
+            let has_failure = !self.failures.proven.is_empty() || self.weak.bad.is_some();
+            if has_failure || !(subject.has_enough() && subject.options.is_enough(Verdict::Real)) {
+                self.minimise(subject, allowance, true);
             }
         }
         if progress.has_tested_all {
-            allocation::resolve_hand_offs(&trials.candidates, &mut trials.cases);
+            allocation::resolve_hand_offs(&self.races.trials.candidates, &mut self.races.trials.cases);
         }
-        self.note_limits(&trials, phase, progress);
-        let misuses = self.judge_misuses();
-        self.judge_ordinary_uses();
-        let mut judged = self.join(trials, phase);
+        subject.note_limits(&mut self, progress);
+        let misuses = subject.judge_misuses();
+        self.failures.judge_ordinary_uses(subject);
+        let passing = self.failures.passing.take();
+        let (mut judged, mut phase) = self.join(subject);
         judged.misuses = misuses;
-        match self.fails_always(progress.random_runs, &judged.cases, phase) {
+        match subject.fails_always(progress.random_runs, &judged.cases, passing, &phase) {
             Some(AlwaysBad::Schedule(always)) => judged.bad.push(always),
             Some(AlwaysBad::Crash(always)) => judged.crash = Some(always),
             None => {}
         }
-        self.progress.finish();
-        self.settle_errors(&judged, phase)?;
-        Ok(self.report(judged, phase, progress, allowance))
+        subject.progress.finish();
+        subject.settle_errors(&judged, &mut phase)?;
+        Ok((subject.report(judged, &phase, search), phase))
     }
 
-    fn note_missing_detection(&mut self, phase: &PhaseOne) {
+    /// See [`proven_ends`].
+    pub(super) fn proven_ends(&self) -> Vec<BadEnd> {
+        proven_ends(
+            &self.failures.proven,
+            &self.races.trials.cases,
+            &self.races.trials.rings,
+        )
+    }
+
+    /// Joins the results of all kinds of run.
+    fn join(mut self, subject: &Subject<'_>) -> (Judged, PhaseOne) {
+        let (mut trials, mut bad) = (self.races.trials, self.failures.proven);
+        let shared = trials.own..trials.candidates.len();
+        trials
+            .suspects
+            .add_to(&mut trials.candidates, &mut trials.cases, &mut bad, &self.phase);
+        self.weak.add_to(&mut trials, &mut bad);
+        // What shows no more here stays the other input's.
+        for index in shared.rev() {
+            if describe::verdict(&trials.cases[index]) <= subject.options.earlier.verdict(&trials.candidates[index]) {
+                trials.left_out.push(trials.candidates.remove(index).fingerprint());
+                bad.append(&mut trials.cases.remove(index).bad);
+            }
+        }
+        let judged = Judged {
+            candidates: trials.candidates,
+            cases: trials.cases,
+            cycles: trials.cycles,
+            rings: trials.rings,
+            bad,
+            crash: None,
+            misuses: Vec::new(),
+            ordinary_uses: self.failures.ordinary_uses,
+            suspects: trials.suspects,
+            causes: trials.causes,
+            left_out: trials.left_out,
+        };
+        (judged, self.phase)
+    }
+}
+
+impl Subject<'_> {
+    fn note_missing_detection(&self, phase: &PhaseOne) {
         if phase.whole == 0 && !matches!(self.options.extent, Extent::Confirm(_)) && !self.interrupted() {
-            self.state.trouble.get_or_insert(match phase.schedules {
+            self.note_trouble(match phase.schedules {
                 0 => Trouble::BudgetBeforeDetection,
                 _ if phase.unseen_ends > 0 => Trouble::RawExit,
                 _ => Trouble::NoDetectionRunEnded { longest: phase.longest },
@@ -66,9 +108,11 @@ impl Work<'_> {
     }
 
     /// Adds the notices about what the hunt could not see or left out.
-    fn note_limits(&mut self, trials: &Trials, phase: &mut PhaseOne, progress: &Progress) {
+    fn note_limits(&self, findings: &mut Findings, progress: &Progress) {
+        let has_failure = !findings.proven_ends().is_empty();
+        let (phase, trials) = (&mut findings.phase, &findings.races.trials);
         phase.limits.add_uncontrolled(&self.baseline.run);
-        let mut notices = super::ordinary::notices(self.baseline, self.state.has_baseline);
+        let mut notices = super::ordinary::notices(&self.baseline, self.has_baseline());
         notices.extend(phase.limits.told());
         notices.extend(self.suspected_helper().map(Notice::HelperChangesFiles));
         let foreign: BTreeSet<&str> = phase.sites.foreign().collect();
@@ -87,8 +131,8 @@ impl Work<'_> {
         );
         notices.extend(phase.sampled.then_some(Notice::HandOffsSampled));
         let cases = trials.candidates.iter().zip(&trials.cases);
-        let proven_only =
-            cases.filter(|(candidate, case)| case.settled == Some(Settled::Proven) && !self.is_known_race(candidate));
+        let proven_only = cases
+            .filter(|(candidate, case)| case.settled == Some(Settled::Proven) && !findings.races.is_known(candidate));
         notices.extend(
             Some(proven_only.count())
                 .filter(|count| *count > 0)
@@ -117,58 +161,17 @@ impl Work<'_> {
             notices.push(Notice::PythonExtensions(names.map(String::from).collect()));
         }
         // Whether the native run fails is luck, and says nothing new beside a proven failure.
-        if !super::results::proven_ends(&self.state.failures, &trials.cases, &trials.rings).is_empty() {
+        if has_failure {
             notices.retain(|notice| !matches!(notice, Notice::Baseline(BaselineNotice::NativeRunFails(_))));
         }
-        self.state.notices.append(&mut notices);
-    }
-
-    /// Joins the results of all kinds of run.
-    fn join(&mut self, mut trials: Trials, phase: &PhaseOne) -> Judged {
-        let shared = trials.own..trials.candidates.len();
-        let mut bad = std::mem::take(&mut self.state.failures);
-        Work::adopt_suspects(
-            &mut trials.suspects,
-            &mut trials.candidates,
-            &mut trials.cases,
-            &mut bad,
-            phase,
-        );
-        self.adopt_weak(&mut trials, &mut bad);
-        let Trials {
-            mut candidates,
-            mut cases,
-            cycles,
-            rings,
-            suspects,
-            ..
-        } = trials;
-        // What shows no more here stays the other input's.
-        for index in shared.rev() {
-            if describe::verdict(&cases[index]) <= self.options.earlier.verdict(&candidates[index]) {
-                self.state.left_out.push(candidates.remove(index).fingerprint());
-                bad.append(&mut cases.remove(index).bad);
-            }
-        }
-        let ordinary_uses = std::mem::take(&mut self.state.ordinary_uses);
-        Judged {
-            candidates,
-            cases,
-            cycles,
-            rings,
-            bad,
-            crash: None,
-            misuses: Vec::new(),
-            ordinary_uses,
-            suspects,
-        }
+        self.note_all(notices);
     }
 
     /// Runs that did not end are an error only if they showed nothing.
     fn settle_errors(&mut self, judged: &Judged, phase: &mut PhaseOne) -> Result<(), HuntError> {
         let others = judged.bad.len() + judged.ordinary_uses.iter().flatten().count() + judged.misuses.len();
         let is_proven = judged.cases.iter().any(|case| case.shown.is_some()) || others > 0;
-        match self.state.endless.take() {
+        match self.endless.take() {
             Some(_) if self.interrupted() && !is_proven => return Err(HuntError::Interrupted),
             Some(error) if !is_proven && judged.candidates.is_empty() && self.stage.freed_uses.told().is_empty() => {
                 return Err(error);
@@ -179,11 +182,11 @@ impl Work<'_> {
         }
         if is_proven
             && matches!(
-                self.state.trouble,
+                self.trouble(),
                 Some(Trouble::RawExit | Trouble::NoDetectionRunEnded { .. })
             )
         {
-            self.state.trouble = None;
+            self.log.trouble.take();
             phase.inconclusive += phase.unseen_ends;
         }
         Ok(())

@@ -1,86 +1,35 @@
-//! Makes the runs of the exhaustive search. A run that shows something becomes an ordinary schedule, and is judged like any other.
+//! Takes in the runs of the exhaustive search. A run that shows something becomes an ordinary schedule, and is judged like any other.
 
-use super::proving::Trials;
-use super::schedules::Edges;
-use super::work::Work;
+use super::findings::Findings;
+use super::search_runs::SearchRuns;
+use super::subject::Subject;
 use crate::predict::detection::{Detection, Examined, Passes};
 use crate::predict::phase_one::PhaseOne;
-use crate::prove::workers::Workers;
-use crate::search::scripted::{self, new_roles, run};
 use deadheat_confirm::weak::choices;
 use deadheat_confirm::{Outcome, RunError};
 use deadheat_dpor::Progress;
 use deadheat_model::execution::{Cut, Obstacle};
 use deadheat_model::weak::MemoryModel;
-use deadheat_planner::{Effort, Item, Observation};
+use deadheat_planner::Effort;
 use deadheat_report::Notice;
 use deadheat_report::executions::{Executions, Shortfall};
-use std::collections::HashMap;
 
-impl Work<'_> {
-    /// Returns the results of the items that were done.
-    pub(super) fn run_executions(
-        &mut self,
-        batch: &[Item],
-        phase: &mut PhaseOne,
-        trials: &Trials,
-        edges: &mut Edges<'_>,
-    ) -> Vec<Observation> {
-        let jobs = batch.iter().filter_map(|item| match item {
-            Item::Execute(job) => Some(job),
-            _ => None,
-        });
-        let usual = scripted::plan(phase.plan(&self.judge.rules.plan), self.options.memory_model);
-        let (stage, limit) = (self.stage, self.leave_reserve());
-        let workers = Workers {
-            stage,
-            count: self.jobs(),
-            stop: &self.stopper(),
-        };
-        let done = workers.map(jobs.collect(), |job| run(stage, &usual, job));
-        drop(limit);
-        let (mut results, mut roles) = (Vec::new(), HashMap::new());
-        for done in done {
-            // A run that the budget stopped is still to be made.
-            if done.as_ref().is_ok_and(|(detection, _)| detection.was_stopped()) && stage.stopped() {
-                break;
-            }
-            let taken = done.and_then(|(detection, mut expansion)| {
-                phase.know(&detection.first);
-                expansion.roles = new_roles(&detection.first, &phase.sites, &mut roles);
-                expansion.has_failed = self.take_execution(detection, phase, trials, edges)?;
-                Ok(Observation {
-                    expansion: Some(expansion),
-                    ..Observation::default()
-                })
-            });
-            match taken {
-                Ok(result) => results.push(result),
-                Err(error) => {
-                    self.note_error(error);
-                    break;
-                }
-            }
-        }
-        results
-    }
-
+impl SearchRuns<'_> {
     /// Hands a run to the judge if it shows something. Returns whether it failed or had a race.
     pub(super) fn take_execution(
         &mut self,
+        subject: &Subject<'_>,
+        findings: &mut Findings,
         mut detection: Detection,
-        phase: &mut PhaseOne,
-        trials: &Trials,
-        edges: &mut Edges<'_>,
     ) -> Result<bool, RunError> {
         let (first, outcome) = (&detection.first, Outcome::of(&detection.first));
         if let Some(Cut::Obstacle(Obstacle::UnlistedCall(name))) =
             first.records.log.as_ref().and_then(|log| log.cut.as_ref())
         {
             let notice = Notice::UnlistedCall(name.as_str().into());
-            let is_asked_for = self.options.effort == Effort::Exhaustive || self.options.requires_exhaustive;
-            if is_asked_for && !self.state.notices.contains(&notice) {
-                self.state.notices.push(notice);
+            let is_asked_for = subject.options.effort == Effort::Exhaustive || subject.options.requires_exhaustive;
+            if is_asked_for {
+                subject.note_once(notice);
             }
         }
         let has_race = detection
@@ -95,20 +44,24 @@ impl Work<'_> {
                 .any(|misuse| !misuse.record.kind.is_hazard())
             || first.records.freed_twice
             || outcome.inconclusive()
-            || !first.records.ended_early && self.baseline.harm(&outcome).is_some();
+            || !first.records.ended_early && subject.baseline.harm(&outcome).is_some();
         if !has_failed {
-            detection.runs().for_each(|run| phase.limits.add(run));
+            detection.runs().for_each(|run| findings.phase.limits.add(run));
         } else if detection.plan.extension.weak.is_some() {
-            if self.options.memory_model == MemoryModel::Tso {
-                detection = self.under_tso(detection)?;
+            if subject.options.memory_model == MemoryModel::Tso {
+                detection = subject.under_tso(detection)?;
             }
-            self.take_stale_reads(&detection, trials, phase)?;
+            findings
+                .weak
+                .take_in(subject, &detection, &findings.races, &findings.phase)?;
         } else {
-            self.take_detection(detection, false, phase, edges)?;
+            self.take_detection(subject, findings, detection, false)?;
         }
         Ok(has_failed)
     }
+}
 
+impl Subject<'_> {
     /// The same run under `tso` if the store buffers allow it, so that minimisation keeps to that model.
     fn under_tso(&self, detection: Detection) -> Result<Detection, RunError> {
         let mut plan = detection.plan.clone();
@@ -116,7 +69,7 @@ impl Work<'_> {
             .weak
             .iter_mut()
             .for_each(|weak| weak.model = MemoryModel::Tso);
-        let again = Detection::run(self.stage, plan, Passes::ReadsFrom, &Examined::default())?;
+        let again = Detection::run(self.executor(), plan, Passes::ReadsFrom, &Examined::default())?;
         Ok(if choices(&again.first) == choices(&detection.first) {
             again
         } else {

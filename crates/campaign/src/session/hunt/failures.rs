@@ -2,60 +2,96 @@
 
 mod timing;
 
-use super::work::Work;
+use super::freed_blocks::FreedUseProofs;
+use super::subject::Subject;
 use crate::options::Extent;
 use crate::predict::phase_one::{Ending, PhaseOne};
+use deadheat_confirm::candidate::{BadRun, Shown};
 use deadheat_confirm::ends::stalled::is_stalled_failure;
 use deadheat_confirm::misuse::SeenMisuse;
-use deadheat_confirm::{BadEnd, Outcome};
+use deadheat_confirm::{BadEnd, Outcome, RunError};
 
-impl Work<'_> {
-    /// Whether [`Work::judge_failures`] has work.
-    pub(super) fn has_new_failures(&self, phase: &PhaseOne) -> bool {
-        let state = &self.state;
-        let default_fails = phase
-            .ordinary
-            .as_ref()
-            .is_some_and(|ending| !is_stalled_failure(&ending.run) && self.baseline.harm(&ending.outcome).is_some());
-        state.has_unjudged_runs
-            || state.endings_judged < phase.endings.len()
-            || state.double_frees_judged < phase.double_frees.len()
-            || state.ordinary_uses.len() < self.stage.freed_uses.told().len()
-            || default_fails && !state.tried_reuse
+/// See the module.
+#[derive(Default)]
+pub(super) struct Failures {
+    /// Those that were repeated.
+    pub proven: Vec<BadRun>,
+    /// How many of them random schedules found.
+    pub by_random: usize,
+    /// A repeated run that passes, if every baseline run fails.
+    pub passing: Option<Shown>,
+    /// For each use of a freed block in the baseline runs, the repetition that showed it, if it did.
+    pub ordinary_uses: Vec<Option<BadRun>>,
+    pub freed_uses: FreedUseProofs,
+    /// The baseline runs, or a misuse, wait to be judged.
+    has_unjudged_runs: bool,
+    has_seen_misuse: bool,
+    has_judged_baseline: bool,
+    /// How many of detection's failures and double frees are judged.
+    endings_judged: usize,
+    double_frees_judged: usize,
+    /// Whether the baseline schedule has run with immediate reuse of freed blocks.
+    tried_reuse: bool,
+}
+
+impl Failures {
+    /// Whether a run has had a misuse, or a failure is proven.
+    pub fn has_any(&self) -> bool {
+        self.has_seen_misuse || !self.proven.is_empty()
+    }
+
+    pub fn note_misuse(&mut self) {
+        self.has_unjudged_runs |= !std::mem::replace(&mut self.has_seen_misuse, true);
+    }
+
+    /// The baseline runs were made.
+    pub fn take_baseline(&mut self, subject: &Subject<'_>, phase: &PhaseOne) -> Result<(), RunError> {
+        self.has_unjudged_runs = true;
+        self.run_first_schedule(subject, phase)
+    }
+
+    /// Keeps a failure that was repeated, and hands it to the session.
+    pub fn add(&mut self, subject: &Subject<'_>, bad: BadRun, phase: &PhaseOne) {
+        subject.found_ends(std::slice::from_ref(&bad), phase);
+        self.proven.push(bad);
+    }
+
+    /// Whether [`Failures::judge`] has work.
+    pub fn has_new(&self, subject: &Subject<'_>, phase: &PhaseOne) -> bool {
+        let fails =
+            |ending: &Ending| !is_stalled_failure(&ending.run) && subject.baseline.harm(&ending.outcome).is_some();
+        self.has_unjudged_runs
+            || self.endings_judged < phase.endings.len()
+            || self.double_frees_judged < phase.double_frees.len()
+            || self.ordinary_uses.len() < subject.stage.freed_uses.told().len()
+            || !self.tried_reuse && phase.ordinary.as_ref().is_some_and(fails)
             || phase.has_stalled()
     }
 
     /// Keeps the deadlock and the misuses of the baseline runs. A deadlock is one although they show it too.
-    pub(super) fn judge_baseline(&mut self) {
-        if self.options.extent != Extent::Detect
-            && self.state.has_baseline
-            && !std::mem::replace(&mut self.state.has_judged_baseline, true)
-        {
-            match self
-                .examine_stopped_baseline()
-                .and_then(|()| self.judge.ordinary_deadlock())
-            {
-                Ok(ordinary) => self.state.failures.extend(ordinary),
-                Err(error) => self.note_error(error),
-            }
+    pub fn judge_baseline(&mut self, subject: &Subject<'_>) {
+        let is_due = subject.options.extent != Extent::Detect && subject.has_baseline();
+        if is_due && !std::mem::replace(&mut self.has_judged_baseline, true) {
+            let examined = subject.examine_stopped_baseline();
+            self.proven
+                .extend(subject.or_note(examined.and_then(|()| subject.judge().ordinary_deadlock())));
         }
     }
 
     /// Repeats the failures of the search's runs that are new, and the misuses and the uses of freed blocks.
-    pub(super) fn judge_failures(&mut self, phase: &PhaseOne) {
-        self.judge_baseline();
-        if std::mem::take(&mut self.state.has_unjudged_runs) {
-            self.judge_misuses();
+    pub fn judge(&mut self, subject: &Subject<'_>, phase: &PhaseOne) {
+        self.judge_baseline(subject);
+        if std::mem::take(&mut self.has_unjudged_runs) {
+            subject.judge_misuses();
         }
-        self.judge_ordinary_uses();
-        let judge = self.judge;
-        let mut found = std::mem::take(&mut self.state.failures);
-        let new = &phase.endings[std::mem::replace(&mut self.state.endings_judged, phase.endings.len())..];
-        let judged = std::mem::replace(&mut self.state.double_frees_judged, phase.double_frees.len());
+        self.judge_ordinary_uses(subject);
+        let (judge, mut found) = (subject.judge(), std::mem::take(&mut self.proven));
+        let new = &phase.endings[std::mem::replace(&mut self.endings_judged, phase.endings.len())..];
+        let judged = std::mem::replace(&mut self.double_frees_judged, phase.double_frees.len());
         for plan in &phase.double_frees[judged..] {
             match judge.freed_use_under(plan) {
                 Ok(bad) => found.extend(bad.filter(|bad| !bad.is_among(&found))),
-                Err(error) => self.note_error(error),
+                Err(error) => subject.note_error(error),
             }
         }
         // Detecting bodies have frames and addresses of their own: what they come to under `fifo` too is no schedule's doing.
@@ -67,20 +103,20 @@ impl Work<'_> {
         let schedules =
             |ending: &&Ending| anyway.is_none_or(|end| *end == Outcome::Deadlock || !end.alike(&ending.outcome));
         // Those runs have no quarantine either.
-        if anyway.is_some_and(|end| self.baseline.harm(end).is_some())
-            && !std::mem::replace(&mut self.state.tried_reuse, true)
+        if anyway.is_some_and(|end| subject.baseline.harm(end).is_some())
+            && !std::mem::replace(&mut self.tried_reuse, true)
         {
-            match judge.failure_with_reuse(&self.baseline.fifo_plan, true) {
+            match judge.failure_with_reuse(&subject.baseline.fifo_plan, true) {
                 Ok(bad) => found.extend(bad.filter(|bad| !bad.is_among(&found))),
-                Err(error) => self.note_error(error),
+                Err(error) => subject.note_error(error),
             }
         }
         for ending in new.iter().filter(schedules) {
-            let Some(harm) = self.baseline.harm(&ending.outcome) else {
+            let Some(harm) = subject.baseline.harm(&ending.outcome) else {
                 continue;
             };
             let end = BadEnd::of(&ending.run);
-            if self.stop() || found.iter().any(|b| b.end().same(&end)) {
+            if subject.stop() || found.iter().any(|b| b.end().same(&end)) {
                 continue;
             }
             match judge.as_freed_use(&ending.portable, &harm) {
@@ -91,7 +127,7 @@ impl Work<'_> {
                     continue;
                 }
                 Ok(None) => {}
-                Err(error) => self.note_error(error),
+                Err(error) => subject.note_error(error),
             }
             found.extend(judge.failure(&ending.plan, &ending.run).ok().flatten());
         }
@@ -102,31 +138,25 @@ impl Work<'_> {
                 found.extend(bad.filter(|bad| !bad.is_among(&found)));
             }
         }
-        self.found_ends(&found, phase);
-        self.state.failures = found;
-    }
-
-    /// The misuses of synchronisation that all runs so far showed, each repeated.
-    pub(super) fn judge_misuses(&mut self) -> Vec<SeenMisuse> {
-        let judge = self.judge;
-        let stage = self.stage;
-        judge.misuses(&|| stage.stopped()).unwrap_or_else(|error| {
-            self.note_error(error);
-            Vec::new()
-        })
+        subject.found_ends(&found, phase);
+        self.proven = found;
     }
 
     /// Repeats the runs of those uses of freed blocks in ordinary runs that have no entry yet.
-    pub(super) fn judge_ordinary_uses(&mut self) {
-        for seen in self.stage.freed_uses.told().iter().skip(self.state.ordinary_uses.len()) {
-            if self.stop() || self.options.extent == Extent::Detect {
+    pub fn judge_ordinary_uses(&mut self, subject: &Subject<'_>) {
+        for seen in subject.stage.freed_uses.told().iter().skip(self.ordinary_uses.len()) {
+            if subject.stop() || subject.options.extent == Extent::Detect {
                 return;
             }
-            let shown = self.judge.ordinary_use(seen).unwrap_or_else(|error| {
-                self.note_error(error);
-                None
-            });
-            self.state.ordinary_uses.push(shown);
+            self.ordinary_uses
+                .push(subject.or_note(subject.judge().ordinary_use(seen)));
         }
+    }
+}
+
+impl Subject<'_> {
+    /// The misuses of synchronisation that all runs so far showed, each repeated.
+    pub(super) fn judge_misuses(&self) -> Vec<SeenMisuse> {
+        self.or_note(self.judge().misuses(&|| self.stage.stopped()))
     }
 }

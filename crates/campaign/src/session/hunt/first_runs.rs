@@ -1,16 +1,16 @@
 //! The first detection run and the baseline runs, and what they decide about all further runs.
 
-use super::executor::Executor;
-use super::stopped;
+use super::subject::Subject;
+use crate::budget::reserve;
 use crate::options::PreviousRun;
 use crate::options::{Extent, HuntError, Options};
 use crate::predict::detection::{self, Detection, Examined, Passes};
+use crate::predict::phase_one::PhaseOne;
 use crate::program::known_code;
-use crate::search::summary;
 use deadheat_confirm::baseline::FIFO_RUNS;
 use deadheat_confirm::ends::{Ends, Note};
-use deadheat_confirm::{Baseline, Outcome, Run, RunError, Stage};
-use deadheat_planner::{Observation, RunEnd, Schedule, Scope};
+use deadheat_confirm::{Account, Baseline, Executor, Outcome, Run, RunError, Stage};
+use deadheat_planner::{Schedule, Scope};
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Policy;
 use std::time::{Duration, Instant};
@@ -28,32 +28,32 @@ const SLOWDOWN: u32 = 3;
 /// A native run really sleeps, so it is optional only if the program sleeps less than this.
 const SHORT_SLEEP_NS: u64 = 50_000_000;
 
+/// What the baseline of a hunt rests on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Basis {
+    /// No run was made.
+    #[default]
+    Nothing,
+    /// It is assumed from the first detection run.
+    FirstRun,
+    BaselineRuns,
+}
+
 /// What the first runs have established.
 #[derive(Debug, Default)]
 pub(super) struct FirstRuns {
-    /// The first run, if the suite has made it.
-    given: Option<Detection>,
+    pub basis: Basis,
+    /// The first detection run, unless the baseline runs came before it.
+    pub detection: Option<PreviousRun>,
+    /// Runs without deadheat that failed.
+    pub native_failures: u32,
+    /// The budget ended during the baseline runs.
+    pub is_out_of_time: bool,
     is_prepared: bool,
     /// The baseline is assumed from a run that passed, or that reached the bound of a probe.
     has_passed: bool,
     /// The longest of the runs that ended.
     longest: Duration,
-}
-
-impl FirstRuns {
-    /// Whether the suite has made only the beginning of the first run.
-    pub fn is_given_a_probe(&self) -> bool {
-        self.given
-            .as_ref()
-            .is_some_and(|given| given.first.records.reached_bound())
-    }
-
-    pub fn new(given: Option<Detection>) -> FirstRuns {
-        FirstRuns {
-            given,
-            ..FirstRuns::default()
-        }
-    }
 }
 
 /// A test's first run, as its hunt would make it. It is ended after `max_steps` scheduling points, if that is given.
@@ -65,7 +65,7 @@ pub(in crate::session) fn first_detection(
     let mut plan = scope.apply(detection::plan(Policy::Fifo).with_ending(Ending::after(0)));
     let of_scope = plan.extension.second.max_steps;
     plan.extension.second.max_steps = max_steps.unwrap_or(of_scope);
-    let mut detection = Detection::first_run(stage, Schedule::first().apply(&plan), true)?;
+    let mut detection = Detection::first_run(stage.executor(), Schedule::first().apply(&plan), true)?;
     // A run that has ended before the bound did not need it.
     if !detection.first.records.reached_bound() {
         detection.plan.extension.second.max_steps = of_scope;
@@ -91,93 +91,88 @@ pub(in crate::session) fn is_usable(run: &Run) -> bool {
     outcome.inconclusive() || has_passed && records.misuses.is_empty() && records.freed_uses.is_empty()
 }
 
-impl Executor<'_> {
-    /// The first detection run of a scope. None if an interrupt or an error has ended the hunt.
-    pub(super) fn check(&mut self, scope: Scope) -> Result<Option<Observation>, HuntError> {
-        let options = self.bench.options;
-        let passes = if options.extent == Extent::Detect {
-            Passes::Hybrid
-        } else {
-            Passes::ReadsFrom
-        };
-        if scope != Scope::Beginning {
-            // Only the user's limit and the total budget stop it.
-            self.set_deadline(true);
-            let usual = if self.is_in_suite {
-                TEST_TIMEOUT
-            } else {
-                DEFAULT_TIMEOUT
-            };
-            self.bench.stage.set_limit(options.limit.unwrap_or(usual));
+impl Subject<'_> {
+    /// The passes of a first run.
+    pub(super) fn first_passes(&self) -> Passes {
+        match self.options.extent {
+            Extent::Detect => Passes::Hybrid,
+            _ => Passes::ReadsFrom,
         }
-        let detection = match self.first_runs.given.take() {
-            Some(given) => given,
-            None => self.first_run(scope, passes)?,
+    }
+
+    /// The first detection run, unless a suite has `given` it. None if it fails before the baseline runs were made.
+    pub(super) fn first_detection(
+        &mut self,
+        scope: Scope,
+        given: Option<Detection>,
+        phase: &PhaseOne,
+    ) -> Result<Option<Detection>, HuntError> {
+        // Only the user's limit and the total budget stop it.
+        let usual = if self.deadlines.is_in_suite {
+            TEST_TIMEOUT
+        } else {
+            DEFAULT_TIMEOUT
         };
+        self.stage.set_limit(self.options.limit.unwrap_or(usual));
+        let detection = given.map_or_else(|| self.first_run(self.executor(), scope, phase), Ok)?;
         let first = &detection.first;
-        require_sites(&self.bench.stage, first)?;
-        self.bench.stage.know_modules(&first.records.modules);
+        require_sites(&self.stage, first)?;
+        self.stage.know_modules(&first.records.modules);
         let has_ended = !Outcome::of(first).inconclusive();
         if has_ended {
             self.first_runs.longest = self.first_runs.longest.max(first.elapsed);
         }
-        if !self.bench.state.has_baseline && scope != Scope::Beginning {
-            if self.bench.stage.interrupted() {
+        if !self.has_baseline() {
+            if self.interrupted() {
                 return Err(HuntError::Interrupted);
             }
-            let summary = || PreviousRun::of(first, &self.bench.stage, 0);
-            self.bench.state.first_run.get_or_insert_with(summary);
+            self.first_runs.detection = Some(PreviousRun::of(first, &self.stage, 0));
             if !is_usable(first) {
-                self.bench.stage.ends.forget_failures();
-                let mut failed = Observation::default();
-                failed.run.end = RunEnd::Failed;
-                return Ok(Some(failed));
+                self.stage.ends.forget_failures();
+                return Ok(None);
             }
             self.first_runs.has_passed = has_ended;
-            let assumed = Baseline::assumed(&self.bench.stage, first);
-            self.adopt(assumed, None)?;
+            self.adopt(Baseline::assumed(self.executor(), first), Basis::FirstRun, None)?;
         }
-        let Some(mut work) = self.bench.work() else {
-            return Ok(None);
-        };
-        let limit = work.leave_reserve();
-        let detection = detection.finish(work.stage, passes, &Examined::default());
-        drop(limit);
-        let taken = detection.and_then(|detection| {
-            work.take_detection(detection, scope != Scope::Beginning, &mut self.phase, &mut self.edges)
-        });
-        let result = taken.map_err(|error| work.note_error(error)).ok();
-        self.program.forget();
-        if self.bench.state.has_baseline {
-            self.limit_runs();
-        }
-        Ok(result)
+        Ok(Some(detection))
     }
 
-    fn first_run(&self, scope: Scope, passes: Passes) -> Result<Detection, RunError> {
-        let (bench, mut bounds) = (&self.bench, self.bench.rules.plan.clone());
-        if bench.baseline.is_none() {
+    /// Detection in the beginning of a long run.
+    pub(super) fn detect_beginning(&self, account: &Account, phase: &PhaseOne) -> Result<Detection, RunError> {
+        let executor = self.executor().charging(account);
+        let detection = self.first_run(executor, Scope::Beginning, phase)?;
+        let _limit = self.leave_reserve();
+        detection.finish(executor, Passes::ReadsFrom, &Examined::default())
+    }
+
+    fn first_run(&self, executor: Executor<'_>, scope: Scope, phase: &PhaseOne) -> Result<Detection, RunError> {
+        let mut bounds = self.rules.plan.clone();
+        if self.first_runs.basis == Basis::Nothing {
             bounds = bounds.with_ending(Ending::after(0));
         }
-        let plan = Schedule::first().apply(&scope.apply(self.phase.plan(&bounds)));
-        let _limit = stopped::leave_reserve(&bench.stage, bench.deadline, bench.state.endless.is_some());
-        Detection::first_run(&bench.stage, plan, passes == Passes::ReadsFrom)
+        let plan = Schedule::first().apply(&scope.apply(phase.plan(&bounds)));
+        let _limit = self.leave_reserve();
+        Detection::first_run(executor, plan, self.first_passes() == Passes::ReadsFrom)
     }
 
-    /// Makes the baseline runs.
-    pub(super) fn take_baseline(&mut self, is_cheap: bool) -> Result<Observation, HuntError> {
-        let (options, budget) = (self.bench.options, self.budget());
-        self.bench
-            .stage
-            .set_limit(options.limit.unwrap_or(self.longest_allowed()));
-        let reserve = stopped::reserve(budget.unwrap_or_default());
-        self.bench
-            .stage
-            .set_deadline(self.bench.deadline.and_then(|deadline| deadline.checked_sub(reserve)));
+    /// Makes the baseline runs. If the budget ends meanwhile, a first run that has ended or `has_candidates` stands for them.
+    pub(super) fn take_baseline(
+        &mut self,
+        account: &Account,
+        is_cheap: bool,
+        has_candidates: bool,
+    ) -> Result<(), HuntError> {
+        let (stage, is_assumed) = (&self.stage, self.first_runs.basis == Basis::FirstRun);
+        stage.set_limit(self.options.limit.unwrap_or(self.longest_allowed()));
+        let reserve = reserve(self.budget().unwrap_or_default());
+        stage.set_deadline(
+            self.deadlines
+                .current
+                .and_then(|deadline| deadline.checked_sub(reserve)),
+        );
         // They are not counted among the runs to the first failure.
-        let (baseline, _) = Ends::defer(|| self.baseline_runs(is_cheap));
-        let (baseline, stage) = (baseline?, &self.bench.stage);
-        if stage.interrupted() && self.bench.baseline.is_none() {
+        let baseline = Ends::defer(|| self.baseline_runs(self.executor().charging(account), is_cheap)).0?;
+        if stage.interrupted() && !is_assumed {
             return Err(HuntError::Interrupted);
         }
         if let failed @ Note::Failed(_) = Note::of(&baseline.fifo_plan, &baseline.run, || None) {
@@ -190,78 +185,55 @@ impl Executor<'_> {
             .ended
             .as_ref()
             .is_some_and(|ended| ended.threads == 1);
-        let has_whole_run =
-            self.first_runs.has_passed && self.bench.baseline.as_ref().is_some_and(|first| !first.is_bounded());
-        let has_candidates = self.bench.baseline.is_some() && !self.phase.candidates.is_empty();
-        let result = Observation {
-            run: summary::of(&baseline.run),
-            ..Observation::default()
-        };
+        let has_whole_run = self.first_runs.has_passed && !self.baseline.is_bounded();
         let endless = match () {
-            () if stopped > 0 && stage.stopped() && (has_whole_run || has_candidates) => {
-                // The budget is over, and the first run stands for the baseline.
-                self.bench.state.stopped_runs += 1;
-                self.bench.state.is_out_of_time = true;
-                return Ok(result);
+            () if stopped > 0 && stage.stopped() && is_assumed && (has_whole_run || has_candidates) => {
+                self.note_stopped_run();
+                self.first_runs.is_out_of_time = true;
+                return Ok(());
             }
             () if stopped > 0 && stage.stopped() => Some(HuntError::Spent),
             () if stopped == all || baseline.is_bounded() && is_alone => Some(HuntError::Endless(stage.limit())),
             () => None,
         };
-        self.bench.state.has_baseline = true;
         self.first_runs.longest = self.first_runs.longest.max(baseline.elapsed);
-        self.bench.state.has_unjudged_runs = true;
-        self.adopt(baseline, endless)?;
+        self.adopt(baseline, Basis::BaselineRuns, endless)?;
         self.count_native_failures()?;
         self.limit_runs();
-        self.program.forget();
-        if let Some(mut work) = self.bench.work() {
-            work.run_first_schedule(&self.phase)?;
-        }
-        Ok(result)
+        Ok(())
     }
 
-    fn baseline_runs(&self, is_cheap: bool) -> Result<Baseline, RunError> {
-        let (stage, options) = (&self.bench.stage, self.bench.options);
+    fn baseline_runs(&self, executor: Executor<'_>, is_cheap: bool) -> Result<Baseline, RunError> {
         // What an oracle has against a native run, it has against any.
-        let assumed = self
-            .bench
-            .baseline
-            .as_ref()
-            .filter(|_| self.first_runs.has_passed && options.oracle.is_empty());
-        if let Some(assumed) = assumed {
-            let sleeps = assumed
-                .run
-                .records
-                .ended
-                .as_ref()
-                .is_none_or(|ended| ended.virtual_ns >= SHORT_SLEEP_NS);
-            let runs_natively = options.plain > 0 || is_cheap && !sleeps && !self.is_in_suite;
-            if let Some(baseline) = assumed.confirmed(stage, is_cheap, runs_natively)? {
+        if self.first_runs.has_passed && self.options.oracle.is_empty() {
+            let ended = self.baseline.run.records.ended.as_ref();
+            let sleeps = ended.is_none_or(|ended| ended.virtual_ns >= SHORT_SLEEP_NS);
+            let runs_natively = self.options.plain > 0 || is_cheap && !sleeps && !self.deadlines.is_in_suite;
+            if let Some(baseline) = self.baseline.confirmed(executor, is_cheap, runs_natively)? {
                 return Ok(baseline);
             }
         }
-        Baseline::take(stage, fifo_runs(options, is_cheap))
+        Baseline::take(executor, fifo_runs(self.options, is_cheap))
     }
 
     /// Makes this the baseline, and prepares the stage for further runs the first time.
-    fn adopt(&mut self, baseline: Baseline, endless: Option<HuntError>) -> Result<(), HuntError> {
-        let (bench, records) = (&mut self.bench, &baseline.run.records);
-        if !baseline.fixed_addresses && (records.started.is_some() || bench.state.has_baseline) {
+    fn adopt(&mut self, baseline: Baseline, basis: Basis, endless: Option<HuntError>) -> Result<(), HuntError> {
+        let records = &baseline.run.records;
+        if !baseline.fixed_addresses && (records.started.is_some() || basis == Basis::BaselineRuns) {
             return Err(endless.unwrap_or(HuntError::RandomAddresses));
         }
-        let plan = &mut bench.rules.plan;
+        let plan = &mut self.rules.plan;
         plan.hang_yields = baseline.hang_yields(&detection::plan(Policy::Fifo));
         (plan.poison, plan.extension.ending) = (baseline.poison, baseline.ending());
-        bench.store.note_libraries(bench.input, &records.modules)?;
+        self.store.note_libraries(self.input, &records.modules)?;
         // A run that was cut does not show all that the program uses.
-        let is_whole = bench.state.has_baseline || self.first_runs.has_passed && !baseline.is_bounded();
+        let is_whole = basis == Basis::BaselineRuns || self.first_runs.has_passed && !baseline.is_bounded();
         if is_whole && !std::mem::replace(&mut self.first_runs.is_prepared, true) {
-            bench.stage.leave_network(records);
-            known_code::exchange_threads(&mut bench.stage, records);
-            bench.stage.serve(records);
+            self.stage.leave_network(records);
+            known_code::exchange_threads(&mut self.stage, records);
+            self.stage.serve(records);
         }
-        (bench.baseline, bench.state.endless) = (Some(baseline), endless);
+        (self.baseline, self.first_runs.basis, self.endless) = (baseline, basis, endless);
         Ok(())
     }
 
@@ -273,25 +245,24 @@ impl Executor<'_> {
         share.max(self.first_runs.longest * SLOWDOWN)
     }
 
-    fn limit_runs(&self) {
-        let patient = (self.first_runs.longest * PATIENCE)
-            .max(MIN_LIMIT)
-            .min(self.longest_allowed());
-        self.bench.stage.set_limit(self.bench.options.limit.unwrap_or(patient));
+    /// Sets the time limit of further runs, once the baseline runs are made.
+    pub(super) fn limit_runs(&self) {
+        let patient = (self.first_runs.longest * PATIENCE).max(MIN_LIMIT);
+        if self.has_baseline() {
+            self.stage
+                .set_limit(self.options.limit.unwrap_or(patient.min(self.longest_allowed())));
+        }
     }
 
     /// Makes the native runs that show how often the program fails by itself. The budget does not pay for them.
     fn count_native_failures(&mut self) -> Result<(), RunError> {
-        let (started, bench) = (Instant::now(), &mut self.bench);
-        let Some(baseline) = bench.baseline.as_ref().filter(|_| bench.state.endless.is_none()) else {
-            return Ok(());
-        };
-        bench.stage.set_deadline(None);
-        for _ in (0..bench.options.plain).take_while(|_| !bench.stage.interrupted()) {
-            let outcome = Outcome::of(&bench.stage.run_natively()?);
-            bench.state.native_failures += u32::from(baseline.is_failure(&outcome));
+        let (started, stage) = (Instant::now(), &self.stage);
+        stage.set_deadline(None);
+        for _ in (0..self.options.plain).take_while(|_| self.endless.is_none() && !stage.interrupted()) {
+            let outcome = Outcome::of(&stage.executor().run_natively()?);
+            self.first_runs.native_failures += u32::from(self.baseline.is_failure(&outcome));
         }
-        self.budget_begun = self.budget_begun.map(|begun| begun + started.elapsed());
+        self.deadlines.begun = self.deadlines.begun.map(|begun| begun + started.elapsed());
         Ok(())
     }
 }

@@ -2,37 +2,53 @@
 //!
 //! Runs of detection cannot list them. They have no quarantine, so the next allocation often hides the use.
 
-use super::work::Work;
+use super::failures::Failures;
+use super::subject::Subject;
 use crate::predict::phase_one::PhaseOne;
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::{Outcome, Run, RunError};
 use deadheat_planner::policies::Policies;
 use deadheat_wire::plan::{Plan, Policy, Scheduling};
+use std::collections::HashSet;
 use std::ops::Range;
 
 /// The numbers of the overtaking schedules that are tried if the listed one proves nothing.
 const RETRIES: Range<u32> = 24..96;
 
-impl Work<'_> {
-    pub(super) fn take_freed_uses(&mut self, plan: &Plan, listing: &Run, phase: &PhaseOne) -> Result<(), RunError> {
+/// The state of these proofs.
+#[derive(Default)]
+pub(super) struct FreedUseProofs {
+    /// The code addresses of the listed accesses that need no further proof.
+    places: HashSet<u64>,
+    has_retried: bool,
+}
+
+impl Failures {
+    pub(super) fn take_freed_uses(
+        &mut self,
+        subject: &Subject<'_>,
+        plan: &Plan,
+        listing: &Run,
+        phase: &PhaseOne,
+    ) -> Result<(), RunError> {
         let uses = listing.records.freed_uses.iter();
         let places: Vec<u64> = uses.filter_map(|used| used.stack.first().copied()).collect();
-        if places.iter().all(|place| self.state.freed_use_places.contains(place)) {
+        if places.iter().all(|place| self.freed_uses.places.contains(place)) {
             return Ok(());
         }
         let _limit = Outcome::of(listing)
             .inconclusive()
-            .then(|| self.limit_to_news_of(listing));
-        let mut rules: Rules = self.judge.rules.clone();
+            .then(|| subject.limit_to_news_of(listing));
+        let mut rules: Rules = subject.rules.clone();
         rules.plan.extension.second.max_steps = plan.extension.second.max_steps;
         let judge = Judge {
             rules: &rules,
-            ..self.judge
+            ..subject.judge()
         };
         // These schedules depend on code addresses, so the plain bodies need other seeds to show the same.
         let retries = matches!(plan.policy, Policy::Overtaken { .. })
-            && !std::mem::replace(&mut self.state.has_retried_freed_use, true);
+            && !std::mem::replace(&mut self.freed_uses.has_retried, true);
         let policies = Policies::new(rules.seed, rules.switch, &[]);
         let overtaking = |number: u32| Scheduling {
             policy: policies.overtaken(!number, Vec::new()),
@@ -43,19 +59,18 @@ impl Work<'_> {
             .into_iter()
             .chain(RETRIES.filter(|_| retries).map(overtaking))
         {
-            if is_explained || self.stop() {
+            if is_explained || subject.stop() {
                 break;
             }
-            let ordinary = self.stage.freed_uses.told().len();
+            let ordinary = subject.stage.freed_uses.told().len();
             let proven = judge.prove_freed_accesses(&schedule, listing)?;
-            is_explained = proven.is_some() || self.stage.freed_uses.told().len() > ordinary;
-            if let Some(bad) = proven.filter(|bad| !bad.is_among(&self.state.failures)) {
-                self.found_ends(std::slice::from_ref(&bad), phase);
-                self.state.failures.push(bad);
+            is_explained = proven.is_some() || subject.stage.freed_uses.told().len() > ordinary;
+            if let Some(bad) = proven.filter(|bad| !bad.is_among(&self.proven)) {
+                self.add(subject, bad, phase);
             }
         }
-        if is_explained || !retries && !self.stage.freed_uses.told().is_empty() {
-            self.state.freed_use_places.extend(places);
+        if is_explained || !retries && !subject.stage.freed_uses.told().is_empty() {
+            self.freed_uses.places.extend(places);
         }
         Ok(())
     }

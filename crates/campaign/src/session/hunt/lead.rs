@@ -1,23 +1,17 @@
 //! The hunt of one scenario of a generated test.
 
-use super::proving::Trials;
+use super::findings::Findings;
 use super::results::Found;
-use super::schedules::Edges;
-use super::work::Work;
+use super::search_runs::SearchRuns;
+use super::subject::Subject;
 use crate::findings::scenario;
 use crate::predict::detection::{Detection, Examined, Passes};
-use crate::predict::phase_one::PhaseOne;
 use deadheat_confirm::{Executed, RunError};
 
-impl Work<'_> {
+impl SearchRuns<'_> {
     /// Repeats the run in which the search of scenarios saw something, and hands it to the judge.
-    pub(super) fn follow_lead(
-        &mut self,
-        phase: &mut PhaseOne,
-        trials: &Trials,
-        edges: &mut Edges<'_>,
-    ) -> Result<(), RunError> {
-        let Some(plan) = self
+    pub(super) fn follow_lead(&mut self, subject: &Subject<'_>, findings: &mut Findings) -> Result<(), RunError> {
+        let Some(plan) = subject
             .options
             .scenario
             .as_ref()
@@ -26,23 +20,33 @@ impl Work<'_> {
             return Ok(());
         };
         if plan.extension.second.keeps_freed_blocks {
-            return self.take_freed_uses(plan, &self.stage.run(plan)?, phase);
+            let listing = subject.executor().run(plan)?;
+            return findings
+                .failures
+                .take_freed_uses(subject, plan, &listing, &findings.phase);
         }
-        let detection = Detection::run(self.stage, plan.clone(), Passes::ReadsFrom, &Examined::default())?;
-        phase.know(&detection.first);
-        self.take_execution(detection, phase, trials, edges).map(drop)
+        let detection = Detection::run(
+            subject.executor(),
+            plan.clone(),
+            Passes::ReadsFrom,
+            &Examined::default(),
+        )?;
+        findings.phase.know(&detection.first);
+        self.take_execution(subject, findings, detection).map(drop)
     }
+}
 
+impl Subject<'_> {
     /// Gives each proven finding its scenario, with the results of its own run.
-    pub(super) fn add_scenarios(&mut self, found: &mut [Found]) {
+    pub(super) fn add_scenarios(&self, found: &mut [Found]) {
         for (finding, execution) in found.iter_mut().filter(|_| self.options.scenario.is_some()) {
             let Some(plan) = execution.as_ref().map(|execution| &execution.plan) else {
                 continue;
             };
-            match self.stage.run(plan) {
+            match self.executor().run(plan) {
                 Ok(run) => {
                     finding.scenario = Executed::of(&run, &plan.values)
-                        .map(|executed| scenario::of(self.stage, &run, &executed, finding))
+                        .map(|executed| scenario::of(&self.stage, &run, &executed, finding))
                 }
                 Err(error) => self.note_error(error),
             }

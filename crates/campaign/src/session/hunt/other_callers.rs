@@ -4,7 +4,7 @@
 //! its callers, and its proof shows only one. A few more directed runs list the meetings of the others.
 
 use super::results::Found;
-use super::work::Work;
+use super::subject::Subject;
 use crate::findings::describe::Names;
 use crate::options::Extent;
 use crate::predict::candidate::Candidate;
@@ -22,10 +22,10 @@ const MIN_RUNS: u32 = 2;
 /// Directed runs in all. Each is repeated once.
 const MAX_RUNS: usize = 24;
 
-impl Work<'_> {
+impl Subject<'_> {
     /// Adds the races that other callers have at the statements of the proven and the suppressed races.
     pub(super) fn add_other_callers(
-        &mut self,
+        &self,
         candidates: &[Candidate],
         found: &mut Vec<Found>,
         names: &mut Names<'_>,
@@ -40,8 +40,8 @@ impl Work<'_> {
             race
         };
         let suppressed: Vec<Candidate> = self
-            .state
             .suppressed
+            .borrow_mut()
             .candidates()
             .filter(|c| c.precise)
             .cloned()
@@ -72,7 +72,7 @@ impl Work<'_> {
             if self.stop() || number >= MIN_RUNS && !allowance.affords(2 * (number as usize + 1)) {
                 break;
             }
-            let (shown, meetings) = match self.judge.every_meeting(&candidate.targets, number) {
+            let (shown, meetings) = match self.judge().every_meeting(&candidate.targets, number) {
                 Ok(Some(proven)) => proven,
                 Ok(None) => continue,
                 Err(error) => {

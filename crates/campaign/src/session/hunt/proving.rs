@@ -1,7 +1,8 @@
 //! The candidates of a hunt in the groups that share their directed runs, and those runs.
 
+use super::races::Races;
+use super::subject::Subject;
 use super::suspects::Suspects;
-use super::work::Work;
 use crate::findings::describe::Names;
 use crate::options::Extent;
 use crate::predict::candidate::Candidate;
@@ -9,15 +10,14 @@ use crate::predict::cause::{self, Order};
 use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
 use crate::prove::allocation;
-use crate::prove::workers::Workers;
 use crate::search::watched::watched;
 use crate::store::StoreError;
 use deadheat_confirm::candidate::{Rules, Settled};
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::judge::Judge;
-use deadheat_confirm::{Case, RunError};
+use deadheat_confirm::{Account, Case, RunError};
 use deadheat_model::{SiteId, Verdict};
-use deadheat_planner::{Allowance, Item, OpenGroup};
+use deadheat_planner::{Allowance, Batch, Item, Observation, OpenGroup, RunEnd};
 use deadheat_report::notice::Limit;
 use std::sync::Arc;
 
@@ -39,10 +39,14 @@ pub(super) struct Trials {
     pub order: Order,
     /// The statements of those.
     pub suspicious: Arc<[SiteId]>,
-    /// The revisions of detection's candidates and cycles when they were ranked.
-    pub revision: (u32, u32),
-    /// Whether it has the hand-offs and the warnings too. Nothing is ranked after that.
-    pub is_final: bool,
+    /// The revisions of detection's candidates and cycles when they were ranked, and whether it has the hand-offs and the warnings.
+    revision: (u32, u32, bool, bool),
+    /// See [`OpenGroup::is_urgent`]; one for each candidate.
+    urgent: Vec<bool>,
+    /// The different causes that the candidates have.
+    pub causes: usize,
+    /// See [`HandedOn::left_out`](crate::predict::earlier::HandedOn::left_out).
+    pub left_out: Vec<String>,
 }
 
 /// Cases that share their directed runs, by index.
@@ -98,14 +102,17 @@ impl Trials {
         let of = |cases: &[Case], members: &[usize]| OpenGroup {
             tries: members.iter().map(|index| cases[*index].tries).min().unwrap_or(0),
             is_proven: members.iter().all(|index| cases[*index].shown.is_some()),
+            is_urgent: true,
             is_shared: false,
         };
         match group {
             Group::Cycle(index) => OpenGroup {
                 tries: self.rings[*index].tries,
+                is_urgent: true,
                 ..OpenGroup::default()
             },
             Group::Races(members) => OpenGroup {
+                is_urgent: members.iter().any(|index| self.urgent[*index]),
                 is_shared: members[0] >= self.own,
                 ..of(&self.cases, members)
             },
@@ -161,37 +168,48 @@ impl Taken {
     }
 }
 
-impl Work<'_> {
-    /// Whether other tests have sought the failures of this race.
-    pub(super) fn is_known_race(&self, candidate: &Candidate) -> bool {
-        !self.state.known_races.is_empty() && self.state.known_races.contains(&candidate.fingerprint())
-    }
-
-    /// Replaces the ranking. With an allowance for `hand_offs`, it is the final one.
+impl Races {
+    /// Replaces the ranking if the candidates have changed, and returns whether they have. It has the hand-offs if there is an allowance for them.
     pub(super) fn rank(
         &mut self,
-        trials: &mut Trials,
+        subject: &Subject<'_>,
         phase: &mut PhaseOne,
         hand_offs: Option<Allowance>,
+        has_warnings: bool,
         proven: Allowance,
-    ) {
-        self.set_aside(std::mem::take(trials));
-        let (mut candidates, mut cycles) = match &self.options.extent {
-            Extent::Confirm(labels) => self.stored_candidates(labels, phase),
-            _ => self.predicted(phase, hand_offs.is_some()),
+    ) -> bool {
+        let revision = (
+            phase.candidates.revision(),
+            phase.cycle_revision,
+            hand_offs.is_some(),
+            has_warnings,
+        );
+        if self.trials.revision == revision {
+            return false;
+        }
+        let suspects = self
+            .trials
+            .revision
+            .3
+            .then(|| std::mem::take(&mut self.trials.suspects));
+        self.set_aside();
+        let mut left_out = Vec::new();
+        let (mut candidates, mut cycles) = match &subject.options.extent {
+            Extent::Confirm(labels) => subject.stored_candidates(labels, phase),
+            _ => predicted(subject, phase, hand_offs.is_some(), &mut left_out),
         };
-        self.suppress(&mut candidates, &mut cycles, phase);
-        let earlier = &self.options.earlier;
+        subject.suppress(&mut candidates, &mut cycles, phase);
+        let earlier = &subject.options.earlier;
         candidates.sort_by_cached_key(|c| earlier.has(c));
         let own = candidates.partition_point(|c| !earlier.has(c));
         let mut order = cause::order(&candidates[..own], &phase.sites);
-        self.state.causes = order.different;
-        if self.options.runs.is_some() {
+        let causes = order.different;
+        if subject.options.runs.is_some() {
             // Exactly so many tries for each: none is shared.
             order.alone.extend(order.together.drain(..).flatten());
         }
         order.add_shared(&candidates[own..], &phase.sites);
-        let runs = candidates.iter().filter(|c| c.is_ordered).count() * self.judge.rules.tries as usize;
+        let runs = candidates.iter().filter(|c| c.is_ordered).count() * subject.rules.tries as usize;
         if !hand_offs.is_some_and(|allowance| allowance.affords(runs)) {
             allocation::leave_out_hand_offs(&mut order, &candidates);
         }
@@ -202,26 +220,35 @@ impl Work<'_> {
             .copied()
             .collect();
         tried.sort_unstable();
-        *trials = Trials {
-            cases: candidates.iter().map(|c| self.case(c, phase)).collect(),
-            rings: cycles.iter().map(|c| self.cycle_case(c)).collect(),
-            suspects: if hand_offs.is_some() {
-                self.suspects(&candidates, phase)
-            } else {
-                Suspects::default()
-            },
+        let is_urgent = |c: &Candidate| c.precise || self.first.contains(&c.fingerprint());
+        let mut trials = Trials {
+            cases: candidates.iter().map(|c| self.case(subject, c, phase)).collect(),
+            rings: cycles
+                .iter()
+                .map(|c| {
+                    self.kept_cycles
+                        .get(&c.fingerprint)
+                        .cloned()
+                        .unwrap_or_else(|| subject.cycle_case(c))
+                })
+                .collect(),
+            suspects: suspects
+                .or_else(|| has_warnings.then(|| subject.suspects(&candidates, phase)))
+                .unwrap_or_default(),
             suspicious: watched(tried.iter().map(|index| &candidates[*index].targets))
                 .first
                 .into(),
-            revision: (phase.candidates.revision(), phase.cycle_revision),
-            is_final: hand_offs.is_some(),
+            revision,
+            urgent: candidates.iter().map(is_urgent).collect(),
+            causes,
+            left_out,
             candidates,
             own,
             cycles,
             order,
         };
         for (candidate, case) in trials.candidates.iter().zip(&mut trials.cases) {
-            if case.shown.is_some() && self.is_known_race(candidate) {
+            if case.shown.is_some() && self.is_known(candidate) {
                 case.settled.get_or_insert(Settled::Proven);
             }
         }
@@ -229,31 +256,14 @@ impl Work<'_> {
         for case in trials.cases.iter_mut().chain(&mut trials.suspects.cases) {
             case.suspicious = trials.suspicious.clone();
         }
-        self.progress.known(&trials.cases);
-    }
-
-    /// Detection's candidates and cycles, without those that earlier inputs have settled for good.
-    fn predicted(&mut self, phase: &mut PhaseOne, with_hand_offs: bool) -> (Vec<Candidate>, Vec<WaitingCycle>) {
-        let (mut cycles, left_out) = phase.cycles.clone().in_order(&mut Names::new(&phase.sites));
-        if left_out > 0 && with_hand_offs {
-            phase.limits.say(Limit::DeadlocksNotTried(left_out));
-        }
-        let earlier = &self.options.earlier;
-        let mut candidates: Vec<Candidate> = phase
-            .candidates
-            .iter()
-            .filter(|c| with_hand_offs || !c.is_ordered)
-            .cloned()
-            .collect();
-        candidates.sort_by_key(|c| (!c.precise, c.is_ordered));
-        let others = candidates.extract_if(.., |c| earlier.verdict(c) == Verdict::Harmful);
-        self.state.left_out = others.map(|c| c.fingerprint()).collect();
-        cycles.retain(|c| !earlier.shown.contains_key(&c.fingerprint));
-        (candidates, cycles)
+        subject.progress.known(&trials.cases);
+        self.trials = trials;
+        true
     }
 
     /// Keeps the cases for the next ranking. A proof that was made since the last one stands.
-    fn set_aside(&mut self, trials: Trials) {
+    fn set_aside(&mut self) {
+        let trials = std::mem::take(&mut self.trials);
         for (candidate, case) in trials
             .candidates
             .iter()
@@ -261,53 +271,90 @@ impl Work<'_> {
             .filter(|(_, case)| case.tries > 0)
         {
             let print = candidate.fingerprint();
-            if case.shown.is_some()
-                || self
-                    .state
-                    .cases
-                    .get(&print)
-                    .is_none_or(|(kept, _)| kept.shown.is_none())
-            {
-                self.state.cases.insert(print, (case, candidate.precise));
+            if case.shown.is_some() || self.kept.get(&print).is_none_or(|(kept, _)| kept.shown.is_none()) {
+                self.kept.insert(print, (case, candidate.precise));
             }
         }
         let fingerprints = trials.cycles.into_iter().map(|cycle| cycle.fingerprint);
-        self.state.rings.extend(fingerprints.zip(trials.rings));
+        self.kept_cycles.extend(fingerprints.zip(trials.rings));
     }
 
-    /// Makes the directed runs of a batch, and stores what they showed.
-    pub(super) fn direct(&mut self, batch: &[Item], trials: &mut Trials, phase: &PhaseOne) {
-        let (open, judge, stop) = (trials.open_groups(), self.judge, self.stopper());
+    /// Makes the directed runs of a batch, and stores what they showed. Returns their costs, unless the hunt must stop.
+    pub(super) fn direct(&mut self, subject: &Subject<'_>, phase: &PhaseOne, batch: &Batch) -> Vec<Observation> {
+        let (trials, judge, stop) = (&mut self.trials, subject.judge(), subject.stopper());
+        let open = trials.open_groups();
         let job = |item: &Item| match *item {
             Item::Try { group, until, tries } => Some((open.get(group)?, until, tries)),
             _ => None,
         };
-        let jobs: Vec<_> = batch.iter().filter_map(job).collect();
-        let workers = Workers {
-            stage: self.stage,
-            count: self.jobs(),
-            stop: &stop,
-        };
-        let done = workers.map(jobs, |(group, until, tries)| {
-            let rules = Rules {
-                tries: tries.max,
-                tries_if_proven: tries.if_proven,
-                both_orders: tries.both_orders,
-                ..judge.rules.clone()
-            };
-            let mut taken = trials.take(group);
-            let result = taken.advance(Judge { rules: &rules, ..judge }, until, &stop);
-            (group, taken, result)
-        });
-        for (group, taken, result) in done {
+        let jobs = batch.items.iter().filter_map(job).collect();
+        let done = judge
+            .executor
+            .map(subject.options.jobs, jobs, &stop, |(group, until, tries)| {
+                let rules = &Rules {
+                    tries: tries.max,
+                    tries_if_proven: tries.if_proven,
+                    both_orders: tries.both_orders,
+                    ..judge.rules.clone()
+                };
+                let (mut taken, account) = (trials.take(group), Account::with_limit(batch.limit));
+                let executor = judge.executor.charging(&account);
+                let result = taken.advance(
+                    Judge {
+                        executor,
+                        rules,
+                        ..judge
+                    },
+                    until,
+                    &stop,
+                );
+                (group, taken, result, account.spent())
+            });
+        let mut results = Vec::new();
+        for (group, taken, result, cost) in done {
             trials.put_back(group, taken);
-            result.unwrap_or_else(|error| self.note_error(error));
-            self.save_group(group, trials, phase)
-                .unwrap_or_else(|error| self.note_error(error));
+            let mut observation = Observation {
+                cost,
+                ..Observation::default()
+            };
+            match result {
+                Err(RunError::Cut(_)) => observation.run.end = RunEnd::Cut,
+                result => subject.or_note(result),
+            }
+            subject.or_note(subject.save_group(group, trials, phase));
+            results.extend((!stop()).then_some(observation));
         }
-        self.progress.known(&trials.cases);
+        subject.progress.known(&trials.cases);
+        results
     }
+}
 
+/// Detection's candidates and cycles, without those that earlier inputs have settled for good.
+fn predicted(
+    subject: &Subject<'_>,
+    phase: &mut PhaseOne,
+    with_hand_offs: bool,
+    of_others: &mut Vec<String>,
+) -> (Vec<Candidate>, Vec<WaitingCycle>) {
+    let (mut cycles, left_out) = phase.cycles.clone().in_order(&mut Names::new(&phase.sites));
+    if left_out > 0 && with_hand_offs {
+        phase.limits.say(Limit::DeadlocksNotTried(left_out));
+    }
+    let earlier = &subject.options.earlier;
+    let mut candidates: Vec<Candidate> = phase
+        .candidates
+        .iter()
+        .filter(|c| with_hand_offs || !c.is_ordered)
+        .cloned()
+        .collect();
+    candidates.sort_by_key(|c| (!c.precise, c.is_ordered));
+    let others = candidates.extract_if(.., |c| earlier.verdict(c) == Verdict::Harmful);
+    *of_others = others.map(|c| c.fingerprint()).collect();
+    cycles.retain(|c| !earlier.shown.contains_key(&c.fingerprint));
+    (candidates, cycles)
+}
+
+impl Subject<'_> {
     fn save_group(&self, group: &Group, trials: &Trials, phase: &PhaseOne) -> Result<(), StoreError> {
         let (tried, shown) = match group {
             Group::Cycle(index) => return self.save_cycle_round(&trials.cycles[*index], &trials.rings[*index], phase),

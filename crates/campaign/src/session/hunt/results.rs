@@ -1,9 +1,10 @@
 //! From cases to a report: findings described, labelled, stored, and joined with what is known already.
 
-use super::suspects::Suspects;
 use crate::options::{Extent, Hunt};
 use crate::predict::earlier::HandedOn;
-use super::work::Work;
+use deadheat_report::document;
+use super::subject::Subject;
+use super::suspects::Suspects;
 use crate::findings::describe::Names;
 use crate::findings::{bad_end, identity};
 use crate::predict::candidate::{Candidate, Context};
@@ -17,7 +18,6 @@ use deadheat_confirm::misuse::SeenMisuse;
 use deadheat_confirm::{BadEnd, Case, Outcome};
 use deadheat_model::{FindingKind, Harm, HarmKind, Verdict};
 use deadheat_planner::{Allowance, Progress};
-use deadheat_report::document;
 use deadheat_report::Notice;
 use deadheat_report::cause::{self, Sources};
 use deadheat_report::finding::Finding;
@@ -25,6 +25,15 @@ use deadheat_report::document::Report;
 use deadheat_report::notice::{BaselineNotice, Limit};
 use deadheat_wire::record::FreedUseKind;
 use std::collections::HashSet;
+
+/// How far the search of a hunt has come.
+pub(super) struct SearchOutcome {
+    pub progress: Progress,
+    /// That of the runs which explain findings.
+    pub allowance: Allowance,
+    /// The search has ended because its share of the price was spent.
+    pub has_had_share: bool,
+}
 
 /// What a hunt has judged.
 pub(super) struct Judged {
@@ -44,6 +53,10 @@ pub(super) struct Judged {
     pub ordinary_uses: Vec<Option<BadRun>>,
     /// Warnings of the static stage.
     pub suspects: Suspects,
+    /// The different causes that the candidates have.
+    pub causes: usize,
+    /// See [`HandedOn::left_out`].
+    pub left_out: Vec<String>,
 }
 
 /// The failures that are findings of their own, or are attributed to a race.
@@ -86,14 +99,9 @@ fn in_every_run<'a>(crash: Option<&'a BadRun>, uses: &'a [Option<BadRun>]) -> im
         .chain(uses().filter(move |end| !(faults(end) && told(end))))
 }
 
-impl Work<'_> {
-    pub(super) fn report(
-        mut self,
-        judged: Judged,
-        phase: &PhaseOne,
-        progress: &Progress,
-        allowance: Allowance,
-    ) -> Hunt {
+impl Subject<'_> {
+    pub(super) fn report(&self, judged: Judged, phase: &PhaseOne, search: &SearchOutcome) -> Hunt {
+        let (progress, allowance) = (&search.progress, search.allowance);
         let Judged {
             candidates,
             cases,
@@ -107,7 +115,7 @@ impl Work<'_> {
             ..
         } = &judged;
         // Before the runs that ask which failures the suppressed races cause.
-        let account = self.account(&judged, phase);
+        let account = self.account(&judged, phase, search.has_had_share);
         let mut names = Names::new(&phase.sites);
         let mut found: Vec<Found> = Vec::new();
         for (cycle, case) in cycles.iter().zip(rings) {
@@ -150,11 +158,11 @@ impl Work<'_> {
         found.extend(self.timing_findings(&mut names, &judged));
         found.extend(suspects.unproven().map(|finding| (finding, None)));
         if !self.options.warnings.is_empty() {
-            self.state.notices.push(suspects.told());
+            self.note(suspects.told());
         }
         let cut = self.stage.misuses_cut();
         if cut > 0 {
-            self.state.notices.push(Limit::MisusesDropped(cut).into());
+            self.note(Limit::MisusesDropped(cut).into());
         }
         // A deadlock may have happened in another run than the tries of its cycle.
         let shown = found.iter().filter(|(f, _)| f.verdict > Verdict::Suspected);
@@ -165,9 +173,7 @@ impl Work<'_> {
         self.add_other_callers(candidates, &mut found, &mut names, allowance);
         self.suppress_found(&mut found, &mut names, phase);
         let hazards = found.extract_if(.., |(f, _)| f.misuse.as_ref().is_some_and(|m| m.kind.is_hazard()));
-        self.state
-            .notices
-            .extend(hazards.filter_map(|(f, _)| f.misuse.map(|misuse| Notice::Hazard(Box::new(misuse)))));
+        self.note_all(hazards.filter_map(|(f, _)| f.misuse.map(|misuse| Notice::Hazard(Box::new(misuse)))));
         bad_end::leave_out_laid(&mut found, |(f, _)| f);
         self.add_scenarios(&mut found);
         let (command, mut sources) = (identity::command(self.input), Sources::default());
@@ -179,16 +185,14 @@ impl Work<'_> {
             self.note_error(error);
         }
         self.collector
-            .proven(found.iter().map(|(finding, _)| finding), self.progress);
+            .proven(found.iter().map(|(finding, _)| finding), &self.progress);
         let findings = self.joined(found);
-        self.state
-            .notices
-            .extend(self.stage.freed_uses.told().iter().map(|seen| {
-                let context = Context::of(&seen.context, seen.freed_use.process);
-                BaselineNotice::FreedUse(Box::new(names.of(&context).freed_use(&seen.freed_use))).into()
-            }));
+        self.note_all(self.stage.freed_uses.told().iter().map(|seen| {
+            let context = Context::of(&seen.context, seen.freed_use.process);
+            BaselineNotice::FreedUse(Box::new(names.of(&context).freed_use(&seen.freed_use))).into()
+        }));
         let shared = self.unreset_file().map(|file| Notice::SharedFile(file.into()));
-        self.state.notices.extend(shared);
+        self.note_all(shared);
         let mut stats = self.stats(&judged, &findings, account, phase, progress);
         if let Some(records) = self
             .stage
@@ -199,16 +203,14 @@ impl Work<'_> {
         {
             let context = Context::of(records, snapshot.process);
             let threads = names.of(&context).waiting(&snapshot.threads);
-            self.state.notices.push(Notice::StoppedRun(threads));
+            self.note(Notice::StoppedRun(threads));
         }
         // One schedule does not show that a bug is fixed.
         stats.commands.push((command, stats.complete.get() && self.searches()));
         stats.suppressions.extend(&self.options.suppressions);
-        self.state.notices.extend(self.state.suppressed.told());
+        self.note_all(self.suppressed.borrow_mut().told());
         if self.searches() {
-            self.state
-                .notices
-                .extend(self.store.report_fixed(self.input, &findings));
+            self.note_all(self.store.report_fixed(self.input, &findings));
         }
         let mut report = Report {
             version: document::VERSION,
@@ -216,7 +218,7 @@ impl Work<'_> {
             program: self.program(),
             findings,
             stats,
-            notices: std::mem::take(&mut self.state.notices),
+            notices: self.log.notices.take(),
         };
         report.sort();
         let store = self.store.directory().map(Into::into);
@@ -224,17 +226,17 @@ impl Work<'_> {
         Hunt {
             report,
             interrupted: self.interrupted(),
-            trouble: self.state.trouble.take(),
+            trouble: self.log.trouble.take(),
             store,
             handed_on,
         }
     }
 
     /// A candidate for which no time was left may have its turn with another input.
-    fn handed_on(&mut self, judged: &Judged, findings: &[Finding], phase: &PhaseOne, progress: &Progress) -> HandedOn {
+    fn handed_on(&self, judged: &Judged, findings: &[Finding], phase: &PhaseOne, progress: &Progress) -> HandedOn {
         let detects = self.options.extent == Extent::Detect;
         let all = judged.candidates.iter().zip(&judged.cases);
-        let tried = all.filter(|(_, case)| detects || case.settled.is_some() || case.tries >= self.judge.rules.tries);
+        let tried = all.filter(|(_, case)| detects || case.settled.is_some() || case.tries >= self.rules.tries);
         // Under another input the same statements of a library or a helper may be another bug.
         let shared = findings
             .iter()
@@ -246,8 +248,8 @@ impl Work<'_> {
             sites: phase.sites.clone(),
             assigned: assigned.filter(|(print, _)| !is_shared(print)).collect(),
             barren: progress.quiet,
-            places: [&progress.tried_places[..], &progress.tested].concat(),
-            left_out: std::mem::take(&mut self.state.left_out),
+            places: progress.places.clone(),
+            left_out: judged.left_out.clone(),
         }
     }
 
@@ -329,7 +331,7 @@ impl Work<'_> {
 
     /// What was found now, with what the store knows of the same program and input. A stored verdict
     /// that is stronger stands.
-    fn joined(&mut self, found: Vec<Found>) -> Vec<Finding> {
+    fn joined(&self, found: Vec<Found>) -> Vec<Finding> {
         let mut all: Vec<Finding> = found.into_iter().map(|(f, _)| f).collect();
         if let Extent::Confirm(labels) = &self.options.extent
             && !labels.is_empty()
@@ -344,7 +346,7 @@ impl Work<'_> {
             asked || without_oracle(known)
         });
         if unasked > 0 {
-            self.state.notices.push(Notice::StoredOracleFindings(unasked));
+            self.note(Notice::StoredOracleFindings(unasked));
         }
         // A hunt that was stopped while it minimised a failure has blamed other statements for it, or none.
         let failure = |f: &Finding| {
@@ -370,7 +372,7 @@ impl Work<'_> {
                 None => all.push(known),
             }
         }
-        all.retain(|finding| !self.state.suppressed.explains(finding));
+        all.retain(|finding| !self.suppressed.borrow_mut().explains(finding));
         bad_end::leave_out_laid(&mut all, |f| f);
         all
     }

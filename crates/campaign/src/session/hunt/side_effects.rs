@@ -1,10 +1,10 @@
 //! Whether earlier runs have changed what the program does, so that the hunt has not seen its usual behaviour.
 
-use super::work::Work;
+use super::subject::Subject;
 use deadheat_confirm::Isolation;
 use deadheat_confirm::records::Helpers;
 
-impl Work<'_> {
+impl Subject<'_> {
     /// A file that runs change for each other, and that no command resets.
     pub(super) fn unreset_file(&self) -> Option<&str> {
         let previous = || self.options.previous_run.as_ref()?.shared_file.as_deref();
@@ -14,10 +14,19 @@ impl Work<'_> {
             .filter(|_| self.options.setup.is_none())
     }
 
+    /// Whether runs change files for each other, so that one which is cut short would leave some behind.
+    pub(super) fn shares_files(&self) -> bool {
+        self.stage.shared_file().is_some() || self.baseline.run.records.shared_file.is_some() || self.stage.has_client()
+    }
+
     pub(super) fn is_disturbed(&self) -> bool {
         let shares = self.unreset_file().is_some();
         let threads = self.baseline.run.records.started_threads();
-        let previous = self.options.previous_run.as_ref().or(self.state.first_run.as_ref());
+        let previous = self
+            .options
+            .previous_run
+            .as_ref()
+            .or(self.first_runs.detection.as_ref());
         let differs_from_previous = previous.is_some_and(|previous| {
             // A test that has lost all its threads counts even if no shared file is known.
             let lost_threads = threads < previous.threads && (shares || threads <= previous.harness_threads);

@@ -3,9 +3,10 @@
 //! The runtime records each flagged granule, precise pair and observation at once, with the time. So the runs that follow
 //! a stopped one need to last only about that long, and a proof ends at its last observation.
 
-use super::work::Work;
+use super::findings::Findings;
+use super::subject::Subject;
+use crate::budget::reserve;
 use crate::predict::detection::Detection;
-use crate::predict::phase_one::PhaseOne;
 use deadheat_confirm::{Baseline, Outcome, Run, RunError, Stage};
 use deadheat_report::notice::Limit;
 use deadheat_wire::extension::Ending;
@@ -14,15 +15,8 @@ use std::time::{Duration, Instant};
 /// A repetition may take this many times as long to get as far, and [`SLACK`] more.
 const SLOWDOWN: u32 = 3;
 const SLACK: Duration = Duration::from_secs(1);
-/// The repetitions and the proof need about this many slacks.
-const SLACKS: u32 = 4;
 /// A run of a program that does not end may take 1/N of the remaining budget.
 const ENDLESS_DIVISOR: u32 = 8;
-
-/// The part of the remaining time that a run leaves for examining what it showed.
-pub(in crate::session) fn reserve(remaining: Duration) -> Duration {
-    (remaining / SLACKS).min(SLACK * SLACKS)
-}
 
 /// The time limit of runs, lowered until this is dropped.
 pub(super) struct LowerLimit<'a> {
@@ -50,54 +44,47 @@ fn remaining_time(deadline: Option<Instant>) -> Duration {
     })
 }
 
-/// Stops runs early enough that the budget has room for what they showed.
-pub(super) fn leave_reserve(stage: &Stage, deadline: Option<Instant>, is_endless: bool) -> LowerLimit<'_> {
-    let remaining = remaining_time(deadline);
-    LowerLimit::new(
-        stage,
-        if is_endless {
-            remaining / ENDLESS_DIVISOR
-        } else {
-            remaining - reserve(remaining)
-        },
-    )
-}
-
-impl<'a> Work<'a> {
-    /// See [`leave_reserve`].
-    pub(super) fn leave_reserve(&self) -> LowerLimit<'a> {
-        leave_reserve(self.stage, self.deadline, self.state.endless.is_some())
+impl Subject<'_> {
+    /// Stops runs early enough that the budget has room for what they showed.
+    pub(super) fn leave_reserve(&self) -> LowerLimit<'_> {
+        let remaining = remaining_time(self.deadlines.current);
+        let limit = match self.endless {
+            Some(_) => remaining / ENDLESS_DIVISOR,
+            None => remaining - reserve(remaining),
+        };
+        LowerLimit::new(&self.stage, limit)
     }
 
     /// Stops runs soon after the time at which this one last showed something new.
-    pub(super) fn limit_to_news_of(&self, run: &Run) -> LowerLimit<'a> {
+    pub(super) fn limit_to_news_of(&self, run: &Run) -> LowerLimit<'_> {
         let news = run
             .elapsed
             .saturating_sub(run.records.since_news.unwrap_or(run.elapsed));
         LowerLimit::new(
-            self.stage,
-            news * SLOWDOWN + SLACK.min(remaining_time(self.deadline) / SLACKS),
+            &self.stage,
+            news * SLOWDOWN + SLACK.min(reserve(remaining_time(self.deadlines.current))),
         )
     }
 
     /// Lists the pairs of a schedule whose first run was stopped, and proves them. Returns the number of news.
     pub(super) fn examine_stopped(
-        &mut self,
+        &self,
         mut detection: Detection,
         default: bool,
-        phase: &mut PhaseOne,
+        Findings { phase, races, .. }: &mut Findings,
     ) -> Result<usize, RunError> {
         let _limit = self.limit_to_news_of(&detection.first);
-        let has_flags = detection.list_until_stopped(self.stage)?;
+        let has_flags = detection.list_until_stopped(self.executor())?;
         let has_pairs = detection.runs().any(|run| !run.records.pairs.is_empty());
         if has_flags && !has_pairs && phase.whole == 0 && self.stage.stopped() && !self.interrupted() {
             phase.limits.say(Limit::ConflictsNotExamined);
         }
         if !detection.first.records.misuses.is_empty() {
-            self.judge.repeat_with_end(&detection.plan, &detection.first.records)?;
+            self.judge()
+                .repeat_with_end(&detection.plan, &detection.first.records)?;
         }
-        let news = phase.take_in(self.stage, detection, default)?;
-        self.prove_stopped(phase).map(|()| news)
+        let news = phase.take_in(self.executor(), detection, default)?;
+        races.prove_stopped(self, phase).map(|()| news)
     }
 
     /// Gives the judge the misuses of a baseline run that was stopped.
@@ -110,7 +97,7 @@ impl<'a> Work<'a> {
             }
         };
         if let Some((plan, records)) = stopped.filter(|(_, records)| !records.misuses.is_empty()) {
-            self.judge.repeat_with_end(&plan, records)?;
+            self.judge().repeat_with_end(&plan, records)?;
         }
         Ok(())
     }

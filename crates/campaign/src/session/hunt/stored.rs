@@ -1,8 +1,8 @@
 //! What earlier hunts left in the store: suspicions to confirm, and how far each was tried.
 
-use super::results::Found;
 use crate::options::HuntError;
-use super::work::Work;
+use super::results::Found;
+use super::subject::Subject;
 use crate::findings::describe::Names;
 use crate::findings::identity;
 use crate::predict::candidate::Candidate;
@@ -33,10 +33,10 @@ pub(super) fn known(store: &Store, input: &Input, labels: &[String]) -> Result<(
     Ok(())
 }
 
-impl Work<'_> {
+impl Subject<'_> {
     /// The suspicions with these labels, or all, as candidates.
     pub(super) fn stored_candidates(
-        &mut self,
+        &self,
         labels: &[String],
         phase: &mut PhaseOne,
     ) -> (Vec<Candidate>, Vec<WaitingCycle>) {
@@ -56,7 +56,7 @@ impl Work<'_> {
             .find(|all| !all.is_empty());
         let stored = stored.unwrap_or_default();
         if stored.is_empty() {
-            self.state.notices.push(Notice::NoStoredCandidates);
+            self.note(Notice::NoStoredCandidates);
         }
         let (mut wanted, mut cycles) = (Vec::new(), Vec::new());
         let prints = labels
@@ -93,9 +93,6 @@ impl Work<'_> {
 
     /// The case of a cycle, going on from what the store knows of it.
     pub(super) fn cycle_case(&self, cycle: &WaitingCycle) -> CycleCase {
-        if let Some(case) = self.state.rings.get(&cycle.fingerprint) {
-            return case.clone();
-        }
         let mut case = CycleCase::new(cycle.places.clone());
         let known = self
             .store
@@ -105,7 +102,7 @@ impl Work<'_> {
             .flatten()
             .filter(|t| t.tries > 0 && self.options.oracle.is_empty())
         {
-            let done = t.is_done(self.judge.rules.tries);
+            let done = t.is_done(self.rules.tries);
             // Without its run, a cycle that was proven would be listed as suspected beside the stored finding.
             if (t.settled || done) && t.hits > 0 {
                 return case;
@@ -119,13 +116,8 @@ impl Work<'_> {
     }
 
     /// The case of a candidate, going on from what the store knows of it.
-    pub(super) fn case(&self, candidate: &Candidate, phase: &PhaseOne) -> Case {
+    pub(super) fn stored_case(&self, candidate: &Candidate, phase: &PhaseOne) -> Case {
         let print = candidate.fingerprint();
-        // A case without a proof starts again if its candidate has become precise.
-        let kept = self.state.cases.get(&print);
-        if let Some((case, _)) = kept.filter(|(case, precise)| case.shown.is_some() || *precise == candidate.precise) {
-            return case.clone();
-        }
         let mut targets = candidate.targets.clone();
         targets.unordered = phase.sites.unordered_proves();
         let mut case = Case::new(targets);
@@ -140,7 +132,7 @@ impl Work<'_> {
             .flatten();
         // What was settled may be so without the oracle.
         if let Some(t) = known.filter(|t| t.tries > 0 && self.options.oracle.is_empty()) {
-            let done = t.is_done(self.judge.rules.tries);
+            let done = t.is_done(self.rules.tries);
             // The store does not say why the tries of an unordered race failed.
             if (t.hits > 0 || candidate.precise) && !((t.settled || done) && self.stored_as_real(&print)) {
                 return case;
@@ -163,7 +155,7 @@ impl Work<'_> {
                     met: case.met,
                     hits: case.hits,
                     settled: case.settled.is_some(),
-                    allowed: self.judge.rules.tries,
+                    allowed: self.rules.tries,
                 };
                 self.store
                     .save_tried(&candidate.fingerprint(), self.input.program, self.input.hash(), &tried)?;
@@ -205,7 +197,7 @@ impl Work<'_> {
             met: case.hits,
             hits: case.hits,
             settled: case.settled.is_some(),
-            allowed: self.judge.rules.tries,
+            allowed: self.rules.tries,
         };
         let shown = Vec::from_iter(case.shown.as_ref().map(|_| self.cycle(&mut Names::new(&phase.sites), cycle, case)));
         self.found(shown.iter().map(|(finding, _)| finding));

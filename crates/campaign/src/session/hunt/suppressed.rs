@@ -1,15 +1,14 @@
 //! Suppressed findings are neither tried nor reported, and are counted by the rule that matched. A suppressed race is
 //! tried only if the hunt has a failure that it may have caused.
 
-use super::work::Work;
 use super::results::Found;
+use super::subject::Subject;
 use crate::findings::bad_end;
 use crate::findings::describe::Names;
 use crate::predict::candidate::Candidate;
 use crate::predict::phase_one::PhaseOne;
 use crate::predict::waiting_cycle::WaitingCycle;
 use crate::program::exemptions;
-use crate::prove::workers::Workers;
 use deadheat_confirm::Case;
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_model::{FindingKind, Verdict};
@@ -79,14 +78,9 @@ impl Suppressed {
     }
 }
 
-impl Work<'_> {
+impl Subject<'_> {
     /// Takes out the candidates and cycles that are suppressed, before anything is tried.
-    pub(super) fn suppress(
-        &mut self,
-        candidates: &mut Vec<Candidate>,
-        cycles: &mut Vec<WaitingCycle>,
-        phase: &PhaseOne,
-    ) {
+    pub(super) fn suppress(&self, candidates: &mut Vec<Candidate>, cycles: &mut Vec<WaitingCycle>, phase: &PhaseOne) {
         if self.options.suppressions.is_empty() {
             return;
         }
@@ -96,8 +90,9 @@ impl Work<'_> {
             let Some(rule) = self.options.suppressions.suppresses(&race) else {
                 return true;
             };
-            self.state.suppressed.note(rule.clone(), &race);
-            self.state.suppressed
+            self.suppressed.borrow_mut().note(rule.clone(), &race);
+            self.suppressed
+                .borrow_mut()
                 .candidates
                 .insert(race.fingerprint, (candidate.clone(), rule));
             false
@@ -107,22 +102,24 @@ impl Work<'_> {
 
     /// Takes out the findings that are suppressed, since a run may show other stacks than were predicted, and the failures
     /// that a suppressed race causes. Notes the functions that the compiler exempted.
-    pub(super) fn suppress_found(&mut self, found: &mut Vec<Found>, names: &mut Names<'_>, phase: &PhaseOne) {
-        self.state.notices
-            .extend(exemptions::notice(&self.baseline.run.records.modules));
+    pub(super) fn suppress_found(&self, found: &mut Vec<Found>, names: &mut Names<'_>, phase: &PhaseOne) {
+        self.note_all(exemptions::notice(&self.baseline.run.records.modules));
         if self.options.suppressions.is_empty() {
             return;
         }
         found.retain(|(finding, _)| !self.suppresses(finding));
-        if found.iter().any(|(finding, _)| self.state.suppressed.may_explain(finding)) {
+        if found
+            .iter()
+            .any(|(finding, _)| self.suppressed.borrow_mut().may_explain(finding))
+        {
             self.try_suppressed(names, phase);
         }
-        found.retain(|(finding, _)| !self.state.suppressed.explains(finding));
+        found.retain(|(finding, _)| !self.suppressed.borrow_mut().explains(finding));
     }
 
     /// Directs runs at the suppressed races, to learn which failures they cause. Nothing is stored.
-    fn try_suppressed(&mut self, names: &mut Names<'_>, phase: &PhaseOne) {
-        let mut all: Vec<_> = self.state.suppressed.candidates.values().cloned().collect();
+    fn try_suppressed(&self, names: &mut Names<'_>, phase: &PhaseOne) {
+        let mut all: Vec<_> = self.suppressed.borrow_mut().candidates.values().cloned().collect();
         all.sort_by_key(|(candidate, _)| (!candidate.precise, candidate.is_ordered));
         let (candidates, rules): (Vec<Candidate>, Vec<String>) = all.into_iter().take(MAX_TRIED).unzip();
         let case = |candidate: &Candidate| {
@@ -131,18 +128,25 @@ impl Work<'_> {
             case
         };
         let mut cases: Vec<Case> = candidates.iter().map(case).collect();
-        let (judge, stop) = (self.judge, self.stopper());
-        let workers = Workers { stage: self.stage, count: self.jobs(), stop: &stop };
-        let results = workers.map(cases.iter_mut().collect(), |case| judge.advance(case, judge.rules.tries, &stop));
-        results.into_iter().filter_map(Result::err).for_each(|error| self.note_error(error));
+        let (judge, stop) = (self.judge(), self.stopper());
+        let results = judge
+            .executor
+            .map(self.options.jobs, cases.iter_mut().collect(), &stop, |case| {
+                judge.advance(case, judge.rules.tries, &stop)
+            });
+        results
+            .into_iter()
+            .filter_map(Result::err)
+            .for_each(|error| self.note_error(error));
         for ((candidate, case), rule) in candidates.iter().zip(&cases).zip(rules) {
-            self.state.suppressed.note(rule, &names.race(candidate, case));
+            self.suppressed.borrow_mut().note(rule, &names.race(candidate, case));
         }
     }
 
     /// Whether a finding is suppressed, which is counted.
-    pub(super) fn suppresses(&mut self, finding: &Finding) -> bool {
+    pub(super) fn suppresses(&self, finding: &Finding) -> bool {
         let rule = self.options.suppressions.suppresses(finding);
-        rule.map(|rule| self.state.suppressed.note(rule, finding)).is_some()
+        rule.map(|rule| self.suppressed.borrow_mut().note(rule, finding))
+            .is_some()
     }
 }

@@ -5,7 +5,7 @@
 //! pair, and is a candidate like any other from then on. Warnings that phase 1 predicted too are left to its candidates.
 //! What no run showed stays suspected, with how far it was tried.
 
-use super::work::Work;
+use super::subject::Subject;
 use crate::predict::candidate::Candidate;
 use crate::predict::cause::Order;
 use crate::predict::phase_one::PhaseOne;
@@ -201,9 +201,9 @@ pub(super) fn shown_as(case: &Case, sites: &SiteIndex) -> Option<(Candidate, Cas
     Some((candidate, case))
 }
 
-impl Work<'_> {
+impl Subject<'_> {
     /// What the static stage warned of, joined with the sites of phase 1's runs.
-    pub(super) fn suspects(&mut self, candidates: &[Candidate], phase: &PhaseOne) -> Suspects {
+    pub(super) fn suspects(&self, candidates: &[Candidate], phase: &PhaseOne) -> Suspects {
         if self.options.warnings.is_empty() {
             return Suspects::default();
         }
@@ -215,20 +215,22 @@ impl Work<'_> {
         suspects.order = order(suspects.cases.len(), confident, self.options.runs.is_some());
         suspects
     }
+}
 
+impl Suspects {
     /// The warnings that were shown join the candidates, and the failures of the others join `bad`.
-    pub(super) fn adopt_suspects(
-        suspects: &mut Suspects,
+    pub fn add_to(
+        &mut self,
         candidates: &mut Vec<Candidate>,
         cases: &mut Vec<Case>,
         bad: &mut Vec<BadRun>,
         phase: &PhaseOne,
     ) {
-        for (candidate, case) in suspects.take_shown(&phase.sites) {
+        for (candidate, case) in self.take_shown(&phase.sites) {
             candidates.push(candidate);
             cases.push(case);
         }
-        for end in suspects.cases.iter_mut().flat_map(|c| c.bad.drain(..)) {
+        for end in self.cases.iter_mut().flat_map(|c| c.bad.drain(..)) {
             if !end.is_among(bad) {
                 bad.push(end);
             }

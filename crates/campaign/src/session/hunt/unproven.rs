@@ -1,6 +1,6 @@
 //! What a hunt could not prove or search because of unseen code, so that none of it is dropped in silence.
 
-use super::work::Work;
+use super::subject::Subject;
 use crate::predict::candidate::Candidate;
 use crate::predict::phase_one::PhaseOne;
 use deadheat_confirm::Case;
@@ -8,7 +8,7 @@ use deadheat_report::unproven::{DisabledSearch, SearchKind, Unproven};
 use deadheat_wire::python::INTERPRETER;
 use deadheat_wire::record::UnseenPlace;
 
-impl Work<'_> {
+impl Subject<'_> {
     /// Why a race that detection saw unordered is not proven. `None` for any other candidate.
     pub(super) fn unproven(&self, candidate: &Candidate, case: &Case, phase: &PhaseOne) -> Option<Unproven> {
         if !candidate.precise || case.shown.is_some() || self.options.extent == crate::options::Extent::Detect {

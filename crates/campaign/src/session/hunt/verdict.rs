@@ -2,7 +2,7 @@
 
 use super::accounting::Account;
 use super::results::Judged;
-use super::work::Work;
+use super::subject::Subject;
 use crate::findings::describe::Names;
 use crate::options::Extent;
 use crate::predict::phase_one::PhaseOne;
@@ -26,7 +26,7 @@ pub(in crate::session) fn reported(effort: Effort) -> completeness::Effort {
     }
 }
 
-impl Work<'_> {
+impl Subject<'_> {
     pub(super) fn stats(
         &self,
         judged: &Judged,
@@ -45,8 +45,8 @@ impl Work<'_> {
         let hand_offs = cases().filter(|c| c.settled == Some(Settled::HandOff)).count();
         let stopped = match () {
             () if self.interrupted() => Some(Stop::Interrupted),
-            () if self.state.trouble.is_some() => self.state.trouble.clone().map(Stop::Trouble),
-            () if self.options.extent == Extent::Detect || done || is_confirmed => None,
+            () if self.trouble().is_some() => self.trouble().map(Stop::Trouble),
+            () if self.options.extent == Extent::Detect || done || is_confirmed || account.record.has_had_share => None,
             () if self.has_enough() => Some(Stop::FailFast),
             () if self.options.runs.is_some() => Some(Stop::Tries),
             () => Some(Stop::Budget),
@@ -55,21 +55,18 @@ impl Work<'_> {
             runs: self.stage.runs(),
             schedules: phase.schedules,
             candidates: candidates as u32,
-            causes: self.state.causes as u32,
+            causes: judged.causes as u32,
             settled: settled as u32,
             untried: cases().filter(|c| c.tries == 0 && c.settled.is_none()).count() as u32,
             inconclusive: phase.inconclusive
-                + self.state.stopped_runs
+                + self.log.stopped_runs.get()
                 + cases().map(|c| c.inconclusive).sum::<u32>()
                 + rings.iter().map(|c| c.inconclusive).sum::<u32>(),
-            suppressed: self.state.suppressed.count(),
+            suppressed: self.suppressed.borrow_mut().count(),
             stopped,
             plain_seconds: self.baseline.native_elapsed.as_secs_f64(),
-            detecting_seconds: self.state.detecting.as_secs_f64(),
-            confirming_seconds: self.state.confirming.as_secs_f64(),
-            exploring_seconds: self.state.exploring.as_secs_f64(),
             plain_runs: self.options.plain,
-            plain_failures: self.state.native_failures,
+            plain_failures: self.first_runs.native_failures,
             first_failure: self.first_failure(),
             harmless: self.harmless(progress, phase),
             search: Search {
@@ -82,7 +79,6 @@ impl Work<'_> {
                 edges_forced: progress.edges.forced,
                 occurrences: progress.edges.occurrences,
                 occurrences_tested: progress.edges.occurrences_tested,
-                edges_shared: progress.edges.shared,
                 edges_in_runtime: progress.edges.in_runtime,
                 operations_skipped: progress.edges.operations_skipped,
                 ..Search::default()
@@ -122,7 +118,7 @@ impl Work<'_> {
             .filter(|case| case.settled.is_none() && case.shown.is_none());
         let untried = (pairs.count() + rings.count() + self.undecided_stalls(judged)) as u32;
         let (quiet, untested) = (progress.is_quiet, progress.untested);
-        let is_cut = !progress.is_finished && !self.has_enough() && !self.interrupted() && self.state.trouble.is_none();
+        let is_cut = !progress.is_finished && !self.has_enough() && !self.interrupted() && self.trouble().is_none();
         let is_enumerating =
             self.options.effort == Effort::Exhaustive && progress.executions.is_some_and(|made| !made.is_finished);
         let (has_executions_left, is_cut) = (is_cut && is_enumerating, is_cut && !is_enumerating);
@@ -138,7 +134,7 @@ impl Work<'_> {
             ),
             (self.is_disturbed(), Remaining::SharedFiles),
             (
-                self.baseline.is_bounded() && self.state.has_baseline,
+                self.baseline.is_bounded() && self.has_baseline(),
                 Remaining::BoundedRuns,
             ),
             (is_cut && quiet && progress.has_stale_reads_left, Remaining::StaleReads),
@@ -149,7 +145,7 @@ impl Work<'_> {
             (phase.limits.lost_control(), Remaining::UncontrolledExec),
             (self.interrupted(), Remaining::Interrupted),
             (self.has_enough(), Remaining::FailFast),
-            (self.state.trouble.is_some(), Remaining::Error),
+            (self.trouble().is_some(), Remaining::Error),
         ];
         reasons
             .into_iter()

@@ -1,19 +1,18 @@
 //! The part of a hunt that looks at weak memory.
 
 use super::proving::Trials;
-use super::work::Work;
+use super::races::Races;
+use super::subject::Subject;
 use crate::findings::describe::Names;
 use crate::predict::candidate::Candidate;
 use crate::predict::detection::{Detection, Examined};
 use crate::predict::phase_one::PhaseOne;
 use crate::program::context::Context;
-use crate::search::journal::Uneventful;
-use crate::search::summary;
 use crate::search::weak::{WeakProofs, is_on_x86};
 use deadheat_confirm::candidate::{BadRun, Shown};
+use deadheat_confirm::weak::choices;
 use deadheat_confirm::{Case, RunError};
 use deadheat_model::weak::MemoryModel;
-use deadheat_planner::{Observation, RunEnd};
 use deadheat_report::finding::Frame;
 use deadheat_wire::weak::AtomicOperation;
 
@@ -30,22 +29,22 @@ pub(super) struct WeakFindings {
     pub examined: Examined,
 }
 
-impl Work<'_> {
-    /// Proves what a run with stale reads has shown.
-    pub(super) fn take_stale_reads(
+impl WeakFindings {
+    /// Proves what a run with stale reads has shown. Returns the conflicts that it flagged.
+    pub(super) fn take_in(
         &mut self,
+        subject: &Subject<'_>,
         detection: &Detection,
-        trials: &Trials,
+        races: &Races,
         phase: &PhaseOne,
-    ) -> Result<Uneventful, RunError> {
-        let (proofs, run) = (
-            WeakProofs {
-                judge: self.judge,
-                phase,
-            },
-            summary::of(&detection.first),
-        );
-        self.state.stopped_runs += u32::from(run.end == RunEnd::Stopped && !self.stage.stopped());
+    ) -> Result<Vec<u64>, RunError> {
+        let proofs = WeakProofs {
+            judge: subject.judge(),
+            phase,
+        };
+        if detection.was_stopped() && !subject.stage.stopped() {
+            subject.note_stopped_run();
+        }
         let is_tso = detection
             .plan
             .extension
@@ -53,76 +52,46 @@ impl Work<'_> {
             .as_ref()
             .is_some_and(|weak| weak.model == MemoryModel::Tso);
         // The same failure under `tso` replaces one that x86-64 cannot show.
-        let known = self.state.weak.bad.as_ref();
+        let known = self.bad.as_ref();
         if known.is_none_or(|known| is_tso && !is_on_x86(&known.shown.run))
             && let Some(bad) = proofs.failure(detection)?
             && known.is_none_or(|known| known.end().same_cause(&bad.end()))
         {
-            self.found_ends(std::slice::from_ref(&bad), phase);
-            self.state.weak.bad = Some(bad);
+            subject.found_ends(std::slice::from_ref(&bad), phase);
+            self.bad = Some(bad);
         }
         let mut suspicions = Vec::new();
         // A suspicion without stale reads says nothing about the same suspicion with them.
-        if self.state.weak.bad.is_none() && run.stale_reads > 0 {
+        if self.bad.is_none() && !choices(&detection.first).is_empty() {
             suspicions = detection.first.records.suspicions.concat();
             for candidate in proofs.races(detection) {
-                if self.needs_weak_proof(&candidate, trials) {
-                    let case = match self.state.weak.races.len() < MAX_RACES {
+                if self.needs_proof(subject, &candidate, races) {
+                    let case = match self.races.len() < MAX_RACES {
                         true => proofs.prove(&candidate, detection)?,
                         false => Case::new(candidate.targets.clone()),
                     };
-                    self.report_proofs(std::slice::from_ref(&candidate), std::slice::from_ref(&case), phase);
-                    self.state.weak.races.push((candidate, case));
+                    subject.report_proofs(std::slice::from_ref(&candidate), std::slice::from_ref(&case), phase);
+                    self.races.push((candidate, case));
                 }
             }
         }
-        let cost = detection
-            .runs()
-            .map(|run| summary::counts(&run.records).detection_cost())
-            .sum();
-        let run = deadheat_planner::RunSummary {
-            processes: Vec::new(),
-            ..run
-        };
-        Ok(Uneventful {
-            observation: Observation {
-                run,
-                cost,
-                ..Observation::default()
-            },
-            suspicions,
-        })
+        Ok(suspicions)
     }
 
-    fn needs_weak_proof(&self, candidate: &Candidate, trials: &Trials) -> bool {
+    fn needs_proof(&self, subject: &Subject<'_>, candidate: &Candidate, races: &Races) -> bool {
         let is_same = |other: &Candidate| (&other.first, &other.second) == (&candidate.first, &candidate.second);
-        let print = candidate.fingerprint();
-        !self.options.earlier.shown.contains_key(&print)
-            && !self.state.weak.races.iter().any(|(other, _)| is_same(other))
-            && self
-                .state
-                .cases
-                .get(&print)
-                .is_none_or(|(case, _)| case.shown.is_none())
-            && !trials
-                .candidates
-                .iter()
-                .zip(&trials.cases)
-                .any(|(other, case)| case.shown.is_some() && is_same(other))
+        !subject.options.earlier.shown.contains_key(&candidate.fingerprint())
+            && !self.races.iter().any(|(other, _)| is_same(other))
+            && !races.is_proven(candidate)
     }
 
     /// Adds the failure and the races that stale reads led to.
-    pub(super) fn adopt_weak(&mut self, trials: &mut Trials, bad: &mut Vec<BadRun>) {
+    pub(super) fn add_to(&mut self, trials: &mut Trials, bad: &mut Vec<BadRun>) {
         // A failure is better explained by a run without stale reads.
         let is_harmed = trials.cases.iter().any(|case| case.harm.is_some());
-        let failure = self
-            .state
-            .weak
-            .bad
-            .take()
-            .filter(|end| !is_harmed && !end.is_among(bad));
+        let failure = self.bad.take().filter(|end| !is_harmed && !end.is_among(bad));
         bad.extend(failure);
-        for (candidate, case) in std::mem::take(&mut self.state.weak.races) {
+        for (candidate, case) in std::mem::take(&mut self.races) {
             let print = candidate.fingerprint();
             match trials.candidates.iter().position(|known| known.fingerprint() == print) {
                 Some(index) if trials.cases[index].shown.is_some() => {}
@@ -136,7 +105,9 @@ impl Work<'_> {
             }
         }
     }
+}
 
+impl Subject<'_> {
     pub(super) fn wants_weak(&self, phase: &PhaseOne) -> bool {
         self.options.memory_model != MemoryModel::Sc && self.can_differ() && phase.sites.has_weak_atomics()
     }
@@ -148,7 +119,7 @@ impl Work<'_> {
 
     /// Finds the orderings that would forbid the stale reads of these findings: in the user's code, else in a
     /// dependency. A standard library is not theirs to change.
-    pub(super) fn strengthen<'s>(&mut self, all: impl Iterator<Item = &'s mut Shown>, phase: &PhaseOne) {
+    pub(super) fn strengthen<'s>(&self, all: impl Iterator<Item = &'s mut Shown>, phase: &PhaseOne) {
         for shown in all.filter(|shown| shown.plan.extension.weak.is_some()) {
             let (context, mut names) = (Context::of(&shown.run.records, 0), Names::new(&phase.sites));
             let mut described = names.of(&context);
@@ -158,7 +129,7 @@ impl Work<'_> {
                     deadheat_report::weak::statement(&stack).is_some_and(is_in_reach)
                 };
                 match self
-                    .judge
+                    .judge()
                     .strengthening((shown, self.options.memory_model), &mut may_change)
                 {
                     Ok(changes) if changes.is_empty() => continue,

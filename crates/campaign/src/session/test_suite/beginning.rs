@@ -7,7 +7,7 @@ use crate::search::edge_codes::EdgeCodes;
 use crate::session::hunt::{Given, InSuite, hunt_one};
 use crate::suite::test_case::Test;
 use deadheat_model::Verdict;
-use deadheat_planner::{Coverage, Effort};
+use deadheat_planner::Effort;
 use std::time::{Duration, Instant};
 
 /// A hunt that only proves what the `probe` has shown, if it has a finding. That is announced and stored at once.
@@ -21,7 +21,7 @@ pub(super) fn prove(test: &Test, options: &Options, common: Common<'_>, probe: D
         measures_concurrency: false,
         ..options.clone()
     };
-    let (coverage, codes) = (Coverage::default(), EdgeCodes::default());
+    let codes = EdgeCodes::default();
     let given = Given {
         journal: Default::default(),
         footprints: common.footprints,
@@ -29,7 +29,7 @@ pub(super) fn prove(test: &Test, options: &Options, common: Common<'_>, probe: D
             host: common.host.clone(),
             first: Some(probe),
             deadline: common.time_left.map(|left| Instant::now() + left),
-            coverage: &coverage,
+            share: None,
             codes: &codes,
             earlier_functions: Default::default(),
             known_races: Default::default(),

@@ -11,7 +11,7 @@ use crate::session::hunt::{Given, InSuite, Searched, reported};
 use crate::suite::discovery::Executed;
 use crate::suite::test_case::Test;
 use deadheat_model::{FindingKind, Verdict};
-use deadheat_planner::{EdgeCode, Effort};
+use deadheat_planner::{Cost, Effort};
 use deadheat_report::notice::BaselineNotice;
 use deadheat_report::test_result::{Reason, Reused, TestResult, TestStatus};
 use deadheat_report::{Notice, Remaining, RunRecord, cause};
@@ -25,6 +25,7 @@ pub(super) const ONE_SCHEDULE: RunRecord = RunRecord {
     has_all_threads: true,
     has_same_libraries: true,
     has_checked_output: true,
+    has_had_share: false,
 };
 
 /// What is known about a test so far.
@@ -35,8 +36,9 @@ pub(super) struct Examination {
     pub first: Option<FirstRun>,
     /// Its first run has ended, and no hunt has counted it.
     pub has_only_first_run: bool,
-    /// The edges that its search has tested, now or in an earlier run of the suite.
-    pub tested: Vec<EdgeCode>,
+    /// The cost of its first run with detection, and that of its further runs without proofs.
+    pub first_cost: Cost,
+    pub spent: Cost,
     /// Its hunt, with the notices that concern the whole suite.
     pub hunt: Option<Hunt>,
     /// It should have had detection, and an error or its budget prevented that.
@@ -62,7 +64,8 @@ impl Examination {
             },
             first: None,
             has_only_first_run: false,
-            tested: Vec::new(),
+            first_cost: 0,
+            spent: 0,
             hunt: None,
             lacks_detection: false,
             needs_real_system: false,
@@ -135,6 +138,7 @@ impl Examination {
             Ok(mut first) => {
                 self.modules.clone_from(&first.modules);
                 self.result.threaded = first.threaded;
+                self.first_cost = first.for_price().counts.detection_cost();
                 match (&first.next, &first.failure) {
                     (Next::Hunt, _) => {
                         self.leave_out(Reason::DetectionOnly);
@@ -169,7 +173,13 @@ impl Examination {
                 footprint: first.footprint.take(),
                 ..Searched::default()
             };
-            let saved = continuation.save(&mut searched, Some(Clean::default()), &test.program, common.footprints);
+            // It has had a second run, which looks for uses of freed blocks.
+            self.spent = self.first_cost;
+            let clean = Clean {
+                effort: options.effort,
+                ..Clean::default()
+            };
+            let saved = continuation.save(&mut searched, Some(clean), &test.program, common.footprints);
             self.result.notices.extend(cache_notice(options, saved));
         }
     }
@@ -293,7 +303,7 @@ impl Examination {
         options: &Options,
         common: Common<'_>,
     ) {
-        self.tested = std::mem::take(&mut searched.tested);
+        self.spent = searched.spent;
         let (Some(hunt), Some(continuation)) = (&mut self.hunt, &first.continuation) else {
             return;
         };
@@ -308,13 +318,21 @@ impl Examination {
             Some(_) if has_findings => continuation.forget(),
             Some(clean) => {
                 (stats.search, stats.disabled) = (clean.search.clone(), clean.disabled.clone());
+                if let Some(record) = stats.record.filter(|_| is_clean && !clean.remaining.is_empty()) {
+                    let record = RunRecord {
+                        has_had_share: true,
+                        ..first.complete(test, record)
+                    };
+                    stats.conclude(record, clean.remaining.clone());
+                    self.result.conclude(record, clean.remaining.clone());
+                }
                 self.result.set_executions(clean.executions);
                 (stats.search.schedules_reused, stats.effort) = (0, Some(reported(options.effort)));
                 stats
                     .commands
                     .iter_mut()
                     .for_each(|(_, is_complete)| *is_complete = stats.complete.get());
-                (self.result.reused, self.tested) = (Some(Reused::Result), clean.tested.clone());
+                self.result.reused = Some(Reused::Result);
                 Ok(())
             }
             None => {
@@ -324,7 +342,8 @@ impl Examination {
                     search: stats.search.clone(),
                     executions: self.result.executions,
                     disabled: stats.disabled.clone(),
-                    tested: self.tested.clone(),
+                    effort: options.effort,
+                    remaining: self.result.remaining.clone(),
                 });
                 continuation.save(&mut searched, clean, &test.program, common.footprints)
             }

@@ -14,8 +14,8 @@ use crate::suite::discovery::Executed;
 use crate::suite::native::reason_of;
 use crate::suite::test_case::Test;
 use deadheat_confirm::harness::{Judgement, Printed};
-use deadheat_confirm::{Baseline, End, Host, Oracle, Outcome, Run, Stage, StageOptions};
-use deadheat_planner::{Effort, Scope};
+use deadheat_confirm::{Baseline, End, Host, Outcome, Run, Stage, StageOptions};
+use deadheat_planner::{Counts, Effort, Scope, price};
 use deadheat_report::RunRecord;
 use deadheat_report::test_result::Reason;
 use deadheat_wire::extension::Ending;
@@ -24,8 +24,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The scheduling points from which a test is long. The races of its beginning are then proven before it runs to its end.
-const LONG_TEST_STEPS: u64 = 1 << 15;
 /// Lines that are kept of a failing test's output.
 const OUTPUT_LINES: usize = 12;
 /// Characters that are kept of each of them.
@@ -59,6 +57,9 @@ pub(super) struct FirstRun {
     pub passes_natively: bool,
     pub elapsed: Duration,
     pub runs: u64,
+    counts: Counts,
+    /// The number of its edges.
+    edges: usize,
     /// The instrumented files that it loaded.
     pub modules: Vec<Module>,
     /// Those, and the other files with code.
@@ -95,9 +96,15 @@ impl FirstRun {
         let timeout = test.timeout.filter(|_| options.limit.is_none());
         let limits = [Some(options.limit.unwrap_or(TEST_TIMEOUT)), timeout, common.time_left];
         let limit = limits.into_iter().flatten().min().unwrap_or(TEST_TIMEOUT);
-        let mut stage = Stage::new(test.program.clone(), stage_options(options, limit, common.host))?;
+        let stage_options = StageOptions {
+            limit,
+            host: Some(common.host.clone()),
+            ..options.stage(limit)
+        };
+        let mut stage = Stage::new(test.program.clone(), stage_options)?;
         try_exchanging_threads(&mut stage);
-        let mut detection = first_detection(&stage, Scope::Whole, Some(LONG_TEST_STEPS))?;
+        // The races in the beginning of a long test are proven before it runs to its end.
+        let mut detection = first_detection(&stage, Scope::Whole, Some(Scope::LONG_STEPS))?;
         if detection.first.records.reached_bound() {
             // Its threads may not have had their turns yet.
             if !detection.has_flags() {
@@ -117,7 +124,7 @@ impl FirstRun {
         // The child of a death test dies on purpose.
         stage.ordinary_ends.learn(&mut run);
         if !is_usable(&run) {
-            run = stage.run(&Baseline::plan().with_ending(Ending::after(0)))?;
+            run = stage.executor().run(&Baseline::plan().with_ending(Ending::after(0)))?;
             stage.ordinary_ends.learn(&mut run);
         }
         let is_generated = !run.records.generated.messages.is_empty();
@@ -141,6 +148,8 @@ impl FirstRun {
             passes_natively: false,
             elapsed: run.elapsed,
             runs: 0,
+            counts: run.records.counts(),
+            edges: run.records.edge_stacks.iter().map(|of| of.record.len()).sum(),
             modules: run.records.modules.clone(),
             loaded: (run.records.modules.iter().map(|module| PathBuf::from(&module.path)))
                 .chain(stage.usage().into_iter().flat_map(|usage| usage.loaded))
@@ -159,7 +168,7 @@ impl FirstRun {
         let has_one_schedule =
             is_alone && !has_own_findings && (outcome.inconclusive() || !is_searched || !may_use_freed_blocks(&stage)?);
 
-        if may_time_out && Outcome::of(&stage.run_natively()?).inconclusive() {
+        if may_time_out && Outcome::of(&stage.executor().run_natively()?).inconclusive() {
             (first.next, first.failure) = (Next::Failed, Some(Reason::TimedOut(limit)));
         } else if outcome.inconclusive() {
             first.next = if may_time_out { Next::Hunt } else { Next::Stopped(limit) };
@@ -208,6 +217,16 @@ impl FirstRun {
         }
     }
 
+    /// What decides its share of the price.
+    pub fn for_price(&self) -> price::FirstRun {
+        price::FirstRun {
+            counts: self.counts,
+            edges: self.edges as u32,
+            is_suspicious: self.is_suspicious(),
+            has_changed: self.continuation.as_ref().is_some_and(|known| known.has_changed),
+        }
+    }
+
     /// Whether it showed something that further runs must examine.
     pub fn is_suspicious(&self) -> bool {
         self.failure.is_some() || self.detection.as_ref().is_none_or(Detection::has_flags)
@@ -222,28 +241,16 @@ impl FirstRun {
     }
 }
 
-fn stage_options(options: &Options, limit: Duration, host: &Arc<Host>) -> StageOptions {
-    StageOptions {
-        isolate: options.isolate,
-        setup: options.setup.clone(),
-        client: options.client.clone(),
-        oracle: Oracle::default(),
-        follow: options.follow,
-        limit,
-        deadline: None,
-        interrupted: options.interrupted.clone(),
-        host: Some(host.clone()),
-    }
-}
-
 /// Whether a run with every access checked lists one to a freed block, or is stopped before it can tell.
 fn may_use_freed_blocks(stage: &Stage) -> Result<bool, HuntError> {
-    let run = stage.list_freed_accesses(&Baseline::plan().with_ending(Ending::after(0)))?;
+    let run = stage
+        .executor()
+        .list_freed_accesses(&Baseline::plan().with_ending(Ending::after(0)))?;
     Ok(!run.records.freed_uses.is_empty() || Outcome::of(&run).inconclusive())
 }
 
 fn passes_natively(stage: &Stage) -> Result<bool, HuntError> {
-    let run = stage.run_natively()?;
+    let run = stage.executor().run_natively()?;
     Ok(Outcome::of(&run) == Outcome::Exit(0) && run.judgement != Some(Judgement::Skipped))
 }
 

@@ -13,7 +13,7 @@ use crate::program::site_index::SiteIndex;
 use crate::store::{Store, StoreError};
 use crate::suite::recording::ObservedRun;
 use crate::suite::test_case::Test;
-use deadheat_confirm::{Case, End, Output, ProgramError, Records, Run, RunError};
+use deadheat_confirm::{Case, ProgramError, Records, Run, RunError};
 use deadheat_model::{Evidence, Verdict};
 use deadheat_planner::Effort;
 use deadheat_report::cause::{self, Sources};
@@ -30,7 +30,7 @@ use deadheat_wire::record::{self, UnseenPlace};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// `program` is the executable as it was then, which is a copy if the command has deleted or rebuilt it.
 fn read(observed: &ObservedRun, program: &Path) -> Result<Listing, RunError> {
@@ -43,14 +43,7 @@ fn read(observed: &ObservedRun, program: &Path) -> Result<Listing, RunError> {
     }
     let run = Run {
         records,
-        end: End::Exit(0),
-        stdout: Output::default(),
-        stderr: Output::default(),
-        elapsed: Duration::ZERO,
-        trace: None,
-        client: None,
-        objection: None,
-        judgement: None,
+        ..Run::default()
     };
     Ok(Listing {
         run,

@@ -132,8 +132,6 @@ impl Queue<'_> {
 
 /// Calls `job` once for each test of `order`, on up to `workers` threads. Earlier tests start first if they may.
 pub(super) fn run(tests: &[Test], graph: &Graph, order: Vec<usize>, workers: usize, job: &(dyn Fn(Turn) + Sync)) {
-    // As large as a main thread's stack, which a hunt is written for.
-    const STACK: usize = 8 << 20;
     let mut is_unfinished = vec![false; tests.len()];
     order.iter().for_each(|test| is_unfinished[*test] = true);
     let workers = workers.min(order.len());
@@ -153,13 +151,7 @@ pub(super) fn run(tests: &[Test], graph: &Graph, order: Vec<usize>, workers: usi
             job(turn);
         }
     };
-    std::thread::scope(|scope| {
-        for _ in 1..workers {
-            // If a thread cannot be started, the others do its share.
-            let _ = std::thread::Builder::new().stack_size(STACK).spawn_scoped(scope, work);
-        }
-        work();
-    });
+    deadheat_confirm::workers::each(workers, &work);
 }
 
 #[cfg(test)]

@@ -1,26 +1,27 @@
 //! Takes the tests of a suite through their first runs and then, wave by wave, through their searches.
 
 use super::examination::{Examination, ONE_SCHEDULE};
-use super::first_run::{self, Common};
+use super::first_run::{self, Common, FirstRun};
 use super::queue::{self, Graph, Turn};
 use super::recorder::Recorder;
 use super::sharing::Sharing;
 use super::{Observer, Settings, TestSuite, fixtures, lock};
-use crate::budget::Budget;
+use crate::budget::{Budget, reserve};
 use crate::options::Options;
 use crate::predict::earlier::Earlier;
 use crate::program::site_index::SiteIndex;
 use crate::progress::SuiteProgress;
 use crate::search::edge_codes::EdgeCodes;
-use crate::search::summary;
 use crate::session::Session;
 use crate::session::continuation::Continuation;
-use crate::session::hunt::{InSuite, reserve};
+use crate::session::hunt::InSuite;
 use crate::session::unstored::Unstored;
 use crate::suite::recording::Recorded;
 use crate::suite::test_case::Test;
 use deadheat_confirm::Host;
-use deadheat_planner::{Effort, suite};
+use deadheat_planner::price::{self, Pool};
+use deadheat_planner::{Cost, Effort};
+use deadheat_report::stats::Price;
 use deadheat_report::test_result::{Reason, TestStatus, Unrepeatable};
 use deadheat_wire::record::Module;
 use std::collections::HashMap;
@@ -41,6 +42,14 @@ enum Pass {
     Whole,
 }
 
+/// What is to be done with one test.
+#[derive(Clone, Copy)]
+struct Job {
+    pass: Pass,
+    number: usize,
+    has_price: bool,
+}
+
 pub(super) struct Runner<'a> {
     session: &'a Session<'a>,
     suite: &'a TestSuite,
@@ -55,6 +64,10 @@ pub(super) struct Runner<'a> {
     codes: EdgeCodes<'a>,
     /// It changes only between waves.
     sharing: Sharing,
+    /// The shares of the tests of the current wave.
+    shares: HashMap<usize, Cost>,
+    /// What a test that depends on others gets from the pool.
+    related_part: Cost,
     progress: SuiteProgress,
     observer: &'a Observer<'a>,
     recorder: &'a Recorder<'a>,
@@ -81,36 +94,42 @@ impl<'a> Runner<'a> {
             host: Arc::default(),
             codes: EdgeCodes::with_functions(&session.footprints),
             sharing: Sharing::default(),
-            progress: SuiteProgress::new(suite.settings.iter().flatten().count(), session.options.quiet),
+            shares: HashMap::new(),
+            related_part: 0,
+            progress: SuiteProgress::new(
+                suite.settings.iter().flatten().count(),
+                suite.pool,
+                session.options.quiet,
+                session.options.announce,
+            ),
             observer,
             recorder,
             unstored: Mutex::default(),
         }
     }
 
-    /// Examines these tests. Returns what is known about all tests, and the findings that the store could not take.
-    pub fn run_all(mut self, selected: &[usize]) -> (Vec<Examination>, Unstored) {
+    /// Examines these tests. Returns what is known about all tests, the findings that the store could not take, and the price.
+    pub fn run_all(mut self, selected: &[usize]) -> (Vec<Examination>, Unstored, Option<Price>) {
         let is_related = |test: &usize| {
             let relations = &self.suite.tests[*test].relations;
             relations.has_effect() || !relations.requires.is_empty() || !relations.depends.is_empty()
         };
         let (related, independent): (Vec<usize>, Vec<usize>) = selected.iter().partition(|test| is_related(test));
         // A total budget may end at any test, so then even fixtures are set up twice.
-        if self.budget().deadline().is_some() {
-            self.run(Pass::FirstRuns, selected);
-            self.run(Pass::Searches, &self.waiting(&related));
-        } else {
-            self.run(Pass::FirstRuns, &independent);
-            self.run(Pass::Whole, &related);
+        let is_capped = self.budget().deadline().is_some();
+        self.run(Pass::FirstRuns, if is_capped { selected } else { &independent });
+        let waiting = self.waiting(&independent);
+        // The first runs of related tests may be still to come, so each gets an equal part of the pool.
+        self.related_part = self.suite.pool / (waiting.len() + related.len()).max(1) as Cost;
+        match is_capped {
+            true => self.run(Pass::Searches, &self.waiting(&related)),
+            false => self.run(Pass::Whole, &related),
         }
         selected
             .iter()
             .for_each(|test| self.sharing.add(&lock(&self.examinations[*test])));
-        for wave in self.waves(&self.waiting(&independent)) {
-            self.run(Pass::Searches, &wave);
-            wave.iter()
-                .for_each(|test| self.sharing.add(&lock(&self.examinations[*test])));
-        }
+        self.search_in_waves(&waiting, self.suite.pool - self.related_part * related.len() as Cost);
+        let price = self.progress.price();
         self.progress.finish();
         let examinations = self
             .examinations
@@ -119,6 +138,7 @@ impl<'a> Runner<'a> {
         (
             examinations.collect(),
             self.unstored.into_inner().unwrap_or_else(PoisonError::into_inner),
+            price,
         )
     }
 
@@ -131,30 +151,31 @@ impl<'a> Runner<'a> {
             .collect()
     }
 
-    fn waves(&self, tests: &[usize]) -> Vec<Vec<usize>> {
-        let describe = |number: &usize| {
-            let examination = lock(&self.examinations[*number]);
-            let Some(first) = &examination.first else {
-                return suite::FirstRun::default();
-            };
-            let records = first.detection.as_ref().map(|detection| &detection.first.records);
-            let is_searched = first.continuation.is_some() && !first.is_reused() && !self.is_over();
-            let edges = records.filter(|_| is_searched).map(|records| {
-                self.codes
-                    .of(records, &self.sites(&self.suite.tests[*number], &first.modules))
-            });
-            suite::FirstRun {
-                cost: records.map_or(0, |records| summary::counts(records).detection_cost()),
-                edges: edges.into_iter().flatten().map(|(_, code)| code).collect(),
-                is_suspicious: first.is_suspicious(),
-                has_changed: first.continuation.as_ref().is_some_and(|known| known.has_changed),
-            }
+    /// Searches these tests, which share a pool of this size.
+    fn search_in_waves(&mut self, tests: &[usize], pool: Cost) {
+        let describe = |test: &usize| {
+            let examination = lock(&self.examinations[*test]);
+            let first = examination.first.as_ref();
+            let has_price = self.suite.settings[*test]
+                .as_ref()
+                .is_some_and(|own| own.budget.is_none());
+            let has_share = has_price && first.is_some_and(|first| !first.is_reused() && !first.is_generated);
+            (first.map(FirstRun::for_price).unwrap_or_default(), has_share)
         };
-        let waves = suite::waves(&tests.iter().map(describe).collect::<Vec<_>>());
-        waves
-            .into_iter()
-            .map(|wave| wave.into_iter().map(|at| tests[at]).collect())
-            .collect()
+        let (firsts, has_share): (Vec<price::FirstRun>, Vec<bool>) = tests.iter().map(describe).unzip();
+        let priced = |at: &usize| has_share[*at];
+        let mut pool = Pool::new(pool, (0..tests.len()).filter(priced).map(|at| &firsts[at]));
+        for wave in price::waves(&firsts) {
+            let grant = |at: usize| (tests[at], pool.grant(&firsts[at]));
+            self.shares = wave.iter().copied().filter(priced).map(grant).collect();
+            let wave = Vec::from_iter(wave.into_iter().map(|at| tests[at]));
+            self.run(Pass::Searches, &wave);
+            for test in wave {
+                let examination = lock(&self.examinations[test]);
+                pool.take_back(self.shares.get(&test).map_or(0, |share| share - examination.spent));
+                self.sharing.add(&examination);
+            }
+        }
     }
 
     fn run(&self, pass: Pass, wanted: &[usize]) {
@@ -175,13 +196,19 @@ impl<'a> Runner<'a> {
             self.progress.start(&test.name);
             let failed_setup = self.failed_setup(turn.test);
             match (settings, &failed_setup) {
-                (Some(settings), None) => self.examine(
-                    pass,
-                    test,
-                    &self.options(turn, later, settings),
-                    settings.skip,
-                    &mut examination,
-                ),
+                (Some(settings), None) => {
+                    let job = Job {
+                        pass,
+                        number: turn.test,
+                        has_price: settings.budget.is_none(),
+                    };
+                    let options = self.options(turn, later, settings);
+                    self.examine(job, test, &options, settings.skip, &mut examination);
+                    if job.has_price && pass != Pass::Searches {
+                        self.progress
+                            .add_first_run(examination.first_cost, examination.result.threaded);
+                    }
+                }
                 (Some(_), Some(name)) if pass != Pass::Searches && !self.is_over() => {
                     examination.leave_out(Reason::SetupFailed(name.clone()));
                 }
@@ -195,7 +222,15 @@ impl<'a> Runner<'a> {
                 examination.first = None;
                 self.recorder.record(&examination);
             }
-            self.progress.end(&test.name, is_final);
+            let spent = if settings.is_some_and(|own| own.budget.is_none()) {
+                examination.spent
+            } else {
+                0
+            };
+            self.progress.end(
+                &test.name,
+                is_final.then_some((&examination.result.findings[..], spent)),
+            );
             if is_final && examination.result.reason != Some(Reason::NotStarted) {
                 self.progress.suspend(|| (self.observer)(&examination.result));
             }
@@ -239,7 +274,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    fn examine(&self, pass: Pass, test: &Test, options: &Options, is_skipped: bool, examination: &mut Examination) {
+    fn examine(&self, job: Job, test: &Test, options: &Options, is_skipped: bool, examination: &mut Examination) {
         let obstacle = match &test.obstacle {
             _ if is_skipped => Some(Reason::Configured),
             Some(Reason::NotInstrumented(_)) if test.relations.is_fixture() => Some(Reason::Fixture),
@@ -249,7 +284,7 @@ impl<'a> Runner<'a> {
             return examination.leave_out(reason);
         }
         match &test.recorded {
-            None => self.hunt(pass, test, options, examination),
+            None => self.hunt(job, test, options, examination),
             Some(Recorded::Repeatable(_)) if self.is_over() => {}
             Some(Recorded::Repeatable(snapshot)) => match snapshot.restore(&test.program) {
                 Ok(program) => {
@@ -259,7 +294,7 @@ impl<'a> Runner<'a> {
                         ..test.clone()
                     };
                     self.hunt(
-                        pass,
+                        job,
                         &restored,
                         &Options {
                             limit,
@@ -290,7 +325,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    fn hunt(&self, pass: Pass, test: &Test, options: &Options, examination: &mut Examination) {
+    fn hunt(&self, job: Job, test: &Test, options: &Options, examination: &mut Examination) {
         if self.is_over() {
             return;
         }
@@ -300,14 +335,14 @@ impl<'a> Runner<'a> {
             collector: &self.session.collector,
             time_left: self.budget().share(1).map(|left| left - reserve(left)),
         };
-        if pass != Pass::Searches {
-            examination.begin(test, options, common, self.continuation(test, options));
+        if job.pass != Pass::Searches {
+            examination.begin(test, options, common, self.continuation(test, options, job.has_price));
         }
         let Some(first) = &examination.first else { return };
         // Such a hunt only describes the first run, so it need not wait.
         let is_described = options.effort == Effort::Quick || first.is_reused();
         let needs_no_run = is_described && !first.is_suspicious() && !first.is_generated;
-        if pass == Pass::FirstRuns && !needs_no_run {
+        if job.pass == Pass::FirstRuns && !needs_no_run {
             return;
         }
         let earlier = Earlier {
@@ -323,9 +358,10 @@ impl<'a> Runner<'a> {
             host: self.host.clone(),
             first: None,
             deadline: self.budget().deadline(),
-            coverage: self
-                .sharing
-                .coverage(first.continuation.as_ref().is_some_and(|known| known.has_changed)),
+            share: (job.has_price && !first.is_reused() && !first.is_generated).then(|| {
+                let granted = self.shares.get(&job.number).copied();
+                granted.unwrap_or_else(|| first.for_price().own_share() + self.related_part)
+            }),
             codes: &self.codes,
             earlier_functions: (first.continuation.iter())
                 .flat_map(|known| known.earlier_functions.iter().copied())
@@ -349,7 +385,7 @@ impl<'a> Runner<'a> {
     }
 
     /// The test's entry in the cache. The quick effort searches nothing, so it leaves the cache alone.
-    fn continuation(&self, test: &Test, options: &Options) -> Option<Continuation> {
+    fn continuation(&self, test: &Test, options: &Options, has_price: bool) -> Option<Continuation> {
         let (own, _) = Some(options)
             .filter(|options| options.effort != Effort::Quick)?
             .with_suppressions_of(&test.program)
@@ -362,6 +398,7 @@ impl<'a> Runner<'a> {
         let mut continuation = Continuation::new(options.cache_of(&self.suite.store), name, settings, build);
         if options.reuse {
             continuation.load(&test.program, &self.session.footprints);
+            continuation.require(options.effort, has_price);
         }
         Some(continuation)
     }
@@ -390,7 +427,7 @@ impl<'a> Runner<'a> {
         Options {
             effort: settings.effort,
             requires_exhaustive: settings.requires_exhaustive,
-            budget: Some(share.map_or(settings.budget, |share| share.min(settings.budget))),
+            budget: settings.budget.into_iter().chain(share).min(),
             scenario_budget: Some(share.map_or(settings.scenario_budget, |share| share.min(settings.scenario_budget))),
             limit: settings.limit,
             warnings: settings.warnings.clone(),

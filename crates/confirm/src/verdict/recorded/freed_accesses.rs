@@ -5,16 +5,16 @@
 
 use crate::outcome::Outcome;
 use crate::run::{Run, RunError};
-use crate::stage::Stage;
+use crate::stage::Executor;
 use crate::verdict::candidate::BadRun;
 use crate::verdict::judge::Judge;
 use deadheat_model::SiteId;
 use deadheat_wire::plan::{Mode, Plan, Scheduling, Targets};
 
-impl Stage {
+impl Executor<'_> {
     /// Runs the schedule of a plan with every access checked against the freed blocks. The run's `freed_uses` are candidates.
-    pub fn list_freed_accesses(&self, plan: &Plan) -> Result<Run, RunError> {
-        self.run(&Stage::freed_access_plan(plan))
+    pub fn list_freed_accesses(self, plan: &Plan) -> Result<Run, RunError> {
+        self.run(&Executor::freed_access_plan(plan))
     }
 
     /// The plan of such a run.
@@ -30,14 +30,14 @@ impl Stage {
 }
 
 impl Judge<'_> {
-    /// [`Stage::list_freed_accesses`] under a schedule of the hunt.
+    /// [`Executor::list_freed_accesses`] under a schedule of the hunt.
     pub fn list_freed_accesses(&self, schedule: &Scheduling) -> Result<Run, RunError> {
-        self.stage
+        self.executor
             .list_freed_accesses(&self.scheduled(schedule, Targets::default()))
     }
 
     /// Proves the first of the listed uses that depends on the schedule. Those that the baseline's schedule shows too go to
-    /// [`Stage::freed_uses`].
+    /// [`Stage::freed_uses`](crate::Stage::freed_uses).
     pub fn prove_freed_accesses(&self, schedule: &Scheduling, listing: &Run) -> Result<Option<BadRun>, RunError> {
         let accesses = listing.records.freed_uses.iter().filter_map(|used| used.access);
         let mut sites: Vec<SiteId> = accesses.map(|access| access.site).collect();
@@ -51,7 +51,7 @@ impl Judge<'_> {
         };
         let mut plan = self.scheduled(schedule, targets);
         plan.extension.second.keeps_freed_blocks = true;
-        let run = self.stage.run(&plan)?;
+        let run = self.executor.run(&plan)?;
         if run.records.freed_uses.is_empty() {
             return Ok(None);
         }

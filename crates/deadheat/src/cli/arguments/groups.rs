@@ -23,14 +23,6 @@ impl Completeness {
     pub fn is_required(self) -> bool {
         self.require_complete || self.require_exhaustive
     }
-
-    /// Makes a hunt with these options do what is required, unless the user has `named` an effort.
-    pub fn apply(self, options: &mut deadheat_campaign::Options, named: Option<Effort>) {
-        options.requires_exhaustive = self.require_exhaustive;
-        if self.require_exhaustive && named.is_none() {
-            options.effort = Effort::Exhaustive;
-        }
-    }
 }
 
 /// Further conditions under which a run counts as failing.

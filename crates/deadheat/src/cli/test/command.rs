@@ -97,19 +97,14 @@ impl TestOptions {
         store: &Path,
         prepared: &Prepared,
     ) -> Result<(), Refusal> {
-        let Prepared {
-            config,
-            command_line,
-            options,
-        } = prepared;
         let host = self.hunts_whole_scripts.then(|| script_host(store)).transpose();
         let host =
             host.map_err(|error| Refusal::Failed(format!("the program that starts scripts cannot be built: {error}")))?;
         let scripts = Scripts {
-            is_selected: &|test: &Test| self.selects(test) && !settings(test, config, command_line, options).skip,
+            is_selected: &|test: &Test| self.selects(test) && !settings(test, prepared, self.completeness).skip,
             host: host.as_deref(),
             store,
-            must_stop: &|| options.interrupted.load(Relaxed),
+            must_stop: &|| prepared.options.interrupted.load(Relaxed),
         };
         discovery.add_scripts(&scripts).map_err(not_recorded)
     }

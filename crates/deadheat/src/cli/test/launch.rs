@@ -11,7 +11,7 @@ use deadheat_campaign::shard::job::Part;
 use deadheat_campaign::shard::record;
 use deadheat_campaign::store::{self, StoreError};
 use deadheat_campaign::suite::discovery::{Discovery, TestCommand};
-use deadheat_campaign::{HuntError, Session};
+use deadheat_campaign::{HuntError, Session, price};
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -148,7 +148,7 @@ impl Launch {
         found.notices.extend(notices);
         let mut suite = given.suite(name, store.clone(), found, &prepared);
         // One test that is skipped is no error of the harness's suite.
-        suite.is_part = true;
+        (suite.is_part, suite.pool) = (true, price::LAUNCH_POOL);
         let selected = suite
             .tests
             .iter()

@@ -6,6 +6,7 @@ use crate::sched::state::Scheduler;
 use crate::sched::{stall, stuck};
 use crate::thread::table;
 use crate::thread::wait::Wait;
+use deadheat_model::cost::Counts;
 use deadheat_wire::extension::Ending;
 
 /// So does one that has waited this many nanoseconds for the outside.
@@ -62,14 +63,39 @@ impl Scheduler {
     /// The run has reached `next_look`.
     #[cold]
     pub(super) fn look_at_long_run(&self) {
-        if self.step.get() >= self.last_step.get() {
+        let (step, max_cost) = (self.step.get(), self.max_cost.get());
+        if step >= self.last_step.get() || max_cost > 0 && self.cost() >= max_cost {
             ending::end_early();
         }
-        // A thread that only sleeps has no other heartbeat.
-        crate::base::report::heartbeat(self.step.get());
-        stuck::snapshot();
+        if step >= self.next_snapshot.get() {
+            // A thread that only sleeps has no other heartbeat.
+            crate::base::report::heartbeat(step);
+            stuck::snapshot();
+            self.next_snapshot.set(step.saturating_mul(2));
+        }
+        self.plan_next_look();
+    }
+
+    fn plan_next_look(&self) {
+        let for_cost = match self.max_cost.get() {
+            0 => u64::MAX,
+            _ => 0,
+        };
         self.next_look
-            .set(self.step.get().saturating_mul(2).min(self.last_step.get()));
+            .set(for_cost.min(self.next_snapshot.get()).min(self.last_step.get()));
+    }
+
+    /// The cost of this process so far.
+    fn cost(&self) -> u64 {
+        let counts = Counts {
+            threads: table::all().count().into(),
+            steps: self.step.get(),
+            switches: self.trail.switched.get(),
+            back_edges: self.iterations.get(),
+            sites: 0,
+            work: crate::base::work::total(),
+        };
+        counts.cost(crate::base::settings::plan().is_some_and(|plan| plan.mode.detects()))
     }
 
     /// The program creates its first thread.
@@ -78,10 +104,13 @@ impl Scheduler {
             Ending::Bounded { steps } => Some(steps),
             _ => None,
         };
-        let of_plan = crate::base::settings::plan().map(|plan| plan.extension.second.max_steps);
+        let extension = crate::base::settings::plan().map(|plan| &plan.extension);
+        let of_plan = extension.map(|extension| extension.second.max_steps);
         if let Some(steps) = of_plan.filter(|steps| *steps > 0).into_iter().chain(of_ending).min() {
             self.last_step.set(self.step.get().saturating_add(steps));
-            self.next_look.set(self.next_look.get().min(self.last_step.get()));
         }
+        self.max_cost
+            .set(extension.map_or(0, |extension| extension.third.max_cost));
+        self.plan_next_look();
     }
 }

@@ -6,11 +6,9 @@
 
 use crate::findings::bad_end;
 use crate::findings::describe::Names;
-use crate::options::Extent;
-use crate::predict::phase_one::PhaseOne;
-use crate::session::hunt::proving::Trials;
-use crate::session::hunt::results::{Found, Judged, proven_ends};
-use crate::session::hunt::work::Work;
+use crate::session::hunt::findings::Findings;
+use crate::session::hunt::results::{Found, Judged};
+use crate::session::hunt::subject::Subject;
 use deadheat_confirm::candidate::{BadRun, Shown};
 use deadheat_confirm::ends::stalled::{Search, StalledFailure, has_long_stall};
 use deadheat_confirm::minimise::Minimiser;
@@ -20,45 +18,83 @@ use deadheat_planner::Allowance;
 /// The most runs of one minimisation, before the minimiser extends them.
 const MINIMISING_RUNS: u32 = 32;
 
-impl Work<'_> {
-    /// Whether [`Work::shorten_new_stalls`] has work.
-    pub(in crate::session::hunt) fn has_new_stalls(&self, trials: &Trials) -> bool {
-        !self.stalls(trials, |failure| failure.search == Search::Due).is_empty()
+impl Findings {
+    /// Whether [`Findings::shorten_new_stalls`] has work.
+    pub(in crate::session::hunt) fn has_new_stalls(&self, subject: &Subject<'_>) -> bool {
+        !self.stalls(subject, |failure| failure.search == Search::Due).is_empty()
     }
 
-    /// Reduces the new stalled failures to their shortest stall. Those that still have a long one need the search without stalls.
+    /// Reduces the new stalled failures to their shortest stall. Returns the indices of those that still have a long one.
     pub(in crate::session::hunt) fn shorten_new_stalls(
         &mut self,
-        trials: &Trials,
+        subject: &Subject<'_>,
         allowance: Allowance,
-        phase: &PhaseOne,
-    ) {
-        let new = self.stalls(trials, |failure| failure.search == Search::Due);
+    ) -> Vec<usize> {
+        let new = self.stalls(subject, |failure| failure.search == Search::Due);
         new.iter()
-            .for_each(|(index, _)| self.stage.ends.stalled.all()[*index].search = Search::Cut);
-        let still_long = self.shorten(&new, allowance, phase);
-        self.state.stall_searches.extend(still_long);
-    }
-
-    /// The search without stalls is finished.
-    pub(in crate::session::hunt) fn end_stall_search(&mut self) {
-        for index in self.state.stall_searches.drain(..) {
-            self.stage.ends.stalled.all()[index].search = Search::Done;
-        }
+            .for_each(|(index, _)| subject.stage.ends.stalled.all()[*index].search = Search::Cut);
+        self.shorten(subject, &new, allowance)
     }
 
     /// Examines the examples that later runs have added, at the end of a hunt.
-    pub(in crate::session::hunt) fn conclude_stalls(
-        &mut self,
-        trials: &Trials,
-        allowance: Allowance,
-        phase: &PhaseOne,
-    ) {
+    pub(in crate::session::hunt) fn conclude_stalls(&mut self, subject: &Subject<'_>, allowance: Allowance) {
         self.shorten(
-            &self.stalls(trials, |failure| !failure.examples.is_empty()),
+            subject,
+            &self.stalls(subject, |failure| !failure.examples.is_empty()),
             allowance,
-            phase,
         );
+    }
+
+    /// The `wanted` stalled failures that no run has shown without a long stall.
+    fn stalls(&self, subject: &Subject<'_>, wanted: fn(&StalledFailure) -> bool) -> Vec<(usize, StalledFailure)> {
+        if !subject.stage.ends.stalled.all().iter().any(wanted) {
+            return Vec::new();
+        }
+        let mut failures = subject.open_stalls(&self.proven_ends());
+        failures.retain(|(_, failure)| wanted(failure));
+        failures
+    }
+
+    /// Keeps the failures that need no long stall after all. Returns the indices of the others.
+    fn shorten(
+        &mut self,
+        subject: &Subject<'_>,
+        failures: &[(usize, StalledFailure)],
+        allowance: Allowance,
+    ) -> Vec<usize> {
+        let (stalled, baseline) = (&subject.stage.ends.stalled, &subject.baseline);
+        let minimiser = Minimiser {
+            executor: subject.executor(),
+            runs: allowance.at_most(MINIMISING_RUNS),
+            stop: &subject.stopper(),
+            harm: &|outcome| baseline.harm(outcome),
+        };
+        let mut still_long = Vec::new();
+        for (index, failure) in failures {
+            let shortest = subject.or_note(minimiser.shortest_stall(subject.judge(), failure));
+            stalled.all()[*index].examples.clear();
+            match shortest {
+                Some(shown) if !has_long_stall(&shown.run) => {
+                    let bad = subject.bad_run(shown);
+                    bad.into_iter()
+                        .for_each(|bad| self.failures.add(subject, bad, &self.phase));
+                }
+                shortest => {
+                    stalled.all()[*index].shortest = shortest;
+                    still_long.push(*index);
+                }
+            }
+        }
+        still_long
+    }
+}
+
+impl Subject<'_> {
+    /// The search without stalls is finished for the failures with these indices.
+    pub(in crate::session::hunt) fn end_stall_search(&self, failures: &[usize]) {
+        failures
+            .iter()
+            .for_each(|index| self.stage.ends.stalled.all()[*index].search = Search::Done);
     }
 
     /// The findings of the failures that were shown only with a long stall.
@@ -100,46 +136,5 @@ impl Work<'_> {
             shown,
             met: false,
         })
-    }
-
-    /// The `wanted` stalled failures that no run has shown without a long stall.
-    fn stalls(&self, trials: &Trials, wanted: fn(&StalledFailure) -> bool) -> Vec<(usize, StalledFailure)> {
-        if self.options.extent == Extent::Detect || !self.stage.ends.stalled.all().iter().any(wanted) {
-            return Vec::new();
-        }
-        let mut failures = self.open_stalls(&proven_ends(&self.state.failures, &trials.cases, &trials.rings));
-        failures.retain(|(_, failure)| wanted(failure));
-        failures
-    }
-
-    /// Keeps the failures that need no long stall after all. Returns the indices of the others.
-    fn shorten(&mut self, failures: &[(usize, StalledFailure)], allowance: Allowance, phase: &PhaseOne) -> Vec<usize> {
-        let (stalled, baseline) = (&self.stage.ends.stalled, self.baseline);
-        let minimiser = Minimiser {
-            stage: self.stage,
-            runs: allowance.at_most(MINIMISING_RUNS),
-            stop: &self.stopper(),
-            harm: &|outcome| baseline.harm(outcome),
-        };
-        let mut still_long = Vec::new();
-        for (index, failure) in failures {
-            let shortest = minimiser.shortest_stall(self.judge, failure).unwrap_or_else(|error| {
-                self.note_error(error);
-                None
-            });
-            stalled.all()[*index].examples.clear();
-            match shortest {
-                Some(shown) if !has_long_stall(&shown.run) => {
-                    let bad = self.bad_run(shown);
-                    self.found_ends(bad.as_slice(), phase);
-                    self.state.failures.extend(bad);
-                }
-                shortest => {
-                    stalled.all()[*index].shortest = shortest;
-                    still_long.push(*index);
-                }
-            }
-        }
-        still_long
     }
 }

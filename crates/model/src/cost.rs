@@ -3,7 +3,7 @@
 //! The weights approximate nanoseconds of CPU time on a current x86-64 machine. They need not be accurate. A weight that
 //! is too low makes a hunt take longer, one that is too high gives it fewer optional runs, and neither changes between machines.
 
-use deadheat_model::work::Work;
+use crate::work::Work;
 use serde::{Deserialize, Serialize};
 
 /// A cost, in units of about a microsecond.
@@ -29,16 +29,17 @@ pub struct Counts {
 impl Counts {
     /// The cost of such a run with detection.
     pub fn detection_cost(&self) -> Cost {
-        self.cost(1)
+        self.cost(true)
     }
 
     /// The cost of such a run without detection.
     pub fn plain_cost(&self) -> Cost {
-        self.cost(0)
+        self.cost(false)
     }
 
-    fn cost(&self, column: usize) -> Cost {
-        let work = &self.work;
+    /// The cost of such a run.
+    pub fn cost(&self, detects: bool) -> Cost {
+        let (work, column) = (&self.work, usize::from(detects));
         // Each count with its weight in a plain run and in a detection run.
         let terms: [(u64, [u64; 2]); 13] = [
             (1, [1_000_000, 1_100_000]),
@@ -46,7 +47,7 @@ impl Counts {
             (self.steps, [60, 200]),
             (self.switches, [500, 1_500]),
             (self.back_edges, [8, 16]),
-            (self.sites, [10, 20]),
+            (self.sites, [5, 6]),
             (work.allocations, [80, 200]),
             (work.allocated_bytes / 16, [3, 10]),
             (work.slow_checks, [3, 30]),

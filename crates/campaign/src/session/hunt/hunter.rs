@@ -1,0 +1,515 @@
+//! The order of a hunt's work: the first runs, the beginning of a long run, and then the whole. After each step, what it has shown is proven.
+//!
+//! The clock only stops this work and its runs. It decides nothing about what is run.
+
+use super::findings::Findings;
+use super::results::SearchOutcome;
+use super::search_runs::SearchRuns;
+use super::subject::Subject;
+use crate::budget::reserve;
+use crate::options::{Extent, HuntError};
+use crate::predict::detection::{Detection, Passes};
+use crate::search::summary;
+use deadheat_confirm::Account;
+use deadheat_dpor::Explorer;
+use deadheat_model::Verdict;
+use deadheat_planner::{
+    Allowance, Batch, Choice, Context, Cost, Effort, Item, Observation, Planner, Purse, RandomSearch, Reach, RunEnd,
+    RunSummary, Schedule, Scope, Search, Settings, Traits,
+};
+use std::time::{Duration, Instant};
+
+/// Why the work ends early.
+enum Halt {
+    /// The budget, the user or a finding has ended it.
+    Stopped,
+    Error(HuntError),
+}
+
+impl<E: Into<HuntError>> From<E> for Halt {
+    fn from(error: E) -> Halt {
+        Halt::Error(error.into())
+    }
+}
+
+type Flow = Result<(), Halt>;
+
+/// The time of some kinds of work, for the report.
+#[derive(Debug, Default)]
+pub(super) struct Times {
+    pub baseline: Duration,
+    pub detecting: Duration,
+    pub random: Duration,
+}
+
+/// See the module.
+pub(super) struct Hunter<'a> {
+    pub subject: Subject<'a>,
+    pub findings: Findings,
+    pub runs: SearchRuns<'a>,
+    pub purse: Purse,
+    pub times: Times,
+    settings: Settings,
+    /// That of the latest scope.
+    planner: Planner,
+    /// The first run that counts. Its scope is the whole, unless it has reached the bound of a probe.
+    first: (Scope, RunSummary),
+    /// The scope of the last detection run.
+    scope: Scope,
+    has_tried_beginning: bool,
+    has_beginning: bool,
+    is_done: bool,
+}
+
+impl<'a> Hunter<'a> {
+    pub fn new(
+        subject: Subject<'a>,
+        findings: Findings,
+        runs: SearchRuns<'a>,
+        settings: Settings,
+        purse: Purse,
+    ) -> Self {
+        let first = (Scope::Whole, RunSummary::default());
+        Hunter {
+            planner: Planner::new(
+                &settings,
+                Reach::Candidates,
+                Traits::default(),
+                (first.0, &first.1),
+                None,
+            ),
+            subject,
+            findings,
+            runs,
+            purse,
+            times: Times::default(),
+            settings,
+            first,
+            scope: Scope::Whole,
+            has_tried_beginning: false,
+            has_beginning: false,
+            is_done: false,
+        }
+    }
+
+    /// Does all work, from the first run that a suite has `given` or from its own.
+    pub fn run(&mut self, given: Option<Detection>) -> Result<(), HuntError> {
+        match self.first_runs(given).and_then(|()| self.search()) {
+            Ok(()) => self.is_done = true,
+            Err(Halt::Stopped) => {}
+            // What the hunt has found so far is still reported.
+            Err(Halt::Error(HuntError::Run(error))) if self.subject.has_baseline() => self.subject.note_error(error),
+            Err(Halt::Error(error)) => return Err(error),
+        }
+        Ok(())
+    }
+
+    pub fn outcome(&self) -> SearchOutcome {
+        let (found, subject) = (self.findings.found(&self.subject), &self.subject);
+        let mut progress = self.planner.progress(&found);
+        let has_had_share = self.is_done && self.purse.is_closed();
+        progress.is_finished |= self.is_done && !has_had_share;
+        progress.is_quiet |=
+            self.first.0 == Scope::Whole && (!subject.searches() || subject.baseline.has_one_schedule());
+        SearchOutcome {
+            progress,
+            allowance: self.planner.proof_allowance(&found),
+            has_had_share,
+        }
+    }
+
+    pub fn take_explorer(&mut self) -> Option<(Explorer, Cost)> {
+        self.planner.take_explorer().or(self.runs.journal.explorer.take())
+    }
+
+    /// Sets the deadline of the next work, unless the hunt must end.
+    fn go_on(&mut self, is_urgent: bool, activity: &str) -> Flow {
+        let subject = &mut self.subject;
+        subject.set_deadline(is_urgent);
+        subject.progress.phase(activity, subject.stage.runs());
+        match subject.stop() || subject.trouble().is_some() || subject.first_runs.is_out_of_time {
+            true => Err(Halt::Stopped),
+            false => Ok(()),
+        }
+    }
+
+    fn first_runs(&mut self, given: Option<Detection>) -> Flow {
+        let options = self.subject.options;
+        let confirms = matches!(options.extent, Extent::Confirm(_));
+        if confirms || options.client.is_some() {
+            self.baseline(true)?;
+        }
+        if confirms {
+            self.set_first(Scope::Whole, summary::of(&self.subject.baseline.run));
+        } else {
+            // A program that does not end is searched without waiting for the time limit. Tests are expected to end.
+            let is_probe = given.as_ref().is_some_and(|given| given.first.records.reached_bound());
+            let may_probe = options.effort != Effort::Quick && !self.subject.has_baseline();
+            let probes = may_probe && (is_probe || !self.subject.deadlines.is_in_suite);
+            if !self.check(if probes { Scope::Probe } else { Scope::Whole }, given)? {
+                self.baseline(true)?;
+                self.check(Scope::Whole, None)?;
+            }
+        }
+        if options.has_lead() && self.subject.directs() {
+            self.baseline(true)?;
+            self.go_on(true, "detecting")?;
+            self.runs.follow_lead(&self.subject, &mut self.findings)?;
+        }
+        self.prove()
+    }
+
+    fn set_first(&mut self, scope: Scope, run: RunSummary) {
+        if !self.has_beginning {
+            self.planner = Planner::new(
+                &self.settings,
+                Reach::Candidates,
+                Traits::default(),
+                (Scope::Whole, &run),
+                None,
+            );
+        }
+        (self.first, self.scope) = ((scope, run), scope);
+        self.findings.races.note_first_run(&self.findings.phase);
+    }
+
+    /// Makes the first detection run. Returns false if it fails, so that the baseline runs must say how the program is to be run.
+    fn check(&mut self, scope: Scope, given: Option<Detection>) -> Result<bool, Halt> {
+        self.go_on(true, "detecting")?;
+        let begun = Instant::now();
+        let Some(detection) = self.subject.first_detection(scope, given, &self.findings.phase)? else {
+            return Ok(false);
+        };
+        let (subject, passes) = (&self.subject, self.subject.first_passes());
+        let limit = subject.leave_reserve();
+        let detection = detection.finish(subject.executor(), passes, &Default::default());
+        drop(limit);
+        let taken = detection.and_then(|made| self.runs.take_detection(subject, &mut self.findings, made, true));
+        self.times.detecting += begun.elapsed();
+        let run = taken
+            .map_err(|error| subject.note_error(error))
+            .or(Err(Halt::Stopped))?
+            .run;
+        subject.limit_runs();
+        self.set_first(
+            if run.end == RunEnd::Bounded {
+                scope
+            } else {
+                Scope::Whole
+            },
+            run,
+        );
+        Ok(true)
+    }
+
+    /// Makes the baseline runs, unless they were made. Returns their cost.
+    fn baseline(&mut self, is_urgent: bool) -> Result<Cost, Halt> {
+        if self.subject.has_baseline() {
+            return Ok(0);
+        }
+        self.go_on(is_urgent, "baseline runs")?;
+        let (begun, account, is_cheap) = (Instant::now(), Account::default(), !self.is_costly());
+        let has_candidates = !self.findings.phase.candidates.is_empty();
+        self.subject.take_baseline(&account, is_cheap, has_candidates)?;
+        self.times.baseline += begun.elapsed();
+        if !self.subject.has_baseline() {
+            return Err(Halt::Stopped);
+        }
+        self.findings
+            .failures
+            .take_baseline(&self.subject, &self.findings.phase)?;
+        self.subject.set_deadline(is_urgent);
+        Ok(account.spent())
+    }
+
+    fn is_costly(&self) -> bool {
+        let (scope, run) = &self.first;
+        *scope != Scope::Whole || run.end == RunEnd::Stopped || run.is_costly()
+    }
+
+    /// Proves the races and failures that runs have shown.
+    fn prove(&mut self) -> Flow {
+        while self.subject.directs() {
+            let Findings {
+                phase, races, failures, ..
+            } = &self.findings;
+            let has_races = races.has_new(phase);
+            if !has_races && !failures.has_new(&self.subject, phase) {
+                break;
+            }
+            self.go_on(true, "confirming")?;
+            if has_races {
+                let directs = self.subject.options.is_enough(Verdict::Real) || self.scope != Scope::Whole;
+                let (ends_early, Findings { phase, races, .. }) = (self.is_costly(), &mut self.findings);
+                races.prove_new(&self.subject, phase, self.scope, directs, ends_early);
+            } else {
+                self.baseline(true)?;
+                self.findings.failures.judge(&self.subject, &self.findings.phase);
+            }
+        }
+        Ok(())
+    }
+
+    fn search(&mut self) -> Flow {
+        let (is_probe, searches) = (self.first.0 == Scope::Probe, self.subject.searches());
+        let is_stopped = |hunter: &Self| hunter.first.1.end == RunEnd::Stopped;
+        if searches && is_probe {
+            self.try_long_waits()?;
+        }
+        if searches || is_probe {
+            // A whole baseline run can use up the budget of a long test, and its beginning needs none until a run fails.
+            if self.first.1.end == RunEnd::Passed {
+                self.search_beginning()?;
+            }
+            self.baseline_before_search()?;
+        }
+        if searches && !is_probe && self.subject.baseline.is_bounded() {
+            self.try_long_waits()?;
+        }
+        self.examine_stalls()?;
+        self.search_beginning()?;
+        if is_probe || is_stopped(self) && self.subject.baseline.is_bounded() && !self.has_tried_beginning {
+            self.go_on(false, "detecting")?;
+            self.check(Scope::Whole, None)?;
+            self.prove()?;
+        }
+        if self.subject.options.extent == Extent::Detect {
+            return Ok(());
+        }
+        // Further whole runs would be stopped too. Those of a program that does not end are short, and show other beginnings.
+        let (is_stopped, is_endless) = (is_stopped(self), self.subject.endless.is_some());
+        let reach = match searches && !self.subject.baseline.has_one_schedule() && (!is_stopped || is_endless) {
+            false => Reach::Candidates,
+            true if self.has_beginning && self.purse.left().is_some() => Reach::LateEdges,
+            true => Reach::All,
+        };
+        self.plan(reach, Scope::Whole, &self.first.1.clone());
+        if is_endless {
+            while !self.planner.has_begun() && self.take_turn()? {}
+        }
+        if searches && (reach == Reach::Candidates || is_endless) {
+            self.run_alone(Item::FreedUses(Scope::Whole, Choice::Baseline))?;
+        }
+        while !is_endless && !is_stopped && self.take_turn()? {}
+        Ok(())
+    }
+
+    /// The baseline runs make a search more exact. A test with a price gets them only if they take a small part of its share.
+    fn baseline_before_search(&mut self) -> Flow {
+        let can_wait = self.purse.left().is_some() && self.is_costly() && self.subject.baseline.is_closed();
+        if !can_wait && self.purse.affords(self.first.1.counts.plain_cost()) {
+            let cost = self.baseline(false)?;
+            self.purse.pay(cost);
+        }
+        self.prove()
+    }
+
+    /// Threads that tick quickly would use up any bound before a program's periodic work is due.
+    fn try_long_waits(&mut self) -> Flow {
+        self.run_alone(Item::Detect {
+            scope: Scope::Probe,
+            schedule: Schedule::with_long_waits(),
+            passes: Passes::ReadsFrom,
+            samples: false,
+        })
+    }
+
+    /// A stress loop shows its edges in its first rounds, so those get every kind of run.
+    fn search_beginning(&mut self) -> Flow {
+        let (subject, whole) = (&self.subject, &self.first.1.counts);
+        let is_long = self.is_costly() && self.first.1.is_long();
+        let can_cut = subject.endless.is_none() && !subject.baseline.is_bounded() && !subject.shares_files();
+        let is_due = subject.searches() && is_long && can_cut && !subject.baseline.has_one_schedule();
+        let whole = if self.first.0 == Scope::Whole {
+            whole.detection_cost()
+        } else {
+            Cost::MAX
+        };
+        if !is_due || std::mem::replace(&mut self.has_tried_beginning, true) || self.has_only_known_races() {
+            return Ok(());
+        }
+        self.go_on(false, "detecting")?;
+        let (subject, account, begun) = (&self.subject, Account::default(), Instant::now());
+        let detection = subject.detect_beginning(&account, &self.findings.phase)?;
+        let run = self
+            .runs
+            .take_detection(subject, &mut self.findings, detection, false)?
+            .run;
+        (self.scope, self.times.detecting) = (Scope::Beginning, self.times.detecting + begun.elapsed());
+        self.purse.pay(account.spent());
+        self.prove()?;
+        // If the start-up is most of a run, its beginning is no cheaper than the whole.
+        if run.end == RunEnd::Bounded && run.counts.detection_cost() < whole / 2 {
+            self.plan(Reach::All, Scope::Beginning, &run);
+            self.has_beginning = true;
+            while self.take_turn()? {}
+        }
+        Ok(())
+    }
+
+    fn plan(&mut self, reach: Reach, scope: Scope, first: &RunSummary) {
+        let traits = self.findings.traits(&self.subject);
+        let beginning = self.has_beginning.then_some(&self.planner);
+        self.planner = Planner::new(&self.settings, reach, traits, (scope, first), beginning);
+        let stored = self
+            .runs
+            .journal
+            .explorer
+            .take_if(|_| scope == Scope::Whole && reach == Reach::All);
+        if let Some((explorer, cost)) = stored {
+            self.planner.resume(explorer, cost);
+            self.purse.pay(cost);
+        }
+    }
+
+    /// A test with a price that shows only the races of other tests is searched again after their fix, so this closes its purse.
+    fn has_only_known_races(&mut self) -> bool {
+        let may_end = self.purse.left().is_some() && self.subject.options.baseline.is_none();
+        if may_end && self.findings.races.are_all_known() {
+            self.purse.close();
+        }
+        self.purse.is_closed()
+    }
+
+    /// Does the planner's next batch. Returns false if there is none.
+    fn take_turn(&mut self) -> Result<bool, Halt> {
+        self.examine_stalls()?;
+        self.go_on(false, "confirming")?;
+        self.has_only_known_races();
+        let mut found = self.findings.found(&self.subject);
+        let (tries, allowance) = (self.planner.tries(&found), self.planner.proof_allowance(&found));
+        let rules = &mut self.subject.rules;
+        (rules.tries, rules.tries_if_proven, rules.both_orders) = (tries.max, tries.if_proven, tries.both_orders);
+        let (hand_offs, Findings { phase, races, .. }) = (self.planner.hand_off_allowance(), &mut self.findings);
+        // A search with a price may never come to the hand-offs.
+        let has_warnings = hand_offs.is_some() || self.purse.left().is_some();
+        if races.rank(&self.subject, phase, hand_offs, has_warnings, allowance) {
+            found = self.findings.found(&self.subject);
+        }
+        let is_due = (self.planner.has_begun() || self.purse.is_closed()) && self.planner.proofs(&found).is_none();
+        if is_due && self.subject.directs() && self.findings.needs_minimising() {
+            if self.scope != Scope::Beginning {
+                self.baseline(false)?;
+            }
+            self.findings.minimise(&self.subject, allowance, false);
+            return self.prove().map(|()| true);
+        }
+        let Some(batch) = self.planner.next(&found, &mut self.purse).filter(|_| !self.is_late()) else {
+            return Ok(false);
+        };
+        let results = self.execute(&batch)?;
+        self.planner.apply(&batch, &results, &mut self.purse);
+        self.follow_up(&batch, &results).map(|()| true)
+    }
+
+    /// Runs beyond a complete search leave time for the report.
+    fn is_late(&self) -> bool {
+        let reserve = reserve(self.subject.budget().unwrap_or_default());
+        let is_late = |deadline| Instant::now() + reserve >= deadline;
+        self.planner.is_finished() && self.subject.deadlines.current.is_some_and(is_late)
+    }
+
+    /// Does an item that belongs to no search.
+    fn run_alone(&mut self, item: Item) -> Flow {
+        if !self.purse.affords(self.first.1.counts.plain_cost()) {
+            return Ok(());
+        }
+        let batch = Batch {
+            items: vec![item],
+            limit: self.purse.left(),
+            is_proof: false,
+        };
+        let results = self.execute(&batch)?;
+        results.iter().for_each(|result| self.purse.pay_for(result));
+        self.follow_up(&batch, &results)
+    }
+
+    /// Returns the results of the items that were done, which are the first ones.
+    fn execute(&mut self, batch: &Batch) -> Result<Vec<Observation>, Halt> {
+        self.go_on(false, activity(&batch.items[0]))?;
+        if let Item::Try { .. } = batch.items[0] {
+            let cost = self.baseline(false)?;
+            self.purse.pay(if batch.is_proof { 0 } else { cost });
+            let Findings { phase, races, .. } = &mut self.findings;
+            return Ok(races.direct(&self.subject, phase, batch));
+        }
+        if let (Item::Execute(_), Some(executions)) = (&batch.items[0], self.planner.executions()) {
+            self.subject.progress.executions(&executions, self.subject.stage.runs());
+        }
+        let begun = Instant::now();
+        let results = self.runs.make(&self.subject, &mut self.findings, batch);
+        match batch.items[0] {
+            Item::Detect { scope, .. } => {
+                (self.scope, self.times.detecting) = (scope, self.times.detecting + begun.elapsed())
+            }
+            Item::Execute(_) => self.times.detecting += begun.elapsed(),
+            Item::Random(_) => self.times.random += begun.elapsed(),
+            _ => {}
+        }
+        Ok(results)
+    }
+
+    /// Proves what a batch has shown. If it was not finished, the hunt ends after that.
+    fn follow_up(&mut self, batch: &Batch, results: &[Observation]) -> Flow {
+        self.prove()?;
+        (results.len() == batch.items.len()).then_some(()).ok_or(Halt::Stopped)
+    }
+
+    /// Decides whether the checks that have failed after a long stall need one. That belongs to their proof.
+    fn examine_stalls(&mut self) -> Flow {
+        while self.subject.directs() && self.findings.has_new_stalls(&self.subject) {
+            self.baseline(false)?;
+            self.go_on(false, "minimising")?;
+            let baseline = summary::of(&self.subject.baseline.run);
+            let allowance = self.settings.allowance(baseline.counts.plain_cost());
+            let still_long = self.findings.shorten_new_stalls(&self.subject, allowance);
+            if !still_long.is_empty() && self.subject.options.extent == Extent::Hunt {
+                self.search_without_stalls(&baseline, allowance)?;
+            }
+            self.go_on(false, "minimising")?;
+            self.subject.end_stall_search(&still_long);
+            self.prove()?;
+        }
+        Ok(())
+    }
+
+    fn search_without_stalls(&mut self, first: &RunSummary, allowance: Allowance) -> Flow {
+        let (settings, traits, mut search) = (self.settings.clone(), self.findings.traits(&self.subject), None);
+        loop {
+            let context = Context {
+                settings: &settings,
+                traits,
+                found: &self.findings.found(&self.subject),
+                scope: Scope::Whole,
+                first,
+                allowance,
+                edge_tests: &[],
+                recorded: &[],
+                other_runs: 0,
+            };
+            let search = search.get_or_insert_with(|| RandomSearch::new(&context, true));
+            let batch = Batch {
+                items: search.next(&context),
+                limit: None,
+                is_proof: true,
+            };
+            if batch.items.is_empty() {
+                return Ok(());
+            }
+            let results = self.execute(&batch)?;
+            let done = batch.items.iter().zip(&results);
+            done.for_each(|(item, result)| search.apply(&settings, item, result));
+            self.follow_up(&batch, &results)?;
+        }
+    }
+}
+
+/// What the progress line calls an item.
+fn activity(item: &Item) -> &'static str {
+    match item {
+        Item::Detect { .. } | Item::FreedUses(..) | Item::Execute(_) => "detecting",
+        Item::Try { .. } => "confirming",
+        Item::Random(_) => "random schedules",
+        Item::StaleReads { .. } => "reading stale values",
+    }
+}

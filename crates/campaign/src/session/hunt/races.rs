@@ -1,0 +1,185 @@
+//! The candidates of a hunt, and the proofs of those that detection has left unordered.
+
+use super::proving::Trials;
+use super::subject::Subject;
+use crate::findings::describe::Names;
+use crate::options::Extent;
+use crate::predict::candidate::Candidate;
+use crate::predict::phase_one::PhaseOne;
+use crate::prove::allocation;
+use deadheat_confirm::candidate::Rules;
+use deadheat_confirm::deadlock::CycleCase;
+use deadheat_confirm::judge::Judge;
+use deadheat_confirm::{Case, RunError};
+use deadheat_planner::Scope;
+use std::collections::{HashMap, HashSet};
+
+/// Candidates that get a directed run at once, when the first proof ends the hunt or nothing else can prove them.
+const DIRECTED_PER_BATCH: usize = 4;
+
+/// A directed run for a proof alone.
+type Prove = fn(Judge<'_>, &mut Case) -> Result<(), RunError>;
+
+/// See the module. Candidates and cycles are named by their fingerprints.
+#[derive(Default)]
+pub(super) struct Races {
+    /// The latest ranking.
+    pub trials: Trials,
+    /// The cases between two rankings, with whether their candidates were precise.
+    pub kept: HashMap<String, (Case, bool)>,
+    pub kept_cycles: HashMap<String, CycleCase>,
+    /// The candidates of the first run.
+    pub first: HashSet<String>,
+    /// Candidates that had an attempt at a proof, with whether they were precise then.
+    attempts: HashSet<(String, bool)>,
+    /// The revision of the candidates at the last such attempt.
+    revision: u32,
+    /// The races whose failures other tests have sought.
+    known: HashSet<String>,
+}
+
+impl Races {
+    pub fn new(known: HashSet<String>) -> Races {
+        Races {
+            known,
+            ..Races::default()
+        }
+    }
+
+    pub fn note_first_run(&mut self, phase: &PhaseOne) {
+        let unordered = phase.candidates.iter().filter(|candidate| !candidate.is_ordered);
+        self.first.extend(unordered.map(Candidate::fingerprint));
+    }
+
+    /// Whether some candidate waits for [`Races::prove_new`].
+    pub fn has_new(&self, phase: &PhaseOne) -> bool {
+        self.revision != phase.candidates.revision()
+    }
+
+    /// Whether other tests have sought the failures of this race.
+    pub fn is_known(&self, candidate: &Candidate) -> bool {
+        !self.known.is_empty() && self.known.contains(&candidate.fingerprint())
+    }
+
+    /// Whether races are proven, and other tests have shown them all.
+    pub fn are_all_known(&self) -> bool {
+        let mut proven = self
+            .kept
+            .iter()
+            .filter(|(_, (case, _))| case.shown.is_some())
+            .peekable();
+        proven.peek().is_some() && proven.all(|(print, _)| self.known.contains(print))
+    }
+
+    pub fn is_proven(&self, candidate: &Candidate) -> bool {
+        let is_same = |other: &Candidate| (&other.first, &other.second) == (&candidate.first, &candidate.second);
+        let mut ranked = self.trials.candidates.iter().zip(&self.trials.cases);
+        let kept = self.kept.get(&candidate.fingerprint());
+        kept.is_some_and(|(case, _)| case.shown.is_some())
+            || ranked.any(|(other, case)| case.shown.is_some() && is_same(other))
+    }
+
+    /// The case of a candidate. One without a proof starts again if its candidate has become precise.
+    pub fn case(&self, subject: &Subject<'_>, candidate: &Candidate, phase: &PhaseOne) -> Case {
+        match self.kept.get(&candidate.fingerprint()) {
+            Some((case, precise)) if case.shown.is_some() || *precise == candidate.precise => case.clone(),
+            _ => subject.stored_case(candidate, phase),
+        }
+    }
+
+    /// Tries to prove the candidates of a run that was stopped.
+    pub(super) fn prove_stopped(&mut self, subject: &Subject<'_>, phase: &PhaseOne) -> Result<(), RunError> {
+        match subject.options.extent {
+            Extent::Detect => Ok(()),
+            _ => self.prove_with(subject, subject.judge(), phase, (true, true), |judge, case| {
+                judge.prove_by_meeting(case)
+            }),
+        }
+    }
+
+    /// Tries to prove the candidates that are new or have become precise.
+    pub(super) fn prove_new(
+        &mut self,
+        subject: &Subject<'_>,
+        phase: &PhaseOne,
+        scope: Scope,
+        directs: bool,
+        ends_early: bool,
+    ) {
+        let rules = Rules {
+            plan: scope.apply(subject.rules.plan.clone()),
+            ..subject.rules.clone()
+        };
+        let judge = Judge {
+            rules: &rules,
+            ..subject.judge()
+        };
+        if let Err(error) = self.prove_with(subject, judge, phase, (directs, ends_early), |judge, case| {
+            judge.prove(case)
+        }) {
+            subject.note_error(error);
+        }
+    }
+
+    /// With `directs`, a few candidates also get a directed run, which `prove` makes.
+    fn prove_with(
+        &mut self,
+        subject: &Subject<'_>,
+        judge: Judge<'_>,
+        phase: &PhaseOne,
+        (directs, ends_early): (bool, bool),
+        prove: Prove,
+    ) -> Result<(), RunError> {
+        self.revision = phase.candidates.revision();
+        let unordered = phase
+            .candidates
+            .iter()
+            .filter(|c| !c.is_ordered && (c.precise || directs));
+        let mut new: Vec<Candidate> = unordered
+            .filter(|c| !subject.options.earlier.has(c) && self.attempts.insert((c.fingerprint(), c.precise)))
+            .cloned()
+            .collect();
+        subject.suppress(&mut new, &mut Vec::new(), phase);
+        new.sort_by_key(|c| !c.precise);
+        let mut cases: Vec<Case> = new.iter().map(|c| self.case(subject, c, phase)).collect();
+        let stop = subject.stopper();
+        if ends_early {
+            allocation::prove_unordered(judge, &mut cases, true, &stop)?;
+        }
+        allocation::prove_unordered(judge, &mut cases, false, &stop)?;
+        subject.report_proofs(&new, &cases, phase);
+        let open = |(_, case): &(&Candidate, &mut Case)| case.shown.is_none() && case.settled.is_none();
+        // Beside code that the runtime cannot follow, only a directed run can prove a race.
+        let needs_meeting = cases.iter().any(|case| !case.targets.unordered);
+        let tried = if directs || needs_meeting {
+            DIRECTED_PER_BATCH
+        } else {
+            0
+        };
+        for (candidate, case) in new.iter().zip(&mut cases).filter(open).take(tried) {
+            if !stop() {
+                prove(judge, case)?;
+                subject.report_proofs(std::slice::from_ref(candidate), std::slice::from_ref(case), phase);
+            }
+        }
+        let proven = subject.shown_races(new.iter().zip(&cases), phase);
+        if !proven.is_empty()
+            && let Err(error) = subject.store.together(|| subject.save_shown(proven))
+        {
+            subject.note_error(error);
+        }
+        for (candidate, case) in new.iter().zip(cases).filter(|(_, case)| case.shown.is_some()) {
+            self.kept.insert(candidate.fingerprint(), (case, candidate.precise));
+        }
+        Ok(())
+    }
+}
+
+impl Subject<'_> {
+    /// Hands the proven ones of these races to the session.
+    pub(super) fn report_proofs(&self, candidates: &[Candidate], cases: &[Case], phase: &PhaseOne) {
+        let mut names = Names::new(&phase.sites);
+        let real = candidates.iter().zip(cases).filter(|(_, case)| case.shown.is_some());
+        self.found(real.map(|(candidate, case)| names.race(candidate, case)));
+    }
+}

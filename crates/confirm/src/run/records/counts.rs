@@ -1,0 +1,33 @@
+//! The counts from which the cost of a run is computed.
+
+use super::Records;
+use deadheat_model::cost::Counts;
+
+impl Records {
+    /// What all processes of a run did.
+    pub fn counts(&self) -> Counts {
+        let mut counts = Counts {
+            sites: self.modules.iter().map(|module| u64::from(module.sites)).sum(),
+            ..Counts::default()
+        };
+        for ended in self.ended.iter().chain(&self.children) {
+            counts.threads += u64::from(ended.threads);
+            counts.steps += ended.steps;
+            counts.switches += ended.switches;
+            counts.back_edges += ended.back_edges;
+        }
+        // A process that was killed has only its last heartbeat.
+        counts.steps = counts.steps.max(self.steps);
+        for work in &self.work {
+            let total = &mut counts.work;
+            total.allocations += work.allocations;
+            total.allocated_bytes = total.allocated_bytes.saturating_add(work.allocated_bytes);
+            total.slow_checks += work.slow_checks;
+            total.watched_accesses += work.watched_accesses;
+            total.range_bytes = total.range_bytes.saturating_add(work.range_bytes);
+            total.transfers += work.transfers;
+            total.read_bytes += work.read_bytes;
+        }
+        counts
+    }
+}

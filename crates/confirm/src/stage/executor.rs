@@ -1,0 +1,158 @@
+//! The executor: the only way to start a run. Every search and proof asks it for its runs, and it charges, cuts and spreads them.
+//!
+//! The functions of [`Stage`] that start a process are private to its module, and this file alone calls them for others.
+
+use super::{Begin, Run, RunError, Stage, workers};
+use crate::outcome::ends::Ends;
+use crate::run::isolation::Isolation;
+use deadheat_model::cost::Cost;
+use deadheat_wire::plan::{Mode, Plan, Policy};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+/// What the tool spends on any run: to start it, and to read its records.
+const RUN_OVERHEAD: Cost = 500;
+
+/// What a run under this plan is charged, in percent of the cost of its counts. Stale reads need the history of each atomic variable, and
+/// a run that watches statements must patch them.
+fn percent(plan: &Plan) -> u64 {
+    match plan.mode {
+        _ if plan.extension.weak.is_some() => 200,
+        Mode::Granules { .. } | Mode::ReadsFromGranules { .. } | Mode::Schedule => 100,
+        _ => 150,
+    }
+}
+
+/// Adds up the cost of some runs.
+#[derive(Debug, Default)]
+pub struct Account {
+    spent: AtomicU64,
+    /// The cost at which the next run is cut; 0 if it is not.
+    limit: AtomicU64,
+}
+
+impl Account {
+    /// An account whose first run is cut at `limit`. Later runs examine what that one has shown, so they are not cut.
+    pub fn with_limit(limit: Option<Cost>) -> Account {
+        Account {
+            limit: limit.map_or(0, |limit| limit.max(1)).into(),
+            ..Account::default()
+        }
+    }
+
+    /// Adds a cost.
+    pub fn charge(&self, cost: Cost) {
+        self.spent.fetch_add(cost, Relaxed);
+    }
+
+    /// The cost so far.
+    pub fn spent(&self) -> Cost {
+        self.spent.load(Relaxed)
+    }
+}
+
+/// Starts the runs of one stage.
+#[derive(Clone, Copy, Debug)]
+pub struct Executor<'a> {
+    stage: &'a Stage,
+    account: Option<&'a Account>,
+}
+
+impl Stage {
+    /// The executor of runs that no search pays for.
+    pub fn executor(&self) -> Executor<'_> {
+        Executor {
+            stage: self,
+            account: None,
+        }
+    }
+}
+
+impl std::ops::Deref for Executor<'_> {
+    type Target = Stage;
+
+    fn deref(&self) -> &Stage {
+        self.stage
+    }
+}
+
+impl<'a> Executor<'a> {
+    /// An executor whose runs are charged to this account.
+    pub fn charging(self, account: &'a Account) -> Executor<'a> {
+        Executor {
+            account: Some(account),
+            ..self
+        }
+    }
+
+    /// Charges the cost of the tool's own work on a run.
+    pub fn charge(self, cost: Cost) {
+        self.account.iter().for_each(|account| account.charge(cost));
+    }
+
+    fn charged(self, plan: &Plan, run: Result<Run, RunError>) -> Result<Run, RunError> {
+        let records = match &run {
+            Ok(run) => &run.records,
+            Err(RunError::Cut(records)) => records,
+            Err(_) => return run,
+        };
+        self.charge(RUN_OVERHEAD + records.counts().cost(plan.mode.detects()).saturating_mul(percent(plan)) / 100);
+        run
+    }
+
+    /// Runs the program under a plan, and demands that the runtime was in control. Uses of freed blocks that a baseline run shows too
+    /// are left out of its records.
+    pub fn run(self, plan: &Plan) -> Result<Run, RunError> {
+        let mut given = self.given(plan);
+        if let Some(limit @ 1..) = self.account.map(|account| account.limit.swap(0, Relaxed)) {
+            given.extension.third.max_cost = (limit.saturating_sub(RUN_OVERHEAD) / percent(plan) * 100).max(1);
+        }
+        self.charged(plan, self.run_with(plan, given, Begin::Anywhere))
+    }
+
+    /// The same from scratch and with switches by the kernel, so that a finding does not depend on how other runs are made.
+    pub fn repeat(self, plan: &Plan) -> Result<Run, RunError> {
+        let given = Plan {
+            exchanges: None,
+            ..self.given(plan)
+        };
+        self.charged(plan, self.run_with(plan, given, Begin::FromScratch))
+    }
+
+    /// A run from scratch, from whose records nothing is left out.
+    pub(crate) fn run_unfiltered(self, plan: &Plan) -> Result<Run, RunError> {
+        self.charged(plan, self.run_whole(plan))
+    }
+
+    /// Runs the program without a plan. If random numbers or the time were chosen for it, a run under `fifo` stands for that.
+    pub fn run_natively(self) -> Result<Run, RunError> {
+        let _turn = self.shared_files.take_turn();
+        let plan = self.given(&Plan::new(Mode::Schedule, Policy::Fifo));
+        if self.program.chosen.values.is_empty() {
+            return self.charged(&plan, self.start(None));
+        }
+        let mut run = self.charged(&plan, self.start(Some(&plan)))?;
+        self.judge_scenario(&mut run, &plan.values);
+        Ok(run)
+    }
+
+    /// Does independent jobs, up to `count` at once if their runs cannot disturb each other. See [`workers::map`]. The ends of their
+    /// runs are noted in the order of the jobs.
+    pub fn map<T: Send, R: Send>(
+        self,
+        count: usize,
+        jobs: Vec<T>,
+        stop: &(dyn Fn() -> bool + Sync),
+        work: impl Fn(T) -> R + Sync,
+    ) -> Vec<R> {
+        let is_alone = matches!(self.isolation, Isolation::Shared(_))
+            || !self.isolation.own_network() && self.program.listens()
+            || self.shared_file().is_some();
+        let stop = || self.stopped() || stop();
+        let done = workers::map(if is_alone { 1 } else { count }, jobs, &stop, |job| {
+            Ends::defer(|| work(job))
+        });
+        let (results, ends): (Vec<R>, Vec<_>) = done.into_iter().unzip();
+        ends.into_iter().flatten().for_each(|end| self.ends.note(end));
+        results
+    }
+}

@@ -1,0 +1,50 @@
+//! Tests the edges between calls that use the C library's shared state: the working directory, files, streams and the environment.
+//!
+//! Such calls are scheduling points only in these runs and in the exhaustive search, since a run takes longer to start with them.
+//! One run lists the edges, and most programs have none.
+
+use crate::effort::Settings;
+use crate::frontier::{Frontier, Test};
+use crate::item::{Choice, Item, Observation, RandomRun, Watch};
+use crate::schedules::Schedule;
+use crate::search::{Context, Search};
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(crate) struct CallEdges {
+    frontier: Frontier,
+    /// That of the run under way.
+    test: Test,
+    runs: u32,
+}
+
+impl Search for CallEdges {
+    fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
+        let frontier = &mut self.frontier;
+        let is_affordable = self.runs < context.allowance.runs();
+        let test = match self.runs {
+            _ if !context.traits.can_enumerate || context.found.has_finding => None,
+            runs if runs >= context.settings.optional(u32::MAX) => None,
+            0 => Some(Test::default()),
+            _ => frontier
+                .test_source(true)
+                .or_else(|| is_affordable.then(|| frontier.test_alone())?),
+        };
+        let Some(test) = test else { return Vec::new() };
+        self.test = test.clone();
+        vec![Item::Random(RandomRun {
+            scope: context.scope,
+            schedule: Choice::Search(Schedule::at_calls(test, context.first)),
+            watch: Watch::Candidates,
+            records_places: false,
+            reuses_blocks: false,
+            limits_stalls: false,
+        })]
+    }
+
+    fn apply(&mut self, _: &Settings, _: &Item, result: &Observation) {
+        let processes = Vec::from_iter(result.run.processes.iter().map(|(name, observed)| (*name, observed)));
+        self.frontier.observe(&self.test, &processes);
+        self.runs += 1;
+    }
+}

@@ -1,0 +1,33 @@
+//! What the search knows about the code of an edge.
+
+use serde::{Deserialize, Serialize};
+
+/// Whose code an edge's stack is in.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Origin {
+    /// It has a frame in the user's code.
+    User,
+    /// It is inside a dependency, the standard library or a test framework, or its code is unknown.
+    #[default]
+    Library,
+    /// It is inside the scheduler of an async runtime, or only starts or ends a runtime, a thread or a test.
+    Runtime,
+}
+
+/// The code of an edge's source, in terms that do not depend on addresses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EdgeCode {
+    /// A hash of the compiled code of the functions on the stack. Line numbers do not enter it.
+    pub functions: u64,
+    /// Whose code it is.
+    pub origin: Origin,
+}
+
+/// What decides when an edge is tested.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EdgeClass {
+    /// Whose code it is.
+    pub origin: Origin,
+    /// Whether a function on its stack has changed since the test's last search.
+    pub has_changed: bool,
+}

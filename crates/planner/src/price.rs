@@ -1,0 +1,182 @@
+//! The price of a suite, and its division among the tests.
+//!
+//! Beside its detection pass, a suite may cost as much again, [`PER_TEST`] for each threaded test, and a fixed amount. The first two parts
+//! are each test's own. The third is a common pool, to which tests also return what they do not spend.
+//!
+//! Tests are searched in *waves*, and a test's share depends only on earlier waves. So it is the same however many tests run at once. The
+//! share decides where a test's search ends, and nothing else.
+
+use crate::item::{Observation, RunEnd, Scope};
+use deadheat_model::cost::{Cost, Counts};
+
+/// The cost that counts as one second of a price. A fast machine does about a million in that time, and the price must hold on others too.
+pub const SECOND: Cost = 750_000;
+/// What each threaded test adds to the price.
+pub const PER_TEST: Cost = SECOND * 2 / 5;
+/// The pool of a suite, and that of a single test which a harness has launched.
+pub const SUITE_POOL: Cost = 5 * SECOND;
+/// See [`SUITE_POOL`].
+pub const LAUNCH_POOL: Cost = SECOND;
+/// The fewest tests of a wave, unless they are suspicious.
+const MIN_WAVE: usize = 4;
+
+/// What one hunt may still spend on its search.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Purse {
+    share: Option<Cost>,
+    spent: Cost,
+    is_closed: bool,
+}
+
+impl Purse {
+    /// A purse with this share, or one without a limit.
+    pub fn new(share: Option<Cost>) -> Purse {
+        Purse {
+            share,
+            ..Purse::default()
+        }
+    }
+
+    /// The cost at which the next run must be cut, if there is a limit.
+    pub fn left(&self) -> Option<Cost> {
+        self.share.map(|share| share - self.spent)
+    }
+
+    /// Whether work of about this cost may begin. After one refusal nothing may, so that a search with a share is a prefix of one without.
+    pub fn affords(&mut self, expected: Cost) -> bool {
+        self.is_closed |= self.left().is_some_and(|left| left < expected.max(1));
+        !self.is_closed
+    }
+
+    /// Pays for work. A run is cut when the share is spent, so what exceeds that belongs to the proof of what the run has shown.
+    pub fn pay(&mut self, cost: Cost) {
+        self.spent += cost.min(self.left().unwrap_or(Cost::MAX - self.spent));
+    }
+
+    /// Pays for an item. One that was cut has used up the share.
+    pub fn pay_for(&mut self, result: &Observation) {
+        self.pay(result.cost);
+        self.is_closed |= result.run.end == RunEnd::Cut;
+    }
+
+    /// Ends the search although something is left.
+    pub fn close(&mut self) {
+        self.is_closed = true;
+    }
+
+    /// Whether the search has had its share.
+    pub fn is_closed(&self) -> bool {
+        self.is_closed
+    }
+
+    /// What was paid.
+    pub fn spent(&self) -> Cost {
+        self.spent
+    }
+}
+
+/// What the first run of a test has shown.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct FirstRun {
+    /// What it did.
+    pub counts: Counts,
+    /// Its edges.
+    pub edges: u32,
+    /// It failed, or flagged a conflict.
+    pub is_suspicious: bool,
+    /// Its code or files have changed since its last search.
+    pub has_changed: bool,
+}
+
+impl FirstRun {
+    /// The part of the price that no other test can take.
+    pub fn own_share(&self) -> Cost {
+        self.counts.detection_cost().saturating_add(PER_TEST)
+    }
+
+    /// An estimate of what it costs to test every edge.
+    fn need(&self) -> Cost {
+        let runs = self.edges + crate::schedules::FIXED;
+        // A long test is searched in its beginning.
+        let parts = match self.counts.steps {
+            steps @ Scope::LONG_STEPS.. => steps / Scope::BEGINNING_STEPS,
+            _ => 1,
+        };
+        let start = Counts::default().detection_cost();
+        (start + (self.counts.detection_cost() - start) / parts).saturating_mul(runs.into())
+    }
+}
+
+/// The indices of the tests, in waves. Suspicious tests come first, so that a bug is explained once, and then those that will leave most.
+pub fn waves(tests: &[FirstRun]) -> Vec<Vec<usize>> {
+    let mut order: Vec<usize> = (0..tests.len()).collect();
+    let key = |test: &FirstRun| {
+        let need = u128::from(test.need()) * u128::from(PER_TEST) / u128::from(test.own_share());
+        (!test.is_suspicious, !test.has_changed, need)
+    };
+    order.sort_by_key(|test| key(&tests[*test]));
+    let mut waves: Vec<Vec<usize>> = Vec::new();
+    for (position, &test) in order.iter().enumerate() {
+        // Waves grow, so that few of them end with idle workers.
+        let size = if tests[test].is_suspicious {
+            position / 2
+        } else {
+            MIN_WAVE.max(position / 3)
+        };
+        match waves.last_mut() {
+            Some(wave) if wave.len() < size && tests[wave[0]].is_suspicious == tests[test].is_suspicious => {
+                wave.push(test)
+            }
+            _ => waves.push(vec![test]),
+        }
+    }
+    waves
+}
+
+/// The part of the price that belongs to no test.
+#[derive(Clone, Copy, Debug)]
+pub struct Pool {
+    left: Cost,
+    /// The needs of the tests that have had no share yet.
+    needs: u128,
+}
+
+impl Pool {
+    /// A pool of this size for these tests.
+    pub fn new<'a>(size: Cost, tests: impl IntoIterator<Item = &'a FirstRun>) -> Pool {
+        let needs = tests.into_iter().map(|test| u128::from(test.need())).sum();
+        Pool { left: size, needs }
+    }
+
+    /// The share of the next test: its own, and a part of the pool by its need.
+    pub fn grant(&mut self, test: &FirstRun) -> Cost {
+        let need = u128::from(test.need());
+        let part = (u128::from(self.left) * need / self.needs.max(need)) as Cost;
+        (self.left, self.needs) = (self.left - part, self.needs.saturating_sub(need));
+        test.own_share().saturating_add(part)
+    }
+
+    /// Takes what a test has not spent.
+    pub fn take_back(&mut self, unspent: Cost) {
+        self.left = self.left.saturating_add(unspent);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn suspicious_tests_come_first_then_changed_ones_and_then_those_that_leave_most() {
+        let test = FirstRun {
+            edges: 50,
+            ..FirstRun::default()
+        };
+        let mut tests = vec![test; 1000];
+        (tests[700].has_changed, tests[900].is_suspicious) = (true, true);
+        (tests[5].edges, tests[8].counts.steps) = (2, 1 << 30);
+        let waves = waves(&tests);
+        assert_eq!(waves[..2], [vec![900], vec![700, 8, 5, 0]]);
+        assert!(waves.len() < 20 && waves.concat().len() == 1000);
+    }
+}
