@@ -120,6 +120,6 @@ mod tests {
         }
         assert_eq!(tested[0].len(), 40);
         assert_eq!(tested[1..], (1..=40).map(|location| vec![location]).collect::<Vec<_>>());
-        assert!(own.has_tests(41), "the pairs are left for a hunt that can afford them");
+        assert!(own.has_tests(42), "the pairs are left for a hunt that can afford them");
     }
 }

@@ -1,15 +1,14 @@
 //! What the controlled runs of a stage have used so far: functions, files and environment variables.
 
-use super::Stage;
+mod noting;
+
 use crate::run::records::Records;
-use crate::run::{End, Run, StopReason};
 use deadheat_wire::record::Notice;
 use deadheat_wire::usage::{FileUse, Use};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
-use std::sync::PoisonError;
 use std::time::SystemTime;
 
 /// A stage whose runs use more paths than this has no usage.
@@ -48,39 +47,6 @@ impl Default for Usage {
             programs: BTreeSet::new(),
             has_runs: false,
             is_incomplete: false,
-        }
-    }
-}
-
-impl Stage {
-    /// What the runs have used; none if there was no run, or if something outside deadheat's control took part.
-    pub fn usage(&self) -> Option<Usage> {
-        let options = &self.options;
-        let has_commands = options.client.is_some() || options.setup.is_some() || options.oracle.check.is_some();
-        let usage = self.usage.lock().ok()?;
-        (usage.has_runs && !usage.is_incomplete && !has_commands).then(|| usage.clone())
-    }
-
-    /// The hashes of the files that a run has written and left behind, if its plan asked for them.
-    pub(super) fn written_files(&self, run: &Run) -> BTreeMap<PathBuf, u64> {
-        let real = |path: &[u8]| real_path(Path::new(OsStr::from_bytes(path)), self.scratch.root());
-        let files = run.records.used.iter().filter_map(|used| match &used.record {
-            Use::Written(path, hash) => Some((real(path)?, *hash)),
-            _ => None,
-        });
-        files.collect()
-    }
-
-    /// Adds what a controlled run used. A run that the end of the search cut short counts for nothing.
-    pub(super) fn note_usage(&self, run: &Run) {
-        if matches!(run.end, End::Stopped(StopReason::TimeLimit | StopReason::Interrupted)) && self.stopped() {
-            return;
-        }
-        let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
-        usage.has_runs = true;
-        usage.is_incomplete |= hides_something(&run.records);
-        if !usage.is_incomplete {
-            usage.add(&run.records, self.scratch.root());
         }
     }
 }

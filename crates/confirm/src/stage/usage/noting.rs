@@ -1,0 +1,44 @@
+//! A stage notes the usage of each of its runs.
+
+use super::{Usage, hides_something, real_path};
+use crate::run::{End, Run, StopReason};
+use crate::stage::Stage;
+use deadheat_wire::usage::Use;
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::sync::PoisonError;
+
+impl Stage {
+    /// What the runs have used; none if there was no run, or if something outside deadheat's control took part.
+    pub fn usage(&self) -> Option<Usage> {
+        let options = &self.options;
+        let has_commands = options.client.is_some() || options.setup.is_some() || options.oracle.check.is_some();
+        let usage = self.usage.lock().ok()?;
+        (usage.has_runs && !usage.is_incomplete && !has_commands).then(|| usage.clone())
+    }
+
+    /// The hashes of the files that a run has written and left behind, if its plan asked for them.
+    pub(in crate::stage) fn written_files(&self, run: &Run) -> BTreeMap<PathBuf, u64> {
+        let real = |path: &[u8]| real_path(Path::new(OsStr::from_bytes(path)), self.scratch.root());
+        let files = run.records.used.iter().filter_map(|used| match &used.record {
+            Use::Written(path, hash) => Some((real(path)?, *hash)),
+            _ => None,
+        });
+        files.collect()
+    }
+
+    /// Adds what a controlled run used. A run that the end of the search cut short counts for nothing.
+    pub(in crate::stage) fn note_usage(&self, run: &Run) {
+        if matches!(run.end, End::Stopped(StopReason::TimeLimit | StopReason::Interrupted)) && self.stopped() {
+            return;
+        }
+        let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        usage.has_runs = true;
+        usage.is_incomplete |= hides_something(&run.records);
+        if !usage.is_incomplete {
+            usage.add(&run.records, self.scratch.root());
+        }
+    }
+}
