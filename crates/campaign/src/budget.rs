@@ -9,6 +9,13 @@ use std::time::{Duration, Instant};
 /// How often [`Budget::run`] checks whether to stop waiting.
 const POLL: Duration = Duration::from_millis(50);
 
+/// One run, input or test may take 1/N of a budget that others need too.
+pub const LARGEST_PART: u32 = 4;
+/// The same for work that may well find nothing, or never end.
+pub const SMALL_PART: u32 = 8;
+/// A repetition of a run may take this many times as long to get as far.
+pub const SLOWDOWN: u32 = 3;
+
 /// A period that began at some moment and may have an end.
 #[derive(Clone, Debug)]
 pub struct Budget {
@@ -96,7 +103,7 @@ impl Budget {
 
 /// The part of the remaining time that a run leaves for the repetitions and the proof of what it showed.
 pub fn reserve(remaining: Duration) -> Duration {
-    (remaining / 4).min(Duration::from_secs(4))
+    (remaining / LARGEST_PART).min(Duration::from_secs(4))
 }
 
 #[cfg(test)]

@@ -6,14 +6,8 @@ mod serving;
 
 // These are only checked here, which is quicker than linking each.
 #[allow(dead_code)]
-#[path = "../examples/records.rs"]
-mod records_example;
-#[allow(dead_code)]
 #[path = "../examples/repeats.rs"]
 mod repeats_example;
-#[allow(dead_code)]
-#[path = "../examples/suite_cost.rs"]
-mod suite_cost_example;
 #[allow(dead_code)]
 #[path = "../examples/throughput.rs"]
 mod throughput_example;

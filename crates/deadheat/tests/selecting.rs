@@ -594,7 +594,7 @@ fn atomicity_candidates_belong_to_the_first_input_and_are_still_tried_under_late
     let place = Place::new("select-two-steps");
     place.build("steps", TWO_STEPS);
     let candidates = |list, words: &[&str]| {
-        let report = over(&place, list, &[&["hunt", "--suspected"], words].concat(), "./steps");
+        let report = over(&place, list, &[&["hunt", "--suspected", "--tries", "20"], words].concat(), "./steps");
         report["stats"]["harmless"].as_array().map_or(0, Vec::len)
     };
     assert_eq!(candidates("n\ncc\n", &["--no-select", "--store", "full"]), 6);

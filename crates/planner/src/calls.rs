@@ -5,14 +5,14 @@
 
 use crate::effort::Settings;
 use crate::frontier::{Frontier, Test};
-use crate::item::{Choice, Item, Observation, RandomRun, Watch};
+use crate::item::{Choice, Item, Observation, RandomRun};
 use crate::schedules::Schedule;
 use crate::search::{Context, Search};
 
 /// See the module.
 #[derive(Debug, Default)]
 pub(crate) struct CallEdges {
-    frontier: Frontier,
+    pub frontier: Frontier,
     /// That of the run under way.
     test: Test,
     runs: u32,
@@ -32,14 +32,8 @@ impl Search for CallEdges {
         };
         let Some(test) = test else { return Vec::new() };
         self.test = test.clone();
-        vec![Item::Random(RandomRun {
-            scope: context.scope,
-            schedule: Choice::Search(Schedule::at_calls(test, context.first)),
-            watch: Watch::Candidates,
-            records_places: false,
-            reuses_blocks: false,
-            limits_stalls: false,
-        })]
+        let schedule = Choice::Search(Schedule::at_calls(test, context.first));
+        vec![Item::Random(RandomRun::new(context.scope, schedule))]
     }
 
     fn apply(&mut self, _: &Settings, _: &Item, result: &Observation) {

@@ -1,17 +1,13 @@
 //! Which candidates get the next directed runs.
 //!
-//! Unproven candidates are tried in rounds, so that each has some tries before any has all. A proven race gets all its tries at
-//! once: they look for the failure that makes it a good finding.
+//! Candidates are tried in rounds that double their tries, so that each has some before any has all. The first proven race on each
+//! object gets all its tries at once: they look for the failure that makes it a good finding.
 
-use crate::effort::{Allowance, Settings, Tries};
+use crate::effort::{Allowance, BATCH, Settings, Tries};
 use crate::item::{Item, Observation};
 use crate::search::{Context, Found, OpenGroup, Search};
 use deadheat_model::cost::Cost;
 
-/// The groups of a batch. What they showed is stored after each batch.
-const BATCH: usize = 8;
-/// A candidate has 1/N of its tries after each round.
-const ROUND_DIVISORS: [u32; 3] = [10, 2, 1];
 /// The tries of an urgent candidate that count as its proof. A true race usually shows in them.
 const PROOF_TRIES: u32 = 2;
 
@@ -41,8 +37,12 @@ impl Directed {
     /// The tries that belong to proofs.
     pub fn proofs(&self, context: &Context<'_>) -> Vec<Item> {
         self.batch(context, |group, max| match group {
-            OpenGroup { is_proven: true, .. } => max,
-            OpenGroup { is_urgent: true, .. } => max.min(PROOF_TRIES),
+            OpenGroup { is_leading: true, .. } => max,
+            OpenGroup {
+                is_urgent: true,
+                is_proven: false,
+                ..
+            } => max.min(PROOF_TRIES),
             _ => 0,
         })
     }
@@ -64,19 +64,20 @@ impl Directed {
             })
         };
         let groups = context.found.open.iter().enumerate();
-        groups.filter_map(item).take(BATCH).collect()
+        groups.filter_map(item).take(BATCH as usize).collect()
     }
 }
 
 impl Search for Directed {
     fn next(&mut self, context: &Context<'_>) -> Vec<Item> {
         let step = if self.tries_singly { 1 } else { u32::MAX };
-        let until = |group: &OpenGroup, max: u32, divisor| max.div_ceil(divisor).min(group.tries.saturating_add(step));
-        let rounds = ROUND_DIVISORS.into_iter();
-        let mut rounds = rounds.map(|divisor| self.batch(context, |group, max| until(group, max, divisor)));
-        let mut items = rounds.find(|items| !items.is_empty()).unwrap_or_default();
+        let least = context.found.open.iter().map(|group| group.tries).min().unwrap_or(0);
+        let round = (2 * least).max(PROOF_TRIES);
+        let mut items = self.batch(context, |group, max| {
+            max.min(round).min(group.tries.saturating_add(step))
+        });
         // An item names its group by an index, which holds for one turn.
-        items.truncate(if self.tries_singly { 1 } else { BATCH });
+        items.truncate(if self.tries_singly { 1 } else { items.len() });
         items
     }
 

@@ -12,6 +12,8 @@ pub enum Origin {
     Library,
     /// It is inside the scheduler of an async runtime, or only starts or ends a runtime, a thread or a test.
     Runtime,
+    /// It is a step of a reference count that decides nothing. A pause before the thread's next operation does the same, so it is no edge.
+    Neutral,
 }
 
 /// The code of an edge's source, in terms that do not depend on addresses.
@@ -21,6 +23,8 @@ pub struct EdgeCode {
     pub functions: u64,
     /// Whose code it is.
     pub origin: Origin,
+    /// It gives up a reference.
+    pub is_release: bool,
 }
 
 /// What decides when an edge is tested.
@@ -28,6 +32,8 @@ pub struct EdgeCode {
 pub struct EdgeClass {
     /// Whose code it is.
     pub origin: Origin,
+    /// It gives up a reference. Only whether that is the last one matters, and not which operations of other threads come directly before.
+    pub is_release: bool,
     /// Whether a function on its stack has changed since the test's last search.
     pub has_changed: bool,
 }

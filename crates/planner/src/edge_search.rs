@@ -2,10 +2,10 @@
 //!
 //! It is finished when every edge is tested and enough schedules in a row showed no new edge, candidate, lock cycle or failure.
 //! Edges that the beginning of a long run has tested, and those inside an async runtime, are *background*: a few runs pause at all of
-//! them together. The share of the other edges scales the optional steps.
+//! them together. A runtime's also get single runs, as far as those are cheap. The share of the other edges scales the optional steps.
 
 use crate::edge_class::{EdgeClass, Origin};
-use crate::effort::{Allowance, Effort, Settings, Share, WHOLE_SHARE};
+use crate::effort::{ATTEMPTS, Allowance, BATCH, Effort, MAX_RUNS, MINOR_SHARE, Settings};
 use crate::frontier::Frontier;
 use crate::item::{Item, Observation, Passes, RunEnd, RunSummary, Scope};
 use crate::schedules::{FIXED, Schedule, Schedules};
@@ -13,18 +13,8 @@ use crate::search::{Context, Search};
 use deadheat_model::cost::Cost;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The schedules of a batch, when runs are cheap and when they are not. A batch cannot use what its own runs show.
-const BATCH: [u32; 2] = [4, 2];
-/// The search gives up after this many runs that a limit stopped.
-const MAX_STOPPED: u32 = 3;
-/// The runs that pause at background edges: if all are tested already, and if some are new.
-const BACKGROUND_RUNS: [u32; 2] = [1, 6];
-/// The beginning of a run gets this share of the allowance, since the whole run is searched too.
-const BEGINNING_SHARE: Share = WHOLE_SHARE / 4;
-
 /// A program with this many edges gets the whole allowance. So does one whose runs cost no more than starting a small program.
 const MANY_EDGES: u64 = 16;
-const START_COST: Cost = 3_000;
 
 /// The figures of an edge search.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,6 +39,15 @@ impl EdgeCounts {
     /// The edges that were reversed or forced.
     pub fn tested(&self) -> u32 {
         self.reversed + self.forced
+    }
+
+    /// Adds the edges of another frontier.
+    pub(crate) fn add(&mut self, other: &EdgeCounts) {
+        self.edges += other.edges;
+        self.reversed += other.reversed;
+        self.forced += other.forced;
+        self.occurrences += other.occurrences;
+        self.occurrences_tested += other.occurrences_tested;
     }
 }
 
@@ -110,7 +109,7 @@ impl EdgeSearch {
     }
 
     /// The share of the edges that are no background.
-    fn share(&self) -> Share {
+    fn share(&self) -> f64 {
         let weights = |(location, origin): (&u64, &Origin)| match origin {
             _ if self.in_beginning.contains_key(location) => (0, 4),
             Origin::Runtime => (0, 1),
@@ -118,19 +117,22 @@ impl EdgeSearch {
         };
         let weights = self.origins.iter().map(weights);
         let (new, all) = weights.fold((0, 0), |sum: (u64, u64), w| (sum.0 + w.0, sum.1 + w.1));
-        let share = (new * u64::from(WHOLE_SHARE)).checked_div(all);
         // The allowance is rounded down, which should not halve it for one known edge.
-        share.map_or(WHOLE_SHARE, |share| (share as Share * 5 / 4).min(WHOLE_SHARE))
+        if all == 0 {
+            1.0
+        } else {
+            (1.25 * new as f64 / all as f64).min(1.0)
+        }
     }
 
     /// The allowance of runs at this price, whatever share is background.
     fn unshared(&self, settings: &Settings, price: Cost) -> Allowance {
         match self.scope {
-            Scope::Beginning => Allowance::of(settings.effort.table().allowance, price).scaled(BEGINNING_SHARE),
+            Scope::Beginning => Allowance::of(settings.effort.table().allowance, price).scaled(MINOR_SHARE),
             _ => {
                 // Threads with few edges have few orders, so work beside them is not worth repeating as often.
                 let edges = (self.origins.len() as u64 + 1).min(MANY_EDGES);
-                let beyond_start = price.saturating_sub(START_COST);
+                let beyond_start = price.saturating_sub(settings.effort.table().allowance / Cost::from(MAX_RUNS));
                 settings.allowance(price - beyond_start + beyond_start.saturating_mul(MANY_EDGES) / edges)
             }
         }
@@ -141,13 +143,25 @@ impl EdgeSearch {
         self.unshared(settings, price).scaled(self.share())
     }
 
+    /// The allowance of directed runs. The edges of a runtime are only sampled, so its hand-offs need these runs more than others do.
+    pub fn hand_off_allowance(&self, settings: &Settings) -> Allowance {
+        match self.in_beginning.is_empty() {
+            true => self.unshared(settings, self.price.1),
+            false => self.allowance(settings, self.price.1),
+        }
+    }
+
     /// The schedules that may test a single edge or pair.
     fn singles(&self, settings: &Settings) -> u32 {
-        let has_few_edges = self.schedules.has_full_stacks();
-        let runs = self.allowance(settings, self.price.0).search_runs(has_few_edges);
+        let runs = 2 * self.allowance(settings, self.price.0).runs();
         // Runs of their own for the edges come on top of those for pairs.
         let edges = (self.origins.len() as u32).min(self.unshared(settings, self.price.0).runs());
-        (runs + edges).min(settings.optional(u32::MAX).saturating_add(FIXED))
+        let before = if self.background_runs > 0 {
+            FIXED + self.background_runs
+        } else {
+            0
+        };
+        (before + runs + edges).min(settings.optional(u32::MAX).saturating_add(FIXED))
     }
 
     /// The quiet schedules that a complete search needs.
@@ -164,7 +178,7 @@ impl EdgeSearch {
         } else {
             by_edges.min(usual)
         };
-        (wanted * self.share()).div_ceil(WHOLE_SHARE).max(FIXED - 1)
+        ((f64::from(wanted) * self.share()).ceil() as u32).max(FIXED - 1)
     }
 
     fn quiet_wanted(&self, settings: &Settings) -> u32 {
@@ -177,7 +191,11 @@ impl EdgeSearch {
 
     fn has_background_tests(&self) -> bool {
         let is_new = |location| self.origins.get(location) == Some(&Origin::Runtime);
-        let wanted = BACKGROUND_RUNS[usize::from(self.background.iter().any(is_new))];
+        let wanted = if self.background.iter().any(is_new) {
+            2 * ATTEMPTS
+        } else {
+            1
+        };
         !self.is_for_late_edges
             && !self.background.is_empty()
             && self.schedules.has_full_stacks()
@@ -186,7 +204,7 @@ impl EdgeSearch {
 
     /// Whether the fixed schedules have run.
     pub fn has_begun(&self) -> bool {
-        self.schedules.made() >= FIXED || self.stopped >= MAX_STOPPED
+        self.schedules.made() >= FIXED || self.stopped >= ATTEMPTS
     }
 
     /// Whether enough schedules in a row showed nothing new.
@@ -200,19 +218,20 @@ impl EdgeSearch {
             return !self.schedules.has_tests(0) || self.stopped > 0;
         }
         let has_tests = self.schedules.has_tests(self.singles(settings)) || self.has_background_tests();
-        !has_tests && self.quiet >= self.quiet_wanted(settings) || self.stopped >= MAX_STOPPED
+        !has_tests && self.quiet >= self.quiet_wanted(settings) || self.stopped >= ATTEMPTS
     }
 
     /// Classifies the run's edges and adds them to the frontier. Returns the number of new ones that need a test.
     fn observe(&mut self, settings: &Settings, schedule: &Schedule, run: &RunSummary) -> usize {
         let skipped = run.processes.iter().map(|(_, observed)| observed.dropped).sum();
         self.operations_skipped = self.operations_skipped.max(skipped);
+        self.schedules.frontier.know(&run.classes);
         let classes: BTreeMap<u64, EdgeClass> = run.classes.iter().copied().collect();
         let edges = run.processes.iter().flat_map(|(_, observed)| &observed.edges);
         for location in edges.map(|edge| edge.source.location) {
             let class = classes.get(&location).copied().unwrap_or_default();
-            if class.has_changed {
-                self.schedules.frontier.prefer(location);
+            if class.origin == Origin::Neutral {
+                continue;
             }
             if schedule.has_full_stacks() {
                 self.origins.entry(location).or_insert(class.origin);
@@ -265,11 +284,7 @@ impl EdgeSearch {
             ..EdgeCounts::default()
         };
         for part in self.schedules.frontiers().map(Frontier::coverage) {
-            total.edges += part.edges;
-            total.reversed += part.reversed;
-            total.forced += part.forced;
-            total.occurrences += part.occurrences;
-            total.occurrences_tested += part.occurrences_tested;
+            total.add(&part);
         }
         total
     }
@@ -284,7 +299,8 @@ impl Search for EdgeSearch {
         let (singles, made) = (self.singles(settings), self.schedules.made());
         let (is_cheap, allowance) = (self.unshared(settings, self.price.0).is_cheap(), context.allowance);
         // Hand-offs are listed once. Further lists are only worth their price in cheap runs, and none is in code that is tested.
-        let is_tested = self.is_for_late_edges || allowance.runs() == 1 && self.share() < WHOLE_SHARE / 8;
+        let is_tested = self.is_for_late_edges
+            || !self.in_beginning.is_empty() && allowance.runs() == 1 && self.share() < MINOR_SHARE / 2.0;
         // A list takes several runs, so it waits while many edges are untested.
         let must_wait = u64::from(self.untested()) > MANY_EDGES;
         let lists = !is_tested && !must_wait && (!context.found.has_hand_offs || made < FIXED && allowance.is_cheap());
@@ -300,7 +316,7 @@ impl Search for EdgeSearch {
             let sources = self.background.iter().copied().collect();
             return vec![item(self.schedules.pausing_at(sources, self.background_runs - 1))];
         }
-        let batch = BATCH[usize::from(!allowance.is_cheap())];
+        let batch = (allowance.runs() / BATCH).clamp(2, BATCH / 2);
         let size = match () {
             // A run that pauses at all untested edges must know what the last one has tested.
             () if made < FIXED || self.schedules.frontiers().any(|frontier| frontier.open() > 0) => 1,

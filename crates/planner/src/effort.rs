@@ -26,44 +26,38 @@ pub enum Effort {
 pub(crate) struct Table {
     /// The cost of one optional step. The normal one lets a tiny program have [`MAX_RUNS`].
     pub allowance: Cost,
-    /// Directed runs of all unproven candidates together, in allowances.
-    pub directed_allowances: u32,
     /// Directed runs of all unproven candidates together, however costly. To miss a real race costs more than the runs.
     pub min_directed_runs: u32,
     /// Directed runs of one candidate, however costly. A true race usually shows in the first two.
     pub min_tries: u32,
     /// Schedules in a row without news that end the search. With 20, news that one schedule in seven shows is missed once in 20 hunts.
     pub quiet: u32,
-    /// Multiplies the runs with stale reads.
-    pub stale_factor: u32,
+    /// Multiplies the runs with stale reads, and those of the exhaustive search.
+    pub factor: u32,
 }
 
 impl Effort {
     pub(crate) const fn table(self) -> Table {
+        let normal = Table {
+            allowance: 500_000,
+            min_directed_runs: 64,
+            min_tries: 3,
+            quiet: 20,
+            factor: 1,
+        };
         match self {
             Effort::Quick => Table {
                 allowance: 60_000,
-                directed_allowances: 1,
                 min_directed_runs: 4,
                 min_tries: 2,
                 quiet: 0,
-                stale_factor: 0,
+                factor: 0,
             },
-            Effort::Normal | Effort::Exhaustive => Table {
-                allowance: 500_000,
-                directed_allowances: 8,
-                min_directed_runs: 64,
-                min_tries: 3,
-                quiet: 20,
-                stale_factor: 1,
-            },
+            Effort::Normal | Effort::Exhaustive => normal,
             Effort::Thorough => Table {
-                allowance: 500_000,
-                directed_allowances: 8,
-                min_directed_runs: 64,
-                min_tries: 3,
                 quiet: 100,
-                stale_factor: 8,
+                factor: 16,
+                ..normal
             },
         }
     }
@@ -97,11 +91,16 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// Whether cost limits the optional steps.
+    pub(crate) fn counts_cost(&self) -> bool {
+        self.effort != Effort::Thorough && !self.has_fixed_tries
+    }
+
     /// The allowance of runs that cost `price` each.
     pub fn allowance(&self, price: Cost) -> Allowance {
-        match self.effort == Effort::Thorough || self.has_fixed_tries {
-            true => Allowance::Unlimited,
-            false => Allowance::of(self.effort.table().allowance, price),
+        match self.counts_cost() {
+            true => Allowance::of(self.effort.table().allowance, price),
+            false => Allowance::Unlimited,
         }
     }
 
@@ -113,9 +112,14 @@ impl Settings {
     /// The limits of directed runs, with the allowances for unproven candidates and for proven ones.
     pub fn tries(&self, unproven: (Allowance, usize), proven: Allowance) -> Tries {
         let table = self.effort.table();
+        let allowances = if self.effort == Effort::Quick {
+            1
+        } else {
+            FINITE_ALLOWANCES
+        };
         let max = match unproven {
             (Allowance::Limited(runs), candidates) => {
-                let runs = (table.directed_allowances * runs).max(table.min_directed_runs) as usize;
+                let runs = (allowances * runs).max(table.min_directed_runs) as usize;
                 ((runs / candidates.max(1)) as u32).max(table.min_tries).min(self.tries)
             }
             (Allowance::Unlimited, _) => self.tries,
@@ -143,15 +147,19 @@ pub struct Tries {
 }
 
 /// The runs of an optional step for the cheapest programs.
-const MAX_RUNS: u32 = 256;
-/// Runs count as cheap if a step gets this many.
-const CHEAP_RUNS: u32 = 32;
+pub(crate) const MAX_RUNS: u32 = 256;
+/// The runs of a sample of random schedules. Runs count as cheap if a step gets this many.
+pub const SAMPLE: u32 = 32;
+/// The items that a search hands out at once. They keep several workers busy, but cannot use each other's results.
+pub const BATCH: u32 = 8;
+/// A search gives something up after this many runs that failed to do it.
+pub(crate) const ATTEMPTS: u32 = 3;
+/// Work that has an end may take this many allowances: all directed runs together, or every execution.
+pub(crate) const FINITE_ALLOWANCES: u32 = 8;
+/// The share of the allowance for a search that mostly repeats another.
+pub(crate) const MINOR_SHARE: f64 = 0.25;
 /// The runs of one try that takes both orders of a race.
 const RUNS_PER_ORDER_TRY: u32 = 8;
-
-/// A fraction in 1/1024.
-pub(crate) type Share = u32;
-pub(crate) const WHOLE_SHARE: Share = 1024;
 
 /// The runs that an optional step may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -175,9 +183,9 @@ impl Allowance {
     }
 
     /// This share of the allowance.
-    pub(crate) fn scaled(self, share: Share) -> Allowance {
+    pub(crate) fn scaled(self, share: f64) -> Allowance {
         match self {
-            Allowance::Limited(runs) => Allowance::of((runs * share).into(), WHOLE_SHARE.into()),
+            Allowance::Limited(runs) => Allowance::of((f64::from(runs) * share) as Cost, 1),
             Allowance::Unlimited => self,
         }
     }
@@ -191,15 +199,7 @@ impl Allowance {
     }
 
     pub(crate) fn is_cheap(self) -> bool {
-        self.runs() >= CHEAP_RUNS
-    }
-
-    /// The schedules of the edge search that may test a single edge or pair. With `few_edges`, cheap runs can visit a good part of all orders.
-    pub(crate) fn search_runs(self, few_edges: bool) -> u32 {
-        match few_edges && self.is_cheap() {
-            true => (4 * self.runs()).min(2 * MAX_RUNS),
-            false => 2 * self.runs(),
-        }
+        self.runs() >= SAMPLE
     }
 
     /// `wanted` runs, or as many as a step may have. The cheapest programs get all.
@@ -251,6 +251,6 @@ mod tests {
             [at(1), at(10), Allowance::Unlimited].map(|a| a.at_most(800)),
             [800, 32, 800]
         );
-        assert_eq!([0, 256, 1024].map(|share| at(1).scaled(share).runs()), [1, 64, 256]);
+        assert_eq!([0.0, 0.25, 1.0].map(|share| at(1).scaled(share).runs()), [1, 64, 256]);
     }
 }

@@ -1,30 +1,14 @@
 //! How many runs the exhaustive search gets.
 //!
-//! The exhaustive effort gives it all that it needs. The others give it a first share, in which the executions with few preemptions
-//! come first, and then go on only while the estimate says that it will finish. Otherwise an equal share goes to runs that aim at
+//! The exhaustive effort gives it all that it needs. The others give small programs half an allowance, in which the executions with few preemptions
+//! come first, and then go on only while the estimate says that it will finish. Otherwise the other half goes to runs that aim at
 //! intermediate values.
 
-use crate::effort::{Effort, Settings};
+use crate::effort::{BATCH, Effort, FINITE_ALLOWANCES, SAMPLE, Settings};
 use crate::item::{Item, Observation, Scope};
 use crate::search::{Context, Search};
 use deadheat_dpor::{Bounds, Explorer, Job, Progress};
 use deadheat_model::cost::Cost;
-
-/// The other efforts leave a program alone if its first run has more scheduling points or threads than this.
-const MAX_STEPS: u64 = 4096;
-const MAX_THREADS: u64 = 8;
-/// The same if its allowance has fewer runs.
-const MIN_RUNS: u32 = 8;
-/// The first share is 1/N of the allowance.
-const SHARE_DIVISOR: u64 = 2;
-/// The search goes on while its estimate is at most this many allowances, and for at most twice as many.
-const ALLOWANCES: u64 = 8;
-/// The aimed runs of a batch.
-const AIMED_BATCH: u64 = 16;
-/// The thorough effort multiplies both.
-const THOROUGH_FACTOR: u64 = 16;
-/// The search ends after this many runs that failed without becoming a finding of their own, as those with a long stall do.
-const MAX_FAILED: u64 = 16;
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -42,8 +26,9 @@ impl Search for ExhaustiveSearch {
             allowance,
             ..
         } = *context;
-        let is_small =
-            first.counts.steps <= MAX_STEPS && first.counts.threads <= MAX_THREADS && allowance.runs() >= MIN_RUNS;
+        let is_small = first.counts.steps <= Scope::BEGINNING_STEPS
+            && first.counts.threads <= BATCH.into()
+            && allowance.runs() >= BATCH;
         let is_possible = context.traits.can_enumerate && context.scope == Scope::Whole;
         if !is_possible || context.found.has_finding || !is_small && settings.effort != Effort::Exhaustive {
             return Vec::new();
@@ -58,7 +43,8 @@ impl Search for ExhaustiveSearch {
             .explorer
             .get_or_insert_with(|| Explorer::new(bounds, seed, settings.shard));
         let progress = explorer.progress();
-        if progress.failed >= MAX_FAILED {
+        // These runs failed without becoming a finding of their own, as those with a long stall do.
+        if progress.failed >= (SAMPLE / 2).into() {
             return Vec::new();
         }
         // Where the analysis of a run costs as much as N runs, there are 1/N of them.
@@ -90,15 +76,11 @@ impl ExhaustiveSearch {
 }
 
 fn due_jobs(explorer: &mut Explorer, settings: &Settings, allowance: u64) -> Vec<Job> {
-    let factor = if settings.effort == Effort::Thorough {
-        THOROUGH_FACTOR
-    } else {
-        1
-    };
+    let (factor, allowances) = (u64::from(settings.effort.table().factor), u64::from(FINITE_ALLOWANCES));
     let (progress, runs) = (explorer.progress(), factor * allowance);
-    let share = runs / SHARE_DIVISOR;
-    let is_promising = progress.diverged == 0 && progress.failed == 0 && progress.estimate <= ALLOWANCES * runs;
-    let goes_on = progress.runs < share || is_promising && progress.runs < 2 * ALLOWANCES * runs;
+    let share = runs / 2;
+    let is_promising = progress.diverged == 0 && progress.failed == 0 && progress.estimate <= allowances * runs;
+    let goes_on = progress.runs < share || is_promising && progress.runs < 2 * allowances * runs;
     let is_unlimited = settings.effort == Effort::Exhaustive;
     if !is_unlimited
         && settings
@@ -109,7 +91,7 @@ fn due_jobs(explorer: &mut Explorer, settings: &Settings, allowance: u64) -> Vec
     }
     let aimed = match goes_on || progress.is_finished {
         true => Vec::new(),
-        false => explorer.aimed_jobs(share.saturating_sub(progress.aimed_runs).min(AIMED_BATCH) as usize),
+        false => explorer.aimed_jobs(share.saturating_sub(progress.aimed_runs).min(BATCH.into()) as usize),
     };
     if aimed.is_empty() && (goes_on || is_unlimited) {
         explorer.jobs()

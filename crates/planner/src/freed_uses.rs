@@ -1,15 +1,12 @@
 //! The runs that look for uses of freed blocks that are no race.
 
-use crate::effort::Settings;
+use crate::effort::{SAMPLE, Settings};
 use crate::item::{Choice, Item, Observation, Scope};
 use crate::policies::Policies;
 use crate::search::{Context, Search};
 
-/// Schedules in which critical sections overtake each other. The edge search reverses two only if one reads what the other
-/// wrote, and a `free` is no such write.
-const OVERTAKING: u32 = 24;
-
-/// The baseline's schedule comes first. Then those of the edge search and overtaking ones alternate.
+/// The baseline's schedule comes first. Then those of the edge search alternate with schedules in which critical sections overtake each
+/// other. The edge search reverses two only if one reads what the other wrote, and a `free` is no such write.
 #[derive(Debug, Default)]
 pub(crate) struct FreedUses {
     has_checked_baseline: bool,
@@ -29,7 +26,7 @@ impl Search for FreedUses {
             return Vec::new();
         }
         let mut choices = Vec::new();
-        let overtaking = OVERTAKING.min(runs / 2);
+        let overtaking = SAMPLE.min(runs / 2);
         let recorded = context.recorded.get(self.recorded as usize);
         if let Some(schedule) = recorded.filter(|_| self.recorded < runs - overtaking) {
             choices.push(Choice::Search(schedule.clone()));

@@ -14,7 +14,9 @@
 //! Some bugs need one thread to be overtaken for long and a second one to be late after that. So any two edges that can be reversed
 //! get a run in which their pauses overlap.
 
+use crate::edge_class::{EdgeClass, Origin};
 use crate::edge_search::EdgeCounts;
+use crate::effort::ATTEMPTS;
 use deadheat_model::search::{Edge, Observed, PauseLength, Prefix, Slice};
 use deadheat_wire::plan::ProcessName;
 use rustc_hash::FxHasher;
@@ -22,8 +24,6 @@ use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-/// Runs that may fail to reach an edge before it is left untested.
-const MAX_ATTEMPTS: u32 = 3;
 /// Pairs of locations that wait for their own test.
 const MAX_PAIRS: usize = 4096;
 
@@ -98,8 +98,13 @@ pub struct Frontier {
     seen_orders: HashSet<u64>,
     /// Sources that need no test here.
     ignored: BTreeSet<u64>,
+    /// Those of them that get a run of their own if one is left, until a run has shown them. Then they are `spare`.
+    sampled: BTreeSet<u64>,
+    spare: VecDeque<Witness>,
     /// Sources that are tested before the others.
     preferred: BTreeSet<u64>,
+    /// Sources that [release a reference](crate::EdgeClass::is_release).
+    releases: BTreeSet<u64>,
     occurrences: u64,
     occurrences_tested: u64,
 }
@@ -110,9 +115,17 @@ impl Frontier {
         self.ignored.insert(location);
     }
 
-    /// Tests the edges from this location before the others.
-    pub fn prefer(&mut self, location: u64) {
-        self.preferred.insert(location);
+    /// Takes in what is known of the code at these locations.
+    pub fn know(&mut self, classes: &[(u64, EdgeClass)]) {
+        for (location, class) in classes {
+            // The end of one thread and the start of another may order a race by accident, and a run that pauses at both still does.
+            if matches!(class.origin, Origin::Neutral | Origin::Runtime) && self.ignored.insert(*location) {
+                self.sampled
+                    .extend((class.origin == Origin::Runtime).then_some(location));
+            }
+            self.preferred.extend(class.has_changed.then_some(location));
+            self.releases.extend(class.is_release.then_some(location));
+        }
     }
 
     /// Takes in what the processes of a run observed during `test`. Returns the number of new edges.
@@ -151,7 +164,9 @@ impl Frontier {
                 self.occurrences_tested += source.reversed + source.forced;
                 // A short pause does not show how far the other threads can go, so it is no full test.
                 let full = test.length == PauseLength::Longest;
-                if source.reversed > 0 && (full || self.status(source.location) == Some(Status::Forced)) {
+                // A source without occurrences came after all operations of other threads, which an earlier pause had let run.
+                let is_last = full && source.occurrences == 0 && self.releases.contains(&source.location);
+                if is_last || source.reversed > 0 && (full || self.status(source.location) == Some(Status::Forced)) {
                     self.resolve(source.location, Status::Reversed);
                 } else if source.forced > 0 {
                     self.resolve(source.location, Status::Forced);
@@ -170,10 +185,12 @@ impl Frontier {
 
     fn add(&mut self, witness: Witness, observed: &Observed, priority: Option<Priority>) {
         let location = witness.edge.source.location;
+        let recorded = (witness.edge.source.slice as usize) < observed.slices.len();
         if self.ignored.contains(&location) {
+            self.spare
+                .extend((recorded && self.sampled.remove(&location)).then_some(witness));
             return;
         }
-        let recorded = (witness.edge.source.slice as usize) < observed.slices.len();
         let source = self.sources.entry(location).or_insert_with(|| {
             match self.preferred.contains(&location) {
                 true => self.queue.push_front(location),
@@ -216,7 +233,7 @@ impl Frontier {
 
     fn is_open(&self, location: u64) -> bool {
         let source = self.sources.get(&location);
-        source.is_some_and(|source| source.status == Status::Untested && source.attempts < MAX_ATTEMPTS)
+        source.is_some_and(|source| source.status == Status::Untested && source.attempts < ATTEMPTS)
     }
 
     /// The number of untested edges that further runs can test.
@@ -231,7 +248,10 @@ impl Frontier {
 
     /// Whether some edge or pair of locations waits for a run of its own.
     pub fn has_pairs(&self) -> bool {
-        !self.pairs.is_empty() || self.has_packed() || self.overlap.1 + 1 < self.reversed.len()
+        !self.pairs.is_empty()
+            || self.has_packed()
+            || !self.spare.is_empty()
+            || self.overlap.1 + 1 < self.reversed.len()
     }
 
     /// Whether some pair of locations has had no test at all.
@@ -278,11 +298,14 @@ impl Frontier {
 
     /// The test of the next edge that has had no run of its own.
     pub fn test_alone(&mut self) -> Option<Test> {
-        self.packed.pop_front().map(|witness| Test {
-            prefixes: witness.prefixes(),
-            sources: vec![witness.edge.source.location],
-            length: PauseLength::Longest,
-        })
+        self.packed
+            .pop_front()
+            .or_else(|| self.spare.pop_front())
+            .map(|witness| Test {
+                prefixes: witness.prefixes(),
+                sources: vec![witness.edge.source.location],
+                length: PauseLength::Longest,
+            })
     }
 
     /// The test of the next two reversed edges together.

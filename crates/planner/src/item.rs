@@ -1,7 +1,7 @@
 //! The work that a search hands out, and its results.
 
 use crate::edge_class::EdgeClass;
-use crate::effort::{Allowance, Tries};
+use crate::effort::{Allowance, SAMPLE, Tries};
 use crate::schedules::Schedule;
 use deadheat_model::cost::{Cost, Counts};
 use deadheat_model::search::Observed;
@@ -9,9 +9,6 @@ use deadheat_wire::plan::{Mode, Plan, Policy, ProcessName};
 use deadheat_wire::record::{Busy, Visited};
 use deadheat_wire::weak::Weak;
 use serde::{Deserialize, Serialize};
-
-/// A run is costly if an optional step cannot afford this many.
-const COSTLY_RUNS: u32 = 16;
 
 /// How much of a program a run executes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -83,8 +80,6 @@ pub enum Watch {
     Candidates,
     /// All statements of a small program.
     All,
-    /// The same, with each access checked against the freed blocks.
-    EachAccess,
 }
 
 /// A run without detection that looks for a failure.
@@ -102,6 +97,20 @@ pub struct RandomRun {
     pub reuses_blocks: bool,
     /// No thread stalls for long.
     pub limits_stalls: bool,
+}
+
+impl RandomRun {
+    /// A run that watches the statements of the candidates, and has nothing else unusual.
+    pub(crate) fn new(scope: Scope, schedule: Choice) -> RandomRun {
+        RandomRun {
+            scope,
+            schedule,
+            watch: Watch::Candidates,
+            records_places: false,
+            reuses_blocks: false,
+            limits_stalls: false,
+        }
+    }
 }
 
 /// A piece of work. The items of one batch do not depend on each other.
@@ -192,7 +201,7 @@ pub struct RunSummary {
 impl RunSummary {
     /// Whether an optional step can afford only a few runs like this one.
     pub fn is_costly(&self) -> bool {
-        Allowance::usual(self.counts.detection_cost()).runs() < COSTLY_RUNS
+        Allowance::usual(self.counts.detection_cost()).runs() < SAMPLE / 2
     }
 
     /// Whether it has many times the scheduling points of a beginning.

@@ -6,6 +6,7 @@
 //! prefix of the whole hunt.
 #![forbid(unsafe_code)]
 
+mod access_edges;
 mod calls;
 mod directed;
 mod edge_class;
@@ -28,10 +29,10 @@ mod stale_reads;
 pub use deadheat_model::cost::{Cost, Counts};
 pub use edge_class::{EdgeClass, EdgeCode, Origin};
 pub use edge_search::EdgeCounts;
-pub use effort::{Allowance, Effort, Settings, Tries};
+pub use effort::{Allowance, BATCH, Effort, SAMPLE, Settings, Tries};
 pub use item::{Choice, Item, Observation, Passes, RandomRun, RunEnd, RunSummary, Scope, Watch};
 pub use planner::{Batch, Planner, Progress, Reach};
 pub use price::Purse;
 pub use random_search::RandomSearch;
-pub use schedules::Schedule;
+pub use schedules::{SHORT_SLICE, Schedule};
 pub use search::{Context, Found, OpenGroup, Search, Traits};

@@ -36,6 +36,7 @@ impl OwnEdges {
 
     /// Takes in a run whose locations have full stacks.
     pub fn observe(&mut self, test: &Test, run: &RunSummary) {
+        self.frontier.know(&run.classes);
         self.is_own.extend(
             run.classes
                 .iter()

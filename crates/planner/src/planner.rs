@@ -2,15 +2,16 @@
 //!
 //! The fixed schedules come first, since they find most candidates, and then the directed runs that belong to proofs. After that, the search
 //! that has cost least for its weight has the next turn. So a hunt that ends at any point has had a balanced search. Random schedules wait
-//! for all others. A higher effort goes on from where the normal one is finished.
+//! for all others, unless a race is proven. A higher effort goes on from where the normal one is finished.
 
+use crate::access_edges::AccessEdges;
 use crate::calls::CallEdges;
 use crate::directed::Directed;
 use crate::edge_search::{EdgeCounts, EdgeSearch};
-use crate::effort::{Allowance, Effort, Settings, Share, Tries, WHOLE_SHARE};
+use crate::effort::{Allowance, BATCH, Effort, MINOR_SHARE, SAMPLE, Settings, Tries};
 use crate::exhaustive::ExhaustiveSearch;
 use crate::freed_uses::FreedUses;
-use crate::item::{Choice, Item, Observation, RandomRun, RunEnd, RunSummary, Scope};
+use crate::item::{Item, Observation, RunEnd, RunSummary, Scope};
 use crate::price::Purse;
 use crate::random_search::RandomSearch;
 use crate::schedules::Schedule;
@@ -20,13 +21,6 @@ use deadheat_dpor::Explorer;
 use deadheat_model::cost::Cost;
 use std::collections::VecDeque;
 
-/// The items of a turn, at least. Later turns have an eighth of all items so far, which keeps many workers busy.
-const MIN_TURN: usize = 8;
-/// Schedules of the edge search that are kept for the other searches.
-const KEPT_SCHEDULES: usize = 64;
-/// After every execution, random schedules add only what that search leaves out, such as blocks that another thread reuses.
-const SHARE_AFTER_ALL: Share = WHOLE_SHARE / 4;
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     FreedUses,
@@ -35,17 +29,19 @@ enum Kind {
     Exhaustive,
     StaleReads,
     Calls,
+    Accesses,
     Random,
 }
 
 /// The searches, with their weights. These follow the bugs that each finds first. With 0, a search waits for all others.
-const WEIGHTS: [(Kind, u64); 7] = [
+const WEIGHTS: [(Kind, u64); 8] = [
     (Kind::FreedUses, 1),
     (Kind::Edges, 4),
     (Kind::Directed, 4),
     (Kind::Exhaustive, 3),
     (Kind::StaleReads, 2),
     (Kind::Calls, 2),
+    (Kind::Accesses, 8),
     (Kind::Random, 0),
 ];
 /// The weight of the edge search while edges are untested, and of random schedules while no run has passed.
@@ -131,6 +127,9 @@ pub struct Planner {
     exhaustive: ExhaustiveSearch,
     stale: StaleReads,
     calls: CallEdges,
+    accesses: AccessEdges,
+    /// The search that has the turn.
+    turn: Kind,
     /// With the allowance that it began with.
     random: Option<(RandomSearch, Allowance)>,
     edge_tests: Vec<Schedule>,
@@ -173,6 +172,8 @@ impl Planner {
             exhaustive: ExhaustiveSearch::default(),
             stale: StaleReads::default(),
             calls: CallEdges::default(),
+            accesses: AccessEdges::default(),
+            turn: Kind::Edges,
             random: None,
             edge_tests: Vec::new(),
             recorded: Vec::new(),
@@ -201,6 +202,11 @@ impl Planner {
     /// How far the exhaustive search has come, if it has begun.
     pub fn executions(&self) -> Option<deadheat_dpor::Progress> {
         self.exhaustive.progress()
+    }
+
+    /// Its scope, and the first run of that.
+    pub fn first(&self) -> (Scope, &RunSummary) {
+        (self.scope, &self.first)
     }
 
     /// Whether the work that the effort asks for is done.
@@ -256,15 +262,16 @@ impl Planner {
             _ => edges.allowance(settings, edges.price.1),
         };
         match kind {
-            Kind::Directed => edges.allowance(settings, edges.price.1),
-            Kind::Random if self.exhaustive.has_made_all() => watching.scaled(SHARE_AFTER_ALL),
-            Kind::Random | Kind::StaleReads => watching,
+            Kind::Directed => edges.hand_off_allowance(settings),
+            // After every execution, random schedules add only what that search leaves out, such as blocks that another thread reuses.
+            Kind::Random if self.exhaustive.has_made_all() => watching.scaled(MINOR_SHARE),
+            Kind::Random | Kind::Accesses | Kind::StaleReads => watching,
             _ => edges.allowance(settings, edges.price.0),
         }
     }
 
     fn context<'a>(&'a self, kind: Kind, found: &'a Found) -> Context<'a> {
-        let others = [Kind::Edges, Kind::FreedUses, Kind::Random];
+        let others = [Kind::Edges, Kind::FreedUses, Kind::Accesses, Kind::Random];
         Context {
             settings: &self.settings,
             traits: self.traits,
@@ -294,8 +301,9 @@ impl Planner {
             recorded: &self.recorded,
             other_runs,
         };
-        let is_random_useful =
-            !found.has_harmful_race && found.has_passing_run.map_or(allowance.runs() > 1, |has| !has);
+        let is_random_useful = !found.has_harmful_race
+            && !self.accesses.has_failed
+            && found.has_passing_run.map_or(allowance.runs() > 1, |has| !has);
         match (kind, &mut self.edges) {
             (Kind::Directed, _) if self.scope == Scope::Whole => self.directed.next(&context),
             (Kind::Edges, Some(edges)) => edges.next(&context),
@@ -304,6 +312,7 @@ impl Planner {
             (Kind::Calls, _) if !self.exhaustive.has_made_all() => self.calls.next(&context),
             (Kind::Exhaustive, _) => self.exhaustive.next(&context),
             (Kind::StaleReads, _) if !self.exhaustive.has_made_all() => self.stale.next(&context),
+            (Kind::Accesses, _) if is_random_useful => self.accesses.next(&context),
             (Kind::Random, _) if is_random_useful => {
                 let new = || (RandomSearch::new(&context, false), allowance);
                 let (search, _) = self.random.get_or_insert_with(new);
@@ -325,6 +334,8 @@ impl Planner {
             let weight = match kind {
                 Kind::Edges if has_untested => URGENT_WEIGHT,
                 Kind::Random if found.has_passing_run == Some(false) => URGENT_WEIGHT,
+                // Random schedules find most of the failures that need several racing accesses.
+                Kind::Random if found.races > 0 => WEIGHTS[Kind::Directed as usize].1,
                 _ => weight,
             };
             let time = (self.lanes[kind as usize].spent + self.first.counts.detection_cost()).checked_div(weight);
@@ -372,14 +383,18 @@ impl Planner {
         };
         let all_items: u32 = self.lanes.iter().map(|lane| lane.items).sum();
         let lane = &mut self.lanes[kind as usize];
-        let usual = self.first.counts.cost(!matches!(kind, Kind::Directed | Kind::Random));
+        let usual = self
+            .first
+            .counts
+            .cost(!matches!(kind, Kind::Directed | Kind::Accesses | Kind::Random));
         if !purse.affords(lane.spent.checked_div(lane.items.into()).unwrap_or(usual)) {
             return self.proofs(found);
         }
-        // With a limit, each run may have all that is left. So they are made one by one.
+        // With a limit, each run may have all that is left, so they are made one by one. Otherwise turns grow, which keeps many workers busy.
+        self.turn = kind;
         let size = match purse.left() {
             Some(_) => 1,
-            None => MIN_TURN.max(all_items as usize / 8).min(lane.queue.len()),
+            None => lane.queue.len().min(BATCH.max(all_items / BATCH) as usize),
         };
         Some(Batch {
             items: lane.queue.drain(..size).collect(),
@@ -407,17 +422,16 @@ impl Planner {
                 return;
             }
             let is_fixed = !self.has_begun() || self.lanes[Kind::Edges as usize].items < crate::schedules::FIXED;
-            let (kind, search): (Kind, Option<&mut dyn Search>) = match item {
-                Item::Try { .. } => (Kind::Directed, Some(&mut self.directed)),
-                Item::Detect { .. } => (Kind::Edges, self.edges.as_mut().map(|edges| edges as _)),
-                Item::FreedUses(..) => (Kind::FreedUses, Some(&mut self.freed_uses)),
-                Item::Random(RandomRun {
-                    schedule: Choice::Search(schedule),
-                    ..
-                }) if schedule.is_at_calls => (Kind::Calls, Some(&mut self.calls)),
-                Item::Random(_) => (Kind::Random, self.random.as_mut().map(|(search, _)| search as _)),
-                Item::StaleReads { .. } => (Kind::StaleReads, Some(&mut self.stale)),
-                Item::Execute(_) => (Kind::Exhaustive, Some(&mut self.exhaustive)),
+            let kind = self.turn;
+            let search: Option<&mut dyn Search> = match kind {
+                Kind::Directed => Some(&mut self.directed),
+                Kind::Edges => self.edges.as_mut().map(|edges| edges as _),
+                Kind::FreedUses => Some(&mut self.freed_uses),
+                Kind::Calls => Some(&mut self.calls),
+                Kind::Accesses => Some(&mut self.accesses),
+                Kind::Random => self.random.as_mut().map(|(search, _)| search as _),
+                Kind::StaleReads => Some(&mut self.stale),
+                Kind::Exhaustive => Some(&mut self.exhaustive),
             };
             search
                 .into_iter()
@@ -433,10 +447,11 @@ impl Planner {
 
     /// Keeps a schedule of the edge search for the other searches.
     fn keep(&mut self, schedule: &Schedule, run: &RunSummary, is_fixed: bool) {
-        if (is_fixed || schedule.tests_edges()) && run.end != RunEnd::Stopped && self.recorded.len() < KEPT_SCHEDULES {
+        let kept = 2 * SAMPLE as usize;
+        if (is_fixed || schedule.tests_edges()) && run.end != RunEnd::Stopped && self.recorded.len() < kept {
             self.recorded.push(schedule.as_recorded(run));
         }
-        if schedule.tests_edges() && self.edge_tests.len() < KEPT_SCHEDULES {
+        if schedule.tests_edges() && self.edge_tests.len() < kept {
             self.edge_tests.push(schedule.clone());
         }
     }
@@ -456,6 +471,12 @@ impl Planner {
         if self.reach == Reach::LateEdges && self.earlier.edges.tested() > progress.edges.tested() {
             (progress.untested, progress.edges) = (self.earlier.untested, self.earlier.edges);
         }
+        if !self.exhaustive.has_made_all() {
+            let calls = self.calls.frontier.coverage();
+            progress.untested += calls.edges - calls.tested();
+            progress.edges.add(&calls);
+        }
+        progress.random_runs += self.accesses.runs;
         progress.is_quiet = self.scope == Scope::Whole && self.reach == Reach::All && edges.is_quiet(&self.settings);
         progress.has_tested_all = progress.is_quiet && progress.untested == 0;
         progress.places.extend(edges.tested());

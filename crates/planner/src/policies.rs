@@ -10,7 +10,7 @@ use deadheat_wire::record::Busy;
 /// Ordered events that PCT looks for.
 const DEPTH: u32 = 3;
 /// Probability of a switch in a plain walk, in 1/1024.
-const EVEN: u32 = 512;
+pub const EVEN: u32 = 512;
 
 /// What policies are made of.
 #[derive(Clone, Debug)]

@@ -26,8 +26,6 @@ const PROBE_BATCH: usize = 64;
 const SEARCHED_DIVISOR: usize = 8;
 /// A size is finished after this many probes in a row without a new pair.
 const QUIET_PROBES: u32 = 2;
-/// The most searches of a batch. They do not learn from each other, so the first batches are smaller.
-const SEARCH_BATCH: usize = 8;
 
 /// A piece of work.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,7 +99,7 @@ impl<'a> ScenarioPlanner<'a> {
         loop {
             let (steps, _) = *SIZES.get(self.size.0)?;
             if self.spent < self.size.1 {
-                let batch = self.best(self.due.min(SEARCH_BATCH).min(self.searches + 1));
+                let batch = self.best(self.due.min(crate::BATCH as usize).min(self.searches + 1));
                 if !batch.is_empty() {
                     (self.due, self.searches, self.quiet_probes) =
                         (self.due - batch.len(), self.searches + batch.len(), 0);

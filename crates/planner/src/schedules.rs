@@ -5,8 +5,9 @@
 //! random schedules fill the time until nothing new appears. Every second random schedule pauses at known edges, which
 //! samples further occurrences and combinations of them.
 
+use crate::effort::MAX_RUNS;
 use crate::frontier::{Frontier, Test};
-use crate::item::RunSummary;
+use crate::item::{RunSummary, Scope};
 use crate::own_code::OwnEdges;
 use crate::policies::Policies;
 use deadheat_model::search::{FULL_STACK, Observed, PauseLength, Prefix, Reversals};
@@ -16,24 +17,21 @@ use deadheat_wire::plan::{Base, Plan, Policy, ProcessName, Search};
 /// The number of fixed schedules.
 pub const FIXED: u32 = 4;
 /// Scheduling points of a short time slice: enough for both parts of a compare-exchange loop.
-const SHORT_SLICE: u64 = 2;
+pub const SHORT_SLICE: u32 = 2;
 /// A thread that polls under a lock uses up each of its time slices. If short slices make a run this many times shorter,
 /// all further schedules have them.
 const POLLING_FACTOR: u64 = 8;
 /// Switches that a schedule should not exceed by much. Each costs a refill of the processor's caches.
-const MAX_SWITCHES: u64 = 4000;
+pub(crate) const MAX_SWITCHES: u64 = 4000;
 /// Stack frames that tell locations apart. When there are too many edges to test, the search starts again with the next
 /// smaller number.
 const FRAMES: [u8; 5] = [FULL_STACK, 4, 3, 2, 1];
-/// Edges are too many if they outnumber the runs that may test a single one, within these limits. Four tested ones count as one, since their tests are lost too.
-const MAX_EDGES: [usize; 2] = [128, 256];
 /// Random schedules switch with these multiples of the requested probability in turn, in tenths.
 const SWITCH_TENTHS: [u32; 4] = [10, 50, 25, 5];
 /// A random schedule pauses at one in this many edges.
 const SAMPLED_EDGES: u64 = 4;
-/// The shortest wait of [`Schedule::with_long_waits`], and its scheduling points.
+/// The shortest wait of [`Schedule::with_long_waits`].
 const LONG_WAIT_NS: u64 = 1_000_000_000;
-const LONG_WAITS_STEPS: u64 = 1 << 16;
 
 /// A schedule to run.
 #[derive(Clone, Debug, serde::Serialize)]
@@ -45,7 +43,7 @@ pub struct Schedule {
     has_long_waits: bool,
     has_fork_edges: bool,
     /// Its edges are those between calls of the C library.
-    pub(crate) is_at_calls: bool,
+    is_at_calls: bool,
 }
 
 impl Schedule {
@@ -135,7 +133,7 @@ impl Schedule {
         plan.extension.third.has_fork_edges = self.has_fork_edges;
         plan.extension.third.schedules_calls = self.is_at_calls;
         if self.has_long_waits {
-            (plan.extension.third.min_wait_ns, plan.extension.second.max_steps) = (LONG_WAIT_NS, LONG_WAITS_STEPS);
+            (plan.extension.third.min_wait_ns, plan.extension.second.max_steps) = (LONG_WAIT_NS, 2 * Scope::LONG_STEPS);
         }
         plan
     }
@@ -267,7 +265,7 @@ impl Schedules {
     }
 
     fn schedule(&mut self, number: u32, base: Base, test: Test) -> Schedule {
-        let short_slice = (self.policies.steps / MAX_SWITCHES).max(SHORT_SLICE);
+        let short_slice = (self.policies.steps / MAX_SWITCHES).max(SHORT_SLICE.into());
         Schedule {
             base,
             reversals: Reversals {
@@ -365,9 +363,10 @@ impl Schedules {
         if schedule.test.prefixes.is_empty() && matches!(schedule.base, Base::Random { .. }) && open > 0 {
             self.walks_pay = tested + 1 < self.frontier.tested().count();
         }
+        // Edges are too many if they outnumber the runs that may test a single one. Four tested ones count as one, since their tests are lost too.
         let edges = self.frontier.untested().count() + self.frontier.tested().count() / 4;
         let coarser = FRAMES.into_iter().find(|frames| *frames < self.reversals.frames);
-        if let Some(frames) = coarser.filter(|_| edges > (singles as usize).clamp(MAX_EDGES[0], MAX_EDGES[1])) {
+        if let Some(frames) = coarser.filter(|_| edges > singles.clamp(MAX_RUNS / 2, MAX_RUNS) as usize) {
             if self.has_full_stacks() {
                 self.own = OwnEdges::of(&schedule.test, run);
             }

@@ -60,6 +60,8 @@ pub struct OpenGroup {
     pub tries: u32,
     /// It is proven, so that further tries look for failures.
     pub is_proven: bool,
+    /// It is known to cause a failure, or is the first proven race on its object.
+    pub is_leading: bool,
     /// Its first tries are an attempt at a proof: the first run showed it, or a run left it unordered.
     pub is_urgent: bool,
     /// Hunts with other inputs or tests have tried it.
@@ -75,8 +77,8 @@ pub struct Found {
     pub unproven: usize,
     /// Detection has listed pairs that locks order.
     pub has_hand_offs: bool,
-    /// Random runs have statements of candidates to watch.
-    pub has_watched_statements: bool,
+    /// The statements of candidates that random runs watch.
+    pub watched_statements: usize,
     /// The proven races whose failures no other test has sought.
     pub races: u32,
     /// The cost of the cheapest proof. A racing statement in a hot loop makes runs much longer.

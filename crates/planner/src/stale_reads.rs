@@ -3,41 +3,26 @@
 //! Each run detects under a random schedule or one that tested an edge, and makes some or all loads stale that may be. The first
 //! runs use `tso`, so that a bug which x86-64 can show is found as that.
 
-use crate::effort::Settings;
+use crate::effort::{BATCH, SAMPLE, Settings};
 use crate::item::{Item, Observation};
-use crate::schedules::Schedule;
+use crate::schedules::{MAX_SWITCHES, Schedule};
 use crate::search::{Context, Search};
 use deadheat_model::weak::MemoryModel;
 use deadheat_schedule::Rng;
 use deadheat_wire::plan::Base;
 use deadheat_wire::weak::{Choices, Weak};
 
-/// The runs of a batch.
-const BATCH: u32 = 8;
-/// Under `c11`, this many runs use `tso` first, or a third of all if that is fewer.
-const TSO_RUNS: u32 = 2 * BATCH;
-/// The search ends if no load could be stale in this many runs.
-const BARREN_RUNS: u32 = 16;
-/// These runs as a percentage of the other schedules. They detect, so each costs more than most of those.
-const PERCENT: u32 = 30;
-/// Their number at least, if runs are cheap, and at most.
-const MIN_RUNS: u32 = 40;
-const MAX_RUNS: u32 = 240;
+/// The runs that a variation has before the search goes on without it: `tso` before `c11`, wake-ups in a program without stale reads, and
+/// stale reads where no load could have one.
+const TRIAL: u32 = SAMPLE / 2;
 /// The probabilities of a stale read, in 1/1024, which alternate. 0 stands for about [`FEW`] stale reads in a run.
 const CHANCES: [u32; 5] = [512, 1024, 0, 512, 256];
 const FEW: u64 = 8;
 /// Under `c11`, every second run follows a [`Choices::Pattern`]. These are the shapes of common bugs, lowest bit first: a flag is seen
 /// and its data missed; one of a sequence lock's data is seen; everything is missed; the data is missed after two hops.
 const PATTERNS: [u8; 4] = [0b1010_1010, 0b1101_1101, 0b1111_1111, 0b0010_0100];
-/// The first of those runs give each pattern the two orders in which threads run without preemption.
-const UNPREEMPTED_RUNS: u32 = 8 * PATTERNS.len() as u32;
 /// The probabilities of a switch, in 1/1024.
 const SWITCHES: [u32; 3] = [100, 300, 500];
-/// One of this many runs varies wake-ups too. A program without stale reads gets at most [`WAKE_UP_RUNS`], which all do.
-const RUNS_PER_WAKE_UP_RUN: u32 = 4;
-const WAKE_UP_RUNS: u32 = 2 * BATCH;
-/// A run should not switch threads much more often than this.
-const MAX_SWITCHES: u64 = 2000;
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -54,12 +39,11 @@ pub(crate) struct StaleReads {
     opportunities: u64,
 }
 
-/// The runs that the search may have by now.
+/// The runs that the search may have by now. They detect, so each costs more than most others.
 fn wanted(context: &Context<'_>) -> u32 {
-    let share = (context.other_runs.saturating_mul(PERCENT) / 100).min(MAX_RUNS);
-    let runs = share.max(context.allowance.at_most(MIN_RUNS).min(2 * share));
+    let runs = context.allowance.runs().min(context.other_runs / 2);
     let settings = context.settings;
-    settings.optional(runs * settings.effort.table().stale_factor)
+    settings.optional(runs * settings.effort.table().factor)
 }
 
 impl Search for StaleReads {
@@ -67,13 +51,13 @@ impl Search for StaleReads {
         let batch = |end: u32| self.runs..end.min(self.runs + BATCH);
         // A failure that was found under `c11` is sought under `tso`.
         if context.found.stale_failure_on_x86 == Some(false) && self.runs > 0 {
-            let most = wanted(context).max(context.settings.optional(context.allowance.at_most(MIN_RUNS)));
+            let most = wanted(context).max(context.settings.optional(context.allowance.at_most(SAMPLE)));
             let numbers = batch(self.failed_at.unwrap_or(self.runs) + most);
             self.failed_at.get_or_insert(self.runs);
             return numbers.map(|number| self.item(context, number, true)).collect();
         }
         let numbers = batch(if self.is_due(context) { wanted(context) } else { 0 });
-        let usual = context.settings.optional(context.allowance.at_most(3 * TSO_RUNS)) / 3;
+        let usual = context.settings.optional(context.allowance.at_most(3 * TRIAL)) / 3;
         let tso_runs = *self.tso_runs.get_or_insert(usual);
         let item = |number: u32| match number.checked_sub(tso_runs) {
             None => self.item(context, number, true),
@@ -93,13 +77,12 @@ impl StaleReads {
     /// Whether runs are left. Where the program fails without stale reads, most of these runs would too.
     pub fn is_due(&self, context: &Context<'_>) -> bool {
         let Context { traits, found, .. } = context;
-        let is_barren = self.opportunities == 0 && self.runs >= BARREN_RUNS.max(self.tso_runs.unwrap_or(0) + BATCH);
+        let is_barren = self.opportunities == 0 && self.runs >= TRIAL.max(self.tso_runs.unwrap_or(0) + BATCH);
         let may_wait = traits
             .can_vary_wake_ups
             .is_some_and(|has_atomics| has_atomics || context.first.wakes);
-        let is_wanted = (traits.can_read_stale || may_wait && self.runs < WAKE_UP_RUNS)
-            && !found.has_failure
-            && !found.has_harmful_race;
+        let is_wanted =
+            (traits.can_read_stale || may_wait && self.runs < TRIAL) && !found.has_failure && !found.has_harmful_race;
         is_wanted && !is_barren && found.stale_failure_on_x86.is_none() && self.runs < wanted(context)
     }
 
@@ -109,9 +92,11 @@ impl StaleReads {
         let max_switch = (1024 * MAX_SWITCHES / steps).clamp(1, 1024) as u32;
         let switch = SWITCHES[number as usize % SWITCHES.len()].min(max_switch);
         let is_c11 = !is_tso && settings.memory_model == MemoryModel::C11;
+        // Each pattern first gets the two orders in which threads run without preemption.
+        let is_first_round = number / BATCH < PATTERNS.len() as u32;
         let base = match number % BATCH {
-            0 if is_c11 && number < UNPREEMPTED_RUNS => Base::Fifo,
-            4 if is_c11 && number < UNPREEMPTED_RUNS => Base::Newest,
+            0 if is_c11 && is_first_round => Base::Fifo,
+            4 if is_c11 && is_first_round => Base::Newest,
             0 if number.is_multiple_of(2 * BATCH) => Base::Fifo,
             0 => Base::Newest,
             2 | 4 | 6 if steps <= MAX_SWITCHES => Base::Pos { seed },
@@ -134,7 +119,7 @@ impl StaleReads {
             false if test.is_some() && !is_c11 => Choices::Random { seed, chance: 1024 },
             false => Choices::Random { seed, chance },
         };
-        let is_due = !context.traits.can_read_stale || number % RUNS_PER_WAKE_UP_RUN == RUNS_PER_WAKE_UP_RUN - 1;
+        let is_due = !context.traits.can_read_stale || number % 4 == 3;
         Item::StaleReads {
             varies_wake_ups: is_due && context.traits.can_vary_wake_ups.is_some(),
             scope: context.scope,

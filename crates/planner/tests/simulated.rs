@@ -97,6 +97,7 @@ impl Program {
                     location,
                     EdgeClass {
                         origin: Origin::User,
+                        is_release: false,
                         has_changed: self.changed == Some(location),
                     },
                 )
@@ -145,6 +146,7 @@ impl Hunt {
             Item::Try { until, tries, .. } => {
                 self.is_proven = program.proven_at <= Some(*until);
                 (self.found.open[0].tries, self.found.open[0].is_proven) = (*until, self.is_proven);
+                self.found.open[0].is_leading = self.is_proven;
                 self.found.open.retain(|group| group.tries < tries.max);
                 program.run(Scope::Whole, &[])
             }
@@ -318,4 +320,31 @@ fn an_edge_in_a_changed_function_is_the_first_to_have_a_run_of_its_own() {
         items.into_iter().find_map(single)
     };
     assert_eq!([None, Some(9)].map(first_single), [Some(vec![1]), Some(vec![9])]);
+}
+
+#[test]
+fn an_edge_between_calls_that_no_run_reaches_stays_untested() {
+    let (program, found, mut purse) = (short(1), Found::default(), Purse::new(None));
+    let traits = Traits {
+        can_enumerate: true,
+        ..Traits::default()
+    };
+    let mut first = program.run(Scope::Whole, &[]).run;
+    // The exhaustive search leaves out a program with so many threads.
+    first.counts.threads = 20;
+    let mut planner = Planner::new(&Settings::default(), Reach::All, traits, (Scope::Whole, &first), None);
+    while let Some(batch) = planner.next(&found, &mut purse) {
+        let result = |item: &Item| {
+            if let Item::Detect { schedule, .. } = item {
+                return program.run(Scope::Whole, &paused_by(schedule));
+            }
+            let mut result = program.run(Scope::Whole, &[]);
+            result.run.processes[0].1.reached = false;
+            result
+        };
+        planner.apply(&batch, &Vec::from_iter(batch.items.iter().map(result)), &mut purse);
+    }
+    let progress = planner.progress(&found);
+    assert_eq!((progress.edges.edges, progress.untested), (2, 1));
+    assert!(!progress.has_tested_all);
 }

@@ -1,7 +1,7 @@
 //! Where `replay --gdb` stops, and what it says there.
 
 use crate::finding::{Event, Finding, Frame};
-use crate::frame::{CHECKOUTS_IN_USR, DEPENDENCY_DIRECTORIES, user_frame};
+use crate::frame::user_frame;
 use crate::location::synchronising_frame;
 pub use crate::trace::Position;
 use crate::{reading, story, words};
@@ -107,8 +107,8 @@ impl Guide {
         Guide {
             title: finding.map(|f| format!("{}: {}", f.id, words::summary(&f))),
             stops: [decisive, end].into_iter().chain(events).collect(),
-            dependency_directories: &DEPENDENCY_DIRECTORIES,
-            checkouts_in_usr: &CHECKOUTS_IN_USR,
+            dependency_directories: deadheat_model::Known::Dependency.names(),
+            checkouts_in_usr: deadheat_model::Known::Checkout.names(),
         }
     }
 }

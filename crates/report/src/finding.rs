@@ -102,8 +102,8 @@ pub struct Finding {
     pub probability: Option<Interval>,
     /// Replay token; null while suspected.
     pub replay: Option<String>,
-    /// Its runs vary with the speed of a client that is outside of control: it was shown in two, of different schedules,
-    /// and a replay may come to yet another.
+    /// Its runs vary with the speed of a client or a child process. Two runs with different schedules have shown it, and a replay
+    /// may have yet another.
     #[serde(default, skip_serializing_if = "is_false")]
     pub varies: bool,
     /// What speaks for a suspicion of the static stage, and against it.
@@ -307,6 +307,50 @@ pub struct FreedBlock {
 }
 
 impl Finding {
+    /// A suspicion of this kind, of which nothing else is known yet.
+    pub fn suspected(kind: FindingKind, fingerprint: String) -> Finding {
+        Finding {
+            id: String::new(),
+            kind,
+            verdict: Verdict::Suspected,
+            evidence: None,
+            process: None,
+            accesses: vec![],
+            object: None,
+            orders: vec![],
+            threads: vec![],
+            threads_left_out: 0,
+            needs_stall_ms: None,
+            unproven: None,
+            tasks: Vec::new(),
+            weak_memory: None,
+            output: Vec::new(),
+            misuse: None,
+            ended_at: None,
+            freed: None,
+            story: None,
+            harm: None,
+            input: None,
+            inputs: Vec::new(),
+            tests: Vec::new(),
+            tries: 0,
+            hits: 0,
+            directed_tries: 0,
+            directed_hits: 0,
+            probability: None,
+            replay: None,
+            varies: false,
+            reasons: vec![],
+            confident: false,
+            supplementary: false,
+            scenario: None,
+            hand_off: None,
+            cause: String::new(),
+            origin: None,
+            fingerprint,
+        }
+    }
+
     /// Computes the probability from hits and tries; those of a stored finding may have grown since.
     pub(crate) fn counted(mut self) -> Finding {
         let (hits, tries) = self.share();

@@ -1,5 +1,6 @@
 //! Frames of stacks, and which of them are in the user's code.
 
+use deadheat_model::Known;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
@@ -29,27 +30,6 @@ pub struct Frame {
     pub directory: String,
 }
 
-/// Path components under which package managers and build systems keep other people's sources.
-pub(crate) const DEPENDENCY_DIRECTORIES: [&str; 14] = [
-    "/registry/src/",
-    "/git/checkouts/",
-    "/include/c++/",
-    "/lib/clang/",
-    "/_deps/",
-    "/subprojects/",
-    "/vcpkg_installed/",
-    "/.conan/",
-    "/.conan2/",
-    "/third_party/",
-    "/third-party/",
-    "/vendor/",
-    "/site-packages/",
-    "/dist-packages/",
-];
-/// The crate and the header that execute the scenarios of generated tests.
-const SCENARIO_SOURCES: [&str; 3] = ["deadheat-api/src/", "/deadheat_api.hpp", "/deadheat_api/"];
-/// Containers often have the user's checkout here.
-pub(crate) const CHECKOUTS_IN_USR: [&str; 2] = ["/usr/src/", "/usr/local/src/"];
 /// A function whose name ends in one of these words is taken to lock or wait on behalf of its caller.
 const WRAPPER_WORDS: [&str; 10] = [
     "lock", "rdlock", "wrlock", "trylock", "spinlock", "locker", "guard", "acquire", "enter", "wait",
@@ -65,16 +45,12 @@ impl Frame {
     pub fn of_user(&self) -> bool {
         let path = Path::new("/").join(self.path());
         let path = path.to_string_lossy();
-        self.is_application()
-            && (self.under_test || !DEPENDENCY_DIRECTORIES.iter().any(|directory| path.contains(directory)))
+        self.is_application() && (self.under_test || !Known::Dependency.is_in(&path))
     }
 
     /// Whether it is in the crate or header that executes the scenarios of generated tests.
     pub(crate) fn drives_scenario(&self) -> bool {
-        let path = self.path();
-        SCENARIO_SOURCES
-            .iter()
-            .any(|part| path.to_string_lossy().contains(part))
+        Known::ScenarioDriver.is_in(&self.path().to_string_lossy())
     }
 
     /// Whether it has a line outside the system's headers and Rust's standard library.
@@ -84,7 +60,7 @@ impl Frame {
             || self.of_system()
             || path.starts_with("/usr")
             || path.to_string_lossy().contains("/rustlib/");
-        self.line > 0 && (!is_system || CHECKOUTS_IN_USR.iter().any(|checkout| path.starts_with(checkout)))
+        self.line > 0 && (!is_system || Known::Checkout.starts(&path.to_string_lossy()))
     }
 
     /// Whether it is in Python's headers or standard library, or in code that has no file.
@@ -151,13 +127,7 @@ impl Frame {
 
     /// Whether it is in a header of the system or in Rust's library: not the user's code.
     pub fn of_system(&self) -> bool {
-        ["/usr/", "/rustc/", "/rust/deps/"]
-            .iter()
-            .any(|d| self.file.starts_with(d))
-            || self.file.contains("/rustlib/src/rust/library/")
-            || self.is_pythons()
-            // Some releases of rustc name them from the top of their own tree.
-            || ["library/core/src/", "library/alloc/src/", "library/std/src/", "library/test/src/"].iter().any(|d| self.file.starts_with(d))
+        Known::System.starts(&self.file) || self.file.contains("/rustlib/src/rust/library/") || self.is_pythons()
     }
 }
 

@@ -41,7 +41,7 @@ pub fn evidence(finding: &Finding, verbose: bool) -> String {
         (false, true) => "reproduced twice".into(),
     };
     if finding.varies {
-        line += ", with schedules that differ because the client's speed does";
+        line += ", with schedules that differ because the speed of another process does";
     }
     if evidence != Evidence::Happened {
         line += &format!(": {}", words::evidence(evidence));

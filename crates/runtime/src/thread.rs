@@ -99,6 +99,8 @@ pub struct Thread {
     pub rounds: Cell<u32>,
     /// Above zero: keeps the token at mere scheduling points (inside the loader, inside handlers of ours).
     pub keep: Cell<u32>,
+    /// It is inside the real allocator.
+    pub allocates: Cell<bool>,
     /// Above zero: its reads, its writes are not to be looked at.
     pub ignores: Cell<[u32; 2]>,
     /// How long it idled, in yields, and since which progress of the program.
@@ -222,6 +224,7 @@ impl Thread {
             joining: Cell::new(false),
             rounds: Cell::new(0),
             keep: Cell::new(0),
+            allocates: Cell::new(false),
             ignores: Cell::new([0; 2]),
             idled: Cell::new(0),
             idle_since: Cell::new(0),

@@ -8,7 +8,7 @@
 use crate::lingering::Lingering;
 use crate::racing::Meetings;
 use crate::{
-    Abreast, Answer, Cause, CycleDirected, CycleParameters, Delayed, Deviation, Deviations, Enabled, Fifo, Newest,
+    Abreast, Answer, Cause, CycleDirected, CycleParameters, Deviation, Deviations, Enabled, Fifo, Newest,
     Overtaken, Parameters, Pct, Policy, Pos, Question, RaceDirected, RacingPair, Random, Replay, Search, Stale, Surw,
     Turn,
 };
@@ -31,15 +31,6 @@ pub enum Kind {
     },
     /// [`Newest`].
     Newest {
-        /// Of the schedule in between, see [`Fifo`].
-        quantum: u32,
-    },
-    /// [`Delayed`].
-    Delayed {
-        /// Where.
-        place: u64,
-        /// Who goes before the others until somebody was there.
-        first: ThreadId,
         /// Of the schedule in between, see [`Fifo`].
         quantum: u32,
     },
@@ -112,7 +103,6 @@ enum One {
     Fifo(Fifo),
     Newest(Newest),
     Abreast(Abreast),
-    Delayed(Delayed),
     Random(Random),
     RaceDirected(RaceDirected),
     CycleDirected(CycleDirected),
@@ -146,14 +136,13 @@ impl AnyPolicy {
             | Kind::Overtaken { seed, .. }
             | Kind::Stale { seed }
             | Kind::RaceDirected(Parameters { seed, .. }) => Lingering::drawn(seed),
-            Kind::Newest { .. } | Kind::Abreast { .. } | Kind::Delayed { .. } => Some(Lingering::always()),
+            Kind::Newest { .. } | Kind::Abreast { .. } => Some(Lingering::always()),
             _ => None,
         };
         let one = match kind {
             Kind::Fifo { quantum } => One::Fifo(Fifo::new(quantum)),
             Kind::Newest { quantum } => One::Newest(Newest::new(quantum)),
             Kind::Abreast { quantum } => One::Abreast(Abreast::new(quantum)),
-            Kind::Delayed { place, first, quantum } => One::Delayed(Delayed::new(place, first, quantum)),
             Kind::Random { seed, switch } => One::Random(Random::alone(seed, switch)),
             Kind::RaceDirected(parameters) => One::RaceDirected(RaceDirected::new(pair.clone(), parameters)),
             Kind::CycleDirected(parameters) => One::CycleDirected(CycleDirected::new(parameters)),
@@ -255,7 +244,6 @@ impl AnyPolicy {
             One::Fifo(policy) => policy.choose(q),
             One::Newest(policy) => policy.choose(q),
             One::Abreast(policy) => policy.choose(q),
-            One::Delayed(policy) => policy.choose(q),
             One::Random(policy) => policy.choose(q),
             One::CycleDirected(policy) => policy.choose(q),
             One::Pct(policy) => policy.choose(q),
@@ -352,7 +340,6 @@ impl One {
             One::Fifo(policy) => policy.stays(step, next),
             One::Newest(policy) => policy.stays(step, next),
             One::Abreast(policy) => policy.stays(step, next),
-            One::Delayed(policy) => policy.stays(step, next),
             One::Random(policy) => policy.stays(step, next),
             One::RaceDirected(policy) => policy.stays(step, next),
             One::CycleDirected(policy) => policy.stays(step, next),

@@ -5,7 +5,7 @@
 //! no threads, no clock, no I/O, no unsafe; the same questions and the same seed give the same answers, so a
 //! run is named by its policy and seed.
 //!
-//! One policy a file: [`Fifo`], [`Newest`], [`Abreast`], [`Random`], [`Pct`], [`Pos`], [`Surw`], [`Overtaken`], [`Stale`], [`Delayed`], [`RaceDirected`] (RaceFuzzer's algorithm 1),
+//! One policy a file: [`Fifo`], [`Newest`], [`Abreast`], [`Random`], [`Pct`], [`Pos`], [`Surw`], [`Overtaken`], [`Stale`], [`RaceDirected`] (RaceFuzzer's algorithm 1),
 //! [`CycleDirected`] (DeadlockFuzzer's), [`Replay`], [`Deviations`]; [`Search`] is a layer over them;
 //! [`AnyPolicy`] is the one that a plan asks for. [`RacingPair`] has the paper's algorithm 2.
 #![no_std]
@@ -16,7 +16,6 @@ extern crate alloc;
 mod abreast;
 mod any;
 mod cycle_directed;
-mod delayed;
 mod deviations;
 mod fifo;
 mod held_back;
@@ -39,7 +38,6 @@ mod surw;
 pub use abreast::Abreast;
 pub use any::{AnyPolicy, Kind};
 pub use cycle_directed::{CycleDirected, CycleParameters};
-pub use delayed::Delayed;
 pub use deviations::{Deviation, Deviations};
 pub use fifo::Fifo;
 pub use held_back::PATIENCE;

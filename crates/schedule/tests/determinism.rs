@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use crate::tiny::oracle::conflicting;
 use crate::tiny::{Outcome, Program, by_the_paper, pair, run};
 
-fn kinds(seed: u64) -> [Kind; 8] {
+fn kinds(seed: u64) -> [Kind; 7] {
     let directed = |switch, postponements| {
         Kind::RaceDirected(deadheat_schedule::Parameters {
             switch,
@@ -19,11 +19,6 @@ fn kinds(seed: u64) -> [Kind; 8] {
         Kind::Fifo { quantum: 3 },
         Kind::Newest { quantum: 3 },
         Kind::Abreast { quantum: 3 },
-        Kind::Delayed {
-            place: 0,
-            first: deadheat_model::ThreadId(1),
-            quantum: 3,
-        },
         Kind::Random { seed, switch: 200 },
         directed(1024, 100),
         directed(200, 2),

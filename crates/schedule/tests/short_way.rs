@@ -91,14 +91,6 @@ fn fifo() {
     for quantum in [0, 1, 2, 7, 50] {
         same(&Kind::Fifo { quantum }, u64::from(quantum != 1));
         same(&Kind::Newest { quantum }, u64::from(quantum != 1));
-        same(
-            &Kind::Delayed {
-                place: 3,
-                first: deadheat_model::ThreadId(1),
-                quantum,
-            },
-            1,
-        );
     }
 }
 

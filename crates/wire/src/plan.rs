@@ -353,6 +353,7 @@ pub enum Policy {
     /// `Fifo`, but that each thread lets the others go first before the first lock that it takes.
     Abreast,
     /// `Fifo`, but that who comes to this place is held back until others were at the same object from elsewhere.
+    /// Only programs with a layout up to 25 have this policy. Later ones take it for `Fifo`.
     Delayed {
         /// The place, as in [`Record::Places`](crate::record::Record).
         place: u64,

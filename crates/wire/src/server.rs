@@ -106,7 +106,8 @@ pub fn start_up_plan(plan: &Plan) -> Option<Plan> {
         extension.second.stall_limit,
         extension.second.max_steps,
         extension.third.max_cost,
-    ) = (None, 0, 0);
+        extension.third.hurries_after,
+    ) = (None, 0, 0, 0);
     (extension.second.varies_wake_ups, extension.second.script) = (false, None);
     if let Some(weak) = &mut extension.weak {
         (weak.choices, weak.strengthened) = (crate::weak::Choices::Listed(Vec::new()), Vec::new());

@@ -260,23 +260,18 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
     let (threads, threads_left_out) = bounded(threads, &ring);
     let story = crate::findings::story::of(names, &bad.shown);
     Finding {
-        id: String::new(),
-        kind,
         story,
         verdict: Verdict::Harmful,
         evidence: Some(Evidence::Happened),
+        varies: bad.shown.varies,
         process: records.told(process.unwrap_or(0)),
         accesses: Vec::new(),
-        object: None,
         orders: Vec::new(),
         threads,
         threads_left_out,
-        needs_stall_ms: None,
-        unproven: None,
         tasks,
         output: super::output::of_failure(&bad.shown.run),
         weak_memory: names.weak_memory(records),
-        misuse: None,
         ended_at,
         freed,
         harm: Some(Harm {
@@ -287,24 +282,8 @@ pub fn finding(names: &mut Names<'_>, bad: &BadRun) -> Finding {
             },
             ..bad.harm
         }),
-        input: None,
-        inputs: Vec::new(),
-        tests: Vec::new(),
-        tries: 0,
-        hits: 0,
-        directed_tries: 0,
-        directed_hits: 0,
-        probability: None,
-        replay: None,
-        varies: false,
         reasons: Vec::from_iter(needs_reuse(bad).then(|| NEEDS_REUSE.into())),
-        confident: false,
-        supplementary: false,
-        scenario: None,
-        hand_off: None,
-        cause: String::new(),
-        origin: None,
-        fingerprint,
+        ..Finding::suspected(kind, fingerprint)
     }
 }
 

@@ -187,7 +187,7 @@ impl<'n> Described<'n> {
         let unknown = |f: &Frame| {
             deadheat_report::symbol::unnamed(f)
                 || f.function.starts_with("deadheat_rt::")
-                || RUNTIME_FRAMES.contains(&f.function.as_str())
+                || deadheat_model::Known::StartUp.is(&f.function)
         };
         while frames.last().is_some_and(unknown) {
             frames.pop();
@@ -397,9 +397,6 @@ impl<'n> Described<'n> {
         }
     }
 }
-
-/// Frames below a program's own code that say nothing to its author.
-const RUNTIME_FRAMES: [&str; 5] = ["_start", "start_thread", "__libc_start_main", "clone", "clone3"];
 
 pub(crate) fn kind_of_object(kind: ObjectKind) -> &'static str {
     match kind {

@@ -30,8 +30,6 @@ impl Names<'_> {
             hash.text(&place);
         }
         Finding {
-            id: String::new(),
-            kind: FindingKind::SyncMisuse,
             verdict: if seen.repeated {
                 Verdict::Real
             } else {
@@ -40,41 +38,14 @@ impl Names<'_> {
             evidence: seen.repeated.then_some(Evidence::Happened),
             process: seen.shown.run.records.told(seen.misuse.process),
             accesses: Vec::new(),
-            object: None,
             orders: Vec::new(),
             threads: Vec::new(),
-            threads_left_out: 0,
-            needs_stall_ms: None,
-            unproven: None,
-            tasks: Vec::new(),
-            weak_memory: None,
-            output: Vec::new(),
             misuse: Some(misuse),
-            ended_at: None,
-            freed: None,
-            story: None,
-            harm: None,
-            input: None,
-            inputs: Vec::new(),
-            tests: Vec::new(),
-            tries: 0,
-            hits: 0,
-            directed_tries: 0,
-            directed_hits: 0,
-            probability: None,
-            replay: None,
-            varies: false,
             reasons: match seen.repeated {
                 true => Vec::new(),
                 false => vec!["it was seen in a run whose schedule did not repeat".into()],
             },
-            confident: false,
-            supplementary: false,
-            scenario: None,
-            hand_off: None,
-            cause: String::new(),
-            origin: None,
-            fingerprint: hash.hex(),
+            ..Finding::suspected(FindingKind::SyncMisuse, hash.hex())
         }
     }
 }

@@ -22,7 +22,7 @@ pub(super) fn frame(label: &Label) -> Option<Frame> {
 
 pub(super) fn is_interpreter(frame: &Frame) -> bool {
     let file = frame.module.rsplit('/').next().unwrap_or_default();
-    file == LAUNCHER || file.starts_with("libpython3")
+    file == LAUNCHER || deadheat_model::Known::Interpreter.starts(file)
 }
 
 /// Leaves of the interpreter's frames only the functions that an extension has called, without their sources.

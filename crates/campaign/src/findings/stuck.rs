@@ -8,17 +8,6 @@ use deadheat_report::finding::Frame;
 use deadheat_report::task::Task;
 use deadheat_wire::record::{Contended, Held, Waiting};
 
-/// Parts of the names of functions in which a library's lock puts its waiters to sleep.
-const LOCK_SLOW_PATHS: [&str; 8] = [
-    "RawMutex",
-    "RawRwLock",
-    "lock_contended",
-    "read_contended",
-    "write_contended",
-    "lock_exclusive_slow",
-    "lock_shared_slow",
-    "LockSlow",
-];
 /// The most tasks that a finding lists.
 const MAX_TASKS: usize = 32;
 
@@ -62,7 +51,7 @@ impl Stuck {
 }
 
 fn is_in_slow_path(described: &mut Described<'_>, thread: &Waiting) -> bool {
-    let is_slow_path = |frame: &Frame| LOCK_SLOW_PATHS.iter().any(|name| frame.function.contains(name));
+    let is_slow_path = |frame: &Frame| deadheat_model::Known::LockSlowPath.is_in(&frame.function);
     described.stack(&thread.stack, false).iter().any(is_slow_path)
 }
 

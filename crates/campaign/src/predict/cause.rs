@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, HashMap};
 /// So many candidates that locks ordered are each tried alone.
 const MANY: usize = 100;
 /// Most candidates that a try is directed at.
-const MOST_TOGETHER: usize = 64;
+pub const MOST_TOGETHER: usize = 64;
 /// Return addresses of an allocation that tell one object from another.
 const ALLOCATION_FRAMES: usize = 6;
 

@@ -10,6 +10,8 @@ use deadheat_confirm::ends::stalled::{Example, is_stalled_failure};
 use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::{BadEnd, Executor, Run, RunError};
 use deadheat_model::SiteId;
+use deadheat_planner::SHORT_SLICE;
+use deadheat_planner::policies::EVEN;
 use deadheat_report::notice::Limit;
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
 use std::sync::{Arc, Mutex};
@@ -17,13 +19,6 @@ use std::time::Duration;
 
 /// Different failures that are kept. A program whose exit status varies freely would never let the search end.
 const MAX_FAILURES: usize = 32;
-
-/// Schedules with a double free that are kept.
-const MAX_DOUBLE_FREES: usize = 8;
-
-/// Scheduling points of a short time slice, and a high probability of a thread switch, in 1/1024.
-const SHORT_SLICE: u32 = 2;
-const FREQUENT_SWITCH: u32 = 512;
 
 /// A run of phase 1 that ended in some way, for the judge of bad ends.
 #[derive(Clone, Debug)]
@@ -114,7 +109,7 @@ impl PhaseOne {
             ..detection::plan(Policy::Fifo)
         };
         let plan = self.plan(&bounds);
-        let random = |seed| Policy::Random { seed, switch: FREQUENT_SWITCH };
+        let random = |seed| Policy::Random { seed, switch: EVEN };
         let others = seed.map(|seed| [(Policy::Fifo, SHORT_SLICE), (random(seed), plan.quantum)]);
         for (policy, quantum) in [(Policy::Fifo, plan.quantum)]
             .into_iter()
@@ -203,7 +198,7 @@ impl PhaseOne {
     fn keep(&mut self, detection: Detection, first: bool) -> bool {
         let portable = detection.plan_in(detection.plan.mode.clone());
         let Detection { plan, first: run, .. } = detection;
-        if run.records.freed_twice && self.double_frees.len() < MAX_DOUBLE_FREES {
+        if run.records.freed_twice && self.double_frees.len() < MAX_FAILURES {
             self.double_frees.push(portable.clone());
         }
         let outcome = Outcome::of(&run);

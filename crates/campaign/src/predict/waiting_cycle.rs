@@ -5,7 +5,7 @@ use crate::findings::describe::Names;
 use crate::program::context::Context;
 use deadheat_confirm::Records;
 use deadheat_confirm::deadlock::CycleCase;
-use deadheat_model::{FindingKind, ObjectKind, ThreadId, Verdict, WaitReason};
+use deadheat_model::{FindingKind, ObjectKind, ThreadId, WaitReason};
 use deadheat_report::finding::Finding;
 use deadheat_wire::plan::{CyclePlace, Spot};
 use deadheat_wire::record::{CycleLink, Waiting};
@@ -189,44 +189,13 @@ impl WaitingCycle {
         };
         let threads: Vec<Waiting> = self.links.iter().enumerate().map(waiting).collect();
         Finding {
-            id: String::new(),
-            kind: FindingKind::Deadlock,
-            verdict: Verdict::Suspected,
-            evidence: None,
             process: self.context.process.clone(),
             accesses: Vec::new(),
-            object: None,
             orders: Vec::new(),
             threads: names.of(&self.context).waiting(&threads),
-            threads_left_out: 0,
-            needs_stall_ms: None,
-            unproven: None,
-            tasks: Vec::new(),
-            weak_memory: None,
-            output: Vec::new(),
-            misuse: None,
-            ended_at: None,
-            freed: None,
-            story: None,
-            harm: None,
-            input: None,
-            inputs: Vec::new(),
-            tests: Vec::new(),
             tries: case.tries,
             hits: case.hits,
-            directed_tries: 0,
-            directed_hits: 0,
-            probability: None,
-            replay: None,
-            varies: false,
-            reasons: vec![],
-            confident: false,
-            supplementary: false,
-            scenario: None,
-            hand_off: None,
-            cause: String::new(),
-            origin: None,
-            fingerprint: self.fingerprint.clone(),
+            ..Finding::suspected(FindingKind::Deadlock, self.fingerprint.clone())
         }
     }
 }

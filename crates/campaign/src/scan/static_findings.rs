@@ -8,7 +8,7 @@ use crate::program::hash::Fnv;
 use crate::scan::ScannedProgram;
 use crate::scan::{assessment, baseline};
 use deadheat_ir::{FunctionId, LocationId, Module};
-use deadheat_model::{AccessKind, FindingKind, Verdict};
+use deadheat_model::{AccessKind, FindingKind};
 use deadheat_points_to::{Limits, PointsTo};
 use deadheat_relay::contexts::guarded_access::Occurrence;
 use deadheat_relay::domain::access_path::{Root, Site};
@@ -187,7 +187,7 @@ impl Words<'_> {
             confident: matches!(warning.confidence, Confidence::Confident(_)),
             supplementary: warning.listed_as.is_none(),
             scenario: None,
-            ..blank(FindingKind::DataRace, fingerprint)
+            ..Finding::suspected(FindingKind::DataRace, fingerprint)
         }
     }
 
@@ -373,7 +373,7 @@ impl Words<'_> {
             threads,
             confident: cycle.is_confident,
             reasons: vec!["each of the threads can hold the lock that the one before it waits for".into()],
-            ..blank(FindingKind::Deadlock, hash.hex())
+            ..Finding::suspected(FindingKind::Deadlock, hash.hex())
         }
     }
 
@@ -388,7 +388,7 @@ impl Words<'_> {
         let start = demangle(self.module.function_name(left.start));
         Finding {
             reasons: vec![format!("{told} (thread of {start})")],
-            ..blank(FindingKind::SyncMisuse, hash.hex())
+            ..Finding::suspected(FindingKind::SyncMisuse, hash.hex())
         }
     }
 }
@@ -408,49 +408,6 @@ pub(super) fn readable(name: &str) -> String {
         .unwrap_or(name.len());
     let (symbol, rest) = name.split_at(end);
     demangle(symbol) + rest
-}
-
-fn blank(kind: FindingKind, fingerprint: String) -> Finding {
-    Finding {
-        id: String::new(),
-        kind,
-        verdict: Verdict::Suspected,
-        evidence: None,
-        process: None,
-        accesses: vec![],
-        object: None,
-        orders: vec![],
-        threads: vec![],
-        threads_left_out: 0,
-        needs_stall_ms: None,
-        unproven: None,
-        tasks: Vec::new(),
-        weak_memory: None,
-        output: Vec::new(),
-        misuse: None,
-        ended_at: None,
-        freed: None,
-        story: None,
-        harm: None,
-        input: None,
-        inputs: Vec::new(),
-        tests: Vec::new(),
-        tries: 0,
-        hits: 0,
-        directed_tries: 0,
-        directed_hits: 0,
-        probability: None,
-        replay: None,
-        varies: false,
-        reasons: vec![],
-        confident: false,
-        supplementary: false,
-        scenario: None,
-        hand_off: None,
-        cause: String::new(),
-        origin: None,
-        fingerprint,
-    }
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ pub struct Entry {
     pub settings: String,
     /// What the runs depended on.
     pub footprint: Footprint,
-    /// The schedule hash of the first run.
+    /// The [shape](super::summary::shape) of the first run.
     pub first_run: Option<u64>,
     /// The hashes of the functions at its edges.
     pub functions: Vec<u64>,

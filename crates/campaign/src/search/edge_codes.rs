@@ -1,48 +1,17 @@
 //! Finds out whose code an edge is in, and which functions are on its stack.
 
+use super::roles;
 use crate::findings::describe::Names;
 use crate::program::context::Context;
 use crate::program::footprint::Footprints;
 use crate::program::hash::Fnv;
 use crate::program::site_index::SiteIndex;
 use deadheat_confirm::Records;
+use deadheat_model::Known;
 use deadheat_planner::{EdgeCode, Origin};
 use deadheat_report::finding::Frame;
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
-
-/// The directories of async runtimes in cargo's registry, without their versions.
-const RUNTIMES: [&str; 7] = [
-    "tokio",
-    "mio",
-    "async-std",
-    "async-executor",
-    "async-io",
-    "async-task",
-    "polling",
-];
-/// The part of a runtime that is a library of locks and channels.
-const RUNTIME_LIBRARY: &str = "/src/sync/";
-/// The files of a runtime through which it is started and stopped.
-const RUNTIME_LIFE_CYCLE: [&str; 2] = ["/src/runtime/builder.rs", "/src/runtime/blocking/pool.rs"];
-/// Rust's test harness, and the files of its standard library that start and end threads.
-const RUST_SCAFFOLDING: [&str; 6] = [
-    "library/test/src/",
-    "/unix/stack_overflow",
-    "/src/thread/lifecycle.rs",
-    "/src/thread/spawnhook.rs",
-    "/src/thread/current.rs",
-    "/thread_local/key/racy.rs",
-];
-/// Parts of the paths of test frameworks' own files.
-const FRAMEWORK_FILES: [&str; 6] = [
-    "/gtest/",
-    "/gmock/",
-    "/googletest/src/",
-    "catch_amalgamated",
-    "/catch.hpp",
-    "/doctest.h",
-];
 
 /// The codes that are known, by the files that a process has loaded and by location. The tests of a suite share it.
 #[derive(Debug, Default)]
@@ -88,9 +57,13 @@ impl<'a> EdgeCodes<'a> {
                 std::cell::LazyCell::new(|| Context::of(records, of.process)),
             );
             for (location, stack) in &of.record {
-                let new = || EdgeCode {
-                    functions: self.functions(records, of.process, stack),
-                    origin: origin(&names.of(&context).stack(stack, false)),
+                let new = || {
+                    let frames = names.of(&context).stack(stack, false);
+                    EdgeCode {
+                        functions: self.functions(records, of.process, stack),
+                        origin: origin(&frames),
+                        is_release: roles::is_release(&frames),
+                    }
                 };
                 codes.push((*location, *known.entry((files, *location)).or_insert_with(new)));
             }
@@ -102,6 +75,7 @@ impl<'a> EdgeCodes<'a> {
 /// The origin of a stack, innermost frame first.
 fn origin(frames: &[Frame]) -> Origin {
     match () {
+        () if roles::is_neutral(frames) => Origin::Neutral,
         () if is_scaffolding(frames) => Origin::Runtime,
         () if frames.iter().any(|frame| frame.of_user() && !is_framework(frame)) => Origin::User,
         () if frames.iter().any(is_runtime) => Origin::Runtime,
@@ -111,17 +85,17 @@ fn origin(frames: &[Frame]) -> Origin {
 
 /// Whether the operation only serves to run the code under test: a harness, a thread or an async runtime starts or ends.
 fn is_scaffolding(frames: &[Frame]) -> bool {
-    let is_in = |frame: &Frame, parts: &[&str]| parts.iter().any(|part| frame.path().to_string_lossy().contains(part));
+    let is_in = |frame: &Frame, known: Known| known.is_in(&frame.path().to_string_lossy());
     let mut below_other_code = frames.iter().take_while(|frame| is_system(frame));
     let below_user = frames.iter().take_while(|frame| !frame.of_user());
     let entry = below_user.filter(|frame| !is_system(frame)).last();
-    below_other_code.any(|frame| is_in(frame, &RUST_SCAFFOLDING))
+    below_other_code.any(|frame| is_in(frame, Known::RustScaffolding))
         || frames.iter().any(Frame::of_user)
-            && entry.is_some_and(|frame| is_runtime(frame) && is_in(frame, &RUNTIME_LIFE_CYCLE))
+            && entry.is_some_and(|frame| is_runtime(frame) && is_in(frame, Known::AsyncLifeCycle))
 }
 
 fn is_framework(frame: &Frame) -> bool {
-    FRAMEWORK_FILES.iter().any(|part| frame.file.contains(part))
+    Known::TestFramework.is_in(&frame.file)
 }
 
 fn is_system(frame: &Frame) -> bool {
@@ -132,12 +106,14 @@ fn is_runtime(frame: &Frame) -> bool {
     let path = frame.path();
     let is_crate = |directory: &str| {
         let version = |name| directory.strip_prefix(name)?.strip_prefix('-');
-        RUNTIMES
-            .into_iter()
+        Known::AsyncRuntime
+            .names()
+            .iter()
+            .copied()
             .filter_map(version)
             .any(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
     };
-    path.iter().filter_map(|part| part.to_str()).any(is_crate) && !path.to_string_lossy().contains(RUNTIME_LIBRARY)
+    path.iter().filter_map(|part| part.to_str()).any(is_crate) && !Known::AsyncPrimitives.is_in(&path.to_string_lossy())
 }
 
 #[cfg(test)]

@@ -2,40 +2,10 @@
 //!
 //! An operation that is not recognised is an event as it stands. That is always correct, and only costs executions.
 
+use deadheat_model::Known;
 use deadheat_model::SiteKind::{self, AtomicCompareExchange, AtomicLoad, AtomicUpdate, Fence, WeakExchange};
 use deadheat_model::execution::{Primitive, Role};
 use deadheat_report::finding::Frame;
-
-/// Rust's test harness, and the files of its standard library that start, name and end threads.
-const RUST_SCAFFOLDING: [&str; 11] = [
-    "library/test/src/",
-    "/unix/stack_overflow",
-    "std/src/thread/lifecycle.rs",
-    "std/src/thread/scoped.rs",
-    "std/src/thread/spawnhook.rs",
-    "std/src/thread/current.rs",
-    "std/src/thread/id.rs",
-    "std/src/sys/thread_local/key/",
-    "std/src/sys/thread_local/guard/",
-    "std/src/sys/random/",
-    "std/src/sys/weak/",
-];
-/// The functions through which that library calls the program's code.
-const RUST_CALLERS: [&str; 3] = ["do_call", "__rust_begin_short_backtrace", "run"];
-/// Its files whose own atomics only matter to the thread that uses them: an owner that a thread compares with itself, or a cache.
-const RUST_PRIVATE: [&str; 4] = [
-    "std/src/sync/reentrant_lock.rs",
-    "std/src/panicking.rs",
-    "std/src/io/stdio.rs",
-    "std/src/panic.rs",
-];
-/// The reference counts whose last owner only frees memory.
-const RUST_HANDLES: [&str; 4] = [
-    "Arc<std::thread::",
-    "Weak<std::thread::",
-    "Arc<std::sync::mpmc::context::",
-    "Weak<std::sync::mpmc::context::",
-];
 
 /// The thread-local variable in which its test harness captures output.
 const RUST_OUTPUT_CAPTURE: &str =
@@ -63,19 +33,12 @@ fn name(frame: &Frame) -> String {
 }
 
 fn is_wrapper(frame: &Frame) -> bool {
-    let files = [
-        "/sync/atomic.rs",
-        "/atomic_base.h",
-        "/atomicity.h",
-        "/unix/futex.rs",
-        "/sys/futex/",
-    ];
-    files.iter().any(|file| frame.file.contains(file)) || name(frame).starts_with("__libcpp_atomic_refcount")
+    Known::AtomicWrapper.is_in(&frame.file) || name(frame).starts_with("__libcpp_atomic_refcount")
 }
 
 /// The role of an atomic operation, or of another call if it has no `kind`. `frames` begin with the innermost.
 pub fn role(kind: Option<SiteKind>, size: u8, frames: &[Frame]) -> Role {
-    let is_library = |frame: &&Frame| frame.of_system() && !RUST_CALLERS.contains(&name(frame).as_str());
+    let is_library = |frame: &&Frame| frame.of_system() && !Known::RustCaller.is(&name(frame));
     let library = &frames[..frames.iter().take_while(is_library).count()];
     let (wrappers, own) = library.split_at(library.iter().take_while(|frame| is_wrapper(frame)).count());
     let Some(first) = own.first() else { return Role::Plain };
@@ -102,6 +65,25 @@ pub fn role(kind: Option<SiteKind>, size: u8, frames: &[Frame]) -> Role {
     }
 }
 
+/// Whether an operation adds a reference for a thread that has one, or loads a count before the update that decides about it.
+pub fn is_neutral(frames: &[Frame]) -> bool {
+    let is_in = |at: usize, function: &str| {
+        let frame = frames
+            .get(at)
+            .filter(|frame| frame.of_system() && frame.file.contains("shared_ptr"));
+        frame.is_some_and(|frame| name(frame) == function)
+    };
+    // The update of a release is made in a wrapper, and only its load in the function itself.
+    is_in(0, "_M_release")
+        || is_in(0, "_M_get_use_count") && is_in(1, "_M_add_ref_lock_nothrow")
+        || role(Some(AtomicUpdate), 0, frames) == Role::Retain
+}
+
+/// Whether an update gives up a reference.
+pub fn is_release(frames: &[Frame]) -> bool {
+    matches!(role(Some(AtomicUpdate), 0, frames), Role::Release(_))
+}
+
 /// What the innermost drop glue drops.
 fn dropped(frames: &[Frame]) -> &str {
     let glue = frames
@@ -111,11 +93,10 @@ fn dropped(frames: &[Frame]) -> &str {
 }
 
 fn scaffolding(kind: Option<SiteKind>, size: u8, own: &[Frame], all: &[Frame]) -> Option<Role> {
-    let is_in = |frame: &Frame, files: &[&str]| files.iter().any(|file| frame.file.contains(file));
     let has = |function: &str| own.iter().any(|frame| name(frame) == function);
     let is_scoped = own[0].file.ends_with("thread/scoped.rs");
-    if !own.iter().any(|frame| is_in(frame, &RUST_SCAFFOLDING)) {
-        return is_in(&own[0], &RUST_PRIVATE).then_some(Role::Hidden);
+    if !own.iter().any(|frame| Known::RustScaffolding.is_in(&frame.file)) {
+        return Known::RustPrivate.is_in(&own[0].file).then_some(Role::Hidden);
     }
     Some(match name(&own[0]).as_str() {
         "increment_num_running_threads" if is_scoped => Role::ScopeSpawn,
@@ -178,12 +159,11 @@ fn arc(kind: Option<SiteKind>, own: &[Frame]) -> Option<Role> {
     let of = dropped(own)
         .split_once('<')
         .map_or("", |(_, of)| of.trim_start_matches("alloc::sync::"));
-    let is_dropped = |handle: &&str| of.starts_with(handle);
     let ends_capture = |frame: &Frame| name(frame) == "destroy" && frame.function.contains(RUST_OUTPUT_CAPTURE);
     match name(&own[0]).as_str() {
         "clone" if own.iter().take_while(|frame| name(frame) == "clone").any(is_of_handle) => Some(Role::Hidden),
         "clone" => Some(Role::Retain),
-        "drop" if RUST_HANDLES.iter().any(is_dropped) || own.iter().any(ends_capture) => Some(Role::Hidden),
+        "drop" if Known::RustHandle.starts(of) || own.iter().any(ends_capture) => Some(Role::Hidden),
         "drop" | "into_inner" if kind == Some(AtomicUpdate) => Some(Role::Release(1)),
         _ => None,
     }
@@ -235,6 +215,17 @@ mod tests {
             Role::Mutex(Primitive::Lock)
         );
         assert_eq!(role_in("src/sys/sync/mutex/futex.rs"), Role::Plain);
+    }
+
+    #[test]
+    fn a_copy_of_a_shared_pointer_is_neutral_and_its_release_is_not() {
+        let base = |function| (function, "/usr/include/c++/12/bits/shared_ptr_base.h");
+        let update = ("__gnu_cxx::__atomic_add", "/usr/include/c++/12/ext/atomicity.h");
+        let neutral = |stack: &[(&str, &str)]| is_neutral(&frames(stack));
+        assert!(neutral(&[update, base("_M_add_ref_copy"), USER]) && neutral(&[base("_M_release"), USER]));
+        assert!(!neutral(&[update, base("_M_release"), USER]));
+        assert!(!neutral(&[base("_M_get_use_count"), base("use_count"), USER]));
+        assert!(!neutral(&[base("_M_add_ref_lock_nothrow"), USER]));
     }
 
     #[test]

@@ -1,9 +1,16 @@
 //! Reduces a run to what the planner needs.
 
+use crate::program::hash::Fnv;
 use deadheat_confirm::{Outcome, Run};
 use deadheat_planner::policies::thread_steps;
 use deadheat_planner::{RunEnd, RunSummary};
 use deadheat_wire::plan::ProcessName;
+
+/// A hash of the steps at which a run's threads took turns. Its schedule hash has the numbers of sites too, which change with any function.
+pub fn shape(run: &Run) -> u64 {
+    let bytes = postcard::to_stdvec(&(&run.records.switches, run.records.counts().steps)).unwrap_or_default();
+    Fnv::default().bytes(&bytes).number()
+}
 
 /// The summary of a run, without the classes of its edges. The caller decides whether it failed.
 pub fn of(run: &Run) -> RunSummary {

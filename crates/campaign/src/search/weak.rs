@@ -9,10 +9,8 @@ use deadheat_confirm::judge::Judge;
 use deadheat_confirm::weak::choices;
 use deadheat_confirm::{BadEnd, Case, Outcome, Run, RunError};
 use deadheat_model::Evidence;
+use deadheat_planner::BATCH;
 use deadheat_wire::plan::{Mode, Plan, Targets};
-
-/// Directed runs for a race that must be proven by a meeting of its accesses.
-const MEETING_RUNS: u32 = 8;
 
 /// See the module.
 pub struct WeakProofs<'a> {
@@ -112,7 +110,7 @@ impl WeakProofs<'_> {
         };
         let met = |run: &Run| meetings(&targets, run).next().map(|meeting| meeting.number);
         let races = |run: &Run| met(run).is_some() && !Outcome::of(run).inconclusive();
-        for number in 0..MEETING_RUNS {
+        for number in 0..BATCH {
             let mut plan = self.judge.rules.directed(&targets, number);
             plan.extension.weak.clone_from(&detection.plan.extension.weak);
             plan.extension.second.varies_wake_ups = detection.plan.extension.second.varies_wake_ups;

@@ -23,7 +23,7 @@ pub(super) struct Continuation {
     pub has_changed: bool,
     /// [`EdgeCode::functions`](deadheat_planner::EdgeCode::functions) of the edges that the stored search knew, whether or not it holds.
     pub earlier_functions: HashSet<u64>,
-    /// The footprint and the schedule hash of a first run that had its own stage.
+    /// The footprint and the shape of a first run that had its own stage.
     first_run: (Option<Footprint>, Option<u64>),
 }
 

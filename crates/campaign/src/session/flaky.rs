@@ -8,12 +8,14 @@ mod times;
 use super::Session;
 use super::test_suite::TestSuite;
 use super::unstored;
+use crate::budget::SMALL_PART;
 use crate::findings::output;
 use crate::options::{Hunt, HuntError, Options};
 use crate::program::input::Input;
 use crate::store::token::Token;
 use deadheat_confirm::{BadEnd, Baseline, Outcome, Run, RunError, Stage, StageOptions};
 use deadheat_model::{Harm, HarmKind, Verdict};
+use deadheat_planner::SAMPLE;
 use deadheat_planner::policies::Policies;
 use deadheat_report::flaky::{Experiment, Factor, Failure, Flakiness, Native, Replay};
 use deadheat_wire::extension::Ending;
@@ -23,9 +25,6 @@ use std::time::{Duration, Instant};
 
 /// The runs of each experiment. They show a failure of one run in 300 with a probability of over 99 %.
 const RUNS: u32 = 1500;
-const BATCH: u32 = 32;
-/// The native runs and each experiment may take 1/N of the budget. The hunt gets the rest.
-const BUDGET_DIVISOR: u32 = 8;
 /// The different failures after which an experiment ends, if none matches the user's message.
 const MAX_FAILURES: usize = 3;
 
@@ -94,7 +93,7 @@ pub fn examine(mut suite: TestSuite, options: &Options, question: &Question) -> 
     }
     let left = question
         .budget
-        .saturating_sub(begun.elapsed() + question.budget / BUDGET_DIVISOR);
+        .saturating_sub(begun.elapsed() + question.budget / SMALL_PART);
     suite
         .settings
         .iter_mut()
@@ -136,7 +135,7 @@ impl Lab<'_> {
     /// Gives the next runs their share of the budget.
     fn begin_share(&self) {
         self.stage
-            .set_deadline(Instant::now().checked_add(self.question.budget / BUDGET_DIVISOR));
+            .set_deadline(Instant::now().checked_add(self.question.budget / SMALL_PART));
     }
 
     /// The next runs of a series. Those that the budget has cut are left out.
@@ -146,7 +145,7 @@ impl Lab<'_> {
         all: u32,
         make: &(dyn Fn(u32) -> Result<Run, RunError> + Sync),
     ) -> Result<Vec<(u32, Run)>, RunError> {
-        let (stage, numbers) = (&self.stage, (first..all.min(first.saturating_add(BATCH))).collect());
+        let (stage, numbers) = (&self.stage, (first..all.min(first.saturating_add(SAMPLE))).collect());
         let runs = (stage.executor()).map(self.options.jobs, numbers, &|| false, |number| {
             Ok((number, make(number)?))
         });

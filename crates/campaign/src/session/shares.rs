@@ -4,13 +4,11 @@
 //! run with detection, and then no input would be hunted. So the minimum share grows until one hunt has had enough time.
 //! After that, running out of time is taken to be the fault of the input, which may never end.
 
-use crate::budget::Budget;
+use crate::budget::{Budget, LARGEST_PART};
 use std::time::Duration;
 
 /// The minimum share grows by this factor.
 const GROWTH: u32 = 4;
-/// It is at most 1/N of the time that is left, so that a few endless inputs cannot use up the budget.
-const MAX_SHARE_DIVISOR: u32 = 4;
 
 #[derive(Debug, Default)]
 pub(super) struct Shares {
@@ -25,7 +23,7 @@ impl Shares {
     }
 
     fn of(&self, left: Duration, inputs: u32) -> Duration {
-        (left / inputs.max(1)).max(self.minimum.min(left / MAX_SHARE_DIVISOR))
+        (left / inputs.max(1)).max(self.minimum.min(left / LARGEST_PART))
     }
 
     /// Records whether a hunt got as far as detection in its share.

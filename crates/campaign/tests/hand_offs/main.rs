@@ -5,9 +5,6 @@ mod program;
 
 // These are only checked here, which is quicker than linking each.
 #[allow(dead_code)]
-#[path = "../../examples/baselines.rs"]
-mod baselines_example;
-#[allow(dead_code)]
 #[path = "../../examples/figures.rs"]
 mod figures_example;
 #[allow(dead_code)]

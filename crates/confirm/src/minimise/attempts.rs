@@ -58,10 +58,8 @@ impl<'a> Attempts<'a> {
     pub fn run(&mut self, kept: &[Deviation]) -> Result<Option<Run>, RunError> {
         self.left = self.left.saturating_sub(1);
         self.made += 1;
-        let run = match self.executor.run(&with(&self.plan, kept)) {
-            Err(RunError::NoRuntime(_)) => return Ok(None),
-            other => Some(other?).filter(|run| self.showing.by(run) && !(self.avoids_stalls && is_stalled_failure(run))),
-        };
+        let run = self.executor.try_run(&with(&self.plan, kept))?;
+        let run = run.filter(|run| self.showing.by(run) && !(self.avoids_stalls && is_stalled_failure(run)));
         if let Some(run) = &run {
             self.preemptions = run.records.switches.iter().filter(|s| s.preempts).count() as u32;
         }

@@ -8,7 +8,7 @@ use deadheat_wire::details::SuspendedTask;
 use deadheat_wire::plan::{Plan, Switch};
 use deadheat_wire::record::{Step, StepKind};
 
-/// An execution that shows something, repeated once with the same schedule hash, unless a client [varies](Shown::varies) it.
+/// An execution that shows something, repeated once with the same schedule hash, unless another process [varies](Shown::varies) it.
 #[derive(Clone, Debug)]
 pub struct Shown {
     /// On what ground.
@@ -19,7 +19,7 @@ pub struct Shown {
     pub run: Run,
     /// Hash of its schedule.
     pub hash: u64,
-    /// Its repetition had another schedule, since the client's speed differs: the pair met in both.
+    /// Its repetition had another schedule, since the speed of a client or a child process differs. Both showed the finding.
     pub varies: bool,
     /// Number of the meeting (for `created`).
     pub meeting: Option<u32>,

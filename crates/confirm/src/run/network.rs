@@ -24,18 +24,6 @@ const DOORS: [&str; 10] = [
     "res_query",
     "res_search",
 ];
-/// Libraries that offer doors and go through none themselves.
-const BASE: [&str; 9] = [
-    "libc.so",
-    "ld-linux",
-    "libm.so",
-    "libpthread.so",
-    "librt.so",
-    "libdl.so",
-    "libgcc_s.so",
-    "libstdc++.so",
-    "libresolv.so",
-];
 
 /// Whether the program with these records may use a network.
 pub(crate) fn is_wanted(program: &Path, records: &Records) -> bool {
@@ -62,7 +50,7 @@ fn imports_any(program: &Path, records: &Records, functions: &[&str]) -> bool {
     let loaded = loaded.chain(records.libraries(0).map(|(path, _)| path));
     let own = |path: &&Path| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        !BASE.iter().any(|base| name.starts_with(base))
+        !deadheat_model::Known::BaseLibrary.starts(&name)
     };
     let mut files = std::iter::once(program).chain(loaded.map(Path::new)).filter(own);
     files.any(|file| imports(file).is_none_or(|names| names.iter().any(|name| functions.contains(&name.as_str()))))

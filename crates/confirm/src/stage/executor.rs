@@ -109,7 +109,15 @@ impl<'a> Executor<'a> {
         self.charged(plan, self.run_with(plan, given, Begin::Anywhere))
     }
 
-    /// The same from scratch and with switches by the kernel, so that a finding does not depend on how other runs are made.
+    /// The same, or none if the program has ended before the runtime began.
+    pub fn try_run(self, plan: &Plan) -> Result<Option<Run>, RunError> {
+        match self.run(plan) {
+            Err(RunError::NoRuntime(_)) => Ok(None),
+            run => run.map(Some),
+        }
+    }
+
+    /// [`Executor::run`] from scratch and with switches by the kernel, so that a finding does not depend on how other runs are made.
     pub fn repeat(self, plan: &Plan) -> Result<Run, RunError> {
         let given = Plan {
             exchanges: None,

@@ -34,7 +34,7 @@ pub struct Rules {
 }
 
 /// Different bad ends kept per candidate.
-pub(crate) const BAD_RUNS: usize = 4;
+pub const BAD_RUNS: usize = 4;
 
 /// Tries after which a candidate is given up if none of its statements was ever executed.
 pub const UNREACHED: u32 = 5;

@@ -158,10 +158,7 @@ impl<'a> Reversal<'a> {
         if let Mode::Confirm(targets) = &mut plan.mode {
             targets.stop = stop;
         }
-        match self.executor.run(&plan) {
-            Err(RunError::NoRuntime(_)) => Ok(None),
-            other => other.map(Some),
-        }
+        self.executor.try_run(&plan)
     }
 
     /// The recorded run again, with a log; none unless it comes to the same meeting and the same end.

@@ -80,10 +80,7 @@ impl Judge<'_> {
 
     fn attempt_cycle(&self, case: &mut CycleCase) -> Result<(), RunError> {
         let plan = self.rules.cycle_plan(&case.places, case.tries);
-        let run = match self.executor.run(&plan) {
-            Err(RunError::NoRuntime(_)) => None,
-            other => Some(other?),
-        };
+        let run = self.executor.try_run(&plan)?;
         case.tries += 1;
         let Some(run) = run else {
             case.inconclusive += 1;

@@ -16,9 +16,8 @@ impl Judge<'_> {
     /// meetings that it proves, one for each two stacks.
     pub fn every_meeting(&self, pair: &Targets, number: u32) -> Result<Option<(Shown, Vec<u32>)>, RunError> {
         let plan = self.rules.directed(pair, number);
-        let run = match self.executor.run(&plan) {
-            Err(RunError::NoRuntime(_)) => return Ok(None),
-            other => other?,
+        let Some(run) = self.executor.try_run(&plan)? else {
+            return Ok(None);
         };
         let mut seen = HashSet::new();
         let distinct = meetings(pair, &run).filter(|m| seen.insert((&m.arriving.stack, &m.postponed.stack)));

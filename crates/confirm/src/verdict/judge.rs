@@ -10,6 +10,7 @@
 
 use crate::baseline::Baseline;
 use crate::outcome::Outcome;
+use crate::outcome::bad_end::BadEnd;
 use crate::run::{Run, RunError};
 use crate::stage::Executor;
 use crate::verdict::candidate::{BAD_RUNS, BadRun, Case, Rules, Shown, flipped, meetings};
@@ -18,6 +19,7 @@ use crate::verdict::orders;
 use crate::verdict::replay;
 use deadheat_model::{Evidence, Harm, HarmKind, SiteKind};
 use deadheat_wire::plan::{Mode, Plan, Targets};
+use deadheat_wire::record::EndKind;
 
 /// A hit that does not repeat is looked for again this often.
 const UNREPEATED: u32 = 3;
@@ -60,9 +62,8 @@ impl Judge<'_> {
             ..case.targets.clone()
         };
         let plan = self.rules.directed(&once, 0);
-        let run = match self.executor.run(&plan) {
-            Err(RunError::NoRuntime(_)) => return Ok(()),
-            other => other?,
+        let Some(run) = self.executor.try_run(&plan)? else {
+            return Ok(());
         };
         let met = meetings(&case.targets, &run).next().is_some();
         if !Outcome::of(&run).inconclusive() && (met || case.unordered(&run).is_some()) {
@@ -76,10 +77,7 @@ impl Judge<'_> {
 
     fn attempt(&self, case: &mut Case) -> Result<(), RunError> {
         let plan = self.rules.try_plan(case);
-        let run = match self.executor.run(&plan) {
-            Err(RunError::NoRuntime(_)) => None,
-            other => Some(other?),
-        };
+        let run = self.executor.try_run(&plan)?;
         case.tries += 1;
         let Some(run) = run else {
             case.inconclusive += 1;
@@ -307,9 +305,8 @@ impl Judge<'_> {
         run: &Run,
         number: u32,
     ) -> Result<Option<Run>, RunError> {
-        let other = match self.executor.run(&flipped(plan, number)) {
-            Err(RunError::NoRuntime(_)) => return Ok(None),
-            other => other?,
+        let Some(other) = self.executor.try_run(&flipped(plan, number))? else {
+            return Ok(None);
         };
         let of_pair = |r: &Run| {
             let own = meetings(pair, r).find(|m| m.number == number);
@@ -339,16 +336,33 @@ impl Judge<'_> {
     /// A bad run as an execution that shows itself, if it repeats.
     pub fn happened(&self, plan: &Plan, run: &Run) -> Result<Option<Shown>, RunError> {
         let hash = self.stands(plan, run)?;
-        Ok(hash.map(|hash| Shown {
+        let varies = hash.is_none() && self.child_fails_again(plan, run)?;
+        Ok(hash.or(run.records.schedule_hash().filter(|_| varies)).map(|hash| Shown {
             evidence: Evidence::Happened,
             plan: plan.clone(),
             run: run.clone(),
             hash,
-            varies: false,
+            varies,
             meeting: None,
             other: None,
             story: None,
         }))
+    }
+
+    /// Whether a child process fails in the same way and with the same schedule in another run. Meanwhile, the threads of its parent
+    /// go on in real time, so the schedule of the whole run may differ.
+    fn child_fails_again(&self, plan: &Plan, run: &Run) -> Result<bool, RunError> {
+        let (outcome, children) = (Outcome::of(run), &run.records.children);
+        if children.is_empty() || outcome == Outcome::Hang || outcome.as_harm().is_none() {
+            return Ok(false);
+        }
+        let again = self.executor.repeat(plan)?;
+        let failed_child = |run: &Run| {
+            let failed = run.records.children.iter().filter(|child| matches!(child.how, EndKind::Deadlock | EndKind::Signal(_)));
+            failed.map(|child| child.schedule_hash).min()
+        };
+        let (first, second) = (failed_child(run), failed_child(&again));
+        Ok(first.is_some() && first == second && BadEnd::of(&again).same(&BadEnd::of(run)))
     }
 
     /// A bad end of phase 1, whose runs do not look after freed blocks, under the same schedule in a run that does: the

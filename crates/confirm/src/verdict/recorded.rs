@@ -61,9 +61,8 @@ impl Judge<'_> {
     /// Proves those of the cases that a run with this schedule leaves unordered. The others are unchanged.
     pub fn prove_recorded(&self, cases: &mut [&mut Case], schedule: &Scheduling) -> Result<(), RunError> {
         let plan = self.scheduled(schedule, joined(cases));
-        let run = match self.executor.run(&plan) {
-            Err(RunError::NoRuntime(_)) => return Ok(()),
-            other => other?,
+        let Some(run) = self.executor.try_run(&plan)? else {
+            return Ok(());
         };
         cases.iter_mut().for_each(|case| case.note_unseen(&run));
         let shows = |case: &Case, run: &Run| case.unordered(run).is_some();

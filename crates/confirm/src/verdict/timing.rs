@@ -30,10 +30,8 @@ impl Judge<'_> {
         let Some(limited) = self.set_aside(plan, run) else {
             return Ok(None);
         };
-        match self.executor.run(&limited) {
-            Err(RunError::NoRuntime(_)) => Ok(None),
-            again => self.failure(&limited, &again?),
-        }
+        let again = self.executor.try_run(&limited)?;
+        again.map_or(Ok(None), |again| self.failure(&limited, &again))
     }
 
     /// Keeps a run that failed a check after a long stall. Returns its plan with stalls limited, unless they were already.

@@ -39,10 +39,7 @@ impl Judge<'_> {
 
     fn attempt_together(&self, cases: &mut [&mut Case], number: u32) -> Result<(), RunError> {
         let plan = self.rules.directed_or_walk(&joined(cases), number);
-        let run = match self.executor.run(&plan) {
-            Err(RunError::NoRuntime(_)) => None,
-            other => Some(other?),
-        };
+        let run = self.executor.try_run(&plan)?;
         let outcome = run.as_ref().map(Outcome::of).filter(|o| !o.inconclusive());
         let reached = run.as_ref().is_some_and(|run| {
             let ended = run.records.ended.as_ref();

@@ -225,8 +225,8 @@ fn run(
             anstream::eprintln!("deadheat: {name}: this run does not show that {label} {}", misuse.what);
         }
     }
-    if finding.is_some_and(|f| f.varies) {
-        return Ok(of_varying(name, &again, execution));
+    if let Some(finding) = finding.filter(|f| f.varies) {
+        return Ok(of_varying(name, finding, &again, execution));
     }
     let mut same = tell("from its seed", &again.by_policy, execution.schedule_hash);
     if let Some(by_schedule) = &again.by_schedule {
@@ -277,8 +277,8 @@ pub fn print_output(run: &Run) {
     }
 }
 
-/// Of a finding whose runs vary with their client: what counts is that the two accesses met again.
-fn of_varying(name: &str, again: &replay::Again, execution: &Execution) -> ExitCode {
+/// If a finding's runs vary with another process, what counts is that the two accesses meet again, or that the run fails again.
+fn of_varying(name: &str, finding: &Finding, again: &replay::Again, execution: &Execution) -> ExitCode {
     let runs = [Some(&again.by_policy), again.by_schedule.as_ref()];
     for (how, repetition) in ["from its seed", "following its recorded switches"].iter().zip(runs) {
         let Some(repetition) = repetition else { continue };
@@ -287,9 +287,13 @@ fn of_varying(name: &str, again: &replay::Again, execution: &Execution) -> ExitC
             anstream::eprintln!("deadheat: {name}: both threads were paused at these accesses again");
             return ExitCode::SUCCESS;
         }
+        if finding.accesses.is_empty() && finding.harm.is_some() && Outcome::of(repetition.run()).as_harm() == finding.harm {
+            anstream::eprintln!("deadheat: {name}: the run failed in the same way again");
+            return ExitCode::SUCCESS;
+        }
     }
     anstream::eprintln!(
-        "deadheat: {name}: not shown in this run: its client was faster or slower than then; try again"
+        "deadheat: {name}: not shown in this run: another process was faster or slower than then; try again"
     );
     ExitCode::from(exit::FAILED)
 }

@@ -154,3 +154,60 @@ fn a_small_share_finds_the_bug_of_one_test_in_code_that_others_pass() {
         [9, 11]
     );
 }
+
+#[test]
+fn a_new_atomic_operation_in_another_function_changes_no_test() {
+    let with = |extra: &str| {
+        let counted = SOURCE.replace("long before =", "events++; long before =");
+        format!("_Atomic int events;\nvoid unused(void) {{ events = 1; {extra} }}\n{counted}")
+    };
+    let place = project_of("search-other-function", &with(""), false);
+    test(&place, &["--filter", "t3"]);
+    place.build("counter", &with("events += 2;").replace("BUGS", "0"));
+    assert_eq!(column(&test(&place, &["--filter", "t3"]), "reused"), ["result"]);
+}
+
+#[test]
+fn copies_of_a_shared_pointer_are_no_edges_but_the_order_of_its_releases_is_tested() {
+    const OWNERS: &str = r#"
+#include <atomic>
+#include <cassert>
+#include <memory>
+#include <thread>
+static std::thread::id creator = std::this_thread::get_id();
+struct Job { ~Job() { assert(!BUGS || std::this_thread::get_id() == creator); } };
+template <int N> __attribute__((noinline)) void pass(std::shared_ptr<Job> job) { if constexpr (N > 0) pass<N - 1>(job); }
+int main() {
+    auto job = std::make_shared<Job>();
+    std::atomic<bool> done{false};
+    std::thread worker([own = job, &done]() mutable { pass<5>(own); done = true; own.reset(); });
+    while (!done) std::this_thread::yield();
+    pass<5>(job);
+    job.reset();
+    worker.join();
+}
+"#;
+    let place = Place::new("search-owners");
+    let status = |bugs: &str| {
+        let flags = ["-O1", "-std=c++17"];
+        place.build_with("c++", "owners.cpp", &OWNERS.replace("BUGS", bugs), &flags);
+        report(&place, &["test", "./owners"]).unwrap()["tests"][0].take()
+    };
+    assert_eq!(status("true")["status"], "findings");
+    let correct = status("false");
+    assert_eq!(correct["status"], "clean", "{correct}");
+    assert!(correct["search"]["edges"].as_u64().unwrap() < 20, "{correct}");
+}
+
+#[test]
+fn a_race_that_only_the_end_and_the_start_of_rust_threads_order_is_proven_in_a_suite() {
+    let place = Place::new("search-thread-ends");
+    let source = include_str!("../../../../cases/rust/raw/dropped_box.rs");
+    for (main, option) in [("fn main", "-Copt-level=1"), ("#[test] fn ends", "--test")] {
+        place.write("ends.rs", &source.replace("fn main", main));
+        let (status, text) = place.run(&["rustc", "-g", option, "ends.rs"]);
+        assert_eq!(status, 0, "{text}");
+        let suite = report(&place, &["test", "./ends"]).unwrap();
+        assert_eq!(suite["tests"][0]["status"], "findings", "{suite}");
+    }
+}

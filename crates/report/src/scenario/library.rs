@@ -1,12 +1,13 @@
 //! The library that a generated test exercises. The test's own lines only call it, so reports show the library's.
 
-use crate::frame::DEPENDENCY_DIRECTORIES;
 use crate::frame::Frame;
+use deadheat_model::Known;
 
 /// The directory of the dependency that a frame is in.
 fn root(frame: &Frame) -> Option<String> {
     let path = format!("/{}", frame.path().display());
-    let marker = DEPENDENCY_DIRECTORIES
+    let marker = Known::Dependency
+        .names()
         .iter()
         .find(|directory| path.contains(**directory))?;
     let start = path.rfind(marker)? + marker.len();

@@ -66,8 +66,24 @@ fn look_up() -> bool {
 /// Calls the real allocator. One that locks mutexes is not preempted, since the records of blocks may be half updated.
 macro_rules! allocator {
     ($name:ident: fn($($t:ty),*) -> $r:ty; $($argument:expr),*) => {
-        token::without_preemption(|| real!($name: fn($($t),*) -> $r)($($argument),*))
+        inside_allocator(|| real!($name: fn($($t),*) -> $r)($($argument),*))
     };
+}
+
+#[inline(always)]
+fn inside_allocator<R>(call: impl FnOnce() -> R) -> R {
+    let Some(t) = table::me_unsettled() else { return call() };
+    let outer = t.allocates.replace(true);
+    let result = token::without_preemption(call);
+    t.allocates.set(outer);
+    result
+}
+
+/// Whether the allocator has crashed and the program's handler runs, as those of test frameworks do. A further call of the allocator would
+/// wait for the lock that this thread holds, so the handler gets its blocks from the static buffer.
+#[inline(always)]
+fn is_reentered() -> bool {
+    table::me_unsettled().is_some_and(|t| t.allocates.get())
 }
 
 macro_rules! told {
@@ -90,7 +106,7 @@ macro_rules! told {
 /// Allocates.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
-    if too_early() {
+    if too_early() || is_reentered() {
         return early(size);
     }
     let reused = crate::direct::reuse::take(size as u64).map(|block| block as *mut c_void);
@@ -102,7 +118,7 @@ pub unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
 /// Allocates zeroed memory.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn calloc(count: usize, size: usize) -> *mut c_void {
-    if too_early() {
+    if too_early() || is_reentered() {
         return early(count.saturating_mul(size).min(EARLY));
     }
     told!(
@@ -116,7 +132,7 @@ pub unsafe extern "C" fn calloc(count: usize, size: usize) -> *mut c_void {
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn free(block: *mut c_void) {
     // A look-up first frees what an earlier, failed one had to say: answering with a look-up would not end.
-    if block.is_null() || is_early(block) || resolving() {
+    if block.is_null() || is_early(block) || resolving() || is_reentered() {
         return;
     }
     let Some(t) = running::me() else {

@@ -41,14 +41,9 @@ fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
             let search = Search::new(first, prefix, &search.reversals).with_fork_edges(third.has_fork_edges);
             return base.searching(search.with_only_call_edges(third.schedules_calls));
         }
-        Policy::Fifo => Kind::Fifo { quantum: plan.quantum },
+        Policy::Fifo | Policy::Delayed { .. } => Kind::Fifo { quantum: plan.quantum },
         Policy::Newest => Kind::Newest { quantum: plan.quantum },
         Policy::Abreast => Kind::Abreast { quantum: plan.quantum },
-        Policy::Delayed { place, first } => Kind::Delayed {
-            first: *first,
-            place: *place,
-            quantum: plan.quantum,
-        },
         Policy::Random { seed, switch } => Kind::Random {
             seed: *seed,
             switch: *switch,

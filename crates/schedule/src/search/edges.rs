@@ -91,6 +91,8 @@ struct Location {
     known_source: Option<u64>,
     /// The objects that it has added.
     added: u32,
+    /// A thread was paused here until no other could go on.
+    was_exhausted: bool,
 }
 
 impl Location {
@@ -219,6 +221,7 @@ impl EdgeLog {
         let follows_other = object.thread.is_some_and(|last| last != at.thread);
         // Threads that have used the object before this one's last operation might have come after that instead.
         let is_exhausted = test == Test::Exhausted && (follows_other || object.changes == 0);
+        location.was_exhausted |= test == Test::Exhausted;
         object.record(at, touch.writes);
         location.settle(object);
         let (executions, exhausted, overtaken) =
@@ -257,7 +260,7 @@ impl EdgeLog {
                 let target = Edge::DISTANT;
                 edges.push(Edge { source, reader, target });
             }
-            if location.source.occurrences > 0 {
+            if location.source.occurrences > 0 || location.was_exhausted {
                 observed.sources.push(Source {
                     location: at,
                     ..location.source

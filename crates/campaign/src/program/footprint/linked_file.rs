@@ -136,10 +136,9 @@ impl LinkedFile {
 fn whole(path: &Path, elf: &object::File<'_>, data: &[u8]) -> LinkedFile {
     let imports = elf.dynamic_symbols().filter(ObjectSymbol::is_undefined);
     let imported = imports.filter_map(|symbol| symbol.name_bytes().ok().map(Reach::of_import));
-    let name = path.file_name().unwrap_or_default().as_bytes();
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
     let reach = match imported.max().unwrap_or_default() {
-        // GoogleTest only passes the environment on to child processes.
-        Reach::Environment if name.starts_with(b"libgtest.so") => Reach::Recorded,
+        Reach::Environment if deadheat_model::Known::PassesEnvironment.starts(&name) => Reach::Recorded,
         // The `main` of a program gets the environment as an argument.
         reach if elf.section_by_name(".preinit_array").is_some() => reach.max(Reach::Environment),
         reach => reach,

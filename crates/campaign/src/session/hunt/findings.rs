@@ -25,12 +25,14 @@ pub(super) struct Findings {
     pub weak: WeakFindings,
     /// The findings that could not be minimised.
     pub not_minimised: HashSet<TaskKey>,
+    /// Its search has a share of a price.
+    pub has_price: bool,
     had_harmful_race: bool,
 }
 
 impl Findings {
     /// Other tests have sought the failures of the `known_races`.
-    pub fn new(options: &Options, known_races: HashSet<String>) -> Findings {
+    pub fn new(options: &Options, known_races: HashSet<String>, has_price: bool) -> Findings {
         let mut phase = PhaseOne::after(options.earlier.clone());
         phase.functions.clone_from(&options.functions);
         Findings {
@@ -39,6 +41,7 @@ impl Findings {
             failures: Failures::default(),
             weak: WeakFindings::default(),
             not_minimised: HashSet::new(),
+            has_price,
             had_harmful_race: false,
         }
     }
@@ -74,10 +77,10 @@ impl Findings {
         let unproven = cases().filter(|(candidate, case)| !candidate.is_ordered && case.shown.is_none());
         let proof_costs = proofs().map(|shown| shown.run.records.counts().plain_cost());
         Found {
-            open: Vec::from_iter(trials.open_groups().iter().map(|group| trials.describe(group))),
+            open: trials.describe_open(),
             unproven: unproven.count(),
             has_hand_offs: candidates.has_ordered() || self.phase.sampled,
-            has_watched_statements: !trials.suspicious.is_empty(),
+            watched_statements: trials.suspicious.len(),
             races: races.filter(|(candidate, _)| !self.races.is_known(candidate)).count() as u32,
             proof_cost: proof_costs.min().unwrap_or(0),
             has_finding: failures.has_any()

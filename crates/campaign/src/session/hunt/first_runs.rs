@@ -1,7 +1,7 @@
 //! The first detection run and the baseline runs, and what they decide about all further runs.
 
 use super::subject::Subject;
-use crate::budget::reserve;
+use crate::budget::{LARGEST_PART, SLOWDOWN, reserve};
 use crate::options::PreviousRun;
 use crate::options::{Extent, HuntError, Options};
 use crate::predict::detection::{self, Detection, Examined, Passes};
@@ -22,9 +22,6 @@ pub(in crate::session) const TEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// Later runs may take this many times as long as the first ones, and [`MIN_LIMIT`] at least.
 const PATIENCE: u32 = 20;
 const MIN_LIMIT: Duration = Duration::from_secs(10);
-/// A run that does not end may use 1/N of the budget, unless a run is known to need about that.
-const BUDGET_DIVISOR: u32 = 4;
-const SLOWDOWN: u32 = 3;
 /// A native run really sleeps, so it is optional only if the program sleeps less than this.
 const SHORT_SLEEP_NS: u64 = 50_000_000;
 
@@ -241,7 +238,7 @@ impl Subject<'_> {
     fn longest_allowed(&self) -> Duration {
         let share = self
             .budget()
-            .map_or(DEFAULT_TIMEOUT, |budget| (budget / BUDGET_DIVISOR).min(DEFAULT_TIMEOUT));
+            .map_or(DEFAULT_TIMEOUT, |budget| (budget / LARGEST_PART).min(DEFAULT_TIMEOUT));
         share.max(self.first_runs.longest * SLOWDOWN)
     }
 

@@ -8,13 +8,10 @@ use crate::predict::phase_one::PhaseOne;
 use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::{Outcome, Run, RunError};
+use deadheat_planner::SAMPLE;
 use deadheat_planner::policies::Policies;
 use deadheat_wire::plan::{Plan, Policy, Scheduling};
 use std::collections::HashSet;
-use std::ops::Range;
-
-/// The numbers of the overtaking schedules that are tried if the listed one proves nothing.
-const RETRIES: Range<u32> = 24..96;
 
 /// The state of these proofs.
 #[derive(Default)]
@@ -57,7 +54,7 @@ impl Failures {
         let mut is_explained = false;
         for schedule in [plan.scheduling()]
             .into_iter()
-            .chain(RETRIES.filter(|_| retries).map(overtaking))
+            .chain((SAMPLE..3 * SAMPLE).filter(|_| retries).map(overtaking))
         {
             if is_explained || subject.stop() {
                 break;

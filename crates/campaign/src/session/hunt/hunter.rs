@@ -460,11 +460,15 @@ impl<'a> Hunter<'a> {
         while self.subject.directs() && self.findings.has_new_stalls(&self.subject) {
             self.baseline(false)?;
             self.go_on(false, "minimising")?;
-            let baseline = summary::of(&self.subject.baseline.run);
-            let allowance = self.settings.allowance(baseline.counts.plain_cost());
+            // A failure in the beginning of a long run is sought there.
+            let (scope, first) = match self.planner.first() {
+                (Scope::Beginning, first) => (Scope::Beginning, first.clone()),
+                _ => (Scope::Whole, summary::of(&self.subject.baseline.run)),
+            };
+            let allowance = self.settings.allowance(first.counts.plain_cost());
             let still_long = self.findings.shorten_new_stalls(&self.subject, allowance);
             if !still_long.is_empty() && self.subject.options.extent == Extent::Hunt {
-                self.search_without_stalls(&baseline, allowance)?;
+                self.search_without_stalls(scope, &first, allowance)?;
             }
             self.go_on(false, "minimising")?;
             self.subject.end_stall_search(&still_long);
@@ -473,14 +477,14 @@ impl<'a> Hunter<'a> {
         Ok(())
     }
 
-    fn search_without_stalls(&mut self, first: &RunSummary, allowance: Allowance) -> Flow {
+    fn search_without_stalls(&mut self, scope: Scope, first: &RunSummary, allowance: Allowance) -> Flow {
         let (settings, traits, mut search) = (self.settings.clone(), self.findings.traits(&self.subject), None);
         loop {
             let context = Context {
                 settings: &settings,
                 traits,
                 found: &self.findings.found(&self.subject),
-                scope: Scope::Whole,
+                scope,
                 first,
                 allowance,
                 edge_tests: &[],

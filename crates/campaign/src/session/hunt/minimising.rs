@@ -4,16 +4,22 @@ use super::findings::Findings;
 use super::subject::Subject;
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::minimisation::{self, Task, TaskKey};
+use deadheat_confirm::Case;
 use deadheat_confirm::minimise::Minimiser;
 use deadheat_planner::Allowance;
 use deadheat_report::Notice;
 use std::collections::HashSet;
 
 impl Findings {
-    /// The findings that are due. Until the hunt `is_ending`, a case may still get a better execution.
+    /// The findings that are due. Until the hunt `is_ending`, a case may still get a better execution. With a price, one race on each object stands for the others.
     fn tasks(&mut self, is_ending: bool) -> (Vec<Task<'_>>, &mut HashSet<TaskKey>, &PhaseOne) {
         let (trials, weak) = (&mut self.races.trials, &mut self.weak);
-        let cases = trials.cases.iter_mut().chain(&mut trials.suspects.cases);
+        let is_due = |(leads, case): &(bool, &mut Case)| !self.has_price || *leads || !case.bad.is_empty();
+        let cases = trials.leading().into_iter().zip(&mut trials.cases);
+        let cases = cases
+            .filter(is_due)
+            .map(|(_, case)| case)
+            .chain(&mut trials.suspects.cases);
         let cases = cases.chain(weak.races.iter_mut().map(|(_, case)| case));
         let mut tasks = minimisation::tasks(
             cases.filter(|case| is_ending || case.settled.is_some()),

@@ -19,6 +19,7 @@ use deadheat_confirm::{Account, Case, RunError};
 use deadheat_model::{SiteId, Verdict};
 use deadheat_planner::{Allowance, Batch, Item, Observation, OpenGroup, RunEnd};
 use deadheat_report::notice::Limit;
+use std::collections::HashSet;
 use std::sync::Arc;
 
 /// The ranked candidates with their cases.
@@ -97,15 +98,31 @@ impl Trials {
         cycles.map(Group::Cycle).chain(races).chain(warnings).collect()
     }
 
-    /// A group as the planner sees it.
-    pub fn describe(&self, group: &Group) -> OpenGroup {
-        let of = |cases: &[Case], members: &[usize]| OpenGroup {
-            tries: members.iter().map(|index| cases[*index].tries).min().unwrap_or(0),
-            is_proven: members.iter().all(|index| cases[*index].shown.is_some()),
-            is_urgent: true,
-            is_shared: false,
+    /// For each case, whether it [leads](OpenGroup::is_leading).
+    pub fn leading(&self) -> Vec<bool> {
+        let mut leading = Vec::from_iter(self.cases.iter().map(|case| case.harm.is_some()));
+        let all = self.order.alone.iter().chain(self.order.together.iter().flatten());
+        let mut objects = HashSet::new();
+        for &index in all.filter(|index| self.cases[**index].shown.is_some()) {
+            leading[index] |= objects.insert(self.order.objects[index]);
+        }
+        leading
+    }
+
+    /// The [open groups](Trials::open_groups) as the planner sees them.
+    pub fn describe_open(&self) -> Vec<OpenGroup> {
+        let of = |cases: &[Case], members: &[usize]| {
+            let is_proven = members.iter().all(|index| cases[*index].shown.is_some());
+            OpenGroup {
+                tries: members.iter().map(|index| cases[*index].tries).min().unwrap_or(0),
+                is_proven,
+                is_leading: is_proven,
+                is_urgent: true,
+                is_shared: false,
+            }
         };
-        match group {
+        let leading = self.leading();
+        let describe = |group: &Group| match group {
             Group::Cycle(index) => OpenGroup {
                 tries: self.rings[*index].tries,
                 is_urgent: true,
@@ -114,10 +131,12 @@ impl Trials {
             Group::Races(members) => OpenGroup {
                 is_urgent: members.iter().any(|index| self.urgent[*index]),
                 is_shared: members[0] >= self.own,
+                is_leading: leading[members[0]],
                 ..of(&self.cases, members)
             },
             Group::Warnings(members) => of(&self.suspects.cases, members),
-        }
+        };
+        self.open_groups().iter().map(describe).collect()
     }
 
     fn take(&self, group: &Group) -> Taken {

@@ -3,13 +3,11 @@
 use super::failures::Failures;
 use super::subject::Subject;
 use crate::predict::phase_one::PhaseOne;
+use deadheat_confirm::candidate::BAD_RUNS;
 use deadheat_confirm::ends::stalled::is_stalled_failure;
 use deadheat_confirm::{BadEnd, Outcome, Run, RunError};
 use deadheat_planner::{Observation, RunEnd};
 use deadheat_wire::plan::Plan;
-
-/// The most different failures that these runs add.
-const MAX_FAILURES: usize = 4;
 
 impl Failures {
     /// Makes and judges the run of [`Options::first_schedule`](crate::options::Options::first_schedule), if there is one.
@@ -77,7 +75,7 @@ impl Failures {
         if self.proven.iter().any(|known| is_same(known.end())) {
             return Ok(true);
         }
-        if self.by_random >= MAX_FAILURES {
+        if self.by_random >= BAD_RUNS {
             return Ok(true);
         }
         // With the quarantine, a use of a freed block is reported as that.

@@ -57,10 +57,9 @@ fn run(executor: Executor<'_>, item: &Item, plan: &Plan, examined: &Examined) ->
         Item::StaleReads { .. } => detect(Passes::ReadsFrom),
         Item::Execute(job) => scripted::run(executor, plan, job).map(|made| Done::Execution(made.into())),
         Item::FreedUses(..) => executor.list_freed_accesses(plan).map(|run| Done::Run(run.into())),
-        Item::Random(_) | Item::Try { .. } => match executor.run(plan) {
-            Err(RunError::NoRuntime(_)) => Ok(Done::NoRuntime),
-            run => run.map(|run| Done::Run(run.into())),
-        },
+        Item::Random(_) | Item::Try { .. } => Ok(executor
+            .try_run(plan)?
+            .map_or(Done::NoRuntime, |run| Done::Run(run.into()))),
     }
 }
 
@@ -261,6 +260,7 @@ impl<'a> SearchRuns<'a> {
             for (location, code) in self.codes.of(records, &phase.sites) {
                 let class = EdgeClass {
                     origin: code.origin,
+                    is_release: code.is_release,
                     has_changed: !earlier.is_empty() && !earlier.contains(&code.functions),
                 };
                 known.entry(location).or_insert((code, class));

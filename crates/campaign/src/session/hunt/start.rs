@@ -128,7 +128,10 @@ pub(in crate::session) fn hunt_one(
             SearchRuns::new(given.journal, &no_codes, None),
         ),
     };
-    let (findings, settings) = (Findings::new(&options, known_races), settings(&options, &subject.rules));
+    let (findings, settings) = (
+        Findings::new(&options, known_races, share.is_some()),
+        settings(&options, &subject.rules),
+    );
     let mut hunter = Hunter::new(subject, findings, runs, settings, Purse::new(share));
     hunter.run(first)?;
     conclude(hunter, begun, given.footprints)

@@ -5,18 +5,15 @@
 
 use super::findings::Findings;
 use super::subject::Subject;
-use crate::budget::reserve;
+use crate::budget::{SLOWDOWN, SMALL_PART, reserve};
 use crate::predict::detection::Detection;
 use deadheat_confirm::{Baseline, Outcome, Run, RunError, Stage};
 use deadheat_report::notice::Limit;
 use deadheat_wire::extension::Ending;
 use std::time::{Duration, Instant};
 
-/// A repetition may take this many times as long to get as far, and [`SLACK`] more.
-const SLOWDOWN: u32 = 3;
+/// What a repetition may take beyond [`SLOWDOWN`] times the first run.
 const SLACK: Duration = Duration::from_secs(1);
-/// A run of a program that does not end may take 1/N of the remaining budget.
-const ENDLESS_DIVISOR: u32 = 8;
 
 /// The time limit of runs, lowered until this is dropped.
 pub(super) struct LowerLimit<'a> {
@@ -49,7 +46,7 @@ impl Subject<'_> {
     pub(super) fn leave_reserve(&self) -> LowerLimit<'_> {
         let remaining = remaining_time(self.deadlines.current);
         let limit = match self.endless {
-            Some(_) => remaining / ENDLESS_DIVISOR,
+            Some(_) => remaining / SMALL_PART,
             None => remaining - reserve(remaining),
         };
         LowerLimit::new(&self.stage, limit)

@@ -7,7 +7,7 @@
 
 use super::subject::Subject;
 use crate::predict::candidate::Candidate;
-use crate::predict::cause::Order;
+use crate::predict::cause::{MOST_TOGETHER, Order};
 use crate::predict::phase_one::PhaseOne;
 use crate::program::site_index::SiteIndex;
 use crate::program::statement::Statement;
@@ -23,8 +23,6 @@ use std::collections::{HashMap, HashSet};
 
 /// So many warnings are tried one by one; more are tried together, as many at once as keeps the tries to that.
 const ALONE: usize = 20;
-/// But no more at once than this.
-const MOST_TOGETHER: usize = 64;
 
 /// The static stage's warnings in a hunt.
 #[derive(Default)]

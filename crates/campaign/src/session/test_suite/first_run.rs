@@ -7,6 +7,7 @@ use crate::options::{Hunt, HuntError, Options, PreviousRun};
 use crate::predict::detection::Detection;
 use crate::program::footprint::{Footprint, Footprints};
 use crate::program::known_code::try_exchanging_threads;
+use crate::search::summary;
 use crate::session::collector::Collector;
 use crate::session::continuation::Continuation;
 use crate::session::hunt::{TEST_TIMEOUT, first_detection, is_usable, require_sites};
@@ -131,7 +132,7 @@ impl FirstRun {
         // The footprint of this run lacks the code that scenarios execute.
         continuation.take_if(|_| is_generated);
         if let Some(continuation) = &mut continuation {
-            continuation.check_first_run(common.footprints.of(&stage), run.records.schedule_hash().or(Some(0)));
+            continuation.check_first_run(common.footprints.of(&stage), Some(summary::shape(&run)));
         }
         let is_searched =
             options.effort != Effort::Quick && continuation.as_ref().is_none_or(|known| known.clean().is_none());

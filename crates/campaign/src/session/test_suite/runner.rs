@@ -6,6 +6,7 @@ use super::queue::{self, Graph, Turn};
 use super::recorder::Recorder;
 use super::sharing::Sharing;
 use super::{Observer, Settings, TestSuite, fixtures, lock};
+use crate::budget::LARGEST_PART;
 use crate::budget::{Budget, reserve};
 use crate::options::Options;
 use crate::predict::earlier::Earlier;
@@ -28,9 +29,6 @@ use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-/// A test may always have 1/N of what is left of the total budget. Most need far less than an equal share, and a few
-/// endless ones still leave time for the others.
-const SHARE_DIVISOR: u32 = 4;
 /// The limit for a run of a program that its test command had to kill.
 const KILLED_LIMIT: std::time::Duration = std::time::Duration::from_secs(10);
 
@@ -415,7 +413,7 @@ impl<'a> Runner<'a> {
         let (tests, test) = (&self.suite.tests, &self.suite.tests[turn.test]);
         let shares = (turn.unfinished + later)
             .div_ceil(self.workers)
-            .min(SHARE_DIVISOR as usize);
+            .min(LARGEST_PART as usize);
         let share = self.budget().share(shares as u32);
         let is_cleaned_up = |setup: &&Test| {
             let mut cleanups = tests.iter().flat_map(|test| &test.relations.cleans_up);

@@ -1,7 +1,7 @@
 //! Runs in which nothing can happen any more although some thread waits for a descriptor, a signal or time.
 
 use crate::os::inside::{self, Reach};
-use crate::os::{descriptors, ending, peer, signals};
+use crate::os::{clock, descriptors, ending, peer, signals};
 use crate::sched::state::Scheduler;
 use crate::sched::{stall, stuck};
 use crate::thread::table;
@@ -73,12 +73,26 @@ impl Scheduler {
             stuck::snapshot();
             self.next_snapshot.set(step.saturating_mul(2));
         }
+        if step >= self.next_hurry.get() {
+            self.next_hurry.set(step + super::HEARTBEAT_STEPS);
+            self.end_nearest_wait();
+        }
         self.plan_next_look();
+    }
+
+    /// A loop that polls under a mutex does not count as idle, and would need a million rounds for each second that another thread sleeps.
+    fn end_nearest_wait(&self) {
+        let now = clock::now();
+        let is_allowed = self.is_closed() && self.stalls.left().is_none() && !clock::is_real();
+        if let Some(near) = self.near_deadline().filter(|near| is_allowed && *near > now) {
+            self.hurry(near);
+            self.stalls.add_work(near - now);
+        }
     }
 
     fn plan_next_look(&self) {
         let for_cost = match self.max_cost.get() {
-            0 => u64::MAX,
+            0 => self.next_hurry.get(),
             _ => 0,
         };
         self.next_look
@@ -108,6 +122,9 @@ impl Scheduler {
         let of_plan = extension.map(|extension| extension.second.max_steps);
         if let Some(steps) = of_plan.filter(|steps| *steps > 0).into_iter().chain(of_ending).min() {
             self.last_step.set(self.step.get().saturating_add(steps));
+        }
+        if let Some(steps @ 1..) = extension.map(|extension| extension.third.hurries_after) {
+            self.next_hurry.set(self.step.get().saturating_add(steps));
         }
         self.max_cost
             .set(extension.map_or(0, |extension| extension.third.max_cost));

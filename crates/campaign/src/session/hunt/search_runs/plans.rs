@@ -5,12 +5,24 @@ use crate::search::{scripted, watched};
 use crate::session::hunt::findings::FEW_STATEMENTS;
 use crate::session::hunt::proving::Trials;
 use crate::session::hunt::subject::Subject;
-use deadheat_planner::{Choice, Item, RandomRun, Watch};
-use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
+use deadheat_planner::{Choice, Item, RandomRun, Scope, Watch};
+use deadheat_wire::plan::{Mode, Plan, Policy};
+
+/// In a run with this many times the scheduling points of the first, sleeping threads wake early.
+const RUNAWAY_FACTOR: u64 = 20;
 
 impl Subject<'_> {
     /// The plan of an item.
     pub(super) fn plan(&self, item: &Item, phase: &PhaseOne, trials: &Trials) -> Plan {
+        let mut plan = self.plan_of(item, phase, trials);
+        if !matches!(item, Item::Execute(_)) {
+            let usual = self.baseline.run.records.counts().steps;
+            plan.extension.third.hurries_after = usual.saturating_mul(RUNAWAY_FACTOR).max(Scope::BEGINNING_STEPS);
+        }
+        plan
+    }
+
+    fn plan_of(&self, item: &Item, phase: &PhaseOne, trials: &Trials) -> Plan {
         let usual = &self.rules.plan;
         match item {
             Item::Detect { scope, schedule, .. } => schedule.apply(&scope.apply(phase.plan(usual))),
@@ -45,18 +57,13 @@ impl Subject<'_> {
     }
 
     fn random_plan(&self, run: &RandomRun, phase: &PhaseOne, trials: &Trials) -> Plan {
-        let all = || watched::all_of(phase.sites.plain_accesses(FEW_STATEMENTS).unwrap_or_default());
         let targets = match run.watch {
             // The search without stalls may come before the candidates are ranked.
             Watch::Candidates if run.limits_stalls => {
                 watched::watched(phase.candidates.iter().filter(|c| !c.is_ordered).map(|c| &c.targets))
             }
             Watch::Candidates => watched::all_of(trials.suspicious.to_vec()),
-            Watch::All => all(),
-            Watch::EachAccess => Targets {
-                unordered: true,
-                ..all()
-            },
+            Watch::All => watched::all_of(phase.sites.plain_accesses(FEW_STATEMENTS).unwrap_or_default()),
         };
         let mut plan = run.scope.apply(Plan {
             mode: Mode::Confirm(targets),

@@ -1,0 +1,124 @@
+//! Runs that are much longer than the first, that would hang in a crash handler, or that go on beside a child process.
+
+use super::report;
+use crate::programs::Place;
+
+/// Only if the owner starts first does the helper poll, for a million steps.
+const POLLS: &str = r#"
+#include <pthread.h>
+#include <stdatomic.h>
+#include <assert.h>
+#include <unistd.h>
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static atomic_int pending;
+static int polls;
+static void *owner(void *unused) { pending = 1; sleep(1); pending = 0; return unused; }
+static void *helper(void *unused) {
+    do { pthread_mutex_lock(&lock); polls++; pthread_mutex_unlock(&lock); } while (pending);
+    return unused;
+}
+int main(void) {
+    pthread_t a, b;
+    pthread_create(&a, 0, helper, 0);
+    pthread_create(&b, 0, owner, 0);
+    pthread_join(a, 0);
+    pthread_join(b, 0);
+    assert(CHECK);
+}
+"#;
+
+#[test]
+fn a_thread_that_polls_beside_a_sleeper_does_not_use_up_the_price() {
+    let place = Place::new("search-polls");
+    place.build("polls", &POLLS.replace("CHECK", "polls > 0"));
+    let suite = report(&place, &["test", "./polls"]).unwrap();
+    assert_eq!(suite["tests"][0]["status"], "clean", "{suite}");
+}
+
+#[test]
+fn a_failure_at_the_end_of_such_a_run_is_found() {
+    let place = Place::new("search-polls-fails");
+    place.build("polls", &POLLS.replace("CHECK", "polls < 100"));
+    let hunt = report(&place, &["hunt", "--fail-fast", "--", "./polls"]).unwrap();
+    assert_eq!(hunt["findings"][0]["harm"]["kind"], "assertion", "{hunt}");
+}
+
+#[test]
+fn a_deadlock_of_a_child_is_proven_while_a_thread_of_its_parent_goes_on() {
+    const FORKS: &str = r#"
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/wait.h>
+#include <unistd.h>
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static atomic_int quit;
+int rounds;
+static void *spin(void *unused) {
+    while (!quit) { pthread_mutex_lock(&lock); rounds++; pthread_mutex_unlock(&lock); }
+    return unused;
+}
+int main(void) {
+    pthread_t thread;
+    pthread_create(&thread, 0, spin, 0);
+    if (fork() == 0) { pthread_mutex_lock(&lock); _exit(0); }
+    wait(0);
+    quit = 1;
+    pthread_join(thread, 0);
+}
+"#;
+    let place = Place::new("search-busy-parent");
+    place.build("forks", FORKS);
+    let arguments = [
+        "hunt",
+        "--fail-fast",
+        "--effort",
+        "normal",
+        "--budget",
+        "10m",
+        "--",
+        "./forks",
+    ];
+    let hunt = report(&place, &arguments).unwrap();
+    let finding = &hunt["findings"][0];
+    assert_eq!(
+        (&finding["kind"], &finding["verdict"]),
+        (&"deadlock".into(), &"harmful".into()),
+        "{hunt}"
+    );
+    let (status, text) = place.run(&["replay", finding["id"].as_str().unwrap()]);
+    assert_eq!(status, 0, "{text}");
+}
+
+#[test]
+fn a_crash_handler_can_allocate_after_the_allocator_has_aborted() {
+    // If the thread sees the flag, it overwrites the size of the heap's free end. glibc notices that while it holds its lock.
+    const CORRUPTS: &str = r#"
+#include <malloc.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+static atomic_int flag;
+void *volatile block;
+static void report(int number) { block = malloc(5000); signal(number, SIG_DFL); raise(number); }
+static void *work(void *unused) {
+    block = malloc(20000);
+    if (flag) *(size_t *)((char *)block + malloc_usable_size(block)) = -8;
+    block = malloc(20000);
+    return unused;
+}
+int main(void) {
+    signal(SIGABRT, report);
+    pthread_t thread;
+    pthread_create(&thread, 0, work, 0);
+    flag = 1;
+    flag = 0;
+    pthread_join(thread, 0);
+}
+"#;
+    let place = Place::new("search-handler-allocates");
+    place.build("corrupts", CORRUPTS);
+    let hunt = report(&place, &["hunt", "--fail-fast", "--", "./corrupts"]).unwrap();
+    assert_eq!(hunt["findings"][0]["verdict"], "harmful", "{hunt}");
+    assert_eq!(hunt["stats"]["inconclusive"], 0, "{hunt}");
+}

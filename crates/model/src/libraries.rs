@@ -1,0 +1,110 @@
+//! What deadheat knows about other people's code by the names of its files and functions.
+
+/// A kind of code that is recognised by name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Known {
+    /// Path components under which package managers and build systems keep other people's sources.
+    Dependency,
+    /// The starts of the paths of the system's headers and of Rust's standard library.
+    System,
+    /// Directories inside those, in which containers often have the user's checkout.
+    Checkout,
+    /// The crate and the header that execute the scenarios of generated tests.
+    ScenarioDriver,
+    /// Parts of the paths of test frameworks' own files.
+    TestFramework,
+    /// The starts of the names of prebuilt test frameworks that only pass the environment on to child processes.
+    PassesEnvironment,
+    /// The same for the libraries that offer a network or child processes, and use neither themselves.
+    BaseLibrary,
+    /// The same for Python's interpreter.
+    Interpreter,
+    /// The crates of async runtimes.
+    AsyncRuntime,
+    /// The part of such a crate that is a library of locks and channels.
+    AsyncPrimitives,
+    /// Its files through which it is started and stopped.
+    AsyncLifeCycle,
+    /// Rust's test harness, and the files of its standard library that start, name and end threads.
+    RustScaffolding,
+    /// The functions through which that library calls the program's code.
+    RustCaller,
+    /// Its files whose own atomics only matter to the thread that uses them: an owner that a thread compares with itself, or a cache.
+    RustPrivate,
+    /// The reference counts in it whose last owner only frees memory.
+    RustHandle,
+    /// The files of standard libraries that only wrap atomic operations and futex calls.
+    AtomicWrapper,
+    /// Parts of the names of functions in which a library's lock puts its waiters to sleep.
+    LockSlowPath,
+    /// The functions of the C library that start a process or a thread.
+    StartUp,
+}
+
+impl Known {
+    /// The names, or parts of names.
+    #[rustfmt::skip]
+    pub const fn names(self) -> &'static [&'static str] {
+        match self {
+            Known::Dependency => &[
+                "/registry/src/", "/git/checkouts/", "/include/c++/", "/lib/clang/", "/_deps/", "/subprojects/",
+                "/vcpkg_installed/", "/.conan/", "/.conan2/", "/third_party/", "/third-party/", "/vendor/",
+                "/site-packages/", "/dist-packages/",
+            ],
+            // Some releases of rustc name their files from the top of their own tree.
+            Known::System => &[
+                "/usr/", "/rustc/", "/rust/deps/",
+                "library/core/src/", "library/alloc/src/", "library/std/src/", "library/test/src/",
+            ],
+            Known::Checkout => &["/usr/src/", "/usr/local/src/"],
+            Known::ScenarioDriver => &["deadheat-api/src/", "/deadheat_api.hpp", "/deadheat_api/"],
+            Known::TestFramework => &[
+                "/gtest/", "/gmock/", "/googletest/src/", "catch_amalgamated", "/catch.hpp", "/doctest.h",
+            ],
+            Known::PassesEnvironment => &["libgtest.so"],
+            Known::BaseLibrary => &[
+                "libc.so", "ld-linux", "libm.so", "libpthread.so", "librt.so", "libdl.so", "libgcc_s.so",
+                "libstdc++.so", "libresolv.so",
+            ],
+            Known::Interpreter => &["libpython3"],
+            Known::AsyncRuntime => &["tokio", "mio", "async-std", "async-executor", "async-io", "async-task", "polling"],
+            Known::AsyncPrimitives => &["/src/sync/"],
+            Known::AsyncLifeCycle => &["/src/runtime/builder.rs", "/src/runtime/blocking/pool.rs"],
+            Known::RustScaffolding => &[
+                "library/test/src/", "/unix/stack_overflow", "std/src/thread/lifecycle.rs", "std/src/thread/scoped.rs",
+                "std/src/thread/spawnhook.rs", "std/src/thread/current.rs", "std/src/thread/id.rs",
+                "std/src/sys/thread_local/key/", "std/src/sys/thread_local/guard/", "std/src/sys/random/",
+                "std/src/sys/weak/",
+            ],
+            Known::RustCaller => &["do_call", "__rust_begin_short_backtrace", "run"],
+            Known::RustPrivate => &[
+                "std/src/sync/reentrant_lock.rs", "std/src/panicking.rs", "std/src/io/stdio.rs", "std/src/panic.rs",
+            ],
+            Known::RustHandle => &[
+                "Arc<std::thread::", "Weak<std::thread::",
+                "Arc<std::sync::mpmc::context::", "Weak<std::sync::mpmc::context::",
+            ],
+            Known::AtomicWrapper => &["/sync/atomic.rs", "/atomic_base.h", "/atomicity.h", "/unix/futex.rs", "/sys/futex/"],
+            Known::LockSlowPath => &[
+                "RawMutex", "RawRwLock", "lock_contended", "read_contended", "write_contended", "lock_exclusive_slow",
+                "lock_shared_slow", "LockSlow",
+            ],
+            Known::StartUp => &["_start", "start_thread", "__libc_start_main", "clone", "clone3"],
+        }
+    }
+
+    /// Whether the text contains one of the names.
+    pub fn is_in(self, text: &str) -> bool {
+        self.names().iter().any(|name| text.contains(name))
+    }
+
+    /// Whether it starts with one.
+    pub fn starts(self, text: &str) -> bool {
+        self.names().iter().any(|name| text.starts_with(name))
+    }
+
+    /// Whether it is one.
+    pub fn is(self, text: &str) -> bool {
+        self.names().contains(&text)
+    }
+}
