@@ -37,6 +37,8 @@ pub enum Known {
     AtomicWrapper,
     /// Parts of the names of functions in which a library's lock puts its waiters to sleep.
     LockSlowPath,
+    /// The same for the functions that take a lock only if it is free.
+    TryLock,
     /// The functions of the C library that start a process or a thread.
     StartUp,
 }
@@ -89,6 +91,7 @@ impl Known {
                 "RawMutex", "RawRwLock", "lock_contended", "read_contended", "write_contended", "lock_exclusive_slow",
                 "lock_shared_slow", "LockSlow",
             ],
+            Known::TryLock => &["try_lock", "trylock", "TryLock", "tryLock", "try_read", "try_write", "try_acquire"],
             Known::StartUp => &["_start", "start_thread", "__libc_start_main", "clone", "clone3"],
         }
     }

@@ -9,6 +9,7 @@
 #include "own_memory.cc"
 #include "plain_loops.cc"
 #include "rust_allocator.cc"
+#include "rust_threads.cc"
 #include "sanitizer_calls.cc"
 #include "python_mutex.cc"
 #include "suspensions.cc"

@@ -94,6 +94,7 @@ struct KeepBitcode : PassInfoMixin<KeepBitcode> {
     fenceSyncBuiltins(M);
     markExemptFunctions(M);
     for_each(M, reportRustBlocks);
+    hideRustThreadTable(M);
     for_each(M, reportSuspensions);
     for_each(M, callPythonMutex);
     // A load that the optimiser hoists above its condition is a race that the program does not have. This

@@ -25,6 +25,8 @@ pub struct EdgeCode {
     pub origin: Origin,
     /// It gives up a reference.
     pub is_release: bool,
+    /// It is part of a try-lock that is made of atomic operations.
+    pub is_try_lock: bool,
 }
 
 /// What decides when an edge is tested.

@@ -182,6 +182,8 @@ pub struct RunSummary {
     pub thread_steps: Vec<u64>,
     /// Whether it signalled a condition variable.
     pub wakes: bool,
+    /// Whether it tried a lock, which can fail where a lock would wait.
+    pub tries_locks: bool,
     /// A hash of the order of its events.
     pub order: u64,
     /// The schedule and the edges of each process.

@@ -42,6 +42,7 @@ pub struct Schedule {
     quantum: Option<u32>,
     has_long_waits: bool,
     has_fork_edges: bool,
+    has_try_lock_edges: bool,
     /// Its edges are those between calls of the C library.
     is_at_calls: bool,
 }
@@ -63,6 +64,7 @@ impl Schedule {
             quantum: None,
             has_long_waits: false,
             has_fork_edges: false,
+            has_try_lock_edges: false,
             is_at_calls: false,
         }
     }
@@ -131,6 +133,7 @@ impl Schedule {
             ..plan.clone()
         };
         plan.extension.third.has_fork_edges = self.has_fork_edges;
+        plan.extension.third.has_try_lock_edges = self.has_try_lock_edges;
         plan.extension.third.schedules_calls = self.is_at_calls;
         if self.has_long_waits {
             (plan.extension.third.min_wait_ns, plan.extension.second.max_steps) = (LONG_WAIT_NS, 2 * Scope::LONG_STEPS);
@@ -161,6 +164,8 @@ pub struct Schedules {
     pub forgotten: u32,
     /// The program has threads and child processes.
     has_fork_edges: bool,
+    /// One of its runs has tried a lock.
+    has_try_lock_edges: bool,
 }
 
 impl Schedules {
@@ -188,6 +193,7 @@ impl Schedules {
             walks_pay: true,
             forgotten: 0,
             has_fork_edges: (2..first.counts.threads).contains(&(first.processes.len() as u64)),
+            has_try_lock_edges: first.tries_locks,
         }
     }
 
@@ -280,6 +286,7 @@ impl Schedules {
                 .or(self.quantum),
             has_long_waits: false,
             has_fork_edges: self.has_fork_edges,
+            has_try_lock_edges: self.has_try_lock_edges,
             is_at_calls: false,
         }
     }
@@ -348,6 +355,7 @@ impl Schedules {
         } else {
             run.steps()
         };
+        self.has_try_lock_edges |= run.tries_locks;
         if schedule.quantum.is_some() && self.quantum.is_none() && steps < self.policies.steps / POLLING_FACTOR {
             (self.quantum, self.policies.steps, self.reversals.patience.0) = (schedule.quantum, steps, steps);
         }

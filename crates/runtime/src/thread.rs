@@ -99,6 +99,8 @@ pub struct Thread {
     pub rounds: Cell<u32>,
     /// Above zero: keeps the token at mere scheduling points (inside the loader, inside handlers of ours).
     pub keep: Cell<u32>,
+    /// Its accesses are ignored, since the lock that protects them is not watched.
+    pub is_hidden: Cell<bool>,
     /// It is inside the real allocator.
     pub allocates: Cell<bool>,
     /// Above zero: its reads, its writes are not to be looked at.
@@ -224,6 +226,7 @@ impl Thread {
             joining: Cell::new(false),
             rounds: Cell::new(0),
             keep: Cell::new(0),
+            is_hidden: Cell::new(false),
             allocates: Cell::new(false),
             ignores: Cell::new([0; 2]),
             idled: Cell::new(0),

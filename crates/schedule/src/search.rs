@@ -26,6 +26,8 @@ use pause::{Pauses, Wait};
 const MAX_SLICES: usize = 1 << 18;
 /// An imaginary object that each `fork` writes and each unlock reads.
 const FORKS: u64 = u64::MAX - 1;
+/// Turns the address of a lock into an imaginary object that each try-lock of it writes and each unlock reads.
+const TRIES: u64 = 1 << 63;
 
 /// The operation that a thread has reached and not executed yet.
 #[derive(Clone, Copy, Debug)]
@@ -35,6 +37,7 @@ struct Pending {
     /// The thread is to be paused before it.
     pause: bool,
     test: Test,
+    is_try_lock: bool,
 }
 
 /// How far a thread has come.
@@ -61,6 +64,9 @@ pub struct Search {
     observes: bool,
     accesses: bool,
     has_fork_edges: bool,
+    has_try_lock_edges: bool,
+    /// The lock that the next operation tries.
+    tried: Option<u64>,
     has_only_call_edges: bool,
     /// What the next operation does, if it is a `fork` or a call of the C library.
     announced: Option<Touch>,
@@ -79,6 +85,8 @@ impl Search {
             observes: reversals.frames > 0,
             accesses: reversals.accesses,
             has_fork_edges: false,
+            has_try_lock_edges: false,
+            tried: None,
             has_only_call_edges: false,
             announced: None,
         }
@@ -96,6 +104,19 @@ impl Search {
             writes: true,
         });
         self.has_fork_edges
+    }
+
+    /// Makes a try-lock conflict with the unlocks of its lock. A test of such an edge makes the try-lock fail.
+    pub fn with_try_lock_edges(self, has_try_lock_edges: bool) -> Search {
+        Search {
+            has_try_lock_edges,
+            ..self
+        }
+    }
+
+    /// The running thread is about to reach a try-lock.
+    pub fn reaches_try_lock(&mut self, lock: u64) {
+        self.tried = self.has_try_lock_edges.then_some(lock);
     }
 
     /// Leaves out all edges but those between calls of the C library.
@@ -322,9 +343,9 @@ impl Search {
 
     #[inline(always)]
     fn reach(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
-        let touch = match self.has_fork_edges || self.has_only_call_edges {
-            true => self.special_touch(next),
-            false => touch(next),
+        let (touch, tried) = match self.has_fork_edges || self.has_try_lock_edges || self.has_only_call_edges {
+            true => (self.special_touch(next), self.tried.take()),
+            false => (touch(next), None),
         };
         let Some(touch) = touch.filter(|_| self.observes) else {
             return;
@@ -336,6 +357,7 @@ impl Search {
             location,
             pause,
             test: Test::None,
+            is_try_lock: tried == Some(touch.object),
         });
     }
 
@@ -343,12 +365,17 @@ impl Search {
     fn special_touch(&mut self, next: &Operation) -> Option<Touch> {
         self.announced.take().or(match next {
             _ if self.has_only_call_edges => None,
-            Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, _) => Some(Touch {
-                object: FORKS,
+            Operation::Release(ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock, lock) => Some(Touch {
+                object: self.unlocks_of(lock.address),
                 writes: false,
             }),
             _ => touch(next),
         })
+    }
+
+    /// The imaginary object that the unlocks of this lock read.
+    fn unlocks_of(&self, lock: u64) -> u64 {
+        if self.has_fork_edges { FORKS } else { lock | TRIES }
     }
 
     /// The thread executes the operation that it has reached.
@@ -374,6 +401,13 @@ impl Search {
             self.edges.reversed(overtaken);
         }
         self.edges.executed(occurrence, pending.touch, pending.test);
+        if pending.is_try_lock {
+            let object = self.unlocks_of(pending.touch.object);
+            if let Some(overtaken) = self.pauses.executed(Touch { object, writes: true }, pending.location) {
+                self.edges.reversed(overtaken);
+            }
+            self.edges.follows_reads(occurrence, object);
+        }
     }
 
     /// Whether the thread is about to execute the source of the edge at which the prefix ends.

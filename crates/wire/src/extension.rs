@@ -38,6 +38,8 @@ pub struct Third {
     pub max_cost: u64,
     /// A `fork` has edges with the unlocks of other threads.
     pub has_fork_edges: bool,
+    /// So has a try-lock, with those of its lock.
+    pub has_try_lock_edges: bool,
     /// After about this many scheduling points, near deadlines no longer wait for the threads that run. That is a stall. 0 for never.
     pub hurries_after: u64,
 }

@@ -123,6 +123,8 @@ pub enum Record {
     Contention(Vec<crate::details::SynchronisingCall>),
     /// The meaning of a label.
     Label(u64, crate::python::Label),
+    /// A thread has called a try-lock of the C library while others were alive. A process writes this once.
+    TriesLocks,
 }
 
 /// A program that a run starts.
@@ -448,9 +450,9 @@ pub struct Pair {
 pub struct Visited {
     /// From which places, ascending. A place is a number as policies see it.
     pub places: Vec<u64>,
-    /// For each of them the first thread of the run that came from there.
+    /// Only released runtimes fill this in, and nothing reads it.
     pub by: Vec<ThreadId>,
-    /// Those of them to which a thread came that had been at another object before, ascending.
+    /// The same.
     pub later: Vec<u64>,
     /// If some thread came more than once: the stack of the first to come again.
     pub again: Option<Vec<u64>>,

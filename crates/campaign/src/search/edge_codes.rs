@@ -63,6 +63,7 @@ impl<'a> EdgeCodes<'a> {
                         functions: self.functions(records, of.process, stack),
                         origin: origin(&frames),
                         is_release: roles::is_release(&frames),
+                        is_try_lock: roles::is_try_lock(&frames),
                     }
                 };
                 codes.push((*location, *known.entry((files, *location)).or_insert_with(new)));

@@ -84,6 +84,11 @@ pub fn is_release(frames: &[Frame]) -> bool {
     matches!(role(Some(AtomicUpdate), 0, frames), Role::Release(_))
 }
 
+/// Whether an operation is made by a function that is named like a try-lock.
+pub fn is_try_lock(frames: &[Frame]) -> bool {
+    frames.iter().any(|frame| Known::TryLock.is_in(&name(frame)))
+}
+
 /// What the innermost drop glue drops.
 fn dropped(frames: &[Frame]) -> &str {
     let glue = frames

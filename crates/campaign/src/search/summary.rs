@@ -26,6 +26,7 @@ pub fn of(run: &Run) -> RunSummary {
         counts: records.counts(),
         thread_steps: ended.map(|ended| steps(ended.steps)).unwrap_or_default(),
         wakes: ended.is_some_and(|ended| ended.wakes > 0),
+        tries_locks: records.tries_locks,
         order: ended.map_or(0, |ended| ended.order),
         processes: records
             .searches

@@ -154,6 +154,8 @@ pub struct Records {
     pub diverged: Option<(u64, ThreadId)>,
     /// Words that turned out to be hand-made locks.
     pub lock_words: Vec<u64>,
+    /// See [`Record::TriesLocks`].
+    pub tries_locks: bool,
     /// What the user should know.
     pub notices: Vec<Notice>,
     /// How the program's own process ended, if that was seen.
@@ -327,6 +329,7 @@ impl Records {
             Record::Launch(record) => seen.launches.add(id, Of { process, record }),
             Record::ExecFailed => seen.launches.exec_failed(id),
             Record::Uncontrolled(program) => self.uncontrolled.push(program),
+            Record::TriesLocks => self.tries_locks = true,
             Record::Work(work) => self.work.push(work),
             Record::Used(record) => self.used.push(Of { process, record }),
             Record::Functions(f) => self.functions.push(f),

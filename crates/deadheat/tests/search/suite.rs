@@ -207,7 +207,8 @@ fn a_race_that_only_the_end_and_the_start_of_rust_threads_order_is_proven_in_a_s
         place.write("ends.rs", &source.replace("fn main", main));
         let (status, text) = place.run(&["rustc", "-g", option, "ends.rs"]);
         assert_eq!(status, 0, "{text}");
-        let suite = report(&place, &["test", "./ends"]).unwrap();
+        // No lock orders the accesses, so the first run shows the race.
+        let suite = report(&place, &["test", "--effort", "quick", "./ends"]).unwrap();
         assert_eq!(suite["tests"][0]["status"], "findings", "{suite}");
     }
 }

@@ -5,7 +5,7 @@
 
 use crate::base::held::{Held, Shared};
 use crate::sched::running;
-use crate::thread::table;
+use crate::thread::{Thread, table};
 use alloc::vec::Vec;
 use core::cell::Cell;
 use core::ops::Range;
@@ -66,6 +66,12 @@ pub fn ignore(reads: i32, writes: i32) {
     }
 }
 
+/// The thread's accesses are ignored while it [is hidden](Thread::is_hidden). The program has not asked for that, so they are not counted.
+pub fn hide(t: &Thread) {
+    ANNOTATIONS.any.set(true);
+    t.is_hidden.set(true);
+}
+
 /// Whether the program excused this access, which is counted.
 #[inline(always)]
 pub fn excuse(thread: ThreadId, writes: bool, bytes: ByteRange) -> bool {
@@ -102,7 +108,8 @@ pub fn finish() {
 /// Whether the thread ignores its accesses of this kind, wherever they are. If so, the access is counted.
 #[inline]
 pub fn ignores(thread: ThreadId, writes: bool) -> bool {
-    let is_ignored = table::thread(thread).is_some_and(|t| t.ignores.get()[usize::from(writes)] > 0);
+    let Some(t) = table::thread(thread) else { return false };
+    let is_ignored = t.ignores.get()[usize::from(writes)] > 0;
     ANNOTATIONS.hidden.update(|count| count + u64::from(is_ignored));
-    is_ignored
+    is_ignored || t.is_hidden.get()
 }

@@ -43,8 +43,6 @@ struct Visits {
     again: Option<Vec<u64>>,
     /// From where, ascending.
     places: Vec<u64>,
-    /// Those of them to which a thread came that had been at another object before.
-    later: Vec<u64>,
     /// How often each thread came.
     counts: Vec<u64>,
     /// Places for which there was no room.
@@ -52,7 +50,7 @@ struct Visits {
 }
 
 impl Visits {
-    fn by(&mut self, t: &Thread, place: u64, later: bool) {
+    fn by(&mut self, t: &Thread, place: u64) {
         let thread = t.id;
         let first = *self.first.get_or_insert(thread);
         self.several |= first != thread;
@@ -62,12 +60,6 @@ impl Visits {
         self.counts[thread.index()] += 1;
         if self.counts[thread.index()] == 2 {
             self.again.get_or_insert_with(|| crate::sched::stuck::stack(t));
-        }
-        if later
-            && self.later.len() < PLACES
-            && let Err(at) = self.later.binary_search(&place)
-        {
-            self.later.insert(at, place);
         }
         match self.places.binary_search(&place) {
             Err(at) if self.places.len() < PLACES => self.places.insert(at, place),
@@ -81,12 +73,8 @@ impl Visits {
 #[derive(Default)]
 struct Visited {
     present: HashMap<u64, Visits, FixedState>,
-    /// At which object each thread was first.
-    begun: HashMap<u32, u64, FixedState>,
-    /// Who came from each place first.
-    by: HashMap<u64, ThreadId, FixedState>,
     /// Places of objects that several threads came to, one for all that differ in their stacks alone.
-    sets: BTreeMap<(Vec<u64>, Vec<u64>, bool), deadheat_wire::record::Visited>,
+    sets: BTreeMap<(Vec<u64>, bool), deadheat_wire::record::Visited>,
     /// Those of them that were come to most often, descending.
     busy: Vec<Busy>,
     cut: u64,
@@ -102,12 +90,11 @@ impl Visited {
         }
         self.cut += visits.cut;
         let set = deadheat_wire::record::Visited {
-            by: visits.places.iter().map(|place| self.by[place]).collect(),
             places: visits.places,
-            later: visits.later,
             again: visits.again,
+            ..Default::default()
         };
-        let key = (set.places.clone(), set.later.clone(), set.again.is_some());
+        let key = (set.places.clone(), set.again.is_some());
         if !visits.several || self.sets.contains_key(&key) {
         } else if self.sets.len() < SETS {
             self.sets.insert(key, set);
@@ -197,9 +184,7 @@ fn note(t: &Thread, object: u64, place: u64, what: u64) {
     if object != ENDS
         && let Some(visited) = &mut *all.visited.borrow_mut()
     {
-        let later = *visited.begun.entry(t.id.0).or_insert(object) != object;
-        visited.by.entry(place).or_insert(t.id);
-        visited.present.entry(object).or_default().by(t, place, later);
+        visited.present.entry(object).or_default().by(t, place);
     }
 }
 

@@ -60,6 +60,7 @@ pub mod poll;
 mod python;
 pub mod read_write;
 mod rust_allocator;
+mod rust_threads;
 mod sanitizer_calls;
 mod sanitizer_queries;
 mod scenarios;

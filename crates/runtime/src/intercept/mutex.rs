@@ -325,6 +325,7 @@ interpose! {
     fn pthread_mutex_trylock(t; mutex: *mut c_void) -> c_int {
         let a = mutex as u64;
         systematic::intends(t, Intent::Primitive(Primitive::TryLock));
+        crate::sched::search::reaches_try_lock(mutex as u64);
         point(acquire(a));
         ceiling(a);
         let kind = word(a + KIND).load(Relaxed);

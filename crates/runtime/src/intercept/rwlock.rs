@@ -132,6 +132,7 @@ interpose! {
     }
     fn pthread_rwlock_tryrdlock(t; lock: *mut c_void) -> c_int {
         systematic::intends(t, Intent::Primitive(Primitive::TryReadLock));
+        crate::sched::search::reaches_try_lock(lock as u64);
         let a = lock as u64;
         point(acquire(a));
         must_be_live(t, a);
@@ -145,6 +146,7 @@ interpose! {
     }
     fn pthread_rwlock_trywrlock(t; lock: *mut c_void) -> c_int {
         systematic::intends(t, Intent::Primitive(Primitive::TryLock));
+        crate::sched::search::reaches_try_lock(lock as u64);
         let a = lock as u64;
         point(acquire(a));
         must_be_live(t, a);

@@ -37,6 +37,7 @@ interpose! {
     fn pthread_spin_trylock(t; lock: *mut c_void) -> c_int {
         let a = lock as u64;
         systematic::intends(t, Intent::Primitive(Primitive::TryLock));
+        crate::sched::search::reaches_try_lock(lock as u64);
         point(acquire(a));
         if word(a).compare_exchange(0, 1, Relaxed, Relaxed).is_err() {
             super::mutex::failed_try(t);

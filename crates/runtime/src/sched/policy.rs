@@ -35,10 +35,11 @@ fn policy_of(plan: &Plan, policy: &Policy, first: ThreadId) -> AnyPolicy {
         Policy::Search(search) => {
             let prefix = search.prefixes.iter().find(|(process, _)| *process == own);
             let prefix = prefix.map(|(_, prefix)| prefix.clone()).unwrap_or_default();
-            crate::sched::search::start(search.reversals.frames);
+            crate::sched::search::start(search.reversals.frames, plan.extension.third.has_try_lock_edges);
             let base = policy_of(plan, &search.base.clone().into(), first);
             let third = &plan.extension.third;
             let search = Search::new(first, prefix, &search.reversals).with_fork_edges(third.has_fork_edges);
+            let search = search.with_try_lock_edges(third.has_try_lock_edges);
             return base.searching(search.with_only_call_edges(third.schedules_calls));
         }
         Policy::Fifo | Policy::Delayed { .. } => Kind::Fifo { quantum: plan.quantum },

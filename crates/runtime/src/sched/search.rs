@@ -47,6 +47,21 @@ pub fn reaches_fork() {
     }
 }
 
+/// Whether [`Record::TriesLocks`] is written.
+static HAS_TRIED_LOCK: Shared<Cell<bool>> = Shared::cell(false);
+/// Whether the unlock of a hand-made lock is an edge.
+static HAS_TRY_LOCK_EDGES: Shared<Cell<bool>> = Shared::cell(false);
+
+/// The running thread's next scheduling point is that of a try-lock.
+pub fn reaches_try_lock(lock: u64) {
+    if let Some(mut search) = state::scheduler().search().filter(|_| table::live() > 1) {
+        search.reaches_try_lock(lock);
+        if !HAS_TRIED_LOCK.replace(true) {
+            report::write(&Record::TriesLocks);
+        }
+    }
+}
+
 /// The location that was computed since the last call, if any.
 #[inline(always)]
 pub fn take_last_location() -> Option<u64> {
@@ -54,7 +69,8 @@ pub fn take_last_location() -> Option<u64> {
 }
 
 /// Locations are made of this many frames.
-pub fn start(frames: u8) {
+pub fn start(frames: u8, has_try_lock_edges: bool) {
+    HAS_TRY_LOCK_EDGES.set(has_try_lock_edges);
     FRAMES.set(frames.into());
 }
 
@@ -65,7 +81,7 @@ pub fn location(t: &Thread, next: &Operation) -> Option<u64> {
         return None;
     }
     // A thread that may not be preempted cannot be paused, so the edge could never be tested.
-    if table::live() == 1 || t.keep.get() > 0 || unlocks_word(t, next) {
+    if table::live() == 1 || t.keep.get() > 0 || unlocks_word(t, next) && !HAS_TRY_LOCK_EDGES.get() {
         return None;
     }
     // The OpenMP library's own locks only put its threads to sleep.
@@ -94,7 +110,7 @@ fn new_location(stack: u32) -> u64 {
     locations[stack as usize]
 }
 
-/// Whether the operation releases the hand-made lock that the thread took last. Like a mutex's unlock, it is no edge.
+/// Whether the operation releases the hand-made lock that the thread took last. Like a mutex's unlock, it is an edge only beside try-locks.
 /// A stronger ordering than `release` is the default of many counters, whose first increment looks like a lock.
 #[inline(always)]
 fn unlocks_word(t: &Thread, next: &Operation) -> bool {

@@ -238,6 +238,18 @@ impl EdgeLog {
         });
     }
 
+    /// An operation also writes this object, but only as the target of edges.
+    pub fn follows_reads(&mut self, at: Occurrence, object: u64) {
+        let Some(object) = self.index.get(&object).map(|index| &mut self.objects[*index as usize]) else {
+            return;
+        };
+        for read in object.reads.iter().flatten().filter(|read| read.thread != at.thread) {
+            self.edges.add(read, &at);
+        }
+        object.record(at, true);
+        object.write = None;
+    }
+
     /// The runtime has made this many operations without reporting them.
     pub fn skipped(&mut self, count: u64) {
         self.edges.dropped += count;

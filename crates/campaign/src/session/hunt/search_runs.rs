@@ -13,11 +13,11 @@ use crate::search::{scripted, summary};
 use deadheat_confirm::{Account, Executor, Outcome, Records, Run, RunError};
 use deadheat_dpor::Expansion;
 use deadheat_model::execution::Role;
-use deadheat_planner::{Batch, EdgeClass, Item, Observation, RunEnd};
+use deadheat_planner::{Batch, EdgeClass, EdgeCode, Item, Observation, Origin, RunEnd};
 use deadheat_wire::plan::Plan;
 use std::collections::{HashMap, HashSet};
 
-/// A single program's edges are named by their code only if a run has more than this many. Reading debug information takes time,
+/// A single program's edges are named by their code only if a run has more than this many, or locks that are made of atomics. Reading debug information takes time,
 /// and few edges are cheap to test wherever they are.
 const MANY_EDGES: usize = 32;
 
@@ -238,6 +238,8 @@ impl<'a> SearchRuns<'a> {
         findings.phase.know(&detection.first);
         if subject.searches() {
             run.classes = self.classes(records, &findings.phase);
+            let is_try_lock = |(code, _): &(EdgeCode, _)| code.is_try_lock && code.origin != Origin::Runtime;
+            run.tries_locks |= self.journal.edges.values().any(is_try_lock);
         }
         let news = match detection.was_stopped() {
             true => subject.examine_stopped(detection, default, findings)?,
@@ -254,7 +256,7 @@ impl<'a> SearchRuns<'a> {
     /// The classes of the edges in a run with full stacks.
     fn classes(&mut self, records: &Records, phase: &PhaseOne) -> Vec<(u64, EdgeClass)> {
         let stacks = || records.edge_stacks.iter().flat_map(|of| &of.record);
-        self.names_edges |= stacks().count() > MANY_EDGES;
+        self.names_edges |= stacks().count() > MANY_EDGES || !records.lock_words.is_empty();
         let (known, earlier) = (&mut self.journal.edges, &self.earlier_functions);
         if self.names_edges && stacks().any(|(location, _)| !known.contains_key(location)) {
             for (location, code) in self.codes.of(records, &phase.sites) {
