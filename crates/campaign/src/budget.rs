@@ -13,8 +13,6 @@ const POLL: Duration = Duration::from_millis(50);
 pub const LARGEST_PART: u32 = 4;
 /// The same for work that may well find nothing, or never end.
 pub const SMALL_PART: u32 = 8;
-/// A repetition of a run may take this many times as long to get as far.
-pub const SLOWDOWN: u32 = 3;
 
 /// A period that began at some moment and may have an end.
 #[derive(Clone, Debug)]
@@ -79,11 +77,9 @@ impl Budget {
     /// Does work that never checks the budget itself, and stops waiting for it when the budget is over. The abandoned
     /// thread goes on until the process exits, so the work must be safe to kill.
     pub fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> std::io::Result<Option<T>> {
-        // As large as a main thread's stack, which such work is written for.
-        const STACK: usize = 8 << 20;
         let (sender, receiver) = channel();
         let thread = std::thread::Builder::new()
-            .stack_size(STACK)
+            .stack_size(deadheat_confirm::workers::STACK)
             .spawn(move || drop(sender.send(work())))?;
         loop {
             match receiver.recv_timeout(POLL) {

@@ -374,13 +374,6 @@ impl Store {
         Ok(body.and_then(|b| postcard::from_bytes(&b).ok()))
     }
 
-    /// The input of the latest hunt.
-    pub fn latest_input(&self) -> Result<Option<Input>, StoreError> {
-        let sql = "SELECT body FROM inputs ORDER BY used DESC LIMIT 1";
-        let body: Option<Vec<u8>> = self.connection.query_row(sql, [], |r| r.get(0)).optional()?;
-        Ok(body.and_then(|b| postcard::from_bytes(&b).ok()))
-    }
-
     /// All inputs, the latest first.
     pub fn inputs(&self) -> Result<Vec<Input>, StoreError> {
         let mut inputs = self.bodies("SELECT body FROM inputs ORDER BY used DESC", params![])?;

@@ -37,5 +37,5 @@ pub use run::working_copy::Copied;
 pub use run::{client, harness, isolation, oracle, program, records};
 pub use stage::{Account, End, Executed, Executor, GeneratedTest, Host, Run, RunError, Stage, StageError};
 pub use stage::{StageOptions, StopReason, workers};
-pub use verdict::{candidate, deadlock, hang, judge, replay, together, weak};
+pub use verdict::{candidate, deadlock, hang, judge, limits, replay, together, weak};
 pub use deadheat_wire::python::{LAUNCHER as PYTHON_LAUNCHER, TEST_OPTION as PYTEST_OPTION};

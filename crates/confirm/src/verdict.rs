@@ -8,6 +8,7 @@ mod drift;
 mod every_meeting;
 pub mod hang;
 pub mod judge;
+pub mod limits;
 pub(crate) mod moved;
 pub(crate) mod orders;
 pub(crate) mod ordinary_use;

@@ -6,7 +6,7 @@ use crate::program::site_index::SiteIndex;
 use crate::program::statement::Statement;
 use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::{Case, Records, Run};
-use deadheat_model::{Evidence, LockMode, ObjectId, ObjectKind, ThreadId, Verdict, WaitReason};
+use deadheat_model::{LockMode, ObjectId, ObjectKind, ThreadId, Verdict, WaitReason};
 use deadheat_report::finding::{Access, Frame, FreedBlock, Lock, Object, Place, Thread, Waiting, own};
 use deadheat_report::notice::Limit;
 use deadheat_report::object_name::{Block, Name, Wanted};
@@ -416,11 +416,6 @@ pub(crate) fn kind_of_object(kind: ObjectKind) -> &'static str {
         ObjectKind::LockWord => "hand-made lock",
         ObjectKind::Descriptor => "file descriptor",
     }
-}
-
-/// Evidence, for the store.
-pub fn evidence_name(evidence: Evidence) -> String {
-    deadheat_report::schema::name(&evidence)
 }
 
 /// A notice of the runtime as a notice of the report.

@@ -7,6 +7,7 @@ use crate::predict::limits::Limits;
 use crate::predict::waiting_cycle::{Seen, WaitingCycles};
 use crate::program::site_index::SiteIndex;
 use deadheat_confirm::ends::stalled::{Example, is_stalled_failure};
+use deadheat_confirm::limits::MAX_EXAMINED;
 use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::{BadEnd, Executor, Run, RunError};
 use deadheat_model::SiteId;
@@ -16,9 +17,6 @@ use deadheat_report::notice::Limit;
 use deadheat_wire::plan::{Mode, Plan, Policy, Targets};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-
-/// Different failures that are kept. A program whose exit status varies freely would never let the search end.
-const MAX_FAILURES: usize = 32;
 
 /// A run of phase 1 that ended in some way, for the judge of bad ends.
 #[derive(Clone, Debug)]
@@ -198,7 +196,7 @@ impl PhaseOne {
     fn keep(&mut self, detection: Detection, first: bool) -> bool {
         let portable = detection.plan_in(detection.plan.mode.clone());
         let Detection { plan, first: run, .. } = detection;
-        if run.records.freed_twice && self.double_frees.len() < MAX_FAILURES {
+        if run.records.freed_twice && self.double_frees.len() < MAX_EXAMINED {
             self.double_frees.push(portable.clone());
         }
         let outcome = Outcome::of(&run);
@@ -208,9 +206,9 @@ impl PhaseOne {
         self.longest = self.longest.max(run.elapsed);
         let end = BadEnd::of(&run);
         let is_known = |known: &Ending| BadEnd::of(&known.run).same(&end);
-        let has_room = self.endings.len() < MAX_FAILURES;
+        let has_room = self.endings.len() < MAX_EXAMINED;
         let is_stalled = is_stalled_failure(&run);
-        if let Some(stalled) = self.stalled.get_mut().ok().filter(|kept| is_stalled && kept.len() < MAX_FAILURES) {
+        if let Some(stalled) = self.stalled.get_mut().ok().filter(|kept| is_stalled && kept.len() < MAX_EXAMINED) {
             let (plan, run) = (plan.clone(), run.clone());
             stalled.push(Example { plan, run });
         }

@@ -4,19 +4,14 @@
 
 use deadheat_confirm::candidate::{BadRun, Settled, Shown};
 use deadheat_confirm::deadlock::CycleCase;
+use deadheat_confirm::limits::MINIMISING_RUNS;
 use deadheat_confirm::minimise::{self, Minimiser, Showing, Story};
 use deadheat_confirm::outcome::Outcome;
 use deadheat_confirm::{BadEnd, Case, RunError};
 use deadheat_model::{Evidence, Harm, HarmKind, SiteId};
 
-/// Most runs for a finding that harms, and for another.
-const RUNS: [u32; 2] = [64, 16];
-
-/// The minimiser makes up to this multiple of its runs where many preemptions remain.
+/// The minimiser makes up to this multiple of its runs where many preemptions remain. A finding without a failure begins with that much fewer.
 const EXTENSIONS: u32 = 4;
-
-/// With fewer runs than this only failures are minimised.
-const MIN_RUNS: u32 = 8;
 
 /// A finding to be minimised.
 pub struct Task<'a> {
@@ -86,10 +81,10 @@ pub fn minimise(
     jobs: usize,
 ) -> Result<bool, RunError> {
     let has_failure = tasks.iter().any(|task| task.harms);
-    let wanted = tasks.iter_mut().filter(|task| task.harms || most_runs >= MIN_RUNS);
+    let wanted = tasks.iter_mut().filter(|task| task.harms || most_runs >= 2 * EXTENSIONS);
     let results = minimiser.executor.map(jobs, wanted.collect(), &|| false, |task| {
         let minimiser = Minimiser {
-            runs: RUNS[usize::from(!task.harms)].min(most_runs.div_ceil(EXTENSIONS)),
+            runs: (MINIMISING_RUNS / if task.harms { 1 } else { EXTENSIONS }).min(most_runs.div_ceil(EXTENSIONS)),
             ..minimiser
         };
         let Some(minimal) = minimiser.minimise(&task.shown.plan, &task.shown.run, &task.showing)? else {
@@ -118,7 +113,7 @@ pub fn averted(minimiser: Minimiser<'_>, bad: &mut BadRun, good: &Shown) -> Resu
         })
     };
     let minimiser = Minimiser {
-        runs: RUNS[0],
+        runs: MINIMISING_RUNS,
         harm: &other,
         ..minimiser
     };

@@ -5,7 +5,7 @@
 
 use super::journal::Journal;
 use crate::program::footprint::Footprint;
-use deadheat_planner::Effort;
+use deadheat_planner::{Cost, Effort};
 use deadheat_report::completeness::{Remaining, Search};
 use deadheat_report::unproven::DisabledSearch;
 use flate2::Compression;
@@ -34,6 +34,8 @@ pub struct Entry {
     pub functions: Vec<u64>,
     /// The result, if a later run may reuse it.
     pub clean: Option<Clean>,
+    /// The share of a search that has used it or finished, and has no such result. The same share shows its findings again.
+    pub share: Option<Cost>,
     /// A hash of the executable. The journal has addresses in it.
     pub build: u64,
     /// How far the search came.

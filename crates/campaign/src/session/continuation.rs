@@ -5,7 +5,7 @@ use crate::program::footprint::{Footprint, Footprints};
 use crate::search::cache::{Cache, Clean, Entry};
 use crate::search::journal::Journal;
 use deadheat_confirm::Program;
-use deadheat_planner::Effort;
+use deadheat_planner::{Cost, Effort};
 use std::collections::HashSet;
 use std::io;
 
@@ -76,13 +76,18 @@ impl Continuation {
         self.entry.as_ref()?.clean.as_ref()
     }
 
+    /// The share with which the stored search has shown its findings.
+    pub fn share(&self) -> Option<Cost> {
+        self.entry.as_ref()?.share
+    }
+
     /// The search to continue. It has addresses, so it holds for one build only.
     pub fn take_journal(&mut self) -> Journal {
         let entry = self.entry.as_mut().filter(|entry| entry.build == self.build);
         entry.and_then(|entry| entry.journal.take()).unwrap_or_default()
     }
 
-    /// Stores a `clean` search and the journal. Without either, or without a footprint, the entry is removed.
+    /// Stores a `clean` search and the journal. Without either or a share, or without a footprint, the entry is removed.
     pub fn save(
         &self,
         searched: &mut Searched,
@@ -98,7 +103,7 @@ impl Continuation {
         let own = searched
             .footprint
             .take()
-            .filter(|_| clean.is_some() || journal.is_some());
+            .filter(|_| clean.is_some() || journal.is_some() || searched.share.is_some());
         let merge = |all: Footprint, more| footprints.merged(&all, more, program);
         let is_known = self.first_run.0.is_some() || self.first_run.1.is_none();
         let Some(footprint) = own
@@ -115,6 +120,7 @@ impl Continuation {
                 footprint,
                 first_run,
                 functions: std::mem::take(&mut searched.functions),
+                share: searched.share.filter(|_| clean.is_none()),
                 clean,
                 build: self.build,
                 journal,

@@ -11,7 +11,6 @@ mod observed;
 mod queue;
 mod recorder;
 mod runner;
-mod sharing;
 pub mod stored;
 
 use super::Session;

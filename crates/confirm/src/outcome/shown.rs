@@ -29,6 +29,22 @@ pub struct Shown {
     pub story: Option<Story>,
 }
 
+impl Shown {
+    /// An execution that has repeated with this hash, and is not explained yet.
+    pub fn new(evidence: Evidence, plan: Plan, run: Run, hash: u64) -> Shown {
+        Shown {
+            evidence,
+            plan,
+            run,
+            hash,
+            varies: false,
+            meeting: None,
+            other: None,
+            story: None,
+        }
+    }
+}
+
 /// What happens in a minimised execution, in the process that it is about.
 #[derive(Clone, Debug)]
 pub struct Story {

@@ -31,11 +31,11 @@ use std::time::{Duration, Instant, SystemTime};
 /// Most time until a server is ready.
 const READY: Duration = Duration::from_secs(10);
 /// Time between looks at a run that goes on.
-const LONGEST_WAIT: Duration = Duration::from_millis(25);
+pub(crate) const LONGEST_WAIT: Duration = Duration::from_millis(25);
 /// Time for what a program's first process has left behind, and for a server to tell of the end of a run.
-const LEFT_BEHIND: Duration = Duration::from_secs(2);
-/// And then to do as it is asked.
-const ASKED: Duration = Duration::from_secs(1);
+pub(crate) const LEFT_BEHIND: Duration = Duration::from_secs(2);
+/// And then to do as it is asked. Together less than the least limit of a run.
+pub(crate) const ASKED: Duration = Duration::from_secs(1);
 
 /// The connection to a process that forks runs.
 #[derive(Debug)]

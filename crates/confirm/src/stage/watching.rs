@@ -4,17 +4,11 @@ use super::{Stage, StopReason};
 use crate::run::asleep::Sleep;
 use crate::run::client::Peer;
 use crate::run::processes;
+use crate::run::server::{ASKED, LEFT_BEHIND, LONGEST_WAIT};
 use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, ExitStatus};
 use std::time::{Duration, Instant};
-
-/// Time between looks at a run that goes on.
-const LONGEST_WAIT: Duration = Duration::from_millis(25);
-/// Time for what a program's first process has left behind.
-const LEFT_BEHIND: Duration = Duration::from_secs(2);
-/// And then to do as it is asked. Together less than the least limit of a run.
-const ASKED: Duration = Duration::from_secs(1);
 
 impl Stage {
     /// Waits for the end of all that the program has started, and lets its client come and go.

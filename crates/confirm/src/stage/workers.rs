@@ -3,7 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 
 /// As large as the stack of a main thread, which a hunt is written for.
-const STACK: usize = 8 << 20;
+pub const STACK: usize = 8 << 20;
 
 /// Calls `work` on `count` threads at once, this one included.
 pub fn each(count: usize, work: &(dyn Fn() + Sync)) {

@@ -33,6 +33,25 @@ impl Judge<'_> {
         Ok(reversed.is_some_and(|reversed| !ends_badly(&reversed)))
     }
 
+    /// Makes a failing run the case's execution, if it repeats. `other` passes with the other order of this meeting.
+    pub(super) fn attribute(
+        &self,
+        case: &mut Case,
+        (plan, run): (&Plan, &Run),
+        other: &Run,
+        meeting: u32,
+        harm: Harm,
+    ) -> Result<bool, RunError> {
+        let Some(hash) = self.stands(plan, run)? else {
+            case.unrepeated += 1;
+            return Ok(false);
+        };
+        let mut shown = Shown::new(Evidence::Created, plan.clone(), run.clone(), hash);
+        (shown.meeting, shown.other) = (Some(meeting), Some(other.clone()));
+        (case.shown, case.harm) = (Some(shown), Some(harm));
+        Ok(true)
+    }
+
     /// Decides whether a bad run is laid to the pair: the last meeting, or else the first, decided it.
     pub(super) fn weigh(&self, case: &mut Case, plan: &Plan, run: &Run, harm: Harm) -> Result<(), RunError> {
         let ends: Vec<u32> = orders::ends(&case.targets, run).iter().map(|m| m.number).collect();
@@ -47,23 +66,7 @@ impl Judge<'_> {
             if end.inconclusive() || self.baseline.harm(&end).is_some() || !self.decides(case, plan, run, number)? {
                 continue;
             }
-            let Some(hash) = self.stands(plan, run)? else {
-                case.unrepeated += 1;
-                return Ok(());
-            };
-            let (plan, run) = (plan.clone(), run.clone());
-            case.shown = Some(Shown {
-                evidence: Evidence::Created,
-                plan,
-                run,
-                hash,
-                varies: false,
-                meeting: Some(number),
-                other: Some(other),
-                story: None,
-            });
-            case.harm = Some(harm);
-            return Ok(());
+            return self.attribute(case, (plan, run), &other, number, harm).map(drop);
         }
         if !case.bad.iter().any(known) {
             self.note_bad(case, plan, run, met)?;

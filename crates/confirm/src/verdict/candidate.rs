@@ -33,9 +33,6 @@ pub struct Rules {
     pub plan: Plan,
 }
 
-/// Different bad ends kept per candidate.
-pub const BAD_RUNS: usize = 4;
-
 /// Tries after which a candidate is given up if none of its statements was ever executed.
 pub const UNREACHED: u32 = 5;
 

@@ -7,8 +7,9 @@
 use crate::outcome::Outcome;
 use crate::outcome::bad_end::BadEnd;
 use crate::run::RunError;
-use crate::verdict::candidate::{BAD_RUNS, BadRun, Rules, Settled, Shown, WALK};
+use crate::verdict::candidate::{BadRun, Rules, Settled, Shown, WALK};
 use crate::verdict::judge::Judge;
+use crate::verdict::limits::BAD_RUNS;
 use deadheat_wire::plan::{CyclePlace, Mode, Plan, Policy, Targets};
 use deadheat_wire::record::Deadlock;
 

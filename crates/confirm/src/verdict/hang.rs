@@ -7,14 +7,13 @@
 
 use crate::run::{Run, RunError};
 use crate::stage::Executor;
+use crate::verdict::limits::SLOWDOWN;
 use deadheat_wire::extension::Ending;
 use deadheat_wire::plan::Plan;
 use deadheat_wire::record::EndKind;
 
 /// The bound of idling is so many times larger.
 const PATIENCE: u64 = 8;
-/// So much slower than before may the longer run be, before the clock stops it.
-const SLACK: u32 = 3;
 
 /// The plan with the larger bound.
 pub fn patient(mut plan: Plan) -> Plan {
@@ -41,7 +40,7 @@ pub fn lasts(executor: Executor<'_>, plan: &Plan, run: &Run) -> Result<bool, Run
         Ok(longer) => longer,
         Err(_) => return Ok(false),
     };
-    longer.set_limit(executor.limit().max(run.elapsed * (PATIENCE as u32 * SLACK)));
+    longer.set_limit(executor.limit().max(run.elapsed * (PATIENCE as u32 * SLOWDOWN)));
     let again = longer.executor().run(&patient(plan.clone()))?;
     let lasts = again
         .records

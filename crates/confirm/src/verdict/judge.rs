@@ -13,8 +13,9 @@ use crate::outcome::Outcome;
 use crate::outcome::bad_end::BadEnd;
 use crate::run::{Run, RunError};
 use crate::stage::Executor;
-use crate::verdict::candidate::{BAD_RUNS, BadRun, Case, Rules, Shown, flipped, meetings};
+use crate::verdict::candidate::{BadRun, Case, Rules, Shown, flipped, meetings};
 use crate::verdict::hang;
+use crate::verdict::limits::BAD_RUNS;
 use crate::verdict::orders;
 use crate::verdict::replay;
 use deadheat_model::{Evidence, Harm, HarmKind, SiteKind};
@@ -157,27 +158,11 @@ impl Judge<'_> {
                 [None, Some(harm)] => (1, harm),
                 _ => continue,
             };
-            if !self.decides(case, &plans[bad], &runs[bad], meeting.number)? {
-                continue;
+            if self.decides(case, &plans[bad], &runs[bad], meeting.number)?
+                && self.attribute(case, (&plans[bad], &runs[bad]), &runs[1 - bad], meeting.number, harm)?
+            {
+                return Ok(());
             }
-            let Some(hash) = self.stands(&plans[bad], &runs[bad])? else {
-                case.unrepeated += 1;
-                continue;
-            };
-            let (plan, run, other) = (plans[bad].clone(), runs[bad].clone(), Some(runs[1 - bad].clone()));
-            let meeting = Some(meeting.number);
-            case.shown = Some(Shown {
-                evidence: Evidence::Created,
-                plan,
-                run,
-                hash,
-                varies: false,
-                meeting,
-                other,
-                story: None,
-            });
-            case.harm = Some(harm);
-            return Ok(());
         }
         Ok(())
     }
@@ -188,15 +173,9 @@ impl Judge<'_> {
     fn torn(&self, case: &mut Case, plan: &Plan, run: &Run) -> Result<(), RunError> {
         for meeting in orders::ends(&case.targets, run) {
             for arriving_first in [true, false] {
-                let held = if arriving_first {
-                    &meeting.postponed
-                } else {
-                    &meeting.arriving
-                };
-                let between = if arriving_first {
-                    &meeting.arriving
-                } else {
-                    &meeting.postponed
+                let (held, between) = match arriving_first {
+                    true => (&meeting.postponed, &meeting.arriving),
+                    false => (&meeting.arriving, &meeting.postponed),
                 };
                 // A read between the two is one before or after both.
                 if held.access.kind != SiteKind::ReadWrite || !between.access.kind.writes() {
@@ -216,22 +195,9 @@ impl Judge<'_> {
                 if end.inconclusive() || self.baseline.harm(&end).is_some() {
                     continue;
                 }
-                let Some(hash) = self.stands(&apart, &bad)? else {
-                    case.unrepeated += 1;
-                    continue;
-                };
-                case.shown = Some(Shown {
-                    evidence: Evidence::Created,
-                    plan: apart,
-                    run: bad,
-                    hash,
-                    varies: false,
-                    meeting: Some(number),
-                    other: Some(other),
-                    story: None,
-                });
-                case.harm = Some(harm);
-                return Ok(());
+                if self.attribute(case, (&apart, &bad), &other, number, harm)? {
+                    return Ok(());
+                }
             }
         }
         Ok(())
@@ -284,16 +250,9 @@ impl Judge<'_> {
             Some(number) => self.other_order(&case.targets, plan, &run, number)?,
             None => None,
         };
-        case.shown = Some(Shown {
-            evidence,
-            plan: plan.clone(),
-            run,
-            hash,
-            varies,
-            meeting,
-            other,
-            story: None,
-        });
+        let mut shown = Shown::new(evidence, plan.clone(), run, hash);
+        (shown.varies, shown.meeting, shown.other) = (varies, meeting, other);
+        case.shown = Some(shown);
         Ok(())
     }
 
@@ -338,14 +297,8 @@ impl Judge<'_> {
         let hash = self.stands(plan, run)?;
         let varies = hash.is_none() && self.child_fails_again(plan, run)?;
         Ok(hash.or(run.records.schedule_hash().filter(|_| varies)).map(|hash| Shown {
-            evidence: Evidence::Happened,
-            plan: plan.clone(),
-            run: run.clone(),
-            hash,
             varies,
-            meeting: None,
-            other: None,
-            story: None,
+            ..Shown::new(Evidence::Happened, plan.clone(), run.clone(), hash)
         }))
     }
 
@@ -384,12 +337,16 @@ impl Judge<'_> {
             ..Targets::default()
         };
         let plan = self.rules.plan.scheduled(Mode::Confirm(watched), plan.scheduling());
-        let run = self.executor.run(&plan)?;
-        let outcome = Outcome::of(&run);
+        self.freed_use_in(&plan, &self.executor.run(&plan)?)
+    }
+
+    /// The use of a freed block in this run, if it repeats.
+    pub(super) fn freed_use_in(&self, plan: &Plan, run: &Run) -> Result<Option<BadRun>, RunError> {
+        let outcome = Outcome::of(run);
         let (Outcome::FreedUse { .. }, Some(harm)) = (&outcome, self.baseline.harm(&outcome)) else {
             return Ok(None);
         };
-        Ok(self.happened(&plan, &run)?.map(|shown| BadRun {
+        Ok(self.happened(plan, run)?.map(|shown| BadRun {
             outcome,
             harm,
             shown,

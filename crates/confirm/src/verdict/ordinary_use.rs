@@ -28,16 +28,7 @@ impl Judge<'_> {
         Ok(outcome.as_harm().map(|harm| BadRun {
             outcome,
             harm,
-            shown: Shown {
-                evidence: Evidence::Happened,
-                plan,
-                run,
-                hash,
-                varies: false,
-                meeting: None,
-                other: None,
-                story: None,
-            },
+            shown: Shown::new(Evidence::Happened, plan, run, hash),
             met: false,
         }))
     }

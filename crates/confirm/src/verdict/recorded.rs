@@ -78,16 +78,7 @@ impl Judge<'_> {
         };
         for case in cases.iter_mut().filter(|case| shows(case, &run)) {
             (case.tries, case.hits, case.reached) = (case.tries + 1, case.hits + 1, true);
-            case.shown = Some(Shown {
-                evidence: Evidence::Unordered,
-                plan: plan.clone(),
-                run: run.clone(),
-                hash,
-                varies: false,
-                meeting: None,
-                other: None,
-                story: None,
-            });
+            case.shown = Some(Shown::new(Evidence::Unordered, plan.clone(), run.clone(), hash));
         }
         Ok(())
     }

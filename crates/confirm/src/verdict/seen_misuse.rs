@@ -51,18 +51,10 @@ impl Judge<'_> {
             if Outcome::of(run).inconclusive() {
                 continue;
             }
+            let hash = run.records.schedule_hash().unwrap_or(execution.hash);
             let seen = SeenMisuse {
                 misuse: misuse.clone(),
-                shown: Shown {
-                    evidence: Evidence::Happened,
-                    hash: run.records.schedule_hash().unwrap_or(execution.hash),
-                    plan,
-                    run: run.clone(),
-                    varies: false,
-                    meeting: None,
-                    other: None,
-                    story: None,
-                },
+                shown: Shown::new(Evidence::Happened, plan, run.clone(), hash),
                 repeated,
                 ordinary: sighting.ordinary,
             };

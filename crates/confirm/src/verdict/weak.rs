@@ -3,15 +3,11 @@
 use crate::outcome::shown::Shown;
 use crate::run::{Run, RunError};
 use crate::verdict::judge::Judge;
+use crate::verdict::limits::{MAX_EXAMINED, MINIMISING_RUNS};
 use deadheat_model::MemoryOrder::{self, SequentiallyConsistent};
 use deadheat_model::weak::{AtomicAction, Choice, MemoryModel};
 use deadheat_wire::plan::Plan;
 use deadheat_wire::weak::{AtomicOperation, Choices, WeakRun};
-
-/// The most runs that look for fewer stale reads.
-const MINIMISING_RUNS: usize = 64;
-/// The most operations that are tried with another ordering.
-const OPERATIONS: usize = 24;
 
 /// An operation, and the ordering that it needs.
 pub type Strengthened = (AtomicOperation, MemoryOrder);
@@ -96,7 +92,7 @@ impl Judge<'_> {
             .iter()
             .flat_map(|read| read.missed.iter().chain([&read.load]));
         for operation in ends.chain(weak.operations.iter().rev()) {
-            if operations.len() < OPERATIONS
+            if operations.len() < MAX_EXAMINED
                 && !matches!(operation.action, AtomicAction::Wait | AtomicAction::Signal)
                 && operations.iter().all(|o| o.key != operation.key)
                 && may_change(operation)

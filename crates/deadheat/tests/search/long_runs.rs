@@ -122,3 +122,38 @@ int main(void) {
     assert_eq!(hunt["findings"][0]["verdict"], "harmful", "{hunt}");
     assert_eq!(hunt["stats"]["inconclusive"], 0, "{hunt}");
 }
+
+#[test]
+fn a_crash_of_the_allocator_after_a_thread_has_ended_is_a_finding_beside_such_a_handler() {
+    // The thread's cache of blocks is freed after its last code has run. It holds one whose neighbour's size is overwritten.
+    const CORRUPTS: &str = r#"
+#include <malloc.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+static atomic_int flag;
+void *volatile block;
+static void report(int number) { block = malloc(5000); signal(number, SIG_DFL); raise(number); }
+static void *work(void *unused) {
+    block = malloc(500);
+    char *end = (char *)block + malloc_usable_size(block);
+    free(block);
+    if (flag) __asm__ volatile("movq $1, (%0)" : : "r"(end));
+    return unused;
+}
+int main(void) {
+    signal(SIGABRT, report);
+    pthread_t thread;
+    pthread_create(&thread, 0, work, 0);
+    flag = 1;
+    flag = 0;
+    pthread_join(thread, 0);
+}
+"#;
+    let place = Place::new("search-handler-after-end");
+    place.build("corrupts", CORRUPTS);
+    let hunt = report(&place, &["hunt", "--fail-fast", "--", "./corrupts"]).unwrap();
+    assert_eq!(hunt["findings"][0]["verdict"], "harmful", "{hunt}");
+    assert_eq!(hunt["stats"]["inconclusive"], 0, "{hunt}");
+}

@@ -149,10 +149,16 @@ fn tests_that_have_had_their_share_are_checked_and_are_not_searched_again_until_
 
 #[test]
 fn a_small_share_finds_the_bug_of_one_test_in_code_that_others_pass() {
-    assert_eq!(
-        with_findings(&test(&costly_project("search-price-bugs", true), &[])),
-        [9, 11]
-    );
+    let place = costly_project("search-price-bugs", true);
+    let first = test(&place, &[]);
+    assert_eq!(with_findings(&first), [9, 11]);
+
+    // The unchanged tests leave the whole pool, but those with findings only repeat what they have done.
+    let unchanged = test(&place, &[]);
+    assert_eq!(with_findings(&unchanged), [9, 11]);
+    assert_eq!(unchanged["stats"]["price"]["spent_seconds"], 0.0);
+    let search = |report: &Value| report["tests"][9]["search"]["occurrences"].clone();
+    assert_eq!(search(&unchanged), search(&first));
 }
 
 #[test]

@@ -59,16 +59,8 @@ impl Explorer<'_> {
                 self.queue.unrepeated += 1;
                 continue;
             }
-            let shown = deadheat_confirm::candidate::Shown {
-                evidence: deadheat_model::Evidence::Happened,
-                plan: ending.plan.clone(),
-                run: ending.run.clone(),
-                hash,
-                varies: false,
-                meeting: None,
-                other: None,
-                story: None,
-            };
+            let evidence = deadheat_model::Evidence::Happened;
+            let shown = deadheat_confirm::candidate::Shown::new(evidence, ending.plan.clone(), ending.run.clone(), hash);
             let bad = BadRun {
                 outcome: ending.outcome.clone(),
                 harm,

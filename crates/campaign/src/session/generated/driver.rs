@@ -11,6 +11,7 @@ use crate::session::hunt::{Given, hunt_one};
 use deadheat_api::protocol::RUN;
 use deadheat_api::protocol::generate::smaller;
 use deadheat_api::protocol::scenario::Scenario;
+use deadheat_confirm::limits::MAX_EXAMINED;
 use deadheat_confirm::{GeneratedTest, RunError, Stage};
 use deadheat_model::Verdict;
 use deadheat_planner::Effort;
@@ -28,8 +29,6 @@ const SHRINKING_PATIENCE: u64 = 40;
 const NAMED_PATIENCE: u64 = 256;
 /// Shrinking and the hunt of a lead may each take this long, whatever is left of the budget.
 const PROOF_TIME: Duration = Duration::from_secs(30);
-/// The search ends after this many leads that were suppressed, accepted or not proven.
-const MAX_DISMISSED: usize = 32;
 
 pub(super) struct Driver<'a> {
     stage: &'a Stage,
@@ -103,7 +102,7 @@ impl<'a> Driver<'a> {
 
     fn must_stop(&self) -> bool {
         let has_enough = self.has_finding && self.test.description.scenarios.is_empty() || self.collector.has_enough();
-        has_enough || self.stage.stopped() || self.dismissed.len() >= MAX_DISMISSED || self.hunt.trouble.is_some()
+        has_enough || self.stage.stopped() || self.dismissed.len() >= MAX_EXAMINED || self.hunt.trouble.is_some()
     }
 
     fn searcher(&self) -> Searcher<'_> {

@@ -12,12 +12,10 @@ use crate::store::token::Token;
 use deadheat_confirm::candidate::Settled;
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::ends::{Failure, Seen};
+use deadheat_confirm::limits::BAD_RUNS;
 use deadheat_confirm::{BadEnd, Case, End, Outcome, RunError, oracle};
 use deadheat_report::notice::{OddRun, Oddity};
 use deadheat_report::{Notice, Remaining, RunRecord};
-
-/// The maximum number of runs that the notices list. All are counted.
-const MAX_LISTED: usize = 4;
 
 /// What a hunt's verdict needs to know of its runs.
 pub(super) struct Account {
@@ -113,7 +111,7 @@ impl Subject<'_> {
         } else {
             Oddity::UnprovenFailure
         };
-        for failure in failures.iter().take(MAX_LISTED) {
+        for failure in failures.iter().take(BAD_RUNS) {
             let notice = failure
                 .outcome
                 .as_harm()

@@ -1,7 +1,7 @@
 //! The first detection run and the baseline runs, and what they decide about all further runs.
 
 use super::subject::Subject;
-use crate::budget::{LARGEST_PART, SLOWDOWN, reserve};
+use crate::budget::{LARGEST_PART, reserve};
 use crate::options::PreviousRun;
 use crate::options::{Extent, HuntError, Options};
 use crate::predict::detection::{self, Detection, Examined, Passes};
@@ -9,6 +9,7 @@ use crate::predict::phase_one::PhaseOne;
 use crate::program::known_code;
 use deadheat_confirm::baseline::FIFO_RUNS;
 use deadheat_confirm::ends::{Ends, Note};
+use deadheat_confirm::limits::{RUNAWAY_FACTOR, SLOWDOWN};
 use deadheat_confirm::{Account, Baseline, Executor, Outcome, Run, RunError, Stage};
 use deadheat_planner::{Schedule, Scope};
 use deadheat_wire::extension::Ending;
@@ -19,9 +20,8 @@ use std::time::{Duration, Instant};
 pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The same for a test. Unlike other programs it is meant to end, and a stress test can take minutes with detection.
 pub(in crate::session) const TEST_TIMEOUT: Duration = Duration::from_secs(300);
-/// Later runs may take this many times as long as the first ones, and [`MIN_LIMIT`] at least.
-const PATIENCE: u32 = 20;
-const MIN_LIMIT: Duration = Duration::from_secs(10);
+/// The lowest limit of later runs. A program that its test command had to kill gets no more.
+pub(in crate::session) const MIN_LIMIT: Duration = Duration::from_secs(10);
 /// A native run really sleeps, so it is optional only if the program sleeps less than this.
 const SHORT_SLEEP_NS: u64 = 50_000_000;
 
@@ -244,7 +244,7 @@ impl Subject<'_> {
 
     /// Sets the time limit of further runs, once the baseline runs are made.
     pub(super) fn limit_runs(&self) {
-        let patient = (self.first_runs.longest * PATIENCE).max(MIN_LIMIT);
+        let patient = (self.first_runs.longest * RUNAWAY_FACTOR).max(MIN_LIMIT);
         if self.has_baseline() {
             self.stage
                 .set_limit(self.options.limit.unwrap_or(patient.min(self.longest_allowed())));

@@ -9,6 +9,7 @@ use crate::findings::describe::Names;
 use crate::options::Extent;
 use crate::predict::candidate::Candidate;
 use deadheat_confirm::Case;
+use deadheat_confirm::limits::MAX_EXAMINED;
 use deadheat_model::Verdict;
 use deadheat_report::Finding;
 use deadheat_report::cause::{self, Origin, Sources};
@@ -19,8 +20,6 @@ use std::collections::HashMap;
 const RUNS_PER_ORIGIN: usize = 4;
 /// Directed runs that are made however long a run takes.
 const MIN_RUNS: u32 = 2;
-/// Directed runs in all. Each is repeated once.
-const MAX_RUNS: usize = 24;
 
 impl Subject<'_> {
     /// Adds the races that other callers have at the statements of the proven and the suppressed races.
@@ -107,5 +106,5 @@ fn plan_runs<'k, 'c>(races: impl Iterator<Item = (&'k String, &'c Candidate)>) -
         }
     }
     let round = |number: usize| origins.iter().map(move |(_, pairs)| pairs[number % pairs.len()]);
-    (0..RUNS_PER_ORIGIN).flat_map(round).take(MAX_RUNS).collect()
+    (0..RUNS_PER_ORIGIN).flat_map(round).take(MAX_EXAMINED).collect()
 }

@@ -3,8 +3,8 @@
 use super::failures::Failures;
 use super::subject::Subject;
 use crate::predict::phase_one::PhaseOne;
-use deadheat_confirm::candidate::BAD_RUNS;
 use deadheat_confirm::ends::stalled::is_stalled_failure;
+use deadheat_confirm::limits::BAD_RUNS;
 use deadheat_confirm::{BadEnd, Outcome, Run, RunError};
 use deadheat_planner::{Observation, RunEnd};
 use deadheat_wire::plan::Plan;

@@ -60,6 +60,8 @@ pub(in crate::session) struct Searched {
     pub functions: Vec<u64>,
     /// What its search has cost.
     pub spent: Cost,
+    /// What it was allowed to cost, unless something else has ended it.
+    pub share: Option<Cost>,
     /// The records of its first run, if that has described generated tests.
     pub generated: Option<deadheat_confirm::Records>,
 }
@@ -209,6 +211,7 @@ fn conclude(mut hunter: Hunter<'_>, begun: Instant, footprints: &Footprints) -> 
         is_empty: stage.runs() == 0,
         functions: runs.journal.edges.values().map(|(code, _)| code.functions).collect(),
         spent: purse.spent(),
+        share: (purse.left().map(|left| left + purse.spent())).filter(|_| search.has_had_share || !was_cut),
         footprint: has_footprint.then(|| footprints.of(stage)).flatten(),
         journal: runs.journal.finish().filter(|_| may_continue),
         generated: (!first.generated.messages.is_empty()).then(|| first.clone()),

@@ -5,8 +5,9 @@
 
 use super::findings::Findings;
 use super::subject::Subject;
-use crate::budget::{SLOWDOWN, SMALL_PART, reserve};
+use crate::budget::{SMALL_PART, reserve};
 use crate::predict::detection::Detection;
+use deadheat_confirm::limits::SLOWDOWN;
 use deadheat_confirm::{Baseline, Outcome, Run, RunError, Stage};
 use deadheat_report::notice::Limit;
 use deadheat_wire::extension::Ending;

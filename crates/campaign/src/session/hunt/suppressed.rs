@@ -1,6 +1,7 @@
 //! Suppressed findings are neither tried nor reported, and are counted by the rule that matched. A suppressed race is
 //! tried only if the hunt has a failure that it may have caused.
 
+use deadheat_confirm::limits::MAX_EXAMINED;
 use super::results::Found;
 use super::subject::Subject;
 use crate::findings::bad_end;
@@ -14,9 +15,6 @@ use deadheat_confirm::deadlock::CycleCase;
 use deadheat_model::{FindingKind, Verdict};
 use deadheat_report::{Finding, Notice, cause};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The maximum number of suppressed races that are tried as causes of failures.
-const MAX_TRIED: usize = 32;
 
 /// What the suppressions of a hunt have matched.
 #[derive(Debug, Default)]
@@ -121,7 +119,7 @@ impl Subject<'_> {
     fn try_suppressed(&self, names: &mut Names<'_>, phase: &PhaseOne) {
         let mut all: Vec<_> = self.suppressed.borrow_mut().candidates.values().cloned().collect();
         all.sort_by_key(|(candidate, _)| (!candidate.precise, candidate.is_ordered));
-        let (candidates, rules): (Vec<Candidate>, Vec<String>) = all.into_iter().take(MAX_TRIED).unzip();
+        let (candidates, rules): (Vec<Candidate>, Vec<String>) = all.into_iter().take(MAX_EXAMINED).unzip();
         let case = |candidate: &Candidate| {
             let mut case = Case::new(candidate.targets.clone());
             case.targets.unordered = phase.sites.unordered_proves();

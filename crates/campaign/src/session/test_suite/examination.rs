@@ -75,6 +75,13 @@ impl Examination {
         examination
     }
 
+    /// The fingerprints of the races that its hunt has proven.
+    pub fn proven_races(&self) -> impl Iterator<Item = String> {
+        let findings = self.hunt.iter().flat_map(|hunt| &hunt.report.findings);
+        let races = findings.filter(|finding| finding.accesses.len() == 2 && finding.verdict >= Verdict::Real);
+        races.map(|race| race.fingerprint.clone())
+    }
+
     /// Records why the test is not hunted.
     pub fn leave_out(&mut self, reason: Reason) {
         let (status, remaining) = match reason {
@@ -303,7 +310,7 @@ impl Examination {
         options: &Options,
         common: Common<'_>,
     ) {
-        self.spent = searched.spent;
+        self.spent = first.earlier_share().map_or(searched.spent, |_| 0);
         let (Some(hunt), Some(continuation)) = (&mut self.hunt, &first.continuation) else {
             return;
         };

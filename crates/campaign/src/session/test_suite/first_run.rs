@@ -16,7 +16,7 @@ use crate::suite::native::reason_of;
 use crate::suite::test_case::Test;
 use deadheat_confirm::harness::{Judgement, Printed};
 use deadheat_confirm::{Baseline, End, Host, Outcome, Run, Stage, StageOptions};
-use deadheat_planner::{Counts, Effort, Scope, price};
+use deadheat_planner::{Cost, Counts, Effort, Scope, price};
 use deadheat_report::RunRecord;
 use deadheat_report::test_result::Reason;
 use deadheat_wire::extension::Ending;
@@ -231,6 +231,16 @@ impl FirstRun {
     /// Whether it showed something that further runs must examine.
     pub fn is_suspicious(&self) -> bool {
         self.failure.is_some() || self.detection.as_ref().is_none_or(Detection::has_flags)
+    }
+
+    /// The share of an earlier search that has findings and still holds. To repeat that search belongs to their proof.
+    pub fn earlier_share(&self) -> Option<Cost> {
+        self.continuation.as_ref()?.share()
+    }
+
+    /// Whether its search is paid from the price.
+    pub fn needs_share(&self) -> bool {
+        !self.is_reused() && !self.is_generated && self.earlier_share().is_none()
     }
 
     /// Whether an earlier search of the test still holds.

@@ -4,7 +4,6 @@ use super::examination::{Examination, ONE_SCHEDULE};
 use super::first_run::{self, Common, FirstRun};
 use super::queue::{self, Graph, Turn};
 use super::recorder::Recorder;
-use super::sharing::Sharing;
 use super::{Observer, Settings, TestSuite, fixtures, lock};
 use crate::budget::LARGEST_PART;
 use crate::budget::{Budget, reserve};
@@ -15,7 +14,7 @@ use crate::progress::SuiteProgress;
 use crate::search::edge_codes::EdgeCodes;
 use crate::session::Session;
 use crate::session::continuation::Continuation;
-use crate::session::hunt::InSuite;
+use crate::session::hunt::{InSuite, MIN_LIMIT};
 use crate::session::unstored::Unstored;
 use crate::suite::recording::Recorded;
 use crate::suite::test_case::Test;
@@ -25,12 +24,9 @@ use deadheat_planner::{Cost, Effort};
 use deadheat_report::stats::Price;
 use deadheat_report::test_result::{Reason, TestStatus, Unrepeatable};
 use deadheat_wire::record::Module;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-
-/// The limit for a run of a program that its test command had to kill.
-const KILLED_LIMIT: std::time::Duration = std::time::Duration::from_secs(10);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
@@ -60,8 +56,8 @@ pub(super) struct Runner<'a> {
     sites: Mutex<HashMap<PathBuf, Arc<OnceLock<Arc<SiteIndex>>>>>,
     host: Arc<Host>,
     codes: EdgeCodes<'a>,
-    /// It changes only between waves.
-    sharing: Sharing,
+    /// The fingerprints of the races that earlier waves have proven. Tests share nothing else, since each has its own data and checks.
+    known_races: HashSet<String>,
     /// The shares of the tests of the current wave.
     shares: HashMap<usize, Cost>,
     /// What a test that depends on others gets from the pool.
@@ -91,7 +87,7 @@ impl<'a> Runner<'a> {
             sites: Mutex::default(),
             host: Arc::default(),
             codes: EdgeCodes::with_functions(&session.footprints),
-            sharing: Sharing::default(),
+            known_races: HashSet::new(),
             shares: HashMap::new(),
             related_part: 0,
             progress: SuiteProgress::new(
@@ -125,7 +121,7 @@ impl<'a> Runner<'a> {
         }
         selected
             .iter()
-            .for_each(|test| self.sharing.add(&lock(&self.examinations[*test])));
+            .for_each(|test| self.known_races.extend(lock(&self.examinations[*test]).proven_races()));
         self.search_in_waves(&waiting, self.suite.pool - self.related_part * related.len() as Cost);
         let price = self.progress.price();
         self.progress.finish();
@@ -157,7 +153,7 @@ impl<'a> Runner<'a> {
             let has_price = self.suite.settings[*test]
                 .as_ref()
                 .is_some_and(|own| own.budget.is_none());
-            let has_share = has_price && first.is_some_and(|first| !first.is_reused() && !first.is_generated);
+            let has_share = has_price && first.is_some_and(FirstRun::needs_share);
             (first.map(FirstRun::for_price).unwrap_or_default(), has_share)
         };
         let (firsts, has_share): (Vec<price::FirstRun>, Vec<bool>) = tests.iter().map(describe).unzip();
@@ -171,7 +167,7 @@ impl<'a> Runner<'a> {
             for test in wave {
                 let examination = lock(&self.examinations[test]);
                 pool.take_back(self.shares.get(&test).map_or(0, |share| share - examination.spent));
-                self.sharing.add(&examination);
+                self.known_races.extend(examination.proven_races());
             }
         }
     }
@@ -286,7 +282,7 @@ impl<'a> Runner<'a> {
             Some(Recorded::Repeatable(_)) if self.is_over() => {}
             Some(Recorded::Repeatable(snapshot)) => match snapshot.restore(&test.program) {
                 Ok(program) => {
-                    let limit = options.limit.or(snapshot.status.is_none().then_some(KILLED_LIMIT));
+                    let limit = options.limit.or(snapshot.status.is_none().then_some(MIN_LIMIT));
                     let restored = Test {
                         program,
                         ..test.clone()
@@ -345,7 +341,6 @@ impl<'a> Runner<'a> {
         }
         let earlier = Earlier {
             sites: self.sites(test, &first.modules),
-            assigned: self.sharing.tried_candidates().map(|print| (print, false)).collect(),
             ..Earlier::default()
         };
         let options = Options {
@@ -357,14 +352,14 @@ impl<'a> Runner<'a> {
             first: None,
             deadline: self.budget().deadline(),
             share: (job.has_price && !first.is_reused() && !first.is_generated).then(|| {
-                let granted = self.shares.get(&job.number).copied();
+                let granted = first.earlier_share().or(self.shares.get(&job.number).copied());
                 granted.unwrap_or_else(|| first.for_price().own_share() + self.related_part)
             }),
             codes: &self.codes,
             earlier_functions: (first.continuation.iter())
                 .flat_map(|known| known.earlier_functions.iter().copied())
                 .collect(),
-            known_races: self.sharing.known_races().collect(),
+            known_races: self.known_races.clone(),
         };
         let input = options.input_with_outputs(&test.program);
         examination.hunt(test, &options, common, suite);

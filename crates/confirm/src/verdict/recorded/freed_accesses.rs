@@ -3,7 +3,6 @@
 //! One run in the detecting bodies lists the statements that access a freed block under a schedule. Its checks are merged
 //! and hoisted, so the proof is a second run of that schedule, directed at those statements.
 
-use crate::outcome::Outcome;
 use crate::run::{Run, RunError};
 use crate::stage::Executor;
 use crate::verdict::candidate::BadRun;
@@ -56,15 +55,6 @@ impl Judge<'_> {
             return Ok(None);
         }
         let (plan, run) = self.with_end(plan, run)?;
-        let outcome = Outcome::of(&run);
-        let (Outcome::FreedUse { .. }, Some(harm)) = (&outcome, self.baseline.harm(&outcome)) else {
-            return Ok(None);
-        };
-        Ok(self.happened(&plan, &run)?.map(|shown| BadRun {
-            outcome,
-            harm,
-            shown,
-            met: false,
-        }))
+        self.freed_use_in(&plan, &run)
     }
 }

@@ -11,12 +11,10 @@ use crate::session::hunt::results::{Found, Judged};
 use crate::session::hunt::subject::Subject;
 use deadheat_confirm::candidate::{BadRun, Shown};
 use deadheat_confirm::ends::stalled::{Search, StalledFailure, has_long_stall};
+use deadheat_confirm::limits::MINIMISING_RUNS;
 use deadheat_confirm::minimise::Minimiser;
 use deadheat_confirm::{BadEnd, Outcome};
 use deadheat_planner::Allowance;
-
-/// The most runs of one minimisation, before the minimiser extends them.
-const MINIMISING_RUNS: u32 = 32;
 
 impl Findings {
     /// Whether [`Findings::shorten_new_stalls`] has work.
@@ -65,7 +63,7 @@ impl Findings {
         let (stalled, baseline) = (&subject.stage.ends.stalled, &subject.baseline);
         let minimiser = Minimiser {
             executor: subject.executor(),
-            runs: allowance.at_most(MINIMISING_RUNS),
+            runs: allowance.at_most(MINIMISING_RUNS / 2),
             stop: &subject.stopper(),
             harm: &|outcome| baseline.harm(outcome),
         };

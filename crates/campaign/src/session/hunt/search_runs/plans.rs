@@ -5,11 +5,9 @@ use crate::search::{scripted, watched};
 use crate::session::hunt::findings::FEW_STATEMENTS;
 use crate::session::hunt::proving::Trials;
 use crate::session::hunt::subject::Subject;
+use deadheat_confirm::limits::RUNAWAY_FACTOR;
 use deadheat_planner::{Choice, Item, RandomRun, Scope, Watch};
 use deadheat_wire::plan::{Mode, Plan, Policy};
-
-/// In a run with this many times the scheduling points of the first, sleeping threads wake early.
-const RUNAWAY_FACTOR: u64 = 20;
 
 impl Subject<'_> {
     /// The plan of an item.
@@ -17,7 +15,8 @@ impl Subject<'_> {
         let mut plan = self.plan_of(item, phase, trials);
         if !matches!(item, Item::Execute(_)) {
             let usual = self.baseline.run.records.counts().steps;
-            plan.extension.third.hurries_after = usual.saturating_mul(RUNAWAY_FACTOR).max(Scope::BEGINNING_STEPS);
+            plan.extension.third.hurries_after =
+                usual.saturating_mul(RUNAWAY_FACTOR.into()).max(Scope::BEGINNING_STEPS);
         }
         plan
     }
