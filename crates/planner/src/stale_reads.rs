@@ -7,7 +7,6 @@ use crate::effort::{BATCH, SAMPLE, Settings};
 use crate::item::{Item, Observation};
 use crate::schedules::{MAX_SWITCHES, Schedule};
 use crate::search::{Context, Search};
-use deadheat_model::cost::Cost;
 use deadheat_model::weak::MemoryModel;
 use deadheat_schedule::Rng;
 use deadheat_wire::plan::Base;
@@ -38,8 +37,13 @@ pub(crate) struct StaleReads {
     failed_at: Option<u32>,
     /// The most choices that a run had.
     opportunities: u64,
-    /// That of all runs.
-    cost: Cost,
+}
+
+/// The runs that the search may have by now. They detect, so each costs more than most others.
+fn wanted(context: &Context<'_>) -> u32 {
+    let runs = context.allowance.runs().min(context.other_runs / 2);
+    let settings = context.settings;
+    settings.optional(runs * settings.effort.table().factor)
 }
 
 impl Search for StaleReads {
@@ -47,14 +51,12 @@ impl Search for StaleReads {
         let batch = |end: u32| self.runs..end.min(self.runs + BATCH);
         // A failure that was found under `c11` is sought under `tso`.
         if context.found.stale_failure_on_x86 == Some(false) && self.runs > 0 {
-            let most = self
-                .wanted(context)
-                .max(context.settings.optional(context.allowance.at_most(SAMPLE)));
+            let most = wanted(context).max(context.settings.optional(context.allowance.at_most(SAMPLE)));
             let numbers = batch(self.failed_at.unwrap_or(self.runs) + most);
             self.failed_at.get_or_insert(self.runs);
             return numbers.map(|number| self.item(context, number, true)).collect();
         }
-        let numbers = batch(if self.is_due(context) { self.wanted(context) } else { 0 });
+        let numbers = batch(if self.is_due(context) { wanted(context) } else { 0 });
         let usual = context.settings.optional(context.allowance.at_most(3 * TRIAL)) / 3;
         let tso_runs = *self.tso_runs.get_or_insert(usual);
         let item = |number: u32| match number.checked_sub(tso_runs) {
@@ -65,21 +67,13 @@ impl Search for StaleReads {
     }
 
     fn apply(&mut self, _: &Settings, _: &Item, result: &Observation) {
-        (self.runs, self.cost) = (self.runs + 1, self.cost + result.cost);
+        self.runs += 1;
         self.stale_reads += result.run.stale_reads;
         self.opportunities = self.opportunities.max(result.run.stale_opportunities);
     }
 }
 
 impl StaleReads {
-    /// The runs that the search may have by now. In a long run, the history of the atomics can cost much more than the first run did.
-    fn wanted(&self, context: &Context<'_>) -> u32 {
-        let (settings, each) = (context.settings, self.cost / Cost::from(self.runs.max(1)));
-        let by_cost = settings.allowance(each.saturating_sub(context.first.counts.detection_cost()));
-        let runs = context.allowance.runs().min(by_cost.runs()).min(context.other_runs / 2);
-        settings.optional(runs * settings.effort.table().factor)
-    }
-
     /// Whether runs are left. Where the program fails without stale reads, most of these runs would too.
     pub fn is_due(&self, context: &Context<'_>) -> bool {
         let Context { traits, found, .. } = context;
@@ -89,7 +83,7 @@ impl StaleReads {
             .is_some_and(|has_atomics| has_atomics || context.first.wakes);
         let is_wanted =
             (traits.can_read_stale || may_wait && self.runs < TRIAL) && !found.has_failure && !found.has_harmful_race;
-        is_wanted && !is_barren && found.stale_failure_on_x86.is_none() && self.runs < self.wanted(context)
+        is_wanted && !is_barren && found.stale_failure_on_x86.is_none() && self.runs < wanted(context)
     }
 
     fn item(&self, context: &Context<'_>, number: u32, is_tso: bool) -> Item {

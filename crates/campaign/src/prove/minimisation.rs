@@ -68,21 +68,32 @@ pub fn tasks<'a>(
         }
         tasks.extend(case.bad.iter_mut().map(of_bad));
     }
+    // Of the runs with one failure, a report has the first that is minimised.
+    tasks.sort_by_key(|task| task.shown.story.is_none());
+    let mut ends: Vec<(BadEnd, bool)> = Vec::new();
+    tasks.retain(|task| match &task.showing {
+        Showing::Ends(end) if !task.shown.varies => {
+            let is_weak = task.shown.plan.extension.weak.is_some();
+            let is_new = !ends.iter().any(|known| known.0.same(end) && known.1 == is_weak);
+            ends.push((end.clone(), is_weak));
+            is_new
+        }
+        _ => true,
+    });
     tasks.retain(|task| task.shown.story.is_none() && !task.shown.varies);
     tasks.sort_by_key(|task| !task.harms);
     tasks
 }
 
-/// Minimises each in at most `most_runs` runs. Returns whether the failures among them were finished.
-pub fn minimise(
+/// Minimises each task in at most its number of runs. Returns whether the failures among them were finished.
+pub fn minimise<'a, 'b: 'a>(
     minimiser: Minimiser<'_>,
-    tasks: &mut [Task<'_>],
-    most_runs: u32,
+    tasks: impl Iterator<Item = (&'a mut Task<'b>, u32)>,
     jobs: usize,
 ) -> Result<bool, RunError> {
-    let has_failure = tasks.iter().any(|task| task.harms);
-    let wanted = tasks.iter_mut().filter(|task| task.harms || most_runs >= 2 * EXTENSIONS);
-    let results = minimiser.executor.map(jobs, wanted.collect(), &|| false, |task| {
+    let wanted = Vec::from_iter(tasks.filter(|(task, most_runs)| task.harms || *most_runs >= 2 * EXTENSIONS));
+    let has_failure = wanted.iter().any(|(task, _)| task.harms);
+    let results = minimiser.executor.map(jobs, wanted, &|| false, |(task, most_runs)| {
         let minimiser = Minimiser {
             runs: (MINIMISING_RUNS / if task.harms { 1 } else { EXTENSIONS }).min(most_runs.div_ceil(EXTENSIONS)),
             ..minimiser

@@ -25,6 +25,8 @@ pub(super) struct Findings {
     pub weak: WeakFindings,
     /// The findings that could not be minimised.
     pub not_minimised: HashSet<TaskKey>,
+    /// The number of those that have had their turn.
+    pub minimised: u32,
     /// Its search has a share of a price.
     pub has_price: bool,
     had_harmful_race: bool,
@@ -41,6 +43,7 @@ impl Findings {
             failures: Failures::default(),
             weak: WeakFindings::default(),
             not_minimised: HashSet::new(),
+            minimised: 0,
             has_price,
             had_harmful_race: false,
         }

@@ -39,6 +39,14 @@ impl Findings {
 
     /// Shrinks the schedules of the findings that are due, and finds the orderings that would forbid their stale reads.
     pub(super) fn minimise(&mut self, subject: &Subject<'_>, allowance: Allowance, is_ending: bool) {
+        // Most findings of one test have one cause. With a price, each gets half the runs of the one before, which bounds their sum.
+        let (earlier, has_price) = (self.minimised, self.has_price);
+        self.minimised += self.tasks(is_ending).0.len() as u32;
+        let halved = |count: u32| {
+            allowance
+                .runs_per_object()
+                .unbounded_shr(if has_price { count } else { 0 })
+        };
         let (mut tasks, not_minimised, phase) = self.tasks(is_ending);
         let (executor, baseline) = (subject.executor(), &subject.baseline);
         subject.progress.phase("minimising", executor.runs());
@@ -48,7 +56,11 @@ impl Findings {
             stop: &|| executor.stopped(),
             harm: &|outcome| baseline.harm(outcome),
         };
-        match minimisation::minimise(minimiser, &mut tasks, allowance.runs_per_object(), subject.options.jobs) {
+        match minimisation::minimise(
+            minimiser,
+            tasks.iter_mut().zip((earlier..).map(halved)),
+            subject.options.jobs,
+        ) {
             Ok(true) => {}
             Ok(false) => subject.note_once(Notice::MinimisationCut),
             Err(error) => subject.note_error(error),
