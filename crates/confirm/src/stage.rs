@@ -100,6 +100,8 @@ pub struct Stage {
     pub harness: Option<Harness>,
     options: StageOptions,
     limit_ms: AtomicU64,
+    /// What the limit falls to when it has stopped a run.
+    limit_after_stop_ms: AtomicU64,
     /// Runs are stopped at this moment, whatever their limit.
     deadline: Mutex<Option<Instant>>,
     runs: AtomicU64,
@@ -192,6 +194,7 @@ impl Stage {
             isolation,
             options,
             limit_ms: AtomicU64::new(limit.as_millis() as u64),
+            limit_after_stop_ms: AtomicU64::new(u64::MAX),
             deadline: Mutex::default(),
             runs: AtomicU64::new(0),
             ends: Ends::default(),
@@ -279,6 +282,11 @@ impl Stage {
     pub fn set_undisturbed(&mut self) {
         self.set_deadline(None);
         self.options.interrupted = Arc::default();
+    }
+
+    /// Lowers the limit to this once it has stopped a run.
+    pub fn set_limit_after_stop(&self, limit: Duration) {
+        self.limit_after_stop_ms.store(limit.as_millis() as u64, Ordering::Relaxed);
     }
 
     /// The wall-clock limit of a run.
@@ -485,6 +493,9 @@ impl Stage {
         elapsed: Duration,
         [stdout, stderr]: [Growing; 2],
     ) -> Result<Run, RunError> {
+        if end == End::Stopped(StopReason::TimeLimit) && !self.past_deadline() {
+            self.limit_ms.fetch_min(self.limit_after_stop_ms.load(Ordering::Relaxed), Ordering::Relaxed);
+        }
         if self.scratch.full() {
             // What it could not write may have changed how it ended.
             return Err(RunError::Files(io::Error::other(format!(

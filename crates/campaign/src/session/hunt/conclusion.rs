@@ -66,7 +66,7 @@ impl Findings {
 
     /// Joins the results of all kinds of run.
     fn join(mut self, subject: &Subject<'_>) -> (Judged, PhaseOne) {
-        let (mut trials, mut bad) = (self.races.trials, self.failures.proven);
+        let (mut trials, mut bad) = (std::mem::take(&mut self.races.trials), self.failures.proven);
         let shared = trials.own..trials.candidates.len();
         trials
             .suspects
@@ -79,7 +79,9 @@ impl Findings {
                 bad.append(&mut trials.cases.remove(index).bad);
             }
         }
+        let own = trials.candidates.iter().filter(|c| !self.races.is_known(c));
         let judged = Judged {
+            own: own.cloned().collect(),
             candidates: trials.candidates,
             cases: trials.cases,
             cycles: trials.cycles,

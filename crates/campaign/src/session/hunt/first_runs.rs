@@ -1,5 +1,6 @@
 //! The first detection run and the baseline runs, and what they decide about all further runs.
 
+use super::stopped::SLACK;
 use super::subject::Subject;
 use crate::budget::{LARGEST_PART, reserve};
 use crate::options::PreviousRun;
@@ -249,6 +250,12 @@ impl Subject<'_> {
             self.stage
                 .set_limit(self.options.limit.unwrap_or(patient.min(self.longest_allowed())));
         }
+    }
+
+    /// A bug can make many runs endless, as one that corrupts a list does. After a finding, only the first of them gets the full limit.
+    pub(super) fn expect_endless_runs(&self) {
+        let usual = (self.first_runs.longest * RUNAWAY_FACTOR).max(SLACK);
+        self.stage.set_limit_after_stop(self.options.limit.unwrap_or(usual));
     }
 
     /// Makes the native runs that show how often the program fails by itself. The budget does not pay for them.

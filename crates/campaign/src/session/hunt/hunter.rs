@@ -377,6 +377,9 @@ impl<'a> Hunter<'a> {
         self.go_on(false, "confirming")?;
         self.has_only_known_races();
         let mut found = self.findings.found(&self.subject);
+        if found.has_finding {
+            self.subject.expect_endless_runs();
+        }
         let (tries, allowance) = (self.planner.tries(&found), self.planner.proof_allowance(&found));
         let rules = &mut self.subject.rules;
         (rules.tries, rules.tries_if_proven, rules.both_orders) = (tries.max, tries.if_proven, tries.both_orders);

@@ -53,6 +53,8 @@ pub(super) struct Judged {
     pub ordinary_uses: Vec<Option<BadRun>>,
     /// Warnings of the static stage.
     pub suspects: Suspects,
+    /// The candidates whose failures and other callers other tests have not sought.
+    pub own: Vec<Candidate>,
     /// The different causes that the candidates have.
     pub causes: usize,
     /// See [`HandedOn::left_out`].
@@ -170,7 +172,7 @@ impl Subject<'_> {
         found.retain(|(f, _)| f.verdict > Verdict::Suspected || !shown.contains(&f.fingerprint));
         let mut seen = HashSet::new();
         found.retain(|(f, _)| seen.insert(f.fingerprint.clone()));
-        self.add_other_callers(candidates, &mut found, &mut names, allowance);
+        self.add_other_callers(&judged.own, &mut found, &mut names, allowance);
         self.suppress_found(&mut found, &mut names, phase);
         let hazards = found.extract_if(.., |(f, _)| f.misuse.as_ref().is_some_and(|m| m.kind.is_hazard()));
         self.note_all(hazards.filter_map(|(f, _)| f.misuse.map(|misuse| Notice::Hazard(Box::new(misuse)))));

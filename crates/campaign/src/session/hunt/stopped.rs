@@ -14,7 +14,7 @@ use deadheat_wire::extension::Ending;
 use std::time::{Duration, Instant};
 
 /// What a repetition may take beyond [`SLOWDOWN`] times the first run.
-const SLACK: Duration = Duration::from_secs(1);
+pub(super) const SLACK: Duration = Duration::from_secs(1);
 
 /// The time limit of runs, lowered until this is dropped.
 pub(super) struct LowerLimit<'a> {
