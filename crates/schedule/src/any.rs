@@ -136,7 +136,8 @@ impl AnyPolicy {
             | Kind::Overtaken { seed, .. }
             | Kind::Stale { seed }
             | Kind::RaceDirected(Parameters { seed, .. }) => Lingering::drawn(seed),
-            Kind::Newest { .. } | Kind::Abreast { .. } => Some(Lingering::always()),
+            Kind::Newest { .. } => Some(Lingering::despite_yields()),
+            Kind::Abreast { .. } => Some(Lingering::always()),
             _ => None,
         };
         let one = match kind {

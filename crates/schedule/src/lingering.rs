@@ -18,6 +18,8 @@ pub(crate) struct Lingering {
     left: u64,
     /// Points in a row at which others gave way.
     ways: u64,
+    /// How many of those it waits for, for each thread.
+    courtesy: u64,
 }
 
 impl Lingering {
@@ -33,6 +35,15 @@ impl Lingering {
         Lingering {
             left: PATIENCE,
             ways: 0,
+            courtesy: COURTESY,
+        }
+    }
+
+    /// For a run that also waits for threads that yield. A thread may yield in each round of its work, and race after the last.
+    pub fn despite_yields() -> Lingering {
+        Lingering {
+            courtesy: PATIENCE,
+            ..Lingering::always()
         }
     }
 
@@ -46,7 +57,7 @@ impl Lingering {
         self.ways = if q.cause.gives_way() { self.ways + 1 } else { 0 };
         let others: Vec<Enabled> = q.enabled.iter().filter(|e| !ends(e)).copied().collect();
         let ready = others.iter().filter(|e| !e.timeout).count() as u64;
-        (self.ways <= COURTESY * ready && ready > 0).then_some(others)
+        (self.ways <= self.courtesy * ready && ready > 0).then_some(others)
     }
 }
 
