@@ -13,6 +13,8 @@ const POLL: Duration = Duration::from_millis(50);
 pub const LARGEST_PART: u32 = 4;
 /// The same for work that may well find nothing, or never end.
 pub const SMALL_PART: u32 = 8;
+/// What a limit allows for the start of a run and for a busy machine, where it is derived from the time of an earlier run.
+pub const SLACK: Duration = Duration::from_secs(1);
 
 /// A period that began at some moment and may have an end.
 #[derive(Clone, Debug)]

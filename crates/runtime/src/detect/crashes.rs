@@ -87,10 +87,6 @@ pub extern "C" fn crashed(signal: i32, info: *const libc::siginfo_t, context: *m
 pub unsafe fn run(handler: usize, signal: c_int, info: *const siginfo_t, context: *mut c_void) {
     // SAFETY: as demanded; a handler that takes only the signal does not look at the rest.
     unsafe {
-        // After its end, a thread only frees its caches. If the allocator crashes there, a handler that allocates would wait forever.
-        if CRASHES.contains(&signal) && tls::thread().as_ref().is_some_and(|t| t.ended.get()) {
-            return crashed(signal, info, context.cast());
-        }
         // The fault may be in the runtime, on the program's memory, and the handler need not return.
         crate::base::held::abandon_borrows();
         let bound = switching::begins(context);

@@ -7,10 +7,11 @@
 
 use crate::base::frames::frame;
 use crate::base::real::{find, real, resolving};
+use crate::base::sys::sys;
 use crate::detect::{hazards, observe};
 use crate::direct::quarantine;
 use crate::sched::{running, state, token};
-use crate::thread::{Thread, table};
+use crate::thread::{Thread, table, tls};
 use core::ffi::c_void;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use deadheat_wire::record::FreedUseKind;
@@ -83,7 +84,30 @@ fn inside_allocator<R>(call: impl FnOnce() -> R) -> R {
 /// wait for the lock that this thread holds, so the handler gets its blocks from the static buffer.
 #[inline(always)]
 fn is_reentered() -> bool {
-    table::me_unsettled().is_some_and(|t| t.allocates.get())
+    table::me_unsettled().map_or_else(has_aborted_after_end, |t| t.allocates.get())
+}
+
+/// The C library frees a thread's caches after its end, without these functions. A handler of an abort there has the signal blocked.
+#[inline(always)]
+fn has_aborted_after_end() -> bool {
+    // SAFETY: the word is null or our own record.
+    table::active() && unsafe { tls::thread().as_ref() }.is_some() && blocks_abort()
+}
+
+#[cold]
+fn blocks_abort() -> bool {
+    let mut mask = 0_u64;
+    // SAFETY: only reads the mask, into a word of the size that is given.
+    unsafe { sys!(libc::SYS_rt_sigprocmask, libc::SIG_BLOCK, 0usize, &raw mut mask, 8usize) };
+    mask >> (libc::SIGABRT - 1) & 1 != 0
+}
+
+/// The block, if the real allocator is not to be called. When the buffer is used up, a handler calls it after all.
+#[inline(always)]
+fn from_static_buffer(size: usize) -> Option<*mut c_void> {
+    let is_early = too_early();
+    let block = (is_early || is_reentered()).then(|| early(size.min(EARLY)))?;
+    (is_early || !block.is_null()).then_some(block)
 }
 
 macro_rules! told {
@@ -106,8 +130,8 @@ macro_rules! told {
 /// Allocates.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
-    if too_early() || is_reentered() {
-        return early(size);
+    if let Some(block) = from_static_buffer(size) {
+        return block;
     }
     let reused = crate::direct::reuse::take(size as u64).map(|block| block as *mut c_void);
     // SAFETY: the real function.
@@ -118,8 +142,8 @@ pub unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
 /// Allocates zeroed memory.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn calloc(count: usize, size: usize) -> *mut c_void {
-    if too_early() || is_reentered() {
-        return early(count.saturating_mul(size).min(EARLY));
+    if let Some(block) = from_static_buffer(count.saturating_mul(size)) {
+        return block;
     }
     told!(
         // SAFETY: the real function.

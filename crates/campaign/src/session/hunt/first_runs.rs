@@ -1,8 +1,7 @@
 //! The first detection run and the baseline runs, and what they decide about all further runs.
 
-use super::stopped::SLACK;
 use super::subject::Subject;
-use crate::budget::{LARGEST_PART, reserve};
+use crate::budget::{LARGEST_PART, SLACK, reserve};
 use crate::options::PreviousRun;
 use crate::options::{Extent, HuntError, Options};
 use crate::predict::detection::{self, Detection, Examined, Passes};

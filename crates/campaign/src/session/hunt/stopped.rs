@@ -5,16 +5,13 @@
 
 use super::findings::Findings;
 use super::subject::Subject;
-use crate::budget::{SMALL_PART, reserve};
+use crate::budget::{SLACK, SMALL_PART, reserve};
 use crate::predict::detection::Detection;
 use deadheat_confirm::limits::SLOWDOWN;
 use deadheat_confirm::{Baseline, Outcome, Run, RunError, Stage};
 use deadheat_report::notice::Limit;
 use deadheat_wire::extension::Ending;
 use std::time::{Duration, Instant};
-
-/// What a repetition may take beyond [`SLOWDOWN`] times the first run.
-pub(super) const SLACK: Duration = Duration::from_secs(1);
 
 /// The time limit of runs, lowered until this is dropped.
 pub(super) struct LowerLimit<'a> {
