@@ -255,8 +255,8 @@ pub unsafe fn create(
         }
         table::all().name(child, *pthread);
         GONE.borrow_mut().remove(&*pthread);
-        // The thread's descriptor lies at the top of its stack.
-        child.stack.set(((*pthread).saturating_sub(size as u64), *pthread));
+        // The thread's descriptor lies in the top page of its stack. Below the stack is a guard page, which no walk may read.
+        child.stack.set(((*pthread).saturating_sub(size as u64).next_multiple_of(4096), *pthread));
         super::openmp::creates_thread(t.frame.get().pc);
         super::loader::creates_thread(t);
         observe::thread_created(t.id, child.id);
