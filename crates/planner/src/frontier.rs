@@ -9,7 +9,7 @@
 //! pair of a source and a target location: the thread is paused
 //! just until the target has executed. That interleaves the two threads as closely as possible. When every pair has had
 //! one, pairs are tested again in each run whose set of pairs is new. That combines reversals, and visits every order of
-//! a small program.
+//! a small program. Pairs that get no run of their own share one, since a long pause skips the values that the object has meanwhile.
 //!
 //! Some bugs need one thread to be overtaken for long and a second one to be late after that. So any two edges that can be reversed
 //! get a run in which their pauses overlap.
@@ -329,6 +329,17 @@ impl Frontier {
             sources: Vec::new(),
             length: PauseLength::Shortest,
         })
+    }
+
+    /// The test of all pairs of locations that have had none.
+    pub fn test_new_pairs(&self) -> Test {
+        let new = self.pairs.iter().take_while(|(key, _)| key.0 == Priority::NewPair);
+        let sources: BTreeSet<u64> = new.map(|(_, witness)| witness.edge.source.location).collect();
+        Test {
+            prefixes: Vec::new(),
+            sources: sources.into_iter().collect(),
+            length: PauseLength::Shortest,
+        }
     }
 
     /// The locations of all edges, ascending.

@@ -160,6 +160,8 @@ pub struct Schedules {
     random: u32,
     /// Whether the last random walk with all untested edges tested several.
     walks_pay: bool,
+    /// Whether the pairs that got no run of their own have had one together.
+    has_packed_pairs: bool,
     /// The number of edges that were forgotten, until a run has shown them with fewer frames.
     pub forgotten: u32,
     /// The program has threads and child processes.
@@ -191,6 +193,7 @@ impl Schedules {
             made: 0,
             random: 0,
             walks_pay: true,
+            has_packed_pairs: false,
             forgotten: 0,
             has_fork_edges: (2..first.counts.threads).contains(&(first.processes.len() as u64)),
             has_try_lock_edges: first.tries_locks,
@@ -224,6 +227,11 @@ impl Schedules {
             || self.made < FIXED
             || self.frontier.open() > 0
             || self.made < singles && self.frontier.has_pairs()
+            || self.has_pairs_to_pack(singles)
+    }
+
+    fn has_pairs_to_pack(&self, singles: u32) -> bool {
+        singles > FIXED && !self.has_packed_pairs && self.frontier.has_new_pairs()
     }
 
     /// The next schedule.
@@ -297,8 +305,13 @@ impl Schedules {
             // Pauses are one at a time, so a test hides those that fall into it. Another base reaches those first.
             return Some((self.walk(self.switch / 8), self.frontier.test_all()));
         }
+        let may_pack = self.has_pairs_to_pack(singles);
         let frontier = &mut self.frontier;
         let test = match frontier.test_source(true) {
+            None if self.made > singles && may_pack => {
+                self.has_packed_pairs = true;
+                Some(frontier.test_new_pairs())
+            }
             None if self.made > singles => None,
             // The three kinds take turns.
             None => {
