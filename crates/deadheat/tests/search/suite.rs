@@ -208,6 +208,51 @@ int main() {
 }
 
 #[test]
+fn a_value_that_lasts_only_between_two_operations_is_seen_where_runs_are_costly() {
+    const OBSERVER: &str = r#"
+#include <atomic>
+#include <cassert>
+#include <cstdlib>
+#include <memory>
+#include <thread>
+#include <vector>
+int main() {
+    auto shared = std::make_shared<int>(1);
+    std::atomic<int> arrived{0};
+    std::vector<std::thread> threads;
+    for (int i = 0; i < 6; i++) threads.emplace_back([&] {
+        for (int round = 0; round < 3000; round++) { void *volatile block = calloc(1, 64); free(block); std::this_thread::yield(); }
+        if (arrived++ == 0) assert(shared.use_count() == 1);
+        else auto copy = shared;
+    });
+    for (auto &thread : threads) thread.join();
+}
+"#;
+    let place = Place::new("search-observer");
+    place.build_with("c++", "observer.cpp", OBSERVER, &["-O1", "-std=c++17"]);
+    let suite = report(&place, &["test", "./observer"]).unwrap();
+    assert_eq!(suite["tests"][0]["status"], "findings", "{suite}");
+}
+
+#[test]
+fn tests_that_show_the_race_of_another_prove_their_own_races_and_are_searched_after_the_fix() {
+    let with_common_race = SOURCE
+        .replace("int unguarded;", "int unguarded, common;")
+        .replace("long before =", "common++; long before =");
+    let place = project_of("search-common-race", &with_common_race, true);
+    let shown = test(&place, &[]);
+    let findings = column(&shown, "findings");
+    let count = |test: usize| findings[test].as_array().unwrap().len();
+    assert!((0..9).all(|test| count(test) == 1) && count(11) == 2, "{findings:?}");
+    let schedules = column(&shown, "schedules");
+    assert!(schedules[0].as_u64() > Some(4), "{schedules:?}");
+    assert_eq!(schedules[1..], [1; TESTS - 1]);
+
+    place.build("counter", &SOURCE.replace("BUGS", "1"));
+    assert_eq!(with_findings(&test(&place, &[])), [9, 11]);
+}
+
+#[test]
 fn a_race_that_only_the_end_and_the_start_of_rust_threads_order_is_proven_in_a_suite() {
     let place = Place::new("search-thread-ends");
     let source = include_str!("../../../../cases/rust/raw/dropped_box.rs");

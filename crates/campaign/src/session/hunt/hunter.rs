@@ -325,7 +325,7 @@ impl<'a> Hunter<'a> {
         } else {
             Cost::MAX
         };
-        if !is_due || std::mem::replace(&mut self.has_tried_beginning, true) || self.has_only_known_races() {
+        if !is_due || std::mem::replace(&mut self.has_tried_beginning, true) || self.ends_at_known_race() {
             return Ok(());
         }
         self.go_on(false, "detecting")?;
@@ -362,10 +362,10 @@ impl<'a> Hunter<'a> {
         }
     }
 
-    /// A test with a price that shows only the races of other tests is searched again after their fix, so this closes its purse.
-    fn has_only_known_races(&mut self) -> bool {
+    /// Closes the purse of a test that shows the race of another test. A search would mostly find consequences of that race, so it waits for the fix.
+    fn ends_at_known_race(&mut self) -> bool {
         let may_end = self.purse.left().is_some() && self.subject.options.baseline.is_none();
-        if may_end && self.findings.races.are_all_known() {
+        if may_end && self.findings.races.has_known() {
             self.purse.close();
         }
         self.purse.is_closed()
@@ -375,7 +375,7 @@ impl<'a> Hunter<'a> {
     fn take_turn(&mut self) -> Result<bool, Halt> {
         self.examine_stalls()?;
         self.go_on(false, "confirming")?;
-        self.has_only_known_races();
+        self.ends_at_known_race();
         let mut found = self.findings.found(&self.subject);
         if found.has_finding {
             self.subject.expect_endless_runs();

@@ -61,14 +61,10 @@ impl Races {
         !self.known.is_empty() && self.known.contains(&candidate.fingerprint())
     }
 
-    /// Whether races are proven, and other tests have shown them all.
-    pub fn are_all_known(&self) -> bool {
-        let mut proven = self
-            .kept
-            .iter()
-            .filter(|(_, (case, _))| case.shown.is_some())
-            .peekable();
-        proven.peek().is_some() && proven.all(|(print, _)| self.known.contains(print))
+    /// Whether a race is proven that another test has shown.
+    pub fn has_known(&self) -> bool {
+        let is_proven = |print| self.kept.get(print).is_some_and(|(case, _)| case.shown.is_some());
+        self.known.iter().any(is_proven)
     }
 
     pub fn is_proven(&self, candidate: &Candidate) -> bool {
