@@ -38,6 +38,8 @@ pub enum Trouble {
     NoInstrumentedTest,
     /// This many tests had an error, or too little time for one run with detection.
     TestsNotExamined(usize),
+    /// No command of the suite has run a test case.
+    NoTestCase,
     /// This many shards are missing, damaged, or ended with an error.
     ShardsWithoutResult(usize),
     /// The test command failed, for this reason.
@@ -71,7 +73,10 @@ impl fmt::Display for Trouble {
                 "the baseline runs fail ({detail}), and no time was left to look into it"
             ),
             Trouble::NoInputHunted => f.write_str("no input could be looked at"),
-            Trouble::EmptySuite => f.write_str("the suite has no tests; check that tests are enabled and built"),
+            Trouble::EmptySuite => f.write_str(
+                "the suite has no tests; check that tests are enabled and built, and that the arguments select some",
+            ),
+            Trouble::NoTestCase => f.write_str("no test case ran, so nothing was tested; check the arguments"),
             Trouble::NoTestSelected(all) => write!(f, "no test matches the filter (the suite has {all})"),
             Trouble::AllTestsSkipped => f.write_str("every selected test was skipped, so nothing was tested"),
             Trouble::NoInstrumentedTest => f.write_str(

@@ -241,6 +241,8 @@ pub(crate) fn untested<'t>(tests: impl IntoIterator<Item = &'t TestResult>) -> O
         None
     } else if active.iter().any(is_uninstrumented) {
         Some(Trouble::NoInstrumentedTest)
+    } else if active.iter().copied().all(has_no_case) {
+        Some(Trouble::NoTestCase)
     } else {
         Some(Trouble::TestsNotExamined(active.len()))
     }

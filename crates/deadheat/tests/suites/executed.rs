@@ -23,6 +23,17 @@ fn googletest_cases_run_alone_whatever_their_names() {
 }
 
 #[test]
+fn the_help_that_googletest_prints_for_a_mistyped_option_is_no_list_of_tests() {
+    let project = Project::copy("partial-skip", "gtest-mistyped").cmake();
+    let (status, output) = project
+        .0
+        .run(&["test", "build/backends", "--", "--gtest_fliter=Storage.*"]);
+    assert_eq!(status, 3, "{output}");
+    assert!(output.contains("1 test: 1 incomplete"), "{output}");
+    assert!(output.contains("no test case ran"), "{output}");
+}
+
+#[test]
 fn a_command_that_selects_no_case_is_incomplete() {
     let project = Project::copy("doctest-commas", "doctest-commas").cmake();
     let report = project.test(&["build", BUDGET]);

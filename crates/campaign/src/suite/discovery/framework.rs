@@ -148,7 +148,7 @@ impl Framework {
             Framework::Doctest => doctest::QUERIES,
             Framework::Libtest | Framework::CustomRustHarness => &["--list"],
         };
-        let mut queries = queries.iter().chain(&["--help"]);
+        let mut queries = queries.iter().chain(&["--help", "-h", "-?"]);
         queries.any(|query| program.args.iter().any(|word| word == query))
     }
 

@@ -8,6 +8,8 @@ use serde::Deserialize;
 use std::collections::HashSet;
 
 const FILTER: &str = "--gtest_filter=";
+/// After a mistyped option, it prints its help, runs no test and exits with status 0.
+const HELP: &str = "This program contains tests written using Google Test";
 /// Arguments with which it runs no test.
 pub(super) const QUERIES: &[&str] = &["--gtest_list_tests"];
 
@@ -114,6 +116,9 @@ fn list(program: &Program, more: &[&str]) -> Option<Vec<Listed>> {
     let (0, text) = native::list(program, &[&["--gtest_list_tests", &output], more].concat())? else {
         return None;
     };
+    if text.contains(HELP) {
+        return Some(Vec::new());
+    }
     // Only the file has every name exactly, but old versions write none.
     let json = std::fs::read(file.path()).ok().and_then(|json| parse_json(&json));
     let mut listed = json.or_else(|| Some(parse_text(&text)).filter(|listed| !listed.is_empty()))?;
