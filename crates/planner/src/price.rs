@@ -80,6 +80,8 @@ impl Purse {
 pub struct FirstRun {
     /// What it did.
     pub counts: Counts,
+    /// The steps that it passed on a fast path, because they repeat earlier ones.
+    pub skipped: u64,
     /// Its edges.
     pub edges: u32,
     /// It failed, or flagged a conflict.
@@ -89,9 +91,15 @@ pub struct FirstRun {
 }
 
 impl FirstRun {
+    /// What it has cost. A skipped step takes about a third of the time of others, and too high a cost would buy too long a search.
+    pub fn cost(&self) -> Cost {
+        let steps = self.counts.steps - self.skipped.min(self.counts.steps) / 3 * 2;
+        Counts { steps, ..self.counts }.detection_cost()
+    }
+
     /// The part of the price that no other test can take.
     pub fn own_share(&self) -> Cost {
-        self.counts.detection_cost().saturating_add(PER_TEST)
+        self.cost().saturating_add(PER_TEST)
     }
 
     /// An estimate of what it costs to test every edge.
@@ -165,6 +173,17 @@ impl Pool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn three_skipped_steps_buy_as_much_as_one_other() {
+        let share = |steps, skipped| {
+            let mut test = FirstRun::default();
+            (test.counts.steps, test.skipped) = (steps, skipped);
+            test.own_share()
+        };
+        assert_eq!(share(3_000_000, 3_000_000), share(1_000_000, 0));
+        assert_eq!(share(0, 3_000_000), share(0, 0));
+    }
 
     #[test]
     fn suspicious_tests_come_first_then_changed_ones_and_then_those_that_leave_most() {

@@ -237,6 +237,7 @@ fn the_counted_cost_of_a_suite_never_exceeds_its_price() {
         let programs = Vec::from_iter((0..1 + rng.bits() % 20).map(|_| Program::random(rng.bits())));
         let describe = |program: &Program| FirstRun {
             counts: program.run(Scope::Whole, &[]).run.counts,
+            skipped: 0,
             edges: program.edges.0 as u32,
             is_suspicious: program.proven_at.is_some(),
             has_changed: rng.chance(1, 4),

@@ -145,7 +145,7 @@ impl Examination {
             Ok(mut first) => {
                 self.modules.clone_from(&first.modules);
                 self.result.threaded = first.threaded;
-                self.first_cost = first.for_price().counts.detection_cost();
+                self.first_cost = first.for_price().cost();
                 match (&first.next, &first.failure) {
                     (Next::Hunt, _) => {
                         self.leave_out(Reason::DetectionOnly);

@@ -59,6 +59,8 @@ pub(super) struct FirstRun {
     pub elapsed: Duration,
     pub runs: u64,
     counts: Counts,
+    /// See [`price::FirstRun::skipped`].
+    skipped: u64,
     /// The number of its edges.
     edges: usize,
     /// The instrumented files that it loaded.
@@ -150,6 +152,7 @@ impl FirstRun {
             elapsed: run.elapsed,
             runs: 0,
             counts: run.records.counts(),
+            skipped: run.records.searches.iter().map(|of| of.record.dropped).sum(),
             edges: run.records.edge_stacks.iter().map(|of| of.record.len()).sum(),
             modules: run.records.modules.clone(),
             loaded: (run.records.modules.iter().map(|module| PathBuf::from(&module.path)))
@@ -222,6 +225,7 @@ impl FirstRun {
     pub fn for_price(&self) -> price::FirstRun {
         price::FirstRun {
             counts: self.counts,
+            skipped: self.skipped,
             edges: self.edges as u32,
             is_suspicious: self.is_suspicious(),
             has_changed: self.continuation.as_ref().is_some_and(|known| known.has_changed),
