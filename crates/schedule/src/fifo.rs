@@ -7,11 +7,13 @@
 //!
 //! A thread that polls under a lock uses a whole quantum for each item that it waits for. So its quantum shrinks each time
 //! that it ends at a lock. The first n of them cost O(log n) full ones, and a loop that works under a lock is switched often
-//! only after millions of rounds.
+//! only after millions of rounds. Locks that are made of atomics, such as Rust's, look like any work on atomics. So a quantum that
+//! ends at an atomic shrinks only if the next thread blocks after a small part of it. The next lengths vary by a fixed random
+//! sequence, or they could end inside the lock every time.
 //!
 //! A timed wait runs out only when nothing else can run.
 
-use crate::{Answer, Cause, Policy, Question};
+use crate::{Answer, Cause, Policy, Question, Rng};
 use alloc::collections::BTreeMap;
 use deadheat_model::{Operation, ThreadId};
 
@@ -21,6 +23,8 @@ const HALVING: u64 = 8;
 const SHORTEST: u32 = 64;
 /// It shrinks to this after a thread that has given way, since the two probably wait for each other.
 const SHORTEST_AFTER_YIELD: u32 = 16;
+/// A turn is brief if this many of them, and of the shortest quantum, fit into the quantum before it.
+const BRIEF: u32 = 8;
 
 /// Runs a thread for as long as it can.
 #[derive(Clone, Debug)]
@@ -31,6 +35,11 @@ pub struct Fifo {
     used: u32,
     /// How often each thread's quantum has ended at a lock while another thread could run.
     ended_at_locks: BTreeMap<ThreadId, u64>,
+    /// The previous thread and its quantum, if that has ended at an atomic operation.
+    ended_at_atomic: Option<(ThreadId, u32)>,
+    /// By how much the next quantum varies.
+    variation: u32,
+    rng: Rng,
 }
 
 impl Fifo {
@@ -41,24 +50,27 @@ impl Fifo {
             quantum,
             used: 0,
             ended_at_locks: BTreeMap::new(),
+            ended_at_atomic: None,
+            variation: 0,
+            rng: Rng::new(0),
         }
     }
 
     /// Another decided that a thread gets the turn.
     pub(crate) fn switched(&mut self) {
-        (self.used, self.quantum) = (0, self.usual);
+        (self.used, self.quantum, self.ended_at_atomic) = (0, self.usual, None);
     }
 
     fn quantum_of(&self, thread: ThreadId, cause: Cause) -> u32 {
         let Some(ended) = self.ended_at_locks.get(&thread) else {
-            return self.usual;
+            return self.usual - self.variation.min(self.usual / SHORTEST);
         };
         let shortened = (u64::from(self.usual) * HALVING / (HALVING + ended)) as u32;
         let shortest = match cause {
             Cause::Yield | Cause::Spin => SHORTEST_AFTER_YIELD,
             _ => SHORTEST,
         };
-        shortened.max(shortest).min(self.usual)
+        (shortened.max(shortest) + self.variation).min(self.usual)
     }
 
     /// Whether a thread that comes to `next` has turns left; counts this one if so.
@@ -90,6 +102,14 @@ impl Policy for Fifo {
         if other.is_some() && matches!(next, Some(Operation::Acquire(..) | Operation::Release(..))) {
             *self.ended_at_locks.entry(q.running).or_default() += 1;
         }
+        if let Some((thread, quantum)) = self.ended_at_atomic {
+            self.variation = self.rng.bits() as u32 % SHORTEST;
+            if q.cause == Cause::Blocked && self.used.saturating_add(SHORTEST) < quantum / BRIEF {
+                *self.ended_at_locks.entry(thread).or_default() += 1;
+            }
+        }
+        let is_at_atomic = other.is_some() && matches!(next, Some(Operation::Atomic(_)));
+        self.ended_at_atomic = is_at_atomic.then_some((q.running, self.quantum));
         let run = other.unwrap_or_else(|| q.oldest_or_running());
         (self.used, self.quantum) = (0, self.quantum_of(run, q.cause));
         Answer::run(run)
@@ -170,6 +190,32 @@ mod tests {
         assert_eq!([0, 1, 8, 16, 499].map(|turn| polling[turn]), [900, 800, 450, 300, SHORTEST_AFTER_YIELD]);
         assert_eq!(turns(900, Operation::Yield, 20), [900; 20]);
         assert_eq!(turns(12, lock, 20), [12; 20]);
+    }
+
+    #[test]
+    fn a_quantum_that_ends_at_atomics_shrinks_only_if_the_next_thread_blocks_soon() {
+        use deadheat_model::{Access, ByteRange, SiteId, SiteKind};
+        let next = Operation::Atomic(Access {
+            thread: ThreadId(0),
+            site: SiteId { module: 0, index: 0 },
+            kind: SiteKind::AtomicUpdate,
+            bytes: ByteRange { start: 8, len: 4 },
+        });
+        let enabled = [Enabled { next, ..entry(0, 1, false) }, entry(1, 2, false)];
+        let last_quanta = |work: u32, end: Cause| {
+            let mut policy = Fifo::new(8000);
+            let turn = |_| {
+                while ask(&mut policy, 0, Cause::Point, &enabled) == 0 {}
+                policy.passed(work);
+                assert_eq!(ask(&mut policy, 1, end, &enabled[..1]), 0);
+                policy.quantum
+            };
+            (0..500).map(turn).collect::<alloc::vec::Vec<u32>>().split_off(490)
+        };
+        let polling = last_quanta(36, Cause::Blocked);
+        assert!(polling[0] < 900 && polling.iter().any(|quantum| *quantum != polling[0]), "{polling:?}");
+        let working = [last_quanta(1000, Cause::Blocked), last_quanta(36, Cause::Yield)].concat();
+        assert!(working.iter().all(|quantum| *quantum > 7900), "{working:?}");
     }
 
     #[test]

@@ -34,3 +34,29 @@ fn ten_thousand_polled_hand_offs_get_detection() {
     assert!(stats["schedules"] == 1 && stats["inconclusive"] == 0, "{stats}");
     assert_eq!(report["findings"].as_array().unwrap().len(), 0);
 }
+
+/// The same under Rust's mutex, which is made of atomics. The other thread waits for a condition variable.
+const RUST_SOURCE: &str = r#"
+use std::sync::{Condvar, Mutex};
+fn main() {
+    let (state, changed) = (Mutex::new(0u32), Condvar::new());
+    std::thread::scope(|scope| {
+        scope.spawn(|| loop {
+            let mut passes = state.lock().unwrap();
+            if *passes >= 1000 { break; }
+            if *passes % 2 == 0 { *passes += 1; changed.notify_one(); }
+        });
+        for _ in 0..500 { *changed.wait_while(state.lock().unwrap(), |p| *p % 2 == 0).unwrap() += 1; }
+    });
+}
+"#;
+
+#[test]
+fn polled_hand_offs_under_a_rust_mutex_get_detection() {
+    let place = Place::new("search-polling-rust");
+    place.write("polling.rs", RUST_SOURCE);
+    let (status, text) = place.run(&["rustc", "-g", "-Copt-level=2", "polling.rs"]);
+    assert_eq!(status, 0, "{text}");
+    let suite = report(&place, &["test", "--effort", "quick", "./polling"]).unwrap();
+    assert_eq!(suite["tests"][0]["status"], "clean", "{suite}");
+}
