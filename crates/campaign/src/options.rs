@@ -52,6 +52,8 @@ pub struct Options {
     pub tries: Option<u32>,
     /// End as soon as something has this verdict, or a stronger one; a suspicion is never enough.
     pub enough: Option<Verdict>,
+    /// The weakest verdict of a proven finding that fails the session.
+    pub fails_on: Verdict,
     /// Runs without deadheat, to see how often the program fails by itself; 0: only the one that every hunt makes.
     pub plain: u32,
     /// Most undirected runs.

@@ -12,7 +12,7 @@ use deadheat_confirm::{Case, RunError};
 use std::collections::HashMap;
 
 /// Proves the candidates that detection saw unordered, with one run for each schedule that showed some. With `ends_early`, that
-/// run ends when it has observed as many pairs as it is to prove.
+/// run ends when it has observed as many pairs as it is to prove. A candidate can have several pairs, so further runs are made for the others.
 pub fn prove_unordered(
     judge: Judge<'_>,
     cases: &mut [Case],
@@ -25,9 +25,13 @@ pub fn prove_unordered(
         let mut group: Vec<&mut Case> = open
             .extract_if(.., |case| case.seen.as_ref() == Some(&schedule))
             .collect();
-        let mut rules = judge.rules.clone();
-        rules.plan.extension.second.ends_after = if ends_early { group.len() as u32 } else { 0 };
+        let (mut rules, before) = (judge.rules.clone(), group.len());
+        rules.plan.extension.second.ends_after = if ends_early { before as u32 } else { 0 };
         Judge { rules: &rules, ..judge }.prove_recorded(&mut group, &schedule)?;
+        group.retain(is_due);
+        if ends_early && group.len() < before {
+            open.extend(group);
+        }
     }
     Ok(())
 }

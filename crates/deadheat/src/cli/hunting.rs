@@ -248,6 +248,7 @@ fn swallowed(arguments: &[OsString]) {
 pub fn reporting(extent: Extent, budget: Option<Duration>, runs: &Runs, output: &Output) -> Result<Options, Refusal> {
     let options = Options {
         enough: runs.fail_fast.then_some(output.fail_on.0),
+        fails_on: output.fail_on.0.max(Verdict::Real),
         announce: output::may_announce(output.quiet, output.format != Format::Human && output.output.is_none()),
         measures_concurrency: runs.concurrency_lcov.is_some() || output.format == Format::Html && extent == Extent::Hunt,
         ..options(extent, budget, runs, output.quiet)?
@@ -315,6 +316,7 @@ pub fn options(extent: Extent, budget: Option<Duration>, runs: &Runs, quiet: boo
         requires_exhaustive: false,
         shard: None,
         enough: runs.fail_fast.then_some(Verdict::Real),
+        fails_on: Verdict::Real,
         plain: 0,
         jobs: runs.jobs.map_or(cores, |j| j as usize),
         seed: runs.seed,

@@ -33,6 +33,7 @@ pub fn select(select: Select) -> ExitCode {
     let options = Options {
         measures_concurrency: false,
         enough: None,
+        fails_on: deadheat_campaign::report::Verdict::Real,
         extent: Extent::Detect,
         budget: None,
         effort: Default::default(),

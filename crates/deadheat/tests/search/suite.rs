@@ -248,8 +248,21 @@ fn tests_that_show_the_race_of_another_prove_their_own_races_and_are_searched_af
     assert!(schedules[0].as_u64() > Some(4), "{schedules:?}");
     assert_eq!(schedules[1..], [1; TESTS - 1]);
 
+    // The common race does no harm, so it must not hide the failure of test 9.
+    let strict = test(&place, &["--fail-on", "harmful", "--no-reuse", "--store", "strict"]);
+    assert_eq!(strict["findings"][0]["verdict"], "harmful");
+
     place.build("counter", &SOURCE.replace("BUGS", "1"));
     assert_eq!(with_findings(&test(&place, &[])), [9, 11]);
+}
+
+#[test]
+fn the_search_of_a_test_ends_at_the_failure_of_another() {
+    let source = SOURCE.replace("|| (long)test != 9", "").replace("== 11", "< 0");
+    let report = test(&project_of("search-common-failure", &source, true), &[]);
+    assert_eq!(with_findings(&report).len(), TESTS);
+    let schedules = column(&report, "schedules");
+    assert!(schedules[TESTS - 1].as_u64() < schedules[0].as_u64(), "{schedules:?}");
 }
 
 #[test]

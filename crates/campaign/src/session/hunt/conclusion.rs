@@ -79,7 +79,7 @@ impl Findings {
                 bad.append(&mut trials.cases.remove(index).bad);
             }
         }
-        let own = trials.candidates.iter().filter(|c| !self.races.is_known(c));
+        let own = trials.candidates.iter().filter(|c| !subject.is_known(c));
         let judged = Judged {
             own: own.cloned().collect(),
             candidates: trials.candidates,
@@ -133,8 +133,8 @@ impl Subject<'_> {
         );
         notices.extend(phase.sampled.then_some(Notice::HandOffsSampled));
         let cases = trials.candidates.iter().zip(&trials.cases);
-        let proven_only = cases
-            .filter(|(candidate, case)| case.settled == Some(Settled::Proven) && !findings.races.is_known(candidate));
+        let proven_only =
+            cases.filter(|(candidate, case)| case.settled == Some(Settled::Proven) && !self.is_known(candidate));
         notices.extend(
             Some(proven_only.count())
                 .filter(|count| *count > 0)

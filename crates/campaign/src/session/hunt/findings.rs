@@ -33,13 +33,12 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    /// Other tests have sought the failures of the `known_races`.
-    pub fn new(options: &Options, known_races: HashSet<String>, has_price: bool) -> Findings {
+    pub fn new(options: &Options, has_price: bool) -> Findings {
         let mut phase = PhaseOne::after(options.earlier.clone());
         phase.functions.clone_from(&options.functions);
         Findings {
             phase,
-            races: Races::new(known_races),
+            races: Races::default(),
             failures: Failures::default(),
             weak: WeakFindings::default(),
             not_minimised: HashSet::new(),
@@ -84,7 +83,7 @@ impl Findings {
             unproven: unproven.count(),
             has_hand_offs: candidates.has_ordered() || self.phase.sampled,
             watched_statements: trials.suspicious.len(),
-            races: races.filter(|(candidate, _)| !self.races.is_known(candidate)).count() as u32,
+            races: races.filter(|(candidate, _)| !subject.is_known(candidate)).count() as u32,
             proof_cost: proof_costs.min().unwrap_or(0),
             has_finding: failures.has_any()
                 || self.weak.bad.is_some()

@@ -325,7 +325,7 @@ impl<'a> Hunter<'a> {
         } else {
             Cost::MAX
         };
-        if !is_due || std::mem::replace(&mut self.has_tried_beginning, true) || self.ends_at_known_race() {
+        if !is_due || std::mem::replace(&mut self.has_tried_beginning, true) || self.ends_at_known_finding() {
             return Ok(());
         }
         self.go_on(false, "detecting")?;
@@ -362,10 +362,10 @@ impl<'a> Hunter<'a> {
         }
     }
 
-    /// Closes the purse of a test that shows the race of another test. A search would mostly find consequences of that race, so it waits for the fix.
-    fn ends_at_known_race(&mut self) -> bool {
+    /// Closes the purse of a test that shows the finding of another test. A search would mostly find consequences of that bug, so it waits for the fix.
+    fn ends_at_known_finding(&mut self) -> bool {
         let may_end = self.purse.left().is_some() && self.subject.options.baseline.is_none();
-        if may_end && self.findings.races.has_known() {
+        if may_end && self.subject.shows_known.get() {
             self.purse.close();
         }
         self.purse.is_closed()
@@ -375,7 +375,7 @@ impl<'a> Hunter<'a> {
     fn take_turn(&mut self) -> Result<bool, Halt> {
         self.examine_stalls()?;
         self.go_on(false, "confirming")?;
-        self.ends_at_known_race();
+        self.ends_at_known_finding();
         let mut found = self.findings.found(&self.subject);
         if found.has_finding {
             self.subject.expect_endless_runs();

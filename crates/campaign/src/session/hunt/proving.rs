@@ -267,7 +267,7 @@ impl Races {
             order,
         };
         for (candidate, case) in trials.candidates.iter().zip(&mut trials.cases) {
-            if case.shown.is_some() && self.is_known(candidate) {
+            if case.shown.is_some() && subject.is_known(candidate) {
                 case.settled.get_or_insert(Settled::Proven);
             }
         }

@@ -34,18 +34,9 @@ pub(super) struct Races {
     attempts: HashSet<(String, bool)>,
     /// The revision of the candidates at the last such attempt.
     revision: u32,
-    /// The races whose failures other tests have sought.
-    known: HashSet<String>,
 }
 
 impl Races {
-    pub fn new(known: HashSet<String>) -> Races {
-        Races {
-            known,
-            ..Races::default()
-        }
-    }
-
     pub fn note_first_run(&mut self, phase: &PhaseOne) {
         let unordered = phase.candidates.iter().filter(|candidate| !candidate.is_ordered);
         self.first.extend(unordered.map(Candidate::fingerprint));
@@ -54,17 +45,6 @@ impl Races {
     /// Whether some candidate waits for [`Races::prove_new`].
     pub fn has_new(&self, phase: &PhaseOne) -> bool {
         self.revision != phase.candidates.revision()
-    }
-
-    /// Whether other tests have sought the failures of this race.
-    pub fn is_known(&self, candidate: &Candidate) -> bool {
-        !self.known.is_empty() && self.known.contains(&candidate.fingerprint())
-    }
-
-    /// Whether a race is proven that another test has shown.
-    pub fn has_known(&self) -> bool {
-        let is_proven = |print| self.kept.get(print).is_some_and(|(case, _)| case.shown.is_some());
-        self.known.iter().any(is_proven)
     }
 
     pub fn is_proven(&self, candidate: &Candidate) -> bool {

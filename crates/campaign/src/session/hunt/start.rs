@@ -42,8 +42,8 @@ pub(in crate::session) struct InSuite<'a> {
     pub codes: &'a EdgeCodes<'a>,
     /// The hashes of the functions at the edges of the test's last search. Other edges are tested first.
     pub earlier_functions: HashSet<u64>,
-    /// The races whose failures other tests have sought.
-    pub known_races: HashSet<String>,
+    /// The fingerprints of the findings that other tests have explained.
+    pub known: HashSet<String>,
 }
 
 /// What a hunt leaves for other tests and for the cache.
@@ -88,7 +88,7 @@ pub(in crate::session) fn hunt_one(
     // The scenario is no part of the input.
     let scenario = options.scenario.iter().flat_map(|scenario| scenario.values.clone());
     program.chosen.values.extend(scenario);
-    let (suite, no_codes) = (given.suite, EdgeCodes::default());
+    let (mut suite, no_codes) = (given.suite, EdgeCodes::default());
     let stage_options = StageOptions {
         host: suite.as_ref().map(|suite| suite.host.clone()),
         ..options.stage(DEFAULT_TIMEOUT)
@@ -112,26 +112,26 @@ pub(in crate::session) fn hunt_one(
             is_in_suite: suite.is_some(),
         },
         suppressed: Default::default(),
+        known: suite
+            .as_mut()
+            .map(|suite| std::mem::take(&mut suite.known))
+            .unwrap_or_default(),
+        shows_known: Default::default(),
         log: Log::default(),
     };
     subject.note_all(store.warnings.iter().cloned().map(Notice::Text));
     subject.note_all(unusable_suppressions);
     subject.note_all(subject.stage.isolation.limits().map(Notice::Text));
     subject.note_all((!build.debug).then_some(Notice::NoDebugInformation));
-    let (first, share, known_races, runs) = match suite {
+    let (first, share, runs) = match suite {
         Some(suite) => {
             let runs = SearchRuns::new(given.journal, suite.codes, Some(suite.earlier_functions));
-            (suite.first, suite.share, suite.known_races, runs)
+            (suite.first, suite.share, runs)
         }
-        None => (
-            None,
-            None,
-            HashSet::new(),
-            SearchRuns::new(given.journal, &no_codes, None),
-        ),
+        None => (None, None, SearchRuns::new(given.journal, &no_codes, None)),
     };
     let (findings, settings) = (
-        Findings::new(&options, known_races, share.is_some()),
+        Findings::new(&options, share.is_some()),
         settings(&options, &subject.rules),
     );
     let mut hunter = Hunter::new(subject, findings, runs, settings, Purse::new(share));

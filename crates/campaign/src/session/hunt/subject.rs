@@ -5,6 +5,7 @@ use super::suppressed::Suppressed;
 use crate::findings::bad_end;
 use crate::findings::describe::Names;
 use crate::options::{Extent, HuntError, Options};
+use crate::predict::candidate::Candidate;
 use crate::predict::phase_one::PhaseOne;
 use crate::program::input::Input;
 use crate::progress::Progress;
@@ -13,10 +14,12 @@ use crate::store::Store;
 use deadheat_confirm::candidate::{BadRun, Rules};
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::{Baseline, Executor, Stage};
+use deadheat_model::Verdict;
 use deadheat_planner::Effort;
 use deadheat_report::{Finding, Notice, Trouble};
 use std::borrow::Borrow;
 use std::cell::{Cell, RefCell};
+use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
 /// See the module.
@@ -35,6 +38,10 @@ pub(super) struct Subject<'a> {
     pub endless: Option<HuntError>,
     pub deadlines: Deadlines,
     pub suppressed: RefCell<Suppressed>,
+    /// The fingerprints of the findings that other tests have explained.
+    pub known: HashSet<String>,
+    /// One of those is proven here too.
+    pub shows_known: Cell<bool>,
     pub log: Log,
 }
 
@@ -161,8 +168,17 @@ impl<'a> Subject<'a> {
     pub fn found<F: Borrow<Finding>>(&self, findings: impl IntoIterator<Item = F>) {
         let is_reported =
             |f: &Finding| !self.suppressed.borrow().may_explain(f) && self.options.suppressions.suppresses(f).is_none();
-        let findings = findings.into_iter().filter(|finding| is_reported(finding.borrow()));
-        self.collector.proven(findings, &self.progress);
+        let is_known = |f: &Finding| f.verdict >= Verdict::Real && self.known.contains(&f.fingerprint);
+        let mut findings = (findings.into_iter())
+            .filter(|finding| is_reported(finding.borrow()))
+            .inspect(|finding| self.shows_known.update(|shows| shows || is_known(finding.borrow())));
+        self.collector.proven(&mut findings, &self.progress);
+        while !self.known.is_empty() && !self.shows_known.get() && findings.next().is_some() {}
+    }
+
+    /// Whether another test has explained this race.
+    pub fn is_known(&self, candidate: &Candidate) -> bool {
+        !self.known.is_empty() && self.known.contains(&candidate.fingerprint())
     }
 
     /// The same for failures.

@@ -32,7 +32,7 @@ pub(super) fn prove(test: &Test, options: &Options, common: Common<'_>, probe: D
             share: None,
             codes: &codes,
             earlier_functions: Default::default(),
-            known_races: Default::default(),
+            known: Default::default(),
         }),
     };
     // The whole first run meets the same error, and reports it.

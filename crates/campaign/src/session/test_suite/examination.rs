@@ -75,11 +75,11 @@ impl Examination {
         examination
     }
 
-    /// The fingerprints of the races that its hunt has proven.
-    pub fn proven_races(&self) -> impl Iterator<Item = String> {
+    /// The fingerprints of its findings that have at least this verdict.
+    pub fn fingerprints(&self, verdict: Verdict) -> impl Iterator<Item = String> {
         let findings = self.hunt.iter().flat_map(|hunt| &hunt.report.findings);
-        let races = findings.filter(|finding| finding.accesses.len() == 2 && finding.verdict >= Verdict::Real);
-        races.map(|race| race.fingerprint.clone())
+        let proven = findings.filter(move |finding| finding.verdict >= verdict);
+        proven.map(|finding| finding.fingerprint.clone())
     }
 
     /// Records why the test is not hunted.

@@ -56,8 +56,8 @@ pub(super) struct Runner<'a> {
     sites: Mutex<HashMap<PathBuf, Arc<OnceLock<Arc<SiteIndex>>>>>,
     host: Arc<Host>,
     codes: EdgeCodes<'a>,
-    /// The fingerprints of the races that earlier waves have proven. Tests share nothing else, since each has its own data and checks.
-    known_races: HashSet<String>,
+    /// The fingerprints of the findings of earlier waves that fail the suite. Tests share nothing else, since each has its own data and checks.
+    known: HashSet<String>,
     /// The shares of the tests of the current wave.
     shares: HashMap<usize, Cost>,
     /// What a test that depends on others gets from the pool.
@@ -87,7 +87,7 @@ impl<'a> Runner<'a> {
             sites: Mutex::default(),
             host: Arc::default(),
             codes: EdgeCodes::with_functions(&session.footprints),
-            known_races: HashSet::new(),
+            known: HashSet::new(),
             shares: HashMap::new(),
             related_part: 0,
             progress: SuiteProgress::new(
@@ -119,9 +119,10 @@ impl<'a> Runner<'a> {
             true => self.run(Pass::Searches, &self.waiting(&related)),
             false => self.run(Pass::Whole, &related),
         }
-        selected
-            .iter()
-            .for_each(|test| self.known_races.extend(lock(&self.examinations[*test]).proven_races()));
+        selected.iter().for_each(|test| {
+            self.known
+                .extend(lock(&self.examinations[*test]).fingerprints(self.session.options.fails_on))
+        });
         self.search_in_waves(&waiting, self.suite.pool - self.related_part * related.len() as Cost);
         let price = self.progress.price();
         self.progress.finish();
@@ -167,7 +168,8 @@ impl<'a> Runner<'a> {
             for test in wave {
                 let examination = lock(&self.examinations[test]);
                 pool.take_back(self.shares.get(&test).map_or(0, |share| share - examination.spent));
-                self.known_races.extend(examination.proven_races());
+                self.known
+                    .extend(examination.fingerprints(self.session.options.fails_on));
             }
         }
     }
@@ -359,7 +361,7 @@ impl<'a> Runner<'a> {
             earlier_functions: (first.continuation.iter())
                 .flat_map(|known| known.earlier_functions.iter().copied())
                 .collect(),
-            known_races: self.known_races.clone(),
+            known: self.known.clone(),
         };
         let input = options.input_with_outputs(&test.program);
         examination.hunt(test, &options, common, suite);
