@@ -124,12 +124,12 @@ pub fn waves(tests: &[FirstRun]) -> Vec<Vec<usize>> {
     };
     order.sort_by_key(|test| key(&tests[*test]));
     let mut waves: Vec<Vec<usize>> = Vec::new();
+    let suspicious = tests.iter().filter(|test| test.is_suspicious).count();
     for (position, &test) in order.iter().enumerate() {
         // Waves grow, so that few of them end with idle workers.
-        let size = if tests[test].is_suspicious {
-            position / 2
-        } else {
-            MIN_WAVE.max(position / 3)
+        let size = match position.checked_sub(suspicious) {
+            None => position / 2,
+            Some(position) => MIN_WAVE.max(position / 3),
         };
         match waves.last_mut() {
             Some(wave) if wave.len() < size && tests[wave[0]].is_suspicious == tests[test].is_suspicious => {
@@ -197,5 +197,9 @@ mod tests {
         let waves = waves(&tests);
         assert_eq!(waves[..2], [vec![900], vec![700, 8, 5, 0]]);
         assert!(waves.len() < 20 && waves.concat().len() == 1000);
+        // A failure that only a search finds is explained once too.
+        tests[100..].iter_mut().for_each(|test| test.is_suspicious = true);
+        let waves = super::waves(&tests);
+        assert_eq!(waves.iter().find(|wave| wave[0] < 100).unwrap().len(), MIN_WAVE);
     }
 }

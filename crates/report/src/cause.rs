@@ -188,6 +188,12 @@ pub fn same_family(a: &str, b: &str) -> bool {
 }
 
 impl Finding {
+    /// What another test's hunt recognises it by. The end of a failure's fingerprint is only known when that hunt is over.
+    pub fn known_as(&self) -> &str {
+        let family = self.fingerprint.get(..FAMILY_DIGITS).filter(|_| self.accesses.is_empty());
+        family.unwrap_or(&self.fingerprint)
+    }
+
     /// Gives the entry its own fingerprint if `known`, a proven entry with the same fingerprint, is another bug. A timing
     /// assumption of one test is not the bug that fails the same check in another.
     pub fn separate_from(&mut self, known: &Finding) {
