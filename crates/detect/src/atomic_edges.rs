@@ -3,10 +3,11 @@
 //! An operation has two halves, so that its own access can be checked between them: a load is ordered
 //! after what it acquires, and a store before what its thread does next.
 
-use crate::atomics::{AtomicEvent, AtomicKind};
+use crate::atomics::{AtomicEvent, AtomicKind, Release};
 use crate::fenced_writes::Key;
 use crate::happens_before::HappensBefore;
 use crate::lock_word::{Change, MARKS, Standing, TENTATIVE, Word};
+use crate::lockset::Lockset;
 use alloc::vec::Vec;
 use deadheat_model::{LockMode, MemoryOrder, ObjectId, ObjectKind, ThreadId};
 
@@ -25,10 +26,13 @@ impl HappensBefore {
     pub fn atomic_begin(&mut self, thread: ThreadId, event: &AtomicEvent) -> u32 {
         self.ensure(thread);
         let is_known = self.fenced_write(thread, event).is_some_and(|key| self.fenced_writes.find(key).is_some());
-        if !is_known && self.is_tracked(event) {
-            self.acquire_atomic(thread, event);
-        }
-        self.context(thread, true)
+        let is_on_word = match self.histories.is_some() || self.unseen.is_some() {
+            true => self.acquire_weak_or_unseen(thread, &{ *event }),
+            false => !is_known && self.acquire_atomic(thread, event, event.reads()),
+        };
+        // A lock word is accessed with and without its own lock in turn, which would give it a new history set each time.
+        let lockset = if is_on_word { Lockset::EMPTY } else { self.threads[thread.index()].lockset };
+        self.context_with(thread, lockset) | 1
     }
 
     /// Whether there may be anything to read at the operation's location. Counters and flags that were only ever used with
@@ -39,16 +43,32 @@ impl HappensBefore {
         spans_granules || self.histories.is_some() || self.unseen.is_some() || self.atomics.place(event.address & !7).is_some()
     }
 
-    fn acquire_atomic(&mut self, thread: ThreadId, event: &AtomicEvent) {
+    /// Looks at the lock words, and takes the edges if the operation `reads` from the location. Returns whether it has a lock word.
+    #[inline(always)]
+    fn acquire_atomic(&mut self, thread: ThreadId, event: &AtomicEvent, reads: bool) -> bool {
+        match event.only_part() {
+            Some(part) => self.acquire_part(thread, event, part, reads),
+            None => self.acquire_parts(thread, &{ *event }, reads),
+        }
+    }
+
+    #[inline(never)]
+    fn acquire_parts(&mut self, thread: ThreadId, event: &AtomicEvent, reads: bool) -> bool {
+        event.parts().fold(false, |any, part| self.acquire_part(thread, event, part, reads) | any)
+    }
+
+    #[inline(never)]
+    fn acquire_weak_or_unseen(&mut self, thread: ThreadId, event: &AtomicEvent) -> bool {
         if let Some(histories) = &mut self.histories {
             histories.order.begin_access(thread, &self.threads[thread.index()].clocks.full, event.address);
         }
-        self.observe_words(thread, event);
+        let older = event.reads().then(|| self.older_release(event)).flatten();
+        let is_on_word = self.acquire_parts(thread, event, event.reads() && older.is_none());
         if event.reads() {
-            match self.older_release(event) {
+            match older {
                 Some(older) if event.effective_order().acquires() => drop(self.learn(thread, &older.clocks, None, true)),
                 Some(older) => self.threads[thread.index()].keep_for_fence(&older, true),
-                None => self.read_edges(thread, event),
+                None => {}
             }
             match &self.unseen {
                 Some(_) if event.effective_order().acquires() => self.acquire_unseen(thread),
@@ -59,16 +79,14 @@ impl HappensBefore {
                 self.note_read(thread, event);
             }
         }
+        is_on_word
     }
 
     /// Both halves of an atomic operation that is ordered after what it reads only if its thread waited for that
     /// (`waited`): a counter that threads share orders nothing.
     pub fn atomic_waited(&mut self, thread: ThreadId, event: AtomicEvent, waited: bool) {
         self.ensure(thread);
-        self.observe_words(thread, &event);
-        if event.reads() && waited {
-            self.read_edges(thread, &event);
-        }
+        self.acquire_parts(thread, &event, event.reads() && waited);
         self.atomic_end(thread, &event);
     }
 
@@ -82,7 +100,7 @@ impl HappensBefore {
         if let Some(key) = self.fenced_write(thread, event) {
             return match self.fenced_writes.find(key) {
                 Some(place) => self.atomics.assign(event.address & !7, place),
-                None => self.release_after_fence(thread, event, key),
+                None => self.release_after_fence(thread, &{ *event }, key),
             };
         }
         let is_relaxed = !event.order.acquires() && !event.order.releases();
@@ -93,23 +111,37 @@ impl HappensBefore {
 
     fn release_after_fence(&mut self, thread: ThreadId, event: &AtomicEvent, key: Key) {
         if !self.fenced_writes.is_warm(self.changes) {
-            return self.release_atomic(thread, event);
+            return self.release_rarely(thread, *event);
         }
         let (granule, is_shared) = (event.address & !7, self.atomics.is_shared(key.before));
         if is_shared {
             self.atomics.retain(key.before);
         }
-        self.release_atomic(thread, event);
+        self.release_rarely(thread, *event);
         self.fenced_writes.merge(&mut self.atomics, granule);
         if is_shared {
             self.fenced_writes.remember(&mut self.atomics, key, granule);
         }
     }
 
+    #[inline(never)]
+    fn release_rarely(&mut self, thread: ThreadId, event: AtomicEvent) {
+        self.release_atomic(thread, &event);
+    }
+
+    #[inline(always)]
     fn release_atomic(&mut self, thread: ThreadId, event: &AtomicEvent) {
         // A thread learns nothing from what its own relaxed write gives, but the write may show that a word is no lock.
         let has_words = !self.atomics.words(event.address & !7).is_empty();
         self.changes += u64::from(has_words || event.order != MemoryOrder::Relaxed || self.histories.is_some());
+        match event.only_part().filter(|_| self.histories.is_none()) {
+            Some(part) => self.give(thread, event, core::iter::once(part), None),
+            None => self.release_weak_or_parts(thread, &{ *event }),
+        }
+    }
+
+    #[inline(never)]
+    fn release_weak_or_parts(&mut self, thread: ThreadId, event: &AtomicEvent) {
         let mut continued = None;
         if let Some(histories) = &self.histories {
             if histories.chosen > 0 {
@@ -122,16 +154,19 @@ impl HappensBefore {
             self.note_write(thread, event);
             continued = self.continued_release(thread, event);
         }
+        self.give(thread, event, event.parts(), continued.as_ref());
+    }
+
+    /// `continued` has the sequences that the write continues by the store histories, which know that exactly.
+    #[inline(always)]
+    fn give(&mut self, thread: ThreadId, event: &AtomicEvent, parts: impl Iterator<Item = (u64, u8)>, continued: Option<&Release>) {
         let releases = event.order.releases();
-        let continues = event.kind != AtomicKind::Store;
         // First, since a write that shows the word to be no lock gives its edge.
-        let change = self.act_on_words(thread, event);
-        let silent = self.silent(event);
+        let (change, silent) = self.act_on_words(thread, event);
         let t = &self.threads[thread.index()];
-        // The store histories know exactly which sequences a write continues.
-        let (fence, is_exact) = (continued.as_ref().or(t.release_fence.as_ref()), self.histories.is_some());
-        for (granule, mask) in event.parts() {
-            let mut continues = continues;
+        let (fence, is_exact) = (continued.or(t.release_fence.as_ref()), self.histories.is_some());
+        for (granule, mask) in parts {
+            let mut continues = event.kind != AtomicKind::Store;
             if !releases {
                 let g = self.atomics.get(granule);
                 continues = continues || !is_exact && g.is_headed_by(mask, thread);
@@ -144,29 +179,28 @@ impl HappensBefore {
                     continue;
                 }
             }
+            let (g, own) = self.atomics.get_or_make(granule);
             if !releases && fence.is_none() {
                 // Nothing to give: a store ends the sequence, a read-modify-write continues it.
-                let (g, _) = self.atomics.get_or_make(granule);
                 if continues {
-                    g.write(mask, true);
+                    g.write(mask, true, None);
                 } else {
                     g.clear(mask);
                 }
                 continue;
             }
-            let (g, own) = self.atomics.get_or_make(granule);
             let (mask, continues) = if own { (mask, continues) } else { (0xff, true) };
-            let release = g.write(mask, continues);
+            let release = g.write(mask, continues, releases.then(|| t.source(!silent)));
             release.headed_by(thread);
             match fence {
                 Some(fence) if !releases => release.add_release(fence, !silent),
-                _ => release.add(&t.clocks, thread, !silent),
+                _ => release.add(t, thread, !silent),
             }
         }
         if releases {
             self.advance(thread, !silent);
         }
-        change.into_iter().for_each(|c| self.change_holds(thread, c));
+        self.change_holds(thread, change);
     }
 
     /// A stand-alone fence.
@@ -249,15 +283,27 @@ impl HappensBefore {
     }
 
     #[inline(always)]
-    fn read_edges(&mut self, thread: ThreadId, event: &AtomicEvent) {
-        let acquires = event.effective_order().acquires();
-        let hybrid = !self.silent(event);
-        let mut learned = false;
-        for (granule, mask) in event.parts() {
-            let Some(place) = self.atomics.place(granule) else {
-                continue;
-            };
-            let t = &mut self.threads[thread.index()];
+    fn acquire_part(&mut self, thread: ThreadId, event: &AtomicEvent, (granule, mask): (u64, u8), reads: bool) -> bool {
+        let Some(place) = self.atomics.place(granule) else {
+            return false;
+        };
+        let (mut at, mut is_on_word, mut own) = (0, false, None);
+        while let Some(word) = self.atomics.at_mut(place).words.get_mut(at) {
+            let (before, edges) = (word.standing, word.edges);
+            let change = if word.overlaps(event) { word.observe(event) } else { Change::None };
+            let standing = word.standing;
+            is_on_word |= standing != Standing::Demoted;
+            own = own.or(word.is_at(event).then_some((at, standing)));
+            if standing != before {
+                self.learned_late += if standing == Standing::Confirmed { edges } else { 0 };
+                self.changes += 1;
+                self.change_holds(thread, change);
+            }
+            at += 1;
+        }
+        if reads {
+            let (acquires, hybrid) = (event.effective_order().acquires(), !self.is_silent(event, own.map(|own| own.1)));
+            let (t, mut learned) = (&mut self.threads[thread.index()], false);
             for release in self.atomics.at(place).releases(mask) {
                 if acquires {
                     learned |= t.learn(&release.clocks, release.owner, hybrid, &mut self.versions, &mut self.changes);
@@ -265,52 +311,35 @@ impl HappensBefore {
                     t.keep_for_fence(release, hybrid);
                 }
             }
+            if learned && let Some((at, Standing::Tentative)) = own {
+                self.atomics.at_mut(place).words[at].edges += 1;
+            }
         }
-        if learned
-            && let Some(word) = self.atomics.words(event.address & !7).iter_mut().find(|w| w.is_at(event))
-            && word.standing == Standing::Tentative
-        {
-            word.edges += 1;
-        }
+        is_on_word
     }
 
-    /// Whether the operation is on a hand-made lock, which gives no hybrid edge.
+    /// Whether the operation is on a hand-made lock, which gives no hybrid edge. `standing` is that of its word, if it has one.
     #[inline(always)]
-    fn silent(&mut self, event: &AtomicEvent) -> bool {
-        let granule = event.address & !7;
-        match self.atomics.get(granule).words.iter().find(|w| w.is_at(event)) {
-            Some(word) => word.standing == Standing::Confirmed,
+    fn is_silent(&self, event: &AtomicEvent, standing: Option<Standing>) -> bool {
+        match standing {
+            Some(standing) => standing == Standing::Confirmed,
             None => !self.known_words.is_empty() && self.known_words.contains(&event.address),
         }
     }
 
+    /// Returns what the write means for the thread's lockset, and whether it [is silent](Self::is_silent).
     #[inline(always)]
-    fn observe_words(&mut self, thread: ThreadId, event: &AtomicEvent) {
-        for (granule, _) in event.parts() {
-            let mut at = 0;
-            while let Some(word) = self.atomics.words(granule).get_mut(at) {
-                at += 1;
-                if word.standing == Standing::Demoted || !word.overlaps(event) {
-                    continue;
-                }
-                let before = word.standing;
-                let change = word.observe(event);
-                if before == Standing::Tentative && word.standing == Standing::Confirmed {
-                    self.learned_late += word.edges;
-                }
-                self.changes += u64::from(word.standing != before);
-                self.change_holds(thread, change);
-            }
+    fn act_on_words(&mut self, thread: ThreadId, event: &AtomicEvent) -> (Change, bool) {
+        if let Some(word) = self.atomics.words(event.address & !7).iter_mut().find(|w| w.is_at(event)) {
+            return (word.act(event, thread), word.standing == Standing::Confirmed);
         }
+        let change = Word::may_be_taken(event).then(|| self.add_word(thread, &{ *event })).flatten();
+        (change.unwrap_or(Change::None), self.is_silent(event, None))
     }
 
-    #[inline]
-    fn act_on_words(&mut self, thread: ThreadId, event: &AtomicEvent) -> Option<Change> {
-        let granule = event.address & !7;
-        if let Some(word) = self.atomics.words(granule).iter_mut().find(|w| w.is_at(event)) {
-            return Some(word.act(event, thread)).filter(|c| *c != Change::None);
-        }
-        if !event.order.acquires() {
+    fn add_word(&mut self, thread: ThreadId, event: &AtomicEvent) -> Option<Change> {
+        let (g, own) = self.atomics.get_or_make(event.address & !7);
+        if !own || g.words.iter().any(|w| w.overlaps(event)) {
             return None;
         }
         let known = self.known_words.contains(&event.address);
@@ -318,19 +347,13 @@ impl HappensBefore {
             address: event.address,
             generation: 0,
         };
-        let locks = &mut self.locks;
-        let word = Word::first_taken(event, thread, known, || locks.make(ObjectKind::LockWord, object))?;
-        let (lock, tentative) = (word.lock, word.standing == Standing::Tentative);
-        let (g, own) = self.atomics.get_or_make(granule);
-        if !own || g.words.iter().any(|w| w.overlaps(event)) {
-            return None;
-        }
+        let lock = self.locks.make(ObjectKind::LockWord, object);
         g.words.reserve_exact(1);
-        g.words.push(word);
-        if tentative {
+        g.words.push(Word::first_taken(event, thread, known, lock));
+        if !known {
             self.note_tentative(thread, event.address);
         }
-        let is_mark = tentative && self.threads[thread.index()].tentative.abandoned >= MARKS;
+        let is_mark = !known && self.threads[thread.index()].tentative.abandoned >= MARKS;
         (!is_mark).then_some(Change::Taken(lock))
     }
 

@@ -118,6 +118,12 @@ impl Atomics {
         &self.states[place as usize].granule
     }
 
+    /// The same, to change its lock words.
+    #[inline(always)]
+    pub fn at_mut(&mut self, place: Place) -> &mut Granule {
+        &mut self.states[place as usize].granule
+    }
+
     /// The granule's own state, which may be empty.
     #[inline(always)]
     pub fn get(&mut self, granule: u64) -> &Granule {

@@ -88,6 +88,13 @@ impl AtomicEvent {
         }
     }
 
+    /// The granule that it touches and the mask of its bytes, unless it touches several.
+    #[inline(always)]
+    pub fn only_part(&self) -> Option<(u64, u8)> {
+        let offset = self.address as u32 & 7;
+        (1..=8 - offset).contains(&self.size).then(|| (self.address & !7, (((1_u32 << self.size) - 1) << offset) as u8))
+    }
+
     /// The granules that it touches, each with the mask of its bytes.
     #[inline]
     pub fn parts(&self) -> impl Iterator<Item = (u64, u8)> + use<> {
@@ -119,11 +126,24 @@ pub(crate) struct Release {
     pub owner: Option<(ThreadId, Epoch, Epoch)>,
     /// Threads that head a part of the sequence, as bits of their numbers modulo 64.
     pub heads: u64,
+    /// What was added last. A thread that adds the same again changes only its own components.
+    pub source: Source,
 }
+
+/// Stands for what one thread knows of others. The default stands for nothing.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Source(pub u64);
 
 impl Release {
     fn bit(thread: ThreadId) -> u64 {
         1 << (thread.0 & 63)
+    }
+
+    #[inline(always)]
+    fn clear(&mut self) {
+        self.clocks.hybrid.clear();
+        self.clocks.full.clear();
+        (self.owner, self.heads, self.source) = (None, 0, Source::default());
     }
 
     /// Whether the thread heads a part.
@@ -167,35 +187,38 @@ impl Granule {
         self.releases(mask).any(|release| release.has_head(thread))
     }
 
-    /// Makes a slot for exactly these bytes. It keeps what was there if the write continues it.
-    pub fn write(&mut self, mask: u8, continues: bool) -> &mut Release {
+    /// Makes a slot for exactly these bytes. It keeps what was there if the write continues it, or is about to add all of that
+    /// again from `source`.
+    #[inline(always)]
+    pub fn write(&mut self, mask: u8, continues: bool, source: Option<Source>) -> &mut Release {
         let exact = self.slots.iter().position(|s| s.mask == mask);
-        let at = match exact {
-            Some(at) => at,
-            None => {
-                let mut release = Release::default();
-                for slot in self.slots.iter_mut().filter(|s| s.mask & mask != 0) {
-                    if continues {
-                        release.clocks.join(&slot.release.clocks);
-                        release.heads |= slot.release.heads;
-                    }
-                    slot.mask &= !mask;
-                }
-                self.slots.retain(|s| s.mask != 0);
-                // Most granules have one slot for good.
-                self.slots.reserve_exact(1);
-                self.slots.push(Slot { mask, release });
-                self.slots.len() - 1
-            }
-        };
+        let at = exact.unwrap_or_else(|| self.add_slot(mask, continues));
         let release = &mut self.slots[at].release;
         if !continues {
-            release.clocks.hybrid.clear();
-            release.clocks.full.clear();
-            release.owner = None;
             release.heads = 0;
+            if release.owner.is_none() || source != Some(release.source) {
+                release.clear();
+            }
         }
         release
+    }
+
+    fn add_slot(&mut self, mask: u8, continues: bool) -> usize {
+        // A slot without bytes has kept its memory.
+        let vacant = self.slots.iter().position(|s| s.mask == 0);
+        let mut release = vacant.map_or_else(Release::default, |at| self.slots.remove(at).release);
+        release.clear();
+        for slot in self.slots.iter_mut().filter(|s| s.mask & mask != 0) {
+            if continues {
+                release.clocks.join(&slot.release.clocks);
+                release.heads |= slot.release.heads;
+            }
+            slot.mask &= !mask;
+        }
+        // Most granules have one slot for good.
+        self.slots.reserve_exact(1);
+        self.slots.push(Slot { mask, release });
+        self.slots.len() - 1
     }
 
     /// Ends the release sequences of these bytes.
@@ -203,7 +226,6 @@ impl Granule {
         for slot in &mut self.slots {
             slot.mask &= !mask;
         }
-        self.slots.retain(|s| s.mask != 0);
     }
 
     /// The release sequence of exactly these bytes.
@@ -220,7 +242,7 @@ impl Granule {
             let mixed = mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
             (mixed ^ mixed >> 32).wrapping_mul(0x9e37_79b9_7f4a_7c15)
         };
-        self.slots.iter().map(of_slot).fold(0, u64::wrapping_add)
+        self.used_slots().map(of_slot).fold(0, u64::wrapping_add)
     }
 
     /// Whether both give the same to every read, and neither has lock words.
@@ -235,12 +257,16 @@ impl Granule {
             })
         };
         let has_no_words = self.words.is_empty() && other.words.is_empty();
-        has_no_words && self.slots.len() == other.slots.len() && self.slots.iter().all(has_slot)
+        has_no_words && self.used_slots().count() == other.used_slots().count() && self.used_slots().all(has_slot)
+    }
+
+    fn used_slots(&self) -> impl Iterator<Item = &Slot> {
+        self.slots.iter().filter(|slot| slot.mask != 0)
     }
 
     /// Forgets everything, keeping its memory.
     pub fn reset(&mut self) {
-        self.slots.clear();
+        self.clear(0xff);
         self.words.clear();
     }
 }

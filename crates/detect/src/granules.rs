@@ -17,17 +17,16 @@
 //! and its memory stays clean. Its context is then not in the cell, so the next access asks again; a caller that
 //! sees many of them in a row asks to *move*, which puts the context into the cell.
 //!
-//! A transition is a pure function of cell, set and context while the thread's clock version stands, so it
-//! is cached, direct-mapped. The first transitions of a context are not: a thread that synchronises often has a new context
-//! for every few accesses, and each would only touch another line of the cache. Cost: a hit is a few nanoseconds; a miss is linear in the history set.
+//! A transition is a pure function of cell, set and context while the thread's clock version stands, so the caller may remember it.
+//! It is linear in the history set, unless the access [repeats](Granules::repeats) an earlier one.
 
+use crate::context::Context;
 use crate::happens_before::HappensBefore;
 use crate::history_set::{Entry, HistorySets};
 use crate::lockset::Lockset;
 use crate::signature::Flags;
 use crate::widening;
-use alloc::{vec, vec::Vec};
-use deadheat_model::ThreadId;
+use alloc::vec::Vec;
 
 /// A granule's next state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,20 +39,7 @@ pub struct Transition {
     pub set: u32,
     /// Whether the access makes a suspicious pair with an earlier one.
     pub suspicious: bool,
-    /// Whether the caller may keep `(w, r) → (w, r)` for this context, kind and clock version and use it
-    /// for granules whose history set is empty: both sets are empty and nothing is suspicious.
-    pub memo: bool,
 }
-
-/// Maximum of entries of the transition cache; a power of two.
-const CACHE: usize = 8192;
-/// Its first size. A short run pays for each page that it touches.
-const SMALL_CACHE: usize = 512;
-/// It gets its full size after this many misses.
-const MISSES_TO_GROW: u64 = 1 << 16;
-
-const WRITE: u32 = 1 << 31;
-const MOVE: u32 = 1 << 30;
 
 /// Whether an access that the state stands for already may leave it as it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,25 +50,9 @@ pub enum Covered {
     Move,
 }
 
-#[derive(Clone, Copy, Default)]
-struct Cached {
-    w: u32,
-    r: u32,
-    set: u32,
-    /// Context, `WRITE`, and `MOVE`.
-    access: u32,
-    version: u32,
-    to_w: u32,
-    to_r: u32,
-    /// Set, and `WRITE` when suspicious.
-    to_set: u32,
-}
-
 /// The state of run 1 besides the cells, which are the caller's.
 pub struct Granules {
     sets: HistorySets,
-    cache: Vec<Cached>,
-    misses: u64,
     flags: Flags,
     /// Entries seen while a set is rebuilt; empty in between.
     seen: Vec<Entry>,
@@ -93,11 +63,21 @@ impl Granules {
     pub fn new(per_signature: u32) -> Granules {
         Granules {
             sets: HistorySets::new(),
-            cache: vec![Cached::default(); SMALL_CACHE],
-            misses: 0,
             flags: Flags::new(per_signature),
             seen: Vec::new(),
         }
+    }
+
+    /// Whether the running thread has made the same kind of access with the same locks before, and no other thread can have come
+    /// between. The earlier one was compared with all that this one conflicts with, so this one only takes its place in the cell.
+    /// The runtime's assembly has the same rule.
+    #[inline(always)]
+    pub fn repeats(hb: &HappensBefore, current: u32, w: u32, r: u32, set: u32, write: bool) -> bool {
+        let now = hb.contexts.get(current);
+        let is_alike = |old: u32| old == current || (old ^ current) & 1 == 0 && hb.contexts.has(old, now.thread, now.lockset);
+        now.lockset != Lockset::UNKNOWN
+            && is_alike(r)
+            && (!write || (w == r || is_alike(w)) && (set == 0 || w > hb.contexts.before_turn()))
     }
 
     /// The granule's next state when the thread of context `current` (which must be that thread's present
@@ -114,63 +94,19 @@ impl Granules {
         write: bool,
         covered: Covered,
     ) -> Transition {
-        let context = hb.contexts.get(current);
-        let (cell, set_to) = if context.is_new() {
-            self.compute(hb, context.thread, current, w, r, set, write, covered)
-        } else {
-            self.cached(hb, context.thread, current, w, r, set, write, covered)
+        if write {
+            hb.wrote(current);
+        }
+        let mut next = Transition {
+            w: if write { current } else { w },
+            r: current,
+            set,
+            suspicious: false,
         };
-        let suspicious = set_to & WRITE != 0;
-        let set_to = set_to & !WRITE;
-        Transition {
-            w: cell as u32,
-            r: (cell >> 32) as u32,
-            set: set_to,
-            suspicious,
-            memo: !suspicious && set == 0 && set_to == 0,
+        if r != 0 && !Granules::repeats(hb, current, w, r, set, write) {
+            self.compare(hb, (w, r), write, covered, &mut next);
         }
-    }
-
-    #[inline(never)]
-    #[allow(clippy::too_many_arguments)]
-    fn cached(
-        &mut self,
-        hb: &mut HappensBefore,
-        thread: ThreadId,
-        current: u32,
-        w: u32,
-        r: u32,
-        set: u32,
-        write: bool,
-        covered: Covered,
-    ) -> (u64, u32) {
-        let moves = if covered == Covered::Move { MOVE } else { 0 };
-        let access = current | if write { WRITE } else { 0 } | moves;
-        let version = hb.version(thread);
-        let mixed = (w as u64 | (r as u64) << 32).wrapping_mul(0x9E37_79B9_7F4A_7C15)
-            ^ (set as u64 | (access as u64) << 32).wrapping_mul(0xC2B2_AE3D_27D4_EB4F);
-        let slot = (mixed ^ mixed >> 29).wrapping_mul(0xD6E8_FEB8_6659_FD93) >> (64 - CACHE.trailing_zeros());
-        let slot = slot as usize & (self.cache.len() - 1);
-        let c = &self.cache[slot];
-        if c.access != access || c.w != w || c.r != r || c.set != set || c.version != version {
-            let next = self.compute(hb, thread, current, w, r, set, write, covered);
-            self.misses += 1;
-            if self.misses == MISSES_TO_GROW {
-                self.cache.resize(CACHE, Cached::default());
-            }
-            self.cache[slot] = Cached {
-                w,
-                r,
-                set,
-                access,
-                version,
-                to_w: next.0 as u32,
-                to_r: (next.0 >> 32) as u32,
-                to_set: next.1,
-            };
-        }
-        let c = &self.cache[slot];
-        (cell(c.to_w, c.to_r), c.to_set)
+        next
     }
 
     /// Flags a granule whose access was suspicious (the state before it, as given to
@@ -191,17 +127,15 @@ impl Granules {
         if self.flags.contains(granule) {
             return false;
         }
-        let me = Accessor::new(hb, current);
+        let me = entry(hb, current, write);
+        let key = |e: Entry| (e.context.thread.0 as u64) << 33 | (e.context.lockset.0 as u64) << 1 | e.write as u64;
         let mut others = 0_u64;
-        for entry in present(w, r).chain(self.sets.entries(set)) {
-            if me.suspicious(hb, entry, write) {
-                let c = hb.contexts.get(entry.context());
-                let one = (c.thread.0 as u64) << 33 | (c.lockset.0 as u64) << 1 | entry.write() as u64;
-                others ^= one.wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(17);
+        for old in present(hb, w, r).into_iter().flatten().chain(self.sets.entries(set)) {
+            if relate(hb, me, old).is_suspicious {
+                others ^= key(old).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(17);
             }
         }
-        let mine = (me.thread.0 as u64) << 33 | (me.lockset.0 as u64) << 1 | write as u64;
-        let alike = others ^ mine.wrapping_mul(0xC2B2_AE3D_27D4_EB4F);
+        let alike = others ^ key(me).wrapping_mul(0xC2B2_AE3D_27D4_EB4F);
         let signature = alike.wrapping_add(site.wrapping_mul(0xFF51_AFD7_ED55_8CCD));
         self.flags.flag(granule, alike, signature)
     }
@@ -211,150 +145,104 @@ impl Granules {
         &self.flags
     }
 
-    /// All history sets: their number, their limit, what was cut.
+    /// All history sets.
+    #[inline(always)]
     pub fn sets(&mut self) -> &mut HistorySets {
         &mut self.sets
     }
 
+    /// Compares the access with the cell and the set. `next` comes with the cell that the access leaves, and the old set.
     #[inline(never)]
-    #[allow(clippy::too_many_arguments)]
-    fn compute(
-        &mut self,
-        hb: &mut HappensBefore,
-        thread: ThreadId,
-        current: u32,
-        w: u32,
-        r: u32,
-        set: u32,
-        write: bool,
-        covered: Covered,
-    ) -> (u64, u32) {
-        debug_assert_eq!(hb.contexts.get(current).thread, thread);
-        hb.contexts.mark_used(current);
-        if write {
-            hb.wrote(current);
-        }
-        let me = Accessor::new(hb, current);
-        let (old_w, old_r) = (Entry::new(w, true), Entry::new(r, false));
-        let has_read = r != 0 && r != w;
-        let mut suspicious = w != 0 && me.suspicious(hb, old_w, write) || has_read && me.suspicious(hb, old_r, write);
-        let stands = |e: Entry| e.context() == current && (e.write() || !write);
-        if covered == Covered::Stay
-            && me.lockset != Lockset::EMPTY
-            && !suspicious
-            && (stands(old_w) || stands(old_r) || self.sets.entries(set).any(stands))
-            && !self.sets.entries(set).any(|e| me.suspicious(hb, e, write))
-        {
-            return (cell(w, r), set);
-        }
-        // Mostly the new access dominates nothing in the set, which then stays as it is.
-        let changes = self.sets.entries(set).enumerate().any(|(before, entry)| {
-            suspicious = suspicious || me.suspicious(hb, entry, write);
-            before >= widening::MAX_OWN || me.dominates(hb, entry, write)
-        });
-        let mut to = match changes {
-            true => self.without_dominated(hb, &me, set, write, &mut suspicious),
-            false => set,
-        };
+    fn compare(&mut self, hb: &mut HappensBefore, (w, r): (u32, u32), write: bool, covered: Covered, next: &mut Transition) {
+        let me = entry(hb, next.r, write);
+        let [old_w, old_r] = present(hb, w, r);
+        let mut found = Found::default();
         // What the cell stood for and will no longer.
-        if write && w != 0 && !me.dominates(hb, old_w, true) {
-            to = self.keep(old_w, to);
-        }
-        if has_read && !me.dominates(hb, old_r, write) {
-            to = self.keep(old_r, to);
-        }
-        let to_w = if write { current } else { w };
-        (cell(to_w, current), to | if suspicious { WRITE } else { 0 })
-    }
-
-    /// The set without what the new access dominates; its tail below the deepest such entry stays.
-    fn without_dominated(
-        &mut self,
-        hb: &mut HappensBefore,
-        me: &Accessor,
-        set: u32,
-        write: bool,
-        suspicious: &mut bool,
-    ) -> u32 {
-        let (mut kept, mut tail, mut at) = (0, set, set);
-        while let Some((entry, rest)) = self.sets.split(at) {
-            *suspicious = *suspicious || me.suspicious(hb, entry, write);
-            if me.dominates(hb, entry, write) {
-                tail = rest;
-                kept = self.seen.len();
-            } else {
-                self.seen.push(entry);
+        let old_w = old_w.filter(|old| found.keeps(hb, me, *old) && write);
+        let old_r = old_r.filter(|old| found.keeps(hb, me, *old));
+        // The set's tail below the deepest entry that is dropped stays as it is.
+        let (mut kept, mut tail, mut at) = (0, next.set, next.set);
+        while let Some((old, rest)) = self.sets.split(at) {
+            match found.keeps(hb, me, old) {
+                true => self.seen.push(old),
+                false => (kept, tail) = (self.seen.len(), rest),
             }
             at = rest;
+        }
+        let Found { suspicious, stands } = found;
+        next.suspicious = suspicious;
+        if covered == Covered::Stay && me.context.lockset != Lockset::EMPTY && stands && !suspicious {
+            (next.w, next.r) = (w, r);
+            return self.seen.clear();
         }
         if self.seen.len() > widening::MAX_OWN && widening::widen(hb, &mut self.seen, me.context) {
             (kept, tail) = (self.seen.len(), 0);
         }
-        for entry in self.seen[..kept].iter().rev() {
-            tail = self.sets.push(*entry, tail);
+        for old in self.seen[..kept].iter().rev() {
+            tail = self.sets.push(*old, tail);
+        }
+        if let Some(old) = old_w.filter(|old| !self.seen.contains(old)) {
+            tail = self.sets.push(old, tail);
+        }
+        if let Some(old) = old_r.filter(|old| !self.seen.contains(old)) {
+            tail = self.sets.push(old, tail);
         }
         self.seen.clear();
-        tail
-    }
-
-    fn keep(&mut self, entry: Entry, set: u32) -> u32 {
-        if self.sets.entries(set).any(|e| e == entry) {
-            return set;
-        }
-        self.sets.push(entry, set)
+        next.set = tail;
     }
 }
 
-/// A cell in one word, so that a transition is returned in registers.
-#[inline]
-fn cell(w: u32, r: u32) -> u64 {
-    u64::from(r) << 32 | u64::from(w)
+#[inline(always)]
+fn entry(hb: &HappensBefore, context: u32, write: bool) -> Entry {
+    Entry {
+        context: hb.contexts.get(context),
+        write,
+    }
 }
 
-/// The entries that a cell stands for.
-fn present(w: u32, r: u32) -> impl Iterator<Item = Entry> {
-    let write = (w != 0).then(|| Entry::new(w, true));
-    let read = (r != 0 && r != w).then(|| Entry::new(r, false));
-    write.into_iter().chain(read)
+/// The write and the read that a cell stands for.
+#[inline(always)]
+fn present(hb: &HappensBefore, w: u32, r: u32) -> [Option<Entry>; 2] {
+    [(w != 0).then(|| entry(hb, w, true)), (r != 0 && r != w).then(|| entry(hb, r, false))]
 }
 
-/// Who makes the new access.
-struct Accessor {
-    context: u32,
-    thread: ThreadId,
-    lockset: Lockset,
-    atomic: bool,
+/// What the comparisons of a new access have found so far.
+#[derive(Default)]
+struct Found {
+    suspicious: bool,
+    /// An old entry stands for it.
+    stands: bool,
 }
 
-impl Accessor {
+impl Found {
+    /// Compares it with an old entry. Returns whether that must be kept.
     #[inline(always)]
-    fn new(hb: &HappensBefore, context: u32) -> Accessor {
-        let c = hb.contexts.get(context);
-        Accessor {
-            context,
-            thread: c.thread,
-            lockset: c.lockset,
-            atomic: c.atomic,
-        }
+    fn keeps(&mut self, hb: &mut HappensBefore, new: Entry, old: Entry) -> bool {
+        let relation = relate(hb, new, old);
+        self.suspicious |= relation.is_suspicious;
+        self.stands |= old.context == new.context && (old.write || !new.write);
+        !relation.is_dominated
     }
+}
 
-    #[inline(always)]
-    fn suspicious(&self, hb: &mut HappensBefore, old: Entry, write: bool) -> bool {
-        let c = hb.contexts.get(old.context());
-        (write || old.write())
-            && c.thread != self.thread
-            && !(c.atomic && self.atomic)
-            && !hb.ordered(self.thread, c.thread, c.epoch)
-            && hb.locksets.disjoint(c.lockset, self.lockset)
-    }
+/// What a new access is to an old one.
+struct Relation {
+    is_suspicious: bool,
+    is_dominated: bool,
+}
 
-    #[inline(always)]
-    fn dominates(&self, hb: &mut HappensBefore, old: Entry, write: bool) -> bool {
-        let c = hb.contexts.get(old.context());
-        (write || !old.write())
-            && (c.atomic || !self.atomic)
-            && (old.context() == self.context
-                || (c.thread == self.thread || hb.ordered(self.thread, c.thread, c.epoch))
-                    && hb.locksets.weaker(self.lockset, c.lockset))
+#[inline(always)]
+fn relate(hb: &mut HappensBefore, new: Entry, old: Entry) -> Relation {
+    let (me, Context { thread, epoch, lockset, atomic }) = (new.context, old.context);
+    let is_ordered = thread == me.thread || hb.ordered(me.thread, thread, epoch);
+    Relation {
+        is_suspicious: !is_ordered
+            && (new.write || old.write)
+            && !(atomic && me.atomic)
+            && hb.locksets.disjoint(lockset, me.lockset),
+        is_dominated: is_ordered
+            && (new.write || !old.write)
+            && (atomic || !me.atomic)
+            && hb.locksets.weaker(me.lockset, lockset),
     }
 }

@@ -15,12 +15,11 @@
 //! of what is known already is constant. Lock operations touch only the full clock and the lockset.
 
 use crate::atomic_table::Atomics;
-use crate::atomics::Release;
-use crate::context::{Context, Contexts, ThreadContexts};
+use crate::atomics::{Release, Source};
+use crate::context::{Context, Contexts};
 use crate::fenced_writes::FencedWrites;
 use crate::locks::LockTable;
 use crate::lockset::{Lockset, Locksets};
-use crate::reads_from::Sections;
 use crate::store_history::Histories;
 use crate::vector_clock::{Clocks, Epoch, VectorClock};
 use alloc::vec::Vec;
@@ -67,7 +66,6 @@ pub(crate) struct Thread {
     pub fence_number: u64,
     /// What relaxed loads saw: the next acquire fence learns it.
     pub unfenced: Clocks,
-    pub contexts: ThreadContexts,
     /// Addresses of tentative lock words held, oldest first.
     pub tentative: crate::lock_word::Tentative,
 }
@@ -87,8 +85,8 @@ pub struct HappensBefore {
     pub(crate) known_words: HashSet<u64, FxBuildHasher>,
     pub(crate) freed_words: HashSet<u64, FxBuildHasher>,
     pub(crate) learned_late: u64,
-    /// Present if the hybrid clock takes reads-from edges.
-    pub(crate) sections: Option<Sections>,
+    /// The hybrid clock takes reads-from edges.
+    pub(crate) follows_reads: bool,
     /// Present if loads may be stale.
     pub(crate) histories: Option<Histories>,
     /// What unseen code may have released, to any location.
@@ -112,7 +110,7 @@ impl HappensBefore {
             known_words: HashSet::default(),
             freed_words: HashSet::default(),
             learned_late: 0,
-            sections: None,
+            follows_reads: false,
             histories: None,
             unseen: None,
         };
@@ -139,7 +137,6 @@ impl HappensBefore {
         let t = &mut self.threads[thread.index()];
         (t.release_fence, t.fence_number) = (None, 0);
         t.unfenced = Clocks::default();
-        t.contexts = ThreadContexts::default();
         self.advance(thread, true);
     }
 
@@ -159,8 +156,7 @@ impl HappensBefore {
     pub fn release_edge(&mut self, thread: ThreadId, key: u64) {
         self.drain_stores(thread);
         self.ensure(thread);
-        let t = &self.threads[thread.index()];
-        self.edges.entry(key).or_default().add(&t.clocks, thread, true);
+        self.edges.entry(key).or_default().add(&self.threads[thread.index()], thread, true);
         self.advance(thread, true);
     }
 
@@ -168,9 +164,8 @@ impl HappensBefore {
     pub fn acquire_edge(&mut self, thread: ThreadId, key: u64) {
         self.drain_stores(thread);
         self.ensure(thread);
-        if let Some(release) = self.edges.remove(&key) {
-            self.learn(thread, &release.clocks, release.owner, true);
-            self.edges.insert(key, release);
+        if let Some(release) = self.edges.get(&key) {
+            self.threads[thread.index()].learn(&release.clocks, release.owner, true, &mut self.versions, &mut self.changes);
         }
     }
 
@@ -193,8 +188,7 @@ impl HappensBefore {
     /// The thread executed code that may have acquired from and released to any location.
     pub fn ran_unseen_code(&mut self, thread: ThreadId) {
         self.acquire_all(thread);
-        let clocks = &self.threads[thread.index()].clocks;
-        self.unseen.get_or_insert_default().add(clocks, thread, true);
+        self.unseen.get_or_insert_default().add(&self.threads[thread.index()], thread, true);
         self.advance(thread, true);
     }
 
@@ -214,22 +208,36 @@ impl HappensBefore {
     }
 
     /// The number of the running thread's present moment for shadow cells, at least 1. It changes with
-    /// lock operations and releases; the same number comes again with the same lockset in the same epoch.
-    #[inline]
+    /// lock operations and releases; the same number may come again with the same lockset, until the next release.
+    #[inline(always)]
     pub fn context(&mut self, thread: ThreadId, atomic: bool) -> u32 {
         self.ensure(thread);
-        let t = &mut self.threads[thread.index()];
-        let epoch = t.clocks.hybrid.get(thread);
-        self.contexts.enter(&mut t.contexts, thread, epoch, t.lockset, atomic)
+        self.context_with(thread, self.threads[thread.index()].lockset) | u32::from(atomic)
+    }
+
+    /// The same for a plain access with this lockset. It is 0 in a run without the hybrid clock.
+    #[inline(always)]
+    pub(crate) fn context_with(&mut self, thread: ThreadId, lockset: Lockset) -> u32 {
+        match self.keep.hybrid() {
+            true => self.contexts.enter(thread, &mut self.threads[thread.index()].clocks.hybrid, lockset),
+            false => 0,
+        }
+    }
+
+    /// The first components of the thread's hybrid clock. They do not move in memory.
+    #[inline(always)]
+    pub fn first_epochs(&mut self, thread: ThreadId) -> &[Epoch] {
+        self.threads[thread.index()].clocks.hybrid.pin()
     }
 
     /// What a context's number stands for.
-    #[inline]
+    #[inline(always)]
     pub fn context_of(&self, context: u32) -> Context {
         self.contexts.get(context)
     }
 
     /// All contexts: their number, their limit, what was cut.
+    #[inline(always)]
     pub fn contexts(&mut self) -> &mut Contexts {
         &mut self.contexts
     }
@@ -275,7 +283,7 @@ impl HappensBefore {
     }
 
     /// Whether what `other` did in its hybrid epoch `epoch` is ordered before `thread`'s present.
-    #[inline]
+    #[inline(always)]
     pub fn ordered(&self, thread: ThreadId, other: ThreadId, epoch: Epoch) -> bool {
         self.knows(thread, other) >= epoch
     }
@@ -304,12 +312,7 @@ impl HappensBefore {
         self.keep.full()
     }
 
-    /// Keeps the context's number from standing for a later epoch, since someone remembers it.
-    pub fn mark_used(&mut self, context: u32) {
-        self.contexts.mark_used(context);
-    }
-
-    #[inline]
+    #[inline(always)]
     fn knows(&self, thread: ThreadId, other: ThreadId) -> Epoch {
         self.threads
             .get(thread.index())
@@ -340,13 +343,14 @@ impl HappensBefore {
         }
     }
 
-    fn new_version(&mut self, thread: ThreadId) {
+    #[inline]
+    pub(crate) fn new_version(&mut self, thread: ThreadId) {
         self.versions = self.versions.wrapping_add(1);
         self.threads[thread.index()].version = self.versions;
     }
 
     /// Begins the next epoch: always of the full clock, of the hybrid clock only after a hybrid edge.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn advance(&mut self, thread: ThreadId, hybrid: bool) {
         self.changes += 1;
         let clocks = &mut self.threads[thread.index()].clocks;
@@ -371,12 +375,22 @@ impl HappensBefore {
 }
 
 impl Thread {
+    /// What it gives in a release, apart from its own epochs.
+    #[inline(always)]
+    pub fn source(&self, hybrid: bool) -> Source {
+        Source(u64::from(self.version) << 32 | u64::from(self.learned << 1 | u32::from(hybrid)))
+    }
+
     /// A relaxed load has read from this release: the next acquire fence learns it.
-    #[inline]
+    #[inline(always)]
     pub fn keep_for_fence(&mut self, release: &Release, hybrid: bool) {
         if release.owner.is_some_and(|o| knows_owner(&self.clocks, o, hybrid)) {
             return;
         }
+        self.join_unfenced(release, hybrid);
+    }
+
+    fn join_unfenced(&mut self, release: &Release, hybrid: bool) {
         self.unfenced.full.join(&release.clocks.full);
         if hybrid {
             self.unfenced.hybrid.join(&release.clocks.hybrid);
@@ -384,7 +398,7 @@ impl Thread {
     }
 
     /// See [`HappensBefore::learn`], whose counters these are.
-    #[inline]
+    #[inline(always)]
     pub fn learn(
         &mut self,
         from: &Clocks,
@@ -393,9 +407,10 @@ impl Thread {
         versions: &mut u32,
         changes: &mut u64,
     ) -> bool {
-        if owner.is_some_and(|o| knows_owner(&self.clocks, o, hybrid)) {
-            return false;
-        }
+        !owner.is_some_and(|o| knows_owner(&self.clocks, o, hybrid)) && self.join(from, hybrid, versions, changes)
+    }
+
+    fn join(&mut self, from: &Clocks, hybrid: bool, versions: &mut u32, changes: &mut u64) -> bool {
         if self.clocks.full.join(&from.full) {
             self.learned += 1;
             *changes += 1;
@@ -411,14 +426,32 @@ impl Thread {
 }
 
 /// Whether these clocks cover the release of this owner's epochs, and so all that it gave.
-#[inline]
+#[inline(always)]
 fn knows_owner(clocks: &Clocks, (owner, hybrid_epoch, full_epoch): (ThreadId, Epoch, Epoch), hybrid: bool) -> bool {
-    clocks.full.get(owner) >= full_epoch && (!hybrid || clocks.hybrid.get(owner) >= hybrid_epoch)
+    (full_epoch == 0 || clocks.full.get(owner) >= full_epoch) && (!hybrid || clocks.hybrid.get(owner) >= hybrid_epoch)
 }
 
 impl Release {
     /// Adds a thread's clocks to what is given; without hybrid edge only the full clock.
-    pub fn add(&mut self, from: &Clocks, thread: ThreadId, hybrid: bool) {
+    #[inline(always)]
+    pub fn add(&mut self, t: &Thread, thread: ThreadId, hybrid: bool) {
+        let source = t.source(hybrid);
+        if core::mem::replace(&mut self.source, source) != source {
+            return self.add_clocks(&t.clocks, thread, hybrid);
+        }
+        let own = |clock: &mut VectorClock, from: &VectorClock| {
+            let epoch = from.get(thread);
+            if epoch > 0 {
+                clock.set(thread, epoch);
+            }
+            epoch
+        };
+        let hybrid_epoch = if hybrid { own(&mut self.clocks.hybrid, &t.clocks.hybrid) } else { 0 };
+        let full_epoch = own(&mut self.clocks.full, &t.clocks.full);
+        self.owner = self.owner.map(|_| (thread, hybrid_epoch, full_epoch));
+    }
+
+    fn add_clocks(&mut self, from: &Clocks, thread: ThreadId, hybrid: bool) {
         let empty = || self.clocks.hybrid.is_empty() && self.clocks.full.is_empty();
         if self.owner.is_some_and(|o| knows_owner(from, o, true)) || empty() {
             self.clocks.full.copy_from(&from.full);
@@ -446,6 +479,7 @@ impl Release {
 
     /// Adds what a fence gave.
     pub fn add_release(&mut self, from: &Release, hybrid: bool) {
+        self.source = Source::default();
         let empty = || self.clocks.hybrid.is_empty() && self.clocks.full.is_empty();
         if hybrid && (self.owner.is_some_and(|o| knows_owner(&from.clocks, o, true)) || empty()) {
             self.clocks.copy_from(&from.clocks);

@@ -15,6 +15,7 @@ pub(crate) struct HeldLocks {
 }
 
 impl HeldLocks {
+    #[inline(always)]
     pub fn push(&mut self, held: Held) {
         self.list.push(held);
     }
@@ -24,6 +25,12 @@ impl HeldLocks {
     pub fn position(&self, test: impl Fn(&Held) -> bool) -> Option<usize> {
         let mut from_both_ends = (0..self.len().div_ceil(2)).flat_map(|n| [self.len() - 1 - n, n]);
         from_both_ends.find(|at| test(&self[*at]))
+    }
+
+    /// Removes the last hold if it passes the test.
+    #[inline(always)]
+    pub fn pop_if(&mut self, test: impl FnOnce(&Held) -> bool) -> Option<Held> {
+        self.list.pop_if(|held| self.gone == 0 && test(held))
     }
 
     pub fn remove(&mut self, at: usize) {
@@ -42,6 +49,7 @@ impl HeldLocks {
 impl Deref for HeldLocks {
     type Target = [Held];
 
+    #[inline(always)]
     fn deref(&self) -> &[Held] {
         &self.list[self.gone..]
     }

@@ -1,42 +1,45 @@
 //! History sets: the older accesses of a granule that its cell's last ones do not stand for.
 //!
-//! Interned lists: a set is (entry, rest), and equal lists have one number, so sets grow without bound,
-//! share their tails, and a transition between sets is a pure function of numbers that can be cached.
-//! 0 is the empty set. An entry is a context and whether it wrote.
+//! A set is the number of a list that never changes, so granules share sets and a transition between sets can be remembered.
+//! 0 is the empty set. Equal lists that are made close in time get the same number. The caller knows which sets its granules
+//! have, and lets the others be [collected](HistorySets::collect).
 
+use crate::context::Context;
 use alloc::{vec, vec::Vec};
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
+use deadheat_model::ThreadId;
 
-/// An old access: `context << 1 | write`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Entry(u32);
+/// Lists that are found by their contents.
+const RECENT: usize = 1024;
+/// The fewest lists that are made between two collections.
+const MIN_COLLECTED: usize = 1 << 14;
 
-impl Entry {
-    /// An access in this context.
-    pub fn new(context: u32, write: bool) -> Entry {
-        Entry(context << 1 | write as u32)
-    }
-
-    /// Its context.
-    pub fn context(self) -> u32 {
-        self.0 >> 1
-    }
-
+/// An old access.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Entry {
+    /// Its moment.
+    pub context: Context,
     /// Whether it wrote.
-    pub fn write(self) -> bool {
-        self.0 & 1 == 1
-    }
+    pub write: bool,
 }
+
+/// The entry of a list that is not in use.
+const VACANT: Entry = Entry {
+    context: Context {
+        thread: ThreadId(u32::MAX),
+        epoch: 0,
+        lockset: crate::Lockset::UNKNOWN,
+        atomic: false,
+    },
+    write: false,
+};
 
 /// All history sets of a run.
 pub struct HistorySets {
     lists: Vec<(Entry, u32)>,
-    index: HashMap<(Entry, u32), u32, FxBuildHasher>,
-    /// Number of sets beyond which no new one is made.
-    pub limit: usize,
-    /// Entries that were lost by that.
-    pub cut: u64,
+    vacant: Vec<u32>,
+    recent: Vec<u32>,
+    /// The lists that may still be made before a collection is due.
+    allowance: usize,
 }
 
 impl Default for HistorySets {
@@ -49,48 +52,73 @@ impl HistorySets {
     /// The empty set only.
     pub fn new() -> HistorySets {
         HistorySets {
-            lists: vec![(Entry(0), 0)],
-            index: HashMap::default(),
-            limit: 1 << 24,
-            cut: 0,
+            lists: vec![(VACANT, 0)],
+            vacant: Vec::new(),
+            recent: vec![0; RECENT],
+            allowance: MIN_COLLECTED,
         }
     }
 
-    /// How many different sets there are.
+    /// How many sets there is room for.
     pub fn count(&self) -> usize {
         self.lists.len()
     }
 
     /// The set with one entry more (which must not be in it).
+    #[inline(always)]
     pub fn push(&mut self, entry: Entry, rest: u32) -> u32 {
-        if let Some(set) = self.index.get(&(entry, rest)) {
-            return *set;
+        let Context { thread, epoch, lockset, .. } = entry.context;
+        let mixed = (u64::from(epoch ^ thread.0 << 20) << 32 | u64::from(rest ^ lockset.0 << 16 ^ u32::from(entry.write) << 31))
+            .wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let recent = &mut self.recent[(mixed >> (64 - RECENT.ilog2())) as usize];
+        if self.lists[*recent as usize] != (entry, rest) {
+            self.allowance = self.allowance.saturating_sub(1);
+            *recent = self.vacant.pop().unwrap_or_else(|| {
+                self.lists.push((VACANT, 0));
+                self.lists.len() as u32 - 1
+            });
+            self.lists[*recent as usize] = (entry, rest);
         }
-        let set = self.lists.len();
-        if set > self.limit {
-            self.cut += 1;
-            return rest;
-        }
-        self.lists.push((entry, rest));
-        self.index.insert((entry, rest), set as u32);
-        set as u32
+        *recent
     }
 
     /// The newest entry and the set of the others.
-    #[inline]
+    #[inline(always)]
     pub fn split(&self, set: u32) -> Option<(Entry, u32)> {
-        if set == 0 {
-            return None;
-        }
-        self.lists.get(set as usize).copied()
+        (set != 0).then(|| self.lists[set as usize])
     }
 
     /// The entries, newest first.
+    #[inline(always)]
     pub fn entries(&self, mut set: u32) -> impl Iterator<Item = Entry> + '_ {
         core::iter::from_fn(move || {
             let (entry, rest) = self.split(set)?;
             set = rest;
             Some(entry)
         })
+    }
+
+    /// Whether enough sets were made since the last collection to pay for another.
+    #[inline(always)]
+    pub fn is_collection_due(&self) -> bool {
+        self.allowance == 0
+    }
+
+    /// Forgets all sets but these. Their numbers may stand for other sets afterwards.
+    pub fn collect(&mut self, used: impl Iterator<Item = u32>) {
+        let (mut is_used, mut roots) = (vec![false; self.lists.len()], 0);
+        is_used[0] = true;
+        for mut set in used {
+            roots += 1;
+            while !core::mem::replace(&mut is_used[set as usize], true) {
+                set = self.lists[set as usize].1;
+            }
+        }
+        self.vacant.clear();
+        for set in (0..self.lists.len()).rev().filter(|set| !is_used[*set]) {
+            self.lists[set].0 = VACANT;
+            self.vacant.push(set as u32);
+        }
+        self.allowance = MIN_COLLECTED.max(self.lists.len() / 2 + roots / 4);
     }
 }

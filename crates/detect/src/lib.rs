@@ -89,7 +89,7 @@ mod vector_clock;
 mod widening;
 
 pub use atomics::{AtomicEvent, AtomicKind, parts};
-pub use context::{Context, Contexts};
+pub use context::{BLOCK_SHIFT, Block, Context, Contexts};
 pub use exact::{Exact, TargetAccess};
 pub use fenced_writes::AtomicState;
 pub use function_instances::{Ended, Entered, FunctionInstances, Limits};

@@ -20,10 +20,9 @@ use crate::vector_clock::{Epoch, VectorClock};
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use core::hash::{Hash, Hasher};
 use deadheat_model::{LockMode, ObjectId, ObjectKind, ThreadId};
 use hashbrown::HashMap;
-use rustc_hash::{FxBuildHasher, FxHasher};
+use rustc_hash::FxBuildHasher;
 
 /// Most dependencies kept.
 const DEPENDENCIES: usize = 1 << 15;
@@ -33,8 +32,8 @@ const MOMENTS: usize = 24;
 const PER_THREAD: usize = 4;
 /// What a thread took since it last signalled is looked back at so far.
 const RECENT: usize = 12;
-/// Waits with nothing held that a thread's record knows as noted.
-const NOTED: usize = 256;
+/// Dependencies that are known to have a moment without a look-up.
+const NOTED: usize = 1024;
 /// More locks than this held at once are not told apart.
 const HELD: usize = 16;
 
@@ -177,20 +176,31 @@ struct Thread {
     /// The clock as moments share it; none since it changed.
     shared: Option<Rc<VectorClock>>,
     held: Vec<Hold>,
-    /// What it waited for since it was last seen to signal, the latest last.
-    recent: VecDeque<(Hold, Rc<VectorClock>)>,
-    /// Waits with nothing held that are noted, by a hash.
-    noted: Vec<Option<(Hold, Rc<VectorClock>)>>,
+    /// Tells this thread and state of its clock from all others.
+    stamp: u64,
+    /// What it waited for lately, the latest last.
+    recent: VecDeque<Wait>,
+    /// What it owed at its last signal, and its waits since.
+    signalled: Option<Hold>,
+    unsignalled: usize,
 }
 
-impl Thread {
-    #[inline]
-    fn remember(&mut self, wait: Hold, clock: &Rc<VectorClock>) {
-        if self.recent.len() == RECENT {
-            self.recent.pop_front();
-        }
-        self.recent.push_back((wait, clock.clone()));
-    }
+/// A wait, with its thread's clock and stamp.
+#[derive(Clone)]
+struct Wait {
+    hold: Hold,
+    clock: Rc<VectorClock>,
+    stamp: u64,
+}
+
+/// Adds a hold to a hash.
+#[inline(always)]
+fn mix(hash: u64, hold: &Hold) -> u64 {
+    const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
+    let Hold { resource, mode, place, taken } = *hold;
+    let how = (resource.kind as u64) << 2 | (mode as u64) << 1 | u64::from(taken);
+    let hash = (hash.rotate_left(29) ^ resource.object.address ^ how << 56).wrapping_mul(ODD);
+    (hash.rotate_left(29) ^ u64::from(resource.object.generation) << 32 ^ u64::from(place)).wrapping_mul(ODD)
 }
 
 /// The dependencies of one run.
@@ -200,6 +210,9 @@ pub struct LockOrder {
     dependencies: Vec<Dependency>,
     /// Dependencies by the hash of all but their moments.
     index: HashMap<u64, u32, FxBuildHasher>,
+    /// Such hashes, each with the stamp of a moment that the dependency has.
+    noted: Vec<(u64, u64)>,
+    stamps: u64,
     /// Dependencies not kept for want of room.
     pub cut: u64,
 }
@@ -254,34 +267,35 @@ impl LockOrder {
         record.shared = None;
     }
 
-    #[inline]
-    fn now(&mut self, thread: ThreadId) -> Rc<VectorClock> {
-        let record = self.thread(thread);
-        record
-            .shared
-            .get_or_insert_with(|| Rc::new(record.clock.clone()))
-            .clone()
-    }
-
     /// `thread` waits, or would have waited, without a time limit for a resource; `but` is a lock that it gives
     /// back meanwhile.
+    #[inline]
     pub fn waits(&mut self, thread: ThreadId, wants: Resource, mode: LockMode, place: Place, but: Option<Resource>) {
-        let clock = self.now(thread);
-        let record = self.thread(thread);
+        self.thread(thread);
+        let record = &mut self.threads[thread.index()];
+        let clock = record.shared.get_or_insert_with(|| {
+            self.stamps += 1;
+            record.stamp = self.stamps;
+            Rc::new(record.clock.clone())
+        });
         let hold = Hold {
             resource: wants,
             mode,
             place,
             taken: true,
         };
-        record.remember(hold, &clock);
-        if record.held.iter().all(|h| Some(h.resource) == but) {
-            return self.waits_holding_nothing(hold, Moment::new(thread, clock));
+        if record.recent.len() == RECENT {
+            record.recent.pop_front();
         }
-        let held = core::mem::take(&mut record.held);
-        let holds = held.iter().copied().filter(|h| Some(h.resource) != but);
-        self.add(hold, holds, Moment::new(thread, clock));
-        self.threads[thread.index()].held = held;
+        record.recent.push_back(Wait { hold, clock: clock.clone(), stamp: record.stamp });
+        record.unsignalled += 1;
+        let is_held = move |h: &&Hold| Some(h.resource) != but;
+        let key = record.held.iter().filter(is_held).fold(mix(0, &hold), mix);
+        if self.noted.get(slot(key, record.stamp)) != Some(&(key, record.stamp)) {
+            let (held, last) = (core::mem::take(&mut record.held), record.recent.len() - 1);
+            self.add(key, thread, last, held.iter().filter(is_held).copied());
+            self.threads[thread.index()].held = held;
+        }
     }
 
     /// `thread` would have waited for a lock, took it, and gives it back before it waits for anything else: what
@@ -291,31 +305,8 @@ impl LockOrder {
         self.cut += u64::from(self.thread(thread).held.len() >= HELD);
     }
 
-    /// Most waits are such, and repeat an earlier one.
-    #[inline]
-    fn waits_holding_nothing(&mut self, hold: Hold, moment: Moment) {
-        let slot = (hold.resource.object.address >> 3 ^ u64::from(hold.place) << 4) as usize % NOTED;
-        let index = moment.thread.index();
-        let record = &mut self.threads[index];
-        if let Some(Some((wait, then))) = record.noted.get(slot)
-            && *wait == hold
-            && Rc::ptr_eq(then, &moment.clock)
-        {
-            return;
-        }
-        // A thread that waits only a few times needs no table.
-        if record.noted.is_empty() && record.recent.len() == RECENT {
-            record.noted.resize(NOTED, None);
-        }
-        let clock = moment.clock.clone();
-        if self.add(hold, core::iter::empty(), moment)
-            && let Some(noted) = self.threads[index].noted.get_mut(slot)
-        {
-            *noted = Some((hold, clock));
-        }
-    }
-
     /// `thread` has taken a lock.
+    #[inline]
     pub fn took(&mut self, thread: ThreadId, resource: Resource, mode: LockMode, place: Place) {
         let record = self.thread(thread);
         if record.held.len() < HELD {
@@ -331,6 +322,7 @@ impl LockOrder {
     }
 
     /// `thread` gives a lock back.
+    #[inline]
     pub fn gave(&mut self, thread: ThreadId, resource: Resource) {
         let record = self.thread(thread);
         if record.held.pop_if(|h| h.resource == resource).is_none()
@@ -343,44 +335,55 @@ impl LockOrder {
     /// `thread` signals a condition variable or posts a semaphore: it owed that in the waits before, back to where
     /// it took the semaphore itself, if it did.
     pub fn signals(&mut self, thread: ThreadId, resource: Resource, place: Place) {
-        let recent = core::mem::take(&mut self.thread(thread).recent);
-        let since = recent.iter().rposition(|(wait, _)| wait.resource == resource);
-        let owed = Hold {
+        let record = self.thread(thread);
+        let mut owed = Hold {
             resource,
             mode: LockMode::Write,
             place,
-            taken: since.is_some() && resource.kind == ObjectKind::Semaphore,
+            taken: false,
         };
-        for (wait, clock) in recent.iter().skip(since.map_or(0, |at| at + 1)) {
-            let clock = clock.clone();
-            self.add(*wait, core::iter::once(owed), Moment::new(thread, clock));
+        // The same signal has reported the earlier waits already.
+        let is_same = record.signalled.replace(owed) == Some(owed) && resource.kind != ObjectKind::Semaphore;
+        let (count, unsignalled) = (record.recent.len(), core::mem::take(&mut record.unsignalled));
+        let first = if is_same { count.saturating_sub(unsignalled) } else { 0 };
+        let since = (first..count).rfind(|at| record.recent[*at].hold.resource == resource);
+        owed.taken = since.is_some() && resource.kind == ObjectKind::Semaphore;
+        for at in since.map_or(first, |at| at + 1)..count {
+            let wait = &self.threads[thread.index()].recent[at];
+            let key = mix(mix(0, &wait.hold), &owed);
+            if self.noted.get(slot(key, wait.stamp)) != Some(&(key, wait.stamp)) {
+                self.add(key, thread, at, core::iter::once(owed));
+            }
         }
-        self.thread(thread).recent = recent;
     }
 
-    /// Keeps a dependency; tells whether there was room for it.
-    fn add(&mut self, wait: Hold, holds: impl Iterator<Item = Hold> + Clone, moment: Moment) -> bool {
-        let mut hasher = FxHasher::default();
-        wait.hash(&mut hasher);
-        holds.clone().for_each(|hold| hold.hash(&mut hasher));
-        let key = hasher.finish();
+    /// Keeps the dependency with this hash of the thread's recent wait with index `at`.
+    #[inline(never)]
+    fn add(&mut self, key: u64, thread: ThreadId, at: usize, holds: impl Iterator<Item = Hold>) {
+        let Wait { hold, clock, stamp } = self.threads[thread.index()].recent[at].clone();
+        let moment = Moment::new(thread, clock);
         if let Some(known) = self.index.get(&key) {
             self.dependencies[*known as usize].add_moment(moment);
-            return true;
-        }
-        if self.dependencies.len() == DEPENDENCIES {
+            // A run in which no wait is repeated needs no table.
+            self.noted.resize(NOTED, (0, 0));
+            self.noted[slot(key, stamp)] = (key, stamp);
+        } else if self.dependencies.len() == DEPENDENCIES {
             self.cut += 1;
-            return false;
+        } else {
+            self.index.insert(key, self.dependencies.len() as u32);
+            self.dependencies.push(Dependency {
+                wants: hold.resource,
+                mode: hold.mode,
+                place: hold.place,
+                holds: holds.collect(),
+                moments: alloc::vec![moment],
+                further_threads: Vec::new(),
+            });
         }
-        self.index.insert(key, self.dependencies.len() as u32);
-        self.dependencies.push(Dependency {
-            wants: wait.resource,
-            mode: wait.mode,
-            place: wait.place,
-            holds: holds.collect(),
-            moments: alloc::vec![moment],
-            further_threads: Vec::new(),
-        });
-        true
     }
+}
+
+#[inline(always)]
+fn slot(key: u64, stamp: u64) -> usize {
+    ((key >> 40) ^ stamp) as usize % NOTED
 }

@@ -96,24 +96,20 @@ pub(crate) enum Change {
 }
 
 impl Word {
-    /// The word that this event takes for the first time, unless it cannot be a lock's taking.
-    /// `known` words are confirmed from the start.
-    pub fn first_taken(
-        event: &AtomicEvent,
-        thread: ThreadId,
-        known: bool,
-        lock: impl FnOnce() -> LockId,
-    ) -> Option<Word> {
-        let free = event.before?;
-        let takes = match event.kind {
+    /// Whether this event can be the first taking of a lock.
+    #[inline(always)]
+    pub fn may_be_taken(event: &AtomicEvent) -> bool {
+        let takes = |free| match event.kind {
             AtomicKind::CompareExchange { success, .. } => success && free < SMALL,
             AtomicKind::Update => free == 0,
             _ => false,
         };
-        if !takes || !event.order.acquires() || event.size > 8 {
-            return None;
-        }
-        Some(Word {
+        event.order.acquires() && event.size <= 8 && event.before.is_some_and(takes)
+    }
+
+    /// The word that this event takes for the first time. `known` words are confirmed from the start.
+    pub fn first_taken(event: &AtomicEvent, thread: ThreadId, known: bool, lock: LockId) -> Word {
+        Word {
             address: event.address,
             size: event.size,
             standing: if known {
@@ -121,27 +117,30 @@ impl Word {
             } else {
                 Standing::Tentative
             },
-            lock: lock(),
+            lock,
             holder: Some(thread),
-            free,
+            free: event.before.unwrap_or(0),
             given_back: false,
             updated: event.kind == AtomicKind::Update,
             edges: 0,
-        })
+        }
     }
 
     /// Whether the event touches bytes of the word.
+    #[inline(always)]
     pub fn overlaps(&self, event: &AtomicEvent) -> bool {
         self.address < event.address.saturating_add(event.size as u64)
             && event.address < self.address.saturating_add(self.size as u64)
     }
 
     /// Whether the event is on exactly this word.
+    #[inline(always)]
     pub fn is_at(&self, event: &AtomicEvent) -> bool {
         self.address == event.address && self.size == event.size
     }
 
     /// Before the event: what its value before tells of the writes so far.
+    #[inline(always)]
     pub fn observe(&mut self, event: &AtomicEvent) -> Change {
         if self.standing == Standing::Demoted {
             return Change::None;
@@ -163,6 +162,7 @@ impl Word {
     }
 
     /// After the event: what it did.
+    #[inline(always)]
     pub fn act(&mut self, event: &AtomicEvent, thread: ThreadId) -> Change {
         if self.standing == Standing::Demoted || !event.writes() || !self.is_at(event) {
             return Change::None;

@@ -205,6 +205,7 @@ impl HappensBefore {
     }
 
     /// Enters a lock into the thread's holds; tells whether it was not held before.
+    #[inline]
     pub(crate) fn hold(&mut self, thread: ThreadId, lock: LockId, mode: LockMode) -> bool {
         self.ensure(thread);
         let t = &mut self.threads[thread.index()];
@@ -229,7 +230,21 @@ impl HappensBefore {
 
     /// Takes a lock out of the thread's holds; the mode if that was the outermost hold, or if the thread
     /// did not hold it at all. Where the caller is wrong about the mode, the hold decides.
+    #[inline]
     pub(crate) fn drop_hold(&mut self, thread: ThreadId, lock: LockId, mode: LockMode) -> Option<LockMode> {
+        let t = &mut self.threads[thread.index()];
+        // Mostly the lock taken last is given back first.
+        let is_it = |h: &Held| (h.lock, h.mode, h.count, h.locksets[1]) == (lock, mode, 1, t.lockset);
+        let Some(held) = t.held.pop_if(is_it) else {
+            return self.drop_any_hold(thread, lock, mode);
+        };
+        t.lockset = held.locksets[0];
+        self.section_ends(thread, lock);
+        Some(mode)
+    }
+
+    #[inline(never)]
+    fn drop_any_hold(&mut self, thread: ThreadId, lock: LockId, mode: LockMode) -> Option<LockMode> {
         let t = &mut self.threads[thread.index()];
         let modes = [mode, LockMode::Write, LockMode::Read];
         let is_last = t.held.last().is_some_and(|h| h.lock == lock && h.mode == mode);
@@ -246,7 +261,6 @@ impl HappensBefore {
         }
         let (mode, [before, after]) = (held.mode, held.locksets);
         t.held.remove(at);
-        // Mostly the lock taken last is given back first.
         t.lockset = if t.lockset == after {
             before
         } else {

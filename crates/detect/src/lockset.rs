@@ -14,12 +14,21 @@ use deadheat_model::LockMode;
 pub struct LockId(pub u32);
 
 /// An interned set of held locks.
+#[repr(transparent)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lockset(pub u32);
 
 impl Lockset {
     /// No lock held.
     pub const EMPTY: Lockset = Lockset(0);
+    /// That of a context which is too old. It protects against nothing, and any later access may take its place.
+    pub const UNKNOWN: Lockset = Lockset(u32::MAX);
+
+    /// Whether it is known to have a lock.
+    #[inline(always)]
+    pub fn has_locks(self) -> bool {
+        self != Lockset::EMPTY && self != Lockset::UNKNOWN
+    }
 }
 
 /// Entries of the caches; a power of two.
@@ -74,10 +83,14 @@ impl Locksets {
 
     /// The locks that are in both sets, each in the weaker of its modes.
     pub fn intersection(&mut self, a: Lockset, b: Lockset) -> Lockset {
-        Lockset(self.sets.intersection(a.0, b.0))
+        match a.has_locks() && b.has_locks() {
+            true => Lockset(self.sets.intersection(a.0, b.0)),
+            false => Lockset::EMPTY,
+        }
     }
 
     /// The set with one lock more.
+    #[inline]
     pub fn with(&mut self, set: Lockset, lock: LockId, mode: LockMode) -> Lockset {
         self.changed(set, element(lock, mode), false)
     }
@@ -90,7 +103,7 @@ impl Locksets {
     /// Whether no lock keeps two holders of these sets apart.
     #[inline]
     pub fn disjoint(&mut self, a: Lockset, b: Lockset) -> bool {
-        if a == Lockset::EMPTY || b == Lockset::EMPTY {
+        if !a.has_locks() || !b.has_locks() {
             return true;
         }
         if a == b {
@@ -104,7 +117,7 @@ impl Locksets {
     /// apart by `b` is not kept apart by `a`.
     #[inline]
     pub fn weaker(&mut self, a: Lockset, b: Lockset) -> bool {
-        if a == Lockset::EMPTY || a == b {
+        if a == b || !a.has_locks() || b == Lockset::UNKNOWN {
             return true;
         }
         if b == Lockset::EMPTY {
@@ -125,6 +138,7 @@ impl Locksets {
         answer
     }
 
+    #[inline]
     fn changed(&mut self, set: Lockset, element: Element, remove: bool) -> Lockset {
         let key = (element as u64) << 1 | remove as u64;
         // Locks taken one at a time, the common case, have slots of their own.

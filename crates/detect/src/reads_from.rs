@@ -9,43 +9,88 @@
 //! The hybrid epoch then advances at the unlock of every section that has written, and a write's context identifies its
 //! critical section. Sections that only read, as in a loop that polls, share their context.
 //!
-//! Cost: constant per unlock, plus a copy of the clock if the thread has learned something since its last unlock. A
-//! read of another thread's value costs a binary search per common lock.
+//! Cost: constant per unlock, plus a copy of the clock if the thread has learned something since its last unlock. Unlocks are kept
+//! with the pages of contexts. A value from an older section is taken to come from the oldest one that is kept.
 
+use crate::context::EPOCHS;
 use crate::happens_before::HappensBefore;
 use crate::lockset::{LockId, Lockset};
-use crate::vector_clock::{Clocks, Epoch};
-use alloc::rc::Rc;
+use crate::vector_clock::{Epoch, VectorClock};
 use alloc::vec::Vec;
-use deadheat_model::ThreadId;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
+use deadheat_model::{LockMode, ThreadId};
 
-/// Unlocks kept per lock and thread. A value from an older section is taken to come from the oldest one kept.
-const MAX_UNLOCKS: usize = 1 << 16;
-/// Unlocks that are searched first.
-const RECENT_UNLOCKS: usize = 8;
-/// Locks of the writer that are compared with the reader's, and the reverse.
+/// The reader's innermost locks that can give an edge.
 const MAX_LOCKS: usize = 8;
-
-/// The limit of contexts. Each section has its own, but those of this mode take only 16 bytes.
-const MAX_CONTEXTS: usize = 1 << 26;
+/// The pages in which an unlock is sought, unless it is certain to give a new edge.
+const NEAR_PAGES: usize = 2;
 
 /// The end of a critical section.
+#[derive(Clone, Copy)]
 struct Unlock {
+    lock: LockId,
     /// The thread's epoch that ended here.
     epoch: Epoch,
-    /// What the thread knew of other threads. Shared between unlocks while that does not change.
-    others: Rc<Clocks>,
+    /// The index of what the thread knew of other threads.
+    clock: u32,
 }
 
-/// The critical sections that have ended.
+/// The critical sections that have written and ended in one block of contexts, in order.
 #[derive(Default)]
-pub(crate) struct Sections {
-    /// In order of execution.
-    unlocks: HashMap<(LockId, ThreadId), Vec<Unlock>, FxBuildHasher>,
-    /// The latest copy of each thread's clock, with the version that it was made at.
-    copies: Vec<Option<(u32, Rc<Clocks>)>>,
+pub(crate) struct Unlocks {
+    list: Vec<Unlock>,
+    /// For each epoch, at most the number of unlocks before it. It is empty until the first unlock.
+    before: Vec<u8>,
+    /// A bit for each of their locks, by its number modulo 64.
+    locks: u64,
+    /// The first `copies` are in use. The last of those was made at this `version` of the thread's clock.
+    clocks: Vec<VectorClock>,
+    copies: usize,
+    version: u32,
+}
+
+impl Unlocks {
+    pub fn clear(&mut self) {
+        self.list.clear();
+        self.before.fill(0);
+        (self.locks, self.copies) = (0, 0);
+    }
+
+    #[inline(always)]
+    pub fn begin_epoch(&mut self, offset: usize) {
+        if let Some(before) = self.before.get_mut(offset) {
+            *before = self.list.len().min(u8::MAX.into()) as u8;
+        }
+    }
+
+    #[inline(always)]
+    fn push(&mut self, lock: LockId, epoch: Epoch, clock: &VectorClock, version: u32) {
+        if self.copies == 0 || self.version != version {
+            if self.clocks.len() == self.copies {
+                self.clocks.push(VectorClock::new());
+                self.before.resize(EPOCHS, 0);
+            }
+            self.clocks[self.copies].copy_from(clock);
+            (self.copies, self.version) = (self.copies + 1, version);
+        }
+        self.locks |= 1 << (lock.0 % 64);
+        self.list.push(Unlock {
+            lock,
+            epoch,
+            clock: self.copies as u32 - 1,
+        });
+    }
+
+    /// The first unlock of `lock` in or after `epoch`, which is the one at `offset` in the block or an earlier one.
+    #[inline(always)]
+    fn find(&self, lock: LockId, epoch: Epoch, offset: usize) -> Option<(Epoch, &VectorClock)> {
+        let skipped = *self
+            .before
+            .get(offset)
+            .filter(|_| self.locks >> (lock.0 % 64) & 1 == 1)?;
+        let mut later = self.list[skipped.into()..].iter();
+        let unlock = later.find(|unlock| unlock.lock == lock && unlock.epoch >= epoch)?;
+        Some((unlock.epoch, &self.clocks[unlock.clock as usize]))
+    }
 }
 
 /// What a read means for the order of the run.
@@ -62,13 +107,12 @@ pub enum ReadEdge {
 impl HappensBefore {
     /// Adds reads-from edges to the hybrid clock from now on.
     pub fn follow_reads(&mut self) {
-        self.sections.get_or_insert_default();
-        self.contexts.limit = MAX_CONTEXTS;
+        self.follows_reads = true;
     }
 
     /// A write in this context is recorded.
-    #[inline]
-    pub(crate) fn wrote(&mut self, context: u32) {
+    #[inline(always)]
+    pub fn wrote(&mut self, context: u32) {
         let writer = self.contexts.get(context);
         if writer.lockset != Lockset::EMPTY
             && let Some(t) = self.threads.get_mut(writer.thread.index())
@@ -78,9 +122,9 @@ impl HappensBefore {
     }
 
     /// Whether a read by `reader` of a value written in context `writer` can give an edge. Cheap.
-    #[inline]
+    #[inline(always)]
     pub fn may_read_from(&self, reader: ThreadId, writer: u32) -> bool {
-        self.sections.is_some() && self.lockset(reader) != Lockset::EMPTY && {
+        self.follows_reads && writer != 0 && self.lockset(reader) != Lockset::EMPTY && {
             let writer = self.contexts.get(writer);
             writer.thread != reader && writer.lockset != Lockset::EMPTY
         }
@@ -92,74 +136,59 @@ impl HappensBefore {
         if !self.may_read_from(reader, writer) {
             return ReadEdge::None;
         }
-        let writer = self.contexts.get(writer);
-        let held = self.held(reader);
-        let innermost = &held[held.len().saturating_sub(MAX_LOCKS)..];
-        let mut common = [None; MAX_LOCKS];
-        for (slot, (lock, _)) in common.iter_mut().zip(self.locksets.locks(writer.lockset)) {
-            *slot = innermost.iter().any(|held| held.lock == lock).then_some(lock);
-        }
+        let (written, t) = (self.contexts.get(writer), &mut self.threads[reader.index()]);
         let mut edge = ReadEdge::None;
-        for lock in common.into_iter().flatten() {
-            let Some((epoch, others)) = self.unlock_after(lock, writer.thread, writer.epoch) else {
+        for held in &t.held[t.held.len().saturating_sub(MAX_LOCKS)..] {
+            let is_common = written.lockset == t.lockset
+                || written.lockset == Lockset::UNKNOWN
+                || [LockMode::Write, LockMode::Read]
+                    .into_iter()
+                    .any(|mode| self.locksets.contains(written.lockset, held.lock, mode));
+            let is_new = written.lockset != Lockset::UNKNOWN && t.clocks.hybrid.get(written.thread) < written.epoch;
+            let pages = if !is_common {
+                0
+            } else if is_new {
+                usize::MAX
+            } else {
+                NEAR_PAGES
+            };
+            let mut pages = self.contexts.unlocks_after(writer).take(pages);
+            let Some((epoch, others)) = pages.find_map(|(page, offset)| page.find(held.lock, written.epoch, offset))
+            else {
                 continue;
             };
-            if !self.ordered(reader, writer.thread, epoch) {
-                let mut clocks = Clocks::clone(&others);
-                clocks.hybrid.set(writer.thread, epoch);
-                self.learn(reader, &clocks, None, true);
+            // A later unlock stands in for one that is gone, and adds no order if the write has it.
+            let needed = if written.lockset == Lockset::UNKNOWN {
+                written.epoch
+            } else {
+                epoch
+            };
+            if t.clocks.hybrid.get(written.thread) < needed {
+                t.clocks.hybrid.join(others);
+                t.clocks.hybrid.set(written.thread, epoch);
                 edge = ReadEdge::New;
             } else if edge == ReadEdge::None {
                 edge = ReadEdge::Known;
             }
         }
+        if edge == ReadEdge::New {
+            self.new_version(reader);
+            self.changes += 1;
+        }
         edge
     }
 
-    /// The thread's first unlock of `lock` in or after `epoch`.
-    fn unlock_after(&self, lock: LockId, thread: ThreadId, epoch: Epoch) -> Option<(Epoch, Rc<Clocks>)> {
-        let unlocks = self.sections.as_ref()?.unlocks.get(&(lock, thread))?;
-        // Most values were written in one of the last sections.
-        let recent = unlocks.len().saturating_sub(RECENT_UNLOCKS);
-        let unlocks = &unlocks[if unlocks.get(recent)?.epoch < epoch { recent } else { 0 }..];
-        let unlock = unlocks.get(unlocks.partition_point(|unlock| unlock.epoch < epoch))?;
-        Some((unlock.epoch, unlock.others.clone()))
-    }
-
     /// The thread's outermost hold of `lock` ends.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn section_ends(&mut self, thread: ThreadId, lock: LockId) {
-        if self.sections.is_some() && self.threads[thread.index()].has_written_under_lock {
-            self.record_unlock(thread, lock);
-        }
-    }
-
-    fn record_unlock(&mut self, thread: ThreadId, lock: LockId) {
-        let Some(sections) = &mut self.sections else { return };
         let t = &mut self.threads[thread.index()];
-        if sections.copies.len() <= thread.index() {
-            sections.copies.resize(thread.index() + 1, None);
-        }
-        let latest = &mut sections.copies[thread.index()];
-        let others = match latest {
-            Some((version, copy)) if *version == t.version => copy.clone(),
-            _ => {
-                let copy = Rc::new(Clocks {
-                    hybrid: t.clocks.hybrid.clone(),
-                    ..Clocks::default()
-                });
-                *latest = Some((t.version, copy.clone()));
-                copy
+        if self.follows_reads && t.has_written_under_lock {
+            if let Some(unlocks) = self.contexts.next_unlocks(thread) {
+                unlocks.push(lock, t.clocks.hybrid.get(thread), &t.clocks.hybrid, t.version);
             }
-        };
-        let unlocks = sections.unlocks.entry((lock, thread)).or_default();
-        if unlocks.len() == MAX_UNLOCKS {
-            unlocks.drain(..MAX_UNLOCKS / 2);
+            t.clocks.hybrid.advance(thread);
+            t.has_written_under_lock = t.lockset != Lockset::EMPTY;
         }
-        let epoch = t.clocks.hybrid.get(thread);
-        unlocks.push(Unlock { epoch, others });
-        t.clocks.hybrid.advance(thread);
-        t.has_written_under_lock = t.lockset != Lockset::EMPTY;
     }
 }
 
@@ -167,7 +196,7 @@ impl HappensBefore {
 mod tests {
     use super::*;
     use crate::Keep;
-    use deadheat_model::{LockMode, ObjectId, ObjectKind};
+    use deadheat_model::{ObjectId, ObjectKind};
 
     const A: ThreadId = ThreadId(1);
     const B: ThreadId = ThreadId(2);
@@ -185,7 +214,6 @@ mod tests {
     fn write_under(hb: &mut HappensBefore, thread: ThreadId, lock: LockId) -> u32 {
         hb.acquired(thread, lock, LockMode::Write);
         let context = hb.context(thread, false);
-        hb.mark_used(context);
         hb.wrote(context);
         hb.released(thread, lock, LockMode::Write);
         context
@@ -219,14 +247,40 @@ mod tests {
     fn sections_that_only_read_share_a_context() {
         let (mut hb, [queue, _]) = run();
         write_under(&mut hb, A, queue);
-        let contexts = hb.contexts().count();
-        for _ in 0..100 {
+        let section = |_| {
             hb.acquired(A, queue, LockMode::Write);
             let context = hb.context(A, false);
-            hb.mark_used(context);
             hb.released(A, queue, LockMode::Write);
-        }
-        assert_eq!(hb.contexts().count(), contexts + 1);
+            (context, hb.context(A, false))
+        };
+        let contexts: Vec<_> = (0..100).map(section).collect();
+        assert!(contexts.iter().all(|pair| *pair == contexts[0]));
+    }
+
+    #[test]
+    fn a_value_whose_section_is_forgotten_still_gives_an_edge_and_memory_stays_bounded() {
+        let (mut hb, [queue, other]) = run();
+        let (before, first) = (hb.hybrid_epoch(A), write_under(&mut hb, A, queue));
+        let last = (0..1_000_000).fold(0, |_, _| write_under(&mut hb, A, queue));
+        assert_eq!(hb.context_of(first).lockset, Lockset::UNKNOWN);
+        assert!(hb.contexts().pages() < 3000);
+        hb.acquired(B, other, LockMode::Write);
+        assert_eq!(hb.read_from(B, first), ReadEdge::None);
+        hb.acquired(B, queue, LockMode::Write);
+        assert_eq!(hb.read_from(B, first), ReadEdge::New);
+        assert!(hb.ordered(B, A, before) && !hb.ordered(B, A, hb.context_of(last).epoch));
+    }
+
+    #[test]
+    fn a_section_may_span_many_blocks_of_contexts() {
+        let (mut hb, [outer, inner]) = run();
+        hb.acquired(A, outer, LockMode::Write);
+        let first = write_under(&mut hb, A, inner);
+        let last = (0..10_000).fold(0, |_, _| write_under(&mut hb, A, inner));
+        hb.released(A, outer, LockMode::Write);
+        hb.acquired(B, outer, LockMode::Write);
+        assert_eq!(hb.read_from(B, first), ReadEdge::New);
+        assert!(hb.ordered(B, A, hb.context_of(last).epoch));
     }
 
     #[test]

@@ -165,7 +165,7 @@ impl<W: Clone> Statements<W> {
     /// The thread reads a granule: takes the reads-from edge, if there is one. Call this before [`record`](Self::record).
     #[inline]
     pub fn read(&self, hb: &mut HappensBefore, thread: ThreadId, granule: u64) {
-        if hb.sections.is_some()
+        if hb.follows_reads
             && let Some(at) = self.granules.get(&granule)
         {
             hb.read_from(thread, self.writers[*at as usize]);
@@ -210,7 +210,7 @@ impl<W: Clone> Statements<W> {
         let c = hb.context_of(context);
         let new = Record {
             statement,
-            lockset: c.lockset,
+            lockset: hb.lockset(thread),
             hybrid_epoch: c.epoch,
             full_epoch: hb.full_epoch(thread),
             next: NONE,
@@ -225,7 +225,6 @@ impl<W: Clone> Statements<W> {
             .get(known)
             .is_some_and(|r| r.hybrid_epoch == new.hybrid_epoch && r.full_epoch == new.full_epoch);
         if !repeats {
-            hb.mark_used(context);
             let mut witness = Some(witness);
             let mut fresh = None;
             for chain in &chains {

@@ -40,6 +40,13 @@ impl VectorClock {
         }
     }
 
+    /// The components that are kept in an array. It does not move after this call.
+    #[inline(always)]
+    pub(crate) fn pin(&mut self) -> &[Epoch] {
+        self.epochs.reserve_exact(DENSE - self.epochs.len());
+        &self.epochs
+    }
+
     /// Sets the component of one thread.
     #[inline]
     pub fn set(&mut self, thread: ThreadId, epoch: Epoch) {
@@ -60,7 +67,10 @@ impl VectorClock {
     /// Begins the thread's next epoch.
     #[inline]
     pub fn advance(&mut self, thread: ThreadId) {
-        self.set(thread, self.get(thread).saturating_add(1));
+        match self.epochs.get_mut(thread.index()) {
+            Some(epoch) => *epoch = epoch.saturating_add(1),
+            None => self.set_beyond(thread, self.get(thread).saturating_add(1)),
+        }
     }
 
     /// Learns all that `other` knows; tells whether anything was new.

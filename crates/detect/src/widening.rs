@@ -21,19 +21,18 @@ const SEVERAL: ThreadId = ThreadId(u32::MAX - 1);
 /// Whether an access writes, and whether it is atomic. Entries of different kinds are not merged.
 const KINDS: [(bool, bool); 4] = [(false, false), (false, true), (true, false), (true, true)];
 
-/// Merges entries if there are too many; returns whether it did. The access is made in the context `current`.
-pub(crate) fn widen(hb: &mut HappensBefore, entries: &mut Vec<Entry>, current: u32) -> bool {
-    let me = hb.contexts.get(current);
+/// Merges entries if there are too many; returns whether it did. The access is made in the context `me`.
+pub(crate) fn widen(hb: &mut HappensBefore, entries: &mut Vec<Entry>, me: Context) -> bool {
     let has_merged_earlier = merge_earlier(hb, entries, me);
-    let is_own = |hb: &HappensBefore, entry: &Entry| hb.contexts.get(entry.context()).thread == me.thread;
+    let is_own = |entry: &Entry| entry.context.thread == me.thread;
     let all = entries.len() > MAX_ALL;
-    if !all && entries.iter().filter(|entry| is_own(hb, entry)).count() <= MAX_OWN {
+    if !all && entries.iter().filter(|entry| is_own(entry)).count() <= MAX_OWN {
         return has_merged_earlier;
     }
-    let parts: Vec<Entry> = entries.extract_if(.., |entry| all || is_own(hb, entry)).collect();
+    let parts: Vec<Entry> = entries.extract_if(.., |entry| all || is_own(entry)).collect();
     for (write, atomic) in KINDS {
-        let contexts = parts.iter().filter(|entry| entry.write() == write);
-        let contexts = contexts.map(|entry| hb.contexts.get(entry.context()));
+        let contexts = parts.iter().filter(|entry| entry.write == write);
+        let contexts = contexts.map(|entry| entry.context);
         let merged = contexts.filter(|c| c.atomic == atomic).reduce(|mut merged, other| {
             merged.thread = if merged.thread == other.thread {
                 other.thread
@@ -44,7 +43,7 @@ pub(crate) fn widen(hb: &mut HappensBefore, entries: &mut Vec<Entry>, current: u
             merged.lockset = hb.locksets.intersection(merged.lockset, other.lockset);
             merged
         });
-        entries.extend(merged.map(|merged| Entry::new(hb.contexts.add(merged), write)));
+        entries.extend(merged.map(|context| Entry { context, write }));
     }
     true
 }
@@ -54,8 +53,8 @@ fn merge_earlier(hb: &mut HappensBefore, entries: &mut Vec<Entry>, me: Context) 
     let count = entries.len();
     for (write, atomic) in KINDS {
         let is_part = |entry: &Entry| {
-            let old = hb.contexts.get(entry.context());
-            (entry.write(), old.atomic) == (write, atomic)
+            let old = entry.context;
+            (entry.write, old.atomic) == (write, atomic)
                 && old.thread != me.thread
                 && hb.ordered(me.thread, old.thread, old.epoch)
         };
@@ -64,12 +63,11 @@ fn merge_earlier(hb: &mut HappensBefore, entries: &mut Vec<Entry>, me: Context) 
         }
         let parts: Vec<Entry> = entries.extract_if(.., |entry| is_part(entry)).collect();
         let mut merged = me;
-        (merged.atomic, merged.lockset) = (atomic, hb.contexts.get(parts[0].context()).lockset);
+        (merged.atomic, merged.lockset) = (atomic, parts[0].context.lockset);
         for part in parts {
-            let locks = hb.contexts.get(part.context()).lockset;
-            merged.lockset = hb.locksets.intersection(merged.lockset, locks);
+            merged.lockset = hb.locksets.intersection(merged.lockset, part.context.lockset);
         }
-        entries.push(Entry::new(hb.contexts.add(merged), write));
+        entries.push(Entry { context: merged, write });
     }
     entries.len() < count
 }

@@ -115,20 +115,34 @@ fn repetition_makes_nothing_new() {
     };
     round(&mut hb, &mut granules);
     round(&mut hb, &mut granules);
-    let before = (hb.contexts().count(), granules.sets().count());
+    let before = (hb.hybrid_epoch(MAIN), granules.sets().count());
     (0..1000).for_each(|_| round(&mut hb, &mut granules));
-    assert_eq!((hb.contexts().count(), granules.sets().count()), before);
+    assert_eq!((hb.hybrid_epoch(MAIN), granules.sets().count()), before);
 }
 
-/// Releases that no access follows need no context of their own.
+/// Threads that release between their reads of one granule give it a new set each time.
 #[test]
-fn unused_contexts_are_carried_over() {
-    let mut hb = HappensBefore::new(Keep::Hybrid);
-    for _ in 0..1000 {
-        hb.release_edge(MAIN, 1);
-        hb.context(MAIN, false);
+fn sets_that_no_granule_has_are_collected() {
+    let (mut hb, mut granules) = (HappensBefore::new(Keep::Hybrid), Granules::new(0));
+    (1..=4).for_each(|thread| hb.created(MAIN, ThreadId(thread)));
+    let mut cell = (0, 0, 0);
+    let mut access = |hb: &mut HappensBefore, thread, write| {
+        let context = hb.context(ThreadId(thread), false);
+        let next = granules.transition(hb, context, cell.0, cell.1, cell.2, write, Covered::Move);
+        cell = (next.w, next.r, next.set);
+        if granules.sets().is_collection_due() {
+            granules.sets().collect([next.set].into_iter());
+        }
+        assert!(granules.sets().count() < 40_000);
+        next.suspicious
+    };
+    access(&mut hb, 4, false);
+    for round in 0..200_000 {
+        hb.release_edge(ThreadId(1 + round % 3), 1);
+        assert!(!access(&mut hb, 1 + round % 3, false));
     }
-    assert_eq!(hb.contexts().count(), 1);
+    (1..=3).for_each(|thread| hb.joined(MAIN, ThreadId(thread)));
+    assert!(access(&mut hb, 0, true), "the read of thread 4 is still there");
 }
 
 /// Beyond the bound on contexts order is coarser: pairs may be missed, none is made up.
@@ -136,10 +150,10 @@ fn unused_contexts_are_carried_over() {
 fn contexts_at_their_bound() {
     let mut hb = HappensBefore::new(Keep::Hybrid);
     let mut granules = Granules::new(0);
-    hb.contexts().limit = 10;
+    hb.contexts().limit = 4;
     hb.created(MAIN, ThreadId(1));
     let mut cell = (0, 0, 0);
-    for round in 0..100 {
+    for round in 0..1000 {
         let thread = ThreadId(round & 1);
         hb.acquire_edge(thread, 1);
         let context = hb.context(thread, false);
@@ -148,7 +162,7 @@ fn contexts_at_their_bound() {
         cell = (next.w, next.r, next.set);
         hb.release_edge(thread, 1);
     }
-    assert!(hb.contexts().count() <= 11 && hb.contexts().cut > 0);
+    assert!(hb.contexts().cut > 0);
 }
 
 /// Beyond the bound on atomics every edge is still there.

@@ -35,6 +35,7 @@ pub fn start(script: &'static Script) {
     *STATE.borrow_mut() = Some(State::new(script));
     IS_ON.set(true);
     scheduler().is_scripted.set(true);
+    scheduler().watch_every_point();
 }
 
 /// Evaluates an expression with the state, if events are being logged. Ends the run if the log was cut.

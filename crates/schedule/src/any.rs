@@ -213,6 +213,18 @@ impl AnyPolicy {
         }
     }
 
+    /// Whether [`spare_loads`](Self::spare_loads) holds for operations on synchronisation objects too.
+    pub fn may_pass_quietly(&self) -> bool {
+        matches!(self.one, One::Fifo(_)) && self.search.as_ref().is_some_and(|search| search.may_pass_quietly())
+    }
+
+    /// The running thread has passed such operations.
+    pub fn passed_quietly(&mut self, passed: crate::Passed) {
+        if self.search.as_mut().is_some_and(|search| search.passed_quietly(passed)) && passed.is_asked {
+            self.passed(passed.points - passed.continues);
+        }
+    }
+
     /// The threads that the next question must list if they can run, where it lists only some of very many threads.
     /// `None` if it must list all.
     pub fn needs(&self) -> Option<Vec<ThreadId>> {

@@ -51,7 +51,7 @@ pub use racing::RacingPair;
 pub use random::Random;
 pub use replay::{Replay, Turn};
 pub use rng::Rng;
-pub use search::Search;
+pub use search::{Passed, Search, Touch};
 pub use spin::{ROUNDS as SPIN_ROUNDS, Spin, SpinDetector};
 pub use stale::Stale;
 pub use surw::Surw;

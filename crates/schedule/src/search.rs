@@ -18,7 +18,8 @@ use crate::{Cause, Enabled, Question};
 use alloc::vec::Vec;
 use deadheat_model::search::{Edge, Observed, Occurrence, Prefix, Reversals, Slice, SliceEnd};
 use deadheat_model::{ObjectKind, Operation, ThreadId};
-use edges::{EdgeLog, Test, Touch};
+pub use edges::Touch;
+use edges::{EdgeLog, Test};
 use follow::Follower;
 use pause::{Pauses, Wait};
 
@@ -50,6 +51,21 @@ struct Progress {
     pending: Option<Pending>,
     /// The object of the last operation.
     last: u64,
+}
+
+/// Scheduling points that the running thread has passed without the policy.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Passed {
+    /// Their number.
+    pub points: u32,
+    /// Those that are an [`Operation::Continue`].
+    pub continues: u32,
+    /// Those that might have been part of an edge, and the object of the last one.
+    pub touches: u32,
+    /// See `touches`.
+    pub last: u64,
+    /// False if the thread was alone, so that the policy would not have been asked.
+    pub is_asked: bool,
 }
 
 /// See the module.
@@ -163,7 +179,7 @@ impl Search {
     pub fn blocks(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
         self.execute(self.running);
         let last = self.progress(self.running).last;
-        match touch(next).filter(|_| *next != Operation::External) {
+        match Touch::of(next).filter(|_| *next != Operation::External) {
             // A contended lock: the attempt was only the beginning of the operation.
             Some(touch) if touch.object == last => self.reach(next, location),
             // The lock after a condition wait needs a location apart from the wait's.
@@ -220,6 +236,20 @@ impl Search {
             (t.points, t.yields) = (t.points + u64::from(count), 0);
         }
         !self.follower.is_active()
+    }
+
+    /// Whether operations of any kind may be passed as loads may.
+    pub(crate) fn may_pass_quietly(&self) -> bool {
+        !self.has_fork_edges && !self.has_try_lock_edges && !self.has_only_call_edges && self.announced.is_none()
+    }
+
+    /// The running thread has passed these points. Returns whether they count for the base policy.
+    pub(crate) fn passed_quietly(&mut self, passed: Passed) -> bool {
+        if passed.touches > 0 {
+            self.progress(self.running).last = passed.last;
+            self.skipped(passed.touches.into());
+        }
+        self.passed_loads(passed.points)
     }
 
     /// This many of the operations that were passed are no repetitions, so their edges are unknown.
@@ -345,7 +375,7 @@ impl Search {
     fn reach(&mut self, next: &Operation, location: impl FnOnce() -> Option<u64>) {
         let (touch, tried) = match self.has_fork_edges || self.has_try_lock_edges || self.has_only_call_edges {
             true => (self.special_touch(next), self.tried.take()),
-            false => (touch(next), None),
+            false => (Touch::of(next), None),
         };
         let Some(touch) = touch.filter(|_| self.observes) else {
             return;
@@ -369,7 +399,7 @@ impl Search {
                 object: self.unlocks_of(lock.address),
                 writes: false,
             }),
-            _ => touch(next),
+            _ => Touch::of(next),
         })
     }
 
@@ -426,22 +456,4 @@ impl Search {
             self.pauses.begin(thread, pending, step, edge);
         }
     }
-}
-
-/// The object that an operation works on. An unlock has none: the order of critical sections is that of their locks.
-#[inline(always)]
-fn touch(operation: &Operation) -> Option<Touch> {
-    let (object, writes) = match operation {
-        Operation::Release(
-            ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock,
-            _,
-        ) => return None,
-        Operation::Acquire(_, object) | Operation::Release(_, object) => (object.address, true),
-        Operation::Part(part) => (part.object.address, true),
-        Operation::Atomic(access) | Operation::Access(access) => (access.bytes.start, access.kind.writes()),
-        // The kernel's state counts as one object.
-        Operation::External => (u64::MAX, true),
-        _ => return None,
-    };
-    Some(Touch { object, writes })
 }

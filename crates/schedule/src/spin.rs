@@ -117,6 +117,12 @@ impl SpinDetector {
         (self.count, self.rounds, self.is_spinning) = (0, 0, false);
     }
 
+    /// False if the next operation cannot be a spin.
+    #[inline(always)]
+    pub fn may_spin(&self) -> bool {
+        self.rounds + self.discount + 1 >= ROUNDS
+    }
+
     /// How many further operations cannot be a spin, whatever they find.
     #[inline]
     pub fn spare(&self) -> u32 {

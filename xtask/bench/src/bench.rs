@@ -11,6 +11,7 @@ mod explore;
 mod kernel;
 mod measure;
 mod modes;
+mod quick;
 mod select;
 mod starts;
 mod table;
@@ -86,7 +87,10 @@ pub fn run(arguments: &[String]) -> Outcome {
         Some(list) if !list.contains(&starts::NAME) => None,
         _ => Some(starts::measure(&directory, runs)?),
     };
-    let text = table::text(&results, starts.as_ref(), runs);
+    let has_kernels = !results.is_empty() || starts.is_some();
+    let kernels = has_kernels.then(|| table::text(&results, starts.as_ref(), runs));
+    let quick = quick::measure(&directory, chosen.as_deref(), runs)?;
+    let text = Vec::from_iter(kernels.into_iter().chain(quick)).join("\n");
     println!("{text}");
     if chosen.is_none() {
         let records = layout::root().join("benches/records");

@@ -26,8 +26,8 @@ const MAX_BYTES: u64 = 256 << 20;
 pub struct Entry {
     /// A hash of deadheat's version and of the options that decide what is searched.
     pub settings: String,
-    /// What the runs depended on.
-    pub footprint: Footprint,
+    /// What the runs depended on, if that is known. Otherwise only the share is kept.
+    pub footprint: Option<Footprint>,
     /// The [shape](super::summary::shape) of the first run.
     pub first_run: Option<u64>,
     /// The hashes of the functions at its edges.

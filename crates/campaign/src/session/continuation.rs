@@ -47,15 +47,19 @@ impl Continuation {
         let stored = self.cache.load(&self.name);
         self.has_changed = stored.is_some();
         self.earlier_functions = stored.iter().flat_map(|entry| &entry.functions).copied().collect();
-        self.entry = stored
-            .filter(|entry| entry.settings == self.settings && footprints.is_unchanged(&entry.footprint, program));
+        let is_unchanged = |entry: &Entry| match &entry.footprint {
+            Some(footprint) => footprints.is_unchanged(footprint, program),
+            None => entry.build == self.build,
+        };
+        self.entry = stored.filter(|entry| entry.settings == self.settings && is_unchanged(entry));
         self.has_changed &= self.entry.is_none();
     }
 
     /// Drops the entry unless the first run is the one that it knows. That catches changes which the footprint cannot see.
     pub fn check_first_run(&mut self, footprint: Option<Footprint>, schedule: Option<u64>) {
         let differs = |entry: &mut Entry| {
-            entry.first_run != schedule || footprint.as_ref().is_none_or(|now| !entry.footprint.covers(now))
+            let is_covered = |known: &Footprint| footprint.as_ref().is_some_and(|now| known.covers(now));
+            entry.first_run != schedule || !entry.footprint.as_ref().is_none_or(is_covered)
         };
         self.has_changed |= self.entry.take_if(differs).is_some();
         self.first_run = (footprint, schedule);
@@ -87,7 +91,7 @@ impl Continuation {
         entry.and_then(|entry| entry.journal.take()).unwrap_or_default()
     }
 
-    /// Stores a `clean` search and the journal. Without either or a share, or without a footprint, the entry is removed.
+    /// Stores a `clean` search and the journal. Without a footprint neither can be trusted later, but the same share still gives the same search.
     pub fn save(
         &self,
         searched: &mut Searched,
@@ -99,19 +103,28 @@ impl Continuation {
             return Ok(());
         }
         let journal = searched.journal.take();
-        let earlier = self.entry.iter().map(|entry| &entry.footprint).chain(&self.first_run.0);
+        let earlier = self
+            .entry
+            .iter()
+            .flat_map(|entry| &entry.footprint)
+            .chain(&self.first_run.0);
         let own = searched
             .footprint
             .take()
             .filter(|_| clean.is_some() || journal.is_some() || searched.share.is_some());
         let merge = |all: Footprint, more| footprints.merged(&all, more, program);
         let is_known = self.first_run.0.is_some() || self.first_run.1.is_none();
-        let Some(footprint) = own
+        let footprint = own
             .filter(|_| is_known)
-            .and_then(|own| earlier.into_iter().try_fold(own, merge))
-        else {
-            return self.forget();
+            .and_then(|own| earlier.into_iter().try_fold(own, merge));
+        let (clean, journal) = if footprint.is_some() {
+            (clean, journal)
+        } else {
+            (None, None)
         };
+        if footprint.is_none() && searched.share.is_none() {
+            return self.forget();
+        }
         let (settings, first_run) = (self.settings.clone(), self.first_run.1);
         self.cache.save(
             &self.name,

@@ -1,6 +1,7 @@
 //! The search as users meet it: it repeats under any load, continues where it was stopped, and has a price in a suite.
 
 mod exhaustive;
+mod hot_loops;
 mod long_runs;
 mod polling;
 mod repeating;

@@ -14,11 +14,12 @@ const RECENT: usize = 512;
 
 /// The objects seen so far.
 pub struct Objects {
-    generations: HashMap<u64, u32, FixedState>,
+    /// Each with whether its object has been used.
+    generations: HashMap<u64, (u32, bool), FixedState>,
     /// Objects used last: address and generation, which is forgotten when it changes.
     recent: [(u64, u32); RECENT],
-    /// Number of objects per line of 64 bytes, by hash; made with the first object.
-    filter: alloc::vec::Vec<u32>,
+    /// For lines of 64 bytes, by hash: a bit for each four bytes that have had an object. It is made with the first object.
+    filter: alloc::vec::Vec<u16>,
 }
 
 impl Objects {
@@ -53,11 +54,10 @@ impl Objects {
         if self.filter.is_empty() {
             self.filter = alloc::vec![0; FILTER];
         }
-        let filter = &mut self.filter[Self::bucket(address)];
-        let generation = *self.generations.entry(address).or_insert_with(|| {
-            *filter += 1;
-            0
-        });
+        self.filter[Self::bucket(address)] |= 1 << (address / 4 % 16);
+        let (generation, is_used) = self.generations.entry(address).or_default();
+        let generation = *generation;
+        *is_used = true;
         self.recent[Self::slot(address)] = (address, generation);
         ObjectId { address, generation }
     }
@@ -81,8 +81,9 @@ impl Objects {
         }
         let mut at = address;
         while at < end {
-            if self.filter[Self::bucket(at)] == 0 {
-                at = (at | 63) + 1;
+            let ahead = self.filter[Self::bucket(at)] >> (at / 4 % 16);
+            if ahead & 1 == 0 {
+                at = ((at & !3) + 4 * u64::from(ahead.trailing_zeros())).min((at | 63) + 1);
                 continue;
             }
             self.next(at, &mut gone);
@@ -92,12 +93,12 @@ impl Objects {
     }
 
     fn next(&mut self, address: u64, gone: &mut impl FnMut(ObjectId)) {
-        if let Some(generation) = self.generations.get_mut(&address) {
+        if let Some((generation, is_used @ true)) = self.generations.get_mut(&address) {
             gone(ObjectId {
                 address,
                 generation: *generation,
             });
-            *generation += 1;
+            (*generation, *is_used) = (*generation + 1, false);
             self.recent[Self::slot(address)].0 = 0;
         }
     }

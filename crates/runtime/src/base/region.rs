@@ -18,6 +18,8 @@ const SIZE: usize = 1 << 38;
 const CLASSES: usize = 40;
 /// Blocks of this class and above are whole large pages.
 const LARGE: usize = 21;
+/// Blocks of this class and above begin with small pages.
+const RESERVED: usize = 26;
 /// From this size on, one system call for the pages of a copy is cheaper than their faults.
 const POPULATED: usize = 16 << 10;
 
@@ -172,8 +174,10 @@ impl Region {
         }
         self.next.store(at + size, Relaxed);
         if class >= LARGE {
+            // The largest blocks are reserved for tables that must not move, and most runs use only their first bytes.
+            let small = if class >= RESERVED { 1 << LARGE } else { 0 };
             // SAFETY: our own mapping. Failure does not matter.
-            unsafe { sys!(libc::SYS_madvise, at, size, libc::MADV_HUGEPAGE) };
+            unsafe { sys!(libc::SYS_madvise, at + small, size - small, libc::MADV_HUGEPAGE) };
         }
         at
     }

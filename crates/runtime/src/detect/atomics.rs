@@ -4,7 +4,7 @@ use crate::base::hash::FixedState;
 use crate::base::held::Held;
 use crate::detect::clocks::{OBSERVER, Purpose, clocks};
 use crate::detect::refresh::{change_clocks, refresh};
-use crate::detect::{functions, granules, statements, unseen, weak};
+use crate::detect::{functions, granules, statements, unseen, view, weak};
 use crate::direct::{thread_states, unordered};
 use crate::site::Site;
 use deadheat_detect::{AtomicEvent, AtomicKind};
@@ -58,7 +58,77 @@ fn event(site: &Site, address: u64, len: u64, before: u64, success: bool) -> Ato
 
 /// An atomic operation is made now (a compare-exchange: was made just before). `before` is the value
 /// that it finds.
+#[inline(always)]
 pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, success: bool) {
+    let is_usual = site.flags & deadheat_wire::object::FLAG_ASSEMBLY == 0 && !weak::is_on() && !unseen::is_inside();
+    match OBSERVER.purpose.get() {
+        Purpose::Granules if is_usual && len <= 8 && len == site.size.into() => match site.kind {
+            SiteKind::AtomicLoad => load_in_first_run(t, site, address, before, site.order),
+            SiteKind::AtomicCompareExchange if !success => {
+                load_in_first_run(t, site, address, before, site.failure_order)
+            }
+            _ => write_in_first_run(t, site, address, before),
+        },
+        _ => in_any_run(t, site, address, len, before, success),
+    }
+}
+
+#[inline(never)]
+fn load_in_first_run(t: ThreadId, site: &Site, address: u64, before: u64, order: MemoryOrder) {
+    let (size, kind, before) = (site.size, AtomicKind::Load, Some(before));
+    in_first_run(
+        t,
+        &AtomicEvent {
+            address,
+            size,
+            kind,
+            order,
+            before,
+        },
+        site.id.index,
+    );
+}
+
+#[inline(never)]
+fn write_in_first_run(t: ThreadId, site: &Site, address: u64, before: u64) {
+    let kind = match site.kind {
+        SiteKind::AtomicStore => AtomicKind::Store,
+        SiteKind::AtomicCompareExchange => AtomicKind::CompareExchange {
+            success: true,
+            failure: site.failure_order,
+        },
+        _ => AtomicKind::Update,
+    };
+    let (size, order, before) = (site.size, site.order, Some(before));
+    in_first_run(
+        t,
+        &AtomicEvent {
+            address,
+            size,
+            kind,
+            order,
+            before,
+        },
+        site.id.index,
+    );
+}
+
+/// What remains of [`in_any_run`] in most first runs.
+#[inline(always)]
+fn in_first_run(t: ThreadId, event: &AtomicEvent, site: u32) {
+    let Some(clocks) = &mut clocks() else { return };
+    view::report_writes(clocks);
+    let changes = clocks.changes();
+    let context = clocks.atomic_begin(t, event);
+    granules::atomic(clocks, context, event, site.into());
+    clocks.atomic_end(t, event);
+    if clocks.changes() != changes {
+        granules::refresh(clocks, t);
+    }
+}
+
+#[inline(never)]
+fn in_any_run(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, success: bool) {
     let changes = clocks().map_or(0, |clocks| clocks.changes());
     unseen::before_access(t);
     let Some(mut clocks) = clocks() else { return };
@@ -72,13 +142,16 @@ pub fn atomic(t: ThreadId, site: &Site, address: u64, len: u64, before: u64, suc
         return functions::changed();
     }
     let fence = weak::before(&mut clocks, t, site, &mut event);
+    view::report_writes(&mut clocks);
     let context = clocks.atomic_begin(t, &event);
+    if OBSERVER.purpose.get() == Purpose::Granules {
+        granules::atomic(&mut clocks, context, &event, site.id.index.into());
+    }
     drop(clocks);
     match OBSERVER.purpose.get() {
-        Purpose::Granules => granules::atomic(context, &event, u64::from(site.id.index)),
         Purpose::Statements => statements::atomic(t, context, site, &event),
         Purpose::Confirm if site.target => unordered::made(t, site, success),
-        Purpose::Schedule | Purpose::Functions | Purpose::Confirm => {}
+        _ => {}
     }
     if let Some(fence) = fence {
         crate::systematic::implied_fence(t, fence == weak::Implied::Dummy);

@@ -4,6 +4,7 @@
 //! ([`crate::detect::thunks`]) when they differ; ranges come here straight, by ordinary calls.
 
 use crate::base::held::{Held, Shared};
+use crate::detect::view::VIEW;
 use alloc::vec::Vec;
 use core::cell::Cell;
 
@@ -20,13 +21,11 @@ pub enum Use {
 
 struct Check {
     purpose: Cell<Use>,
-    context: Cell<u32>,
     words: Held<Vec<*mut u32>>,
 }
 
 static CHECK: Shared<Check> = Shared(Check {
     purpose: Cell::new(Use::Nothing),
-    context: Cell::new(0),
     words: Held::new(Vec::new()),
 });
 
@@ -44,7 +43,7 @@ pub fn purpose() -> Use {
 /// The context that cells are compared with.
 #[inline(always)]
 pub fn context() -> u32 {
-    CHECK.context.get()
+    VIEW.context.get()
 }
 
 /// A module's eight context words.
@@ -52,7 +51,7 @@ pub fn module_added(words: *mut u32) {
     let check = &*CHECK;
     if !words.is_null() {
         check.words.borrow_mut().push(words);
-        fill(words, check.context.get());
+        fill(words, context());
     }
 }
 
@@ -65,7 +64,7 @@ pub fn module_gone(words: *mut u32) {
 #[inline(always)]
 pub fn set_context(context: u32) {
     let check = &*CHECK;
-    check.context.set(context);
+    VIEW.context.set(context);
     // Mostly the program is one module.
     if let Some((&first, others)) = check.words.borrow().split_first() {
         fill(first, context);

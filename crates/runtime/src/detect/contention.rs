@@ -40,6 +40,7 @@ static CALLS: Held<BTreeMap<Call, Met>> = Held::new(BTreeMap::new());
 /// Contention is recorded from now on.
 pub fn start() {
     IS_ON.set(true);
+    crate::sched::state::scheduler().watch_every_point();
 }
 
 /// Whether it is.

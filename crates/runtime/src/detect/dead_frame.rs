@@ -20,6 +20,9 @@ const RED_ZONE: u64 = 128;
 /// The program runs fibers, whose stacks may lie anywhere in a thread's.
 static HAS_FIBERS: Shared<Cell<bool>> = Shared::cell(false);
 
+/// The number of threads that had been created, and the lowest address of the stacks that were live then.
+static LOWEST: Shared<Cell<(u32, u64)>> = Shared::cell((0, 0));
+
 /// The program imports these names.
 pub fn note_imports(imports: &[&str]) {
     HAS_FIBERS.update(|old| {
@@ -30,13 +33,11 @@ pub fn note_imports(imports: &[&str]) {
 }
 
 /// `t` is about to use the object, or waits for it.
-#[inline]
+#[inline(always)]
 pub fn check(t: &Thread, kind: ObjectKind, address: u64) {
     use ObjectKind::{Condition, Mutex, RwLock, Semaphore, SpinLock};
     if matches!(kind, Mutex | RwLock | SpinLock | Condition | Semaphore)
-        && let Some(owner) = table::threads()
-            .take(THREADS)
-            .find(|o| (o.stack.get().0..o.stack.get().1).contains(&address))
+        && let Some(owner) = owner(address)
         && owner.id != t.id
         && is_dead(owner, address)
     {
@@ -47,6 +48,30 @@ pub fn check(t: &Thread, kind: ObjectKind, address: u64) {
         misuse::tell(t, MisuseKind::UseAfterReturn, &[(kind, address)], Some(owner), true);
         ending::end_early();
     }
+}
+
+/// The thread whose stack has this address.
+#[inline(always)]
+fn owner(address: u64) -> Option<&'static Thread> {
+    // The executable and its heap lie below all stacks that are not of the program's own making.
+    let (count, lowest) = LOWEST.get();
+    if count == table::all().count() && address < lowest {
+        return None;
+    }
+    search_stacks(address)
+}
+
+fn search_stacks(address: u64) -> Option<&'static Thread> {
+    let threads = table::live_threads();
+    let threads = &threads[..threads.len().min(THREADS)];
+    if LOWEST.get().0 != table::all().count() && table::live() <= THREADS {
+        let lowest = threads.iter().map(|t| t.stack.get().0).min();
+        LOWEST.set((table::all().count(), lowest.unwrap_or(0)));
+    }
+    threads
+        .iter()
+        .copied()
+        .find(|t| (t.stack.get().0..t.stack.get().1).contains(&address))
 }
 
 /// The same for the lock that `t` waits for. Other objects may end their lives once they have woken it.

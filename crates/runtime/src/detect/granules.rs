@@ -9,9 +9,10 @@
 use crate::base::held::{Held, RefMut, Shared};
 use crate::detect::memo::{self, Step};
 use crate::detect::shadow::{self, HAS_SETS, IS_UNIFORM, cell, set, side};
-use crate::detect::{annotations, check, clocks, reads_from};
+use crate::detect::view::{self, VIEW};
+use crate::detect::{annotations, check, clocks, reads_from, set_lines};
 use core::cell::Cell;
-use deadheat_detect::{AtomicEvent, Covered, Flags, Granules, HappensBefore};
+use deadheat_detect::{AtomicEvent, Covered, Flags, Granules, HappensBefore, Lockset};
 use deadheat_model::ThreadId;
 use deadheat_wire::record::{self, Record};
 
@@ -29,11 +30,13 @@ enum Verdict {
     Ignored,
 }
 
+/// (cell, set, context, version, whether it writes, site)
+type Key = (u64, u32, u32, u32, bool, u64);
+
 /// A suspicious step that was cut so often in a row that it is made without asking.
 #[derive(Clone, Copy)]
 struct Refused {
-    /// (cell, set, context, version, whether it writes, site)
-    key: (u64, u32, u32, u32, bool, u64),
+    key: Key,
     next: u64,
     next_set: u32,
     count: u32,
@@ -51,13 +54,8 @@ const ASKED: usize = 4096;
 /// Such steps known at once.
 const REFUSED: usize = 1024;
 
-/// Slots of the cache of contexts.
-const CONTEXTS: usize = 1024;
-
 struct Run {
     detector: Held<Option<Granules>>,
-    /// Contexts by (thread, lockset, epoch).
-    contexts: Held<[((u32, u32, u32), u32); CONTEXTS]>,
     refused: Held<[Refused; REFUSED]>,
     /// Whether any of those is in use.
     has_refused: Cell<bool>,
@@ -67,6 +65,9 @@ struct Run {
     cut: Cell<u64>,
     /// Version of the running thread's clock.
     version: Cell<u32>,
+    /// Counts the collections of history sets.
+    collections: Cell<u64>,
+    is_collection_due: Cell<bool>,
     /// Whether all other threads that ever ran have been joined.
     alone: Cell<bool>,
     outside: Cell<u64>,
@@ -75,7 +76,6 @@ struct Run {
 
 static RUN: Shared<Run> = Shared(Run {
     detector: Held::new(None),
-    contexts: Held::new([((u32::MAX, 0, 0), 0); CONTEXTS]),
     refused: Held::new(
         [Refused {
             key: (0, 0, 0, 0, false, 0),
@@ -88,6 +88,8 @@ static RUN: Shared<Run> = Shared(Run {
     asked: Held::new([(0, 0); ASKED]),
     cut: Cell::new(0),
     version: Cell::new(0),
+    collections: Cell::new(0),
+    is_collection_due: Cell::new(false),
     alone: Cell::new(true),
     outside: Cell::new(0),
     atomic_conflicts: Cell::new(0),
@@ -96,6 +98,9 @@ static RUN: Shared<Run> = Shared(Run {
 /// Starts run 1; at most so many granules are flagged per signature (0: no limit).
 pub fn start(per_signature: u32) {
     *RUN.detector.borrow_mut() = Some(Granules::new(per_signature));
+    if let Some(clocks) = &mut clocks::clocks() {
+        view::start(clocks);
+    }
 }
 
 /// A second thread exists from now on.
@@ -117,29 +122,45 @@ pub fn outside(accesses: u64) {
 }
 
 /// The running thread's moment changed: its context goes into the modules' words.
-#[inline]
-pub fn refresh(thread: ThreadId) {
+#[inline(always)]
+pub fn refresh(clocks: &mut HappensBefore, thread: ThreadId) {
     let run = &*RUN;
     if run.alone.get() {
         return;
     }
-    let Some(clocks) = &mut clocks::clocks() else { return };
-    let version = clocks.version(thread);
-    let key = (thread.0, clocks.lockset(thread).0, clocks.hybrid_epoch(thread));
-    let slot = &mut run.contexts.borrow_mut()[(key.1.wrapping_mul(2) ^ key.0) as usize % CONTEXTS];
-    if slot.0 != key {
-        *slot = (key, clocks.context(thread, false));
-    }
-    let context = slot.1;
-    let old = check::context();
-    if context == old && version == run.version.get() {
+    view::report_writes(clocks);
+    let (context, version) = (clocks.context(thread, false), clocks.version(thread));
+    VIEW.before_turn.set(clocks.contexts().before_turn());
+    if version != run.version.replace(version) {
+        view::set_thread(clocks, thread);
+    } else if context == check::context() {
         return;
     }
+    VIEW.lockset.set(clocks.lockset(thread));
     memo::enter(context, version);
-    run.version.set(version);
-    if context != old {
-        check::set_context(context);
+    check::set_context(context);
+    if run.is_collection_due.get() {
+        collect_sets();
     }
+}
+
+#[cold]
+fn collect_sets() {
+    let run = &*RUN;
+    if let Some(mut detector) = run.detector.some_mut() {
+        set_lines::collect(detector.sets());
+    }
+    memo::forget();
+    run.has_refused.set(false);
+    run.refused.borrow_mut().iter_mut().for_each(|refused| refused.count = 0);
+    run.collections.update(|count| count + 1);
+    run.is_collection_due.set(false);
+}
+
+/// A number that grows whenever that of a history set may get another meaning.
+#[inline(always)]
+pub fn collections() -> u64 {
+    RUN.collections.get()
 }
 
 /// The running thread accesses bytes whose cell does not hold its context.
@@ -156,80 +177,81 @@ pub fn access(address: u64, len: u64, write: bool, site: u64) {
 }
 
 /// The running thread accesses a granule that has a shadow.
+#[inline(never)]
 pub fn granule(at: u64, write: bool, site: u64) {
-    let (run, context) = (&*RUN, check::context());
+    let (run, Some(clocks)) = (&*RUN, &mut clocks::clocks()) else { return };
     // SAFETY: the granule has a shadow.
     unsafe {
         if *side(at) & IS_UNIFORM != 0 {
             shadow::expand(at);
         }
         let found = *cell(at);
-        if (if write { found as u32 } else { (found >> 32) as u32 }) == context {
+        if (if write { found as u32 } else { (found >> 32) as u32 }) == check::context() {
             return;
         }
-        if reads_from::enabled() {
-            take_read_edge(at, found, write.then_some(site));
-        }
-        let had = if *side(at) & HAS_SETS != 0 { *set(at) } else { 0 };
-        let covered = memo::covered();
-        if let Some(step) = memo::find(found, had, write)
-            && (covered == Covered::Stay || !step.stays())
-        {
-            put(at, step.next, had, step.next_set);
-            return;
-        }
+        take_read_edge(clocks, at, found, write.then_some(site));
+        let (context, had) = (check::context(), set_of(at));
         let key = (found, had, context, run.version.get(), write, site);
-        let refused = &mut run.refused.borrow_mut()[refused_slot(found, site)];
-        if run.has_refused.get() && refused.key == key && refused.count >= REFUSALS && !Flags::samples(at) {
-            let Refused { next, next_set, .. } = *refused;
-            memo::refuse(
-                site,
-                write,
-                &Step {
-                    cell: found,
-                    next,
-                    set: had,
-                    next_set,
-                    version: 0,
-                },
-            );
-            run.cut.update(|old| old + 1);
-            put(at, next, had, next_set);
+        if run.has_refused.get() && is_refused(at, key) {
             return;
         }
-        if let (Some(detector), Some(clocks)) = (&mut *run.detector.borrow_mut(), &mut clocks::clocks()) {
-            let (Step { next, next_set, .. }, verdict) = step(detector, clocks, at, context, write, site, covered);
-            match verdict {
-                Verdict::Clean => memo::learn(
-                    write,
-                    Step {
-                        cell: found,
-                        next,
-                        set: had,
-                        next_set,
-                        version: 0,
-                    },
-                ),
-                Verdict::Ignored => {}
-                Verdict::Flagged => (*asked(site, write), refused.count) = (0, 0),
-                Verdict::Known if *asked(site, write) < EXHAUSTED => {
-                    *asked(site, write) += 1;
-                    refused.count = 0;
-                }
-                Verdict::Known | Verdict::Cut => {
-                    let mut asked = asked(site, write);
-                    let late = *asked >= EXHAUSTED;
-                    *asked = asked.saturating_add(1);
-                    run.has_refused.set(true);
-                    let count = if refused.key == key { refused.count + 1 } else { 1 };
-                    *refused = Refused {
-                        key,
-                        next,
-                        next_set,
-                        count: if late { REFUSALS } else { count },
-                    };
-                }
-            }
+        let Some(detector) = &mut run.detector.some_mut() else { return };
+        match step(detector, clocks, at, context, write, site, memo::covered()) {
+            (step, Verdict::Clean) => memo::learn(write, step),
+            (step, verdict) => count_asking(key, step, verdict),
+        }
+    }
+}
+
+/// # Safety
+/// The granule has a shadow.
+#[inline(always)]
+pub unsafe fn set_of(at: u64) -> u32 {
+    // SAFETY: as our caller.
+    unsafe { if *side(at) & HAS_SETS != 0 { *set(at) } else { 0 } }
+}
+
+/// Makes the step without asking, if it was refused a flag often.
+///
+/// # Safety
+/// The granule has a shadow, and the state of the key.
+#[inline(never)]
+unsafe fn is_refused(at: u64, key: Key) -> bool {
+    let (cell, set, _, _, write, site) = key;
+    let Refused { key: known, next, next_set, count } = RUN.refused.borrow()[refused_slot(cell, site)];
+    if known != key || count < REFUSALS || Flags::samples(at) {
+        return false;
+    }
+    memo::refuse(site, write, &Step { cell, next, set, next_set, moment: 0 });
+    RUN.cut.update(|old| old + 1);
+    // SAFETY: as our caller.
+    unsafe { put(at, next, set, next_set) };
+    true
+}
+
+#[inline(never)]
+fn count_asking(key: Key, Step { next, next_set, .. }: Step, verdict: Verdict) {
+    let (found, _, _, _, write, site) = key;
+    let refused = &mut RUN.refused.borrow_mut()[refused_slot(found, site)];
+    match verdict {
+        Verdict::Clean | Verdict::Ignored => {}
+        Verdict::Flagged => (*asked(site, write), refused.count) = (0, 0),
+        Verdict::Known if *asked(site, write) < EXHAUSTED => {
+            *asked(site, write) += 1;
+            refused.count = 0;
+        }
+        Verdict::Known | Verdict::Cut => {
+            let mut asked = asked(site, write);
+            let late = *asked >= EXHAUSTED;
+            *asked = asked.saturating_add(1);
+            RUN.has_refused.set(true);
+            let count = if refused.key == key { refused.count + 1 } else { 1 };
+            *refused = Refused {
+                key,
+                next,
+                next_set,
+                count: if late { REFUSALS } else { count },
+            };
         }
     }
 }
@@ -248,13 +270,16 @@ fn asked(site: u64, write: bool) -> RefMut<'static, u32> {
 
 /// Takes the reads-from edge of an access that finds this cell; see [`reads_from::accessed`].
 #[inline(always)]
-fn take_read_edge(at: u64, cell: u64, store: Option<u64>) {
-    let context = check::context();
-    if reads_from::accessed(at, context, cell as u32, store)
-        && let Some(thread) = clocks::clocks().map(|clocks| clocks.context_of(context).thread)
-    {
-        refresh(thread);
+fn take_read_edge(clocks: &mut HappensBefore, at: u64, cell: u64, store: Option<u64>) {
+    let thread = ThreadId(VIEW.thread.get());
+    if clocks.may_read_from(thread, cell as u32) && reads_from::accessed(clocks, at, thread, cell as u32, store) {
+        refresh_after_edge(clocks, thread);
     }
+}
+
+#[inline(never)]
+fn refresh_after_edge(clocks: &mut HappensBefore, thread: ThreadId) {
+    refresh(clocks, thread);
 }
 
 fn refused_slot(cell: u64, site: u64) -> usize {
@@ -265,16 +290,14 @@ fn refused_slot(cell: u64, site: u64) -> usize {
 ///
 /// # Safety
 /// The granule has a shadow with valid cells, and `had` is its set.
-#[inline]
+#[inline(always)]
 pub unsafe fn put(at: u64, next: u64, had: u32, next_set: u32) {
     // SAFETY: as our caller.
     unsafe {
         *cell(at) = next;
         if next_set != had {
             if *side(at) & HAS_SETS == 0 {
-                // The line's other numbers may be left from other memory.
-                set(at & !63).cast::<[u32; 8]>().write([0; 8]);
-                *side(at) |= HAS_SETS;
+                set_lines::add(at);
             }
             *set(at) = next_set;
         }
@@ -300,38 +323,40 @@ unsafe fn step(
     unsafe {
         let found = *cell(at);
         let (w, r) = (found as u32, (found >> 32) as u32);
-        let had = if *side(at) & HAS_SETS != 0 { *set(at) } else { 0 };
-        let next = detector.transition(clocks, context, w, r, had, write, covered);
-        let to = u64::from(next.r) << 32 | u64::from(next.w);
-        let is_ignored = next.suspicious && annotations::ignores(clocks.context_of(context).thread, write);
-        if !is_ignored {
-            put(at, to, had, next.set);
-        }
-        let verdict = if !next.suspicious {
-            Verdict::Clean
-        } else if is_ignored {
-            Verdict::Ignored
-        } else if detector.flag(clocks, at, context, w, r, had, write, site) {
-            record_flag(at);
-            Verdict::Flagged
-        } else if detector.flags().contains(at) {
-            Verdict::Known
-        } else {
-            Verdict::Cut
+        let set = set_of(at);
+        let next = detector.transition(clocks, context, w, r, set, write, covered);
+        let step = Step {
+            cell: found,
+            next: u64::from(next.r) << 32 | u64::from(next.w),
+            set,
+            next_set: next.set,
+            moment: 0,
         };
-        if next.suspicious && !is_ignored {
-            crate::detect::suspicions::note(at, site);
+        if next.set != set {
+            RUN.is_collection_due.set(detector.sets().is_collection_due());
         }
-        (
-            Step {
-                cell: found,
-                next: to,
-                set: had,
-                next_set: next.set,
-                version: 0,
-            },
-            verdict,
-        )
+        let verdict = if next.suspicious { flag(detector, clocks, at, context, (write, site), &step) } else { Verdict::Clean };
+        if !matches!(verdict, Verdict::Ignored) {
+            put(at, step.next, set, next.set);
+        }
+        (step, verdict)
+    }
+}
+
+/// Flags the granule of a suspicious step.
+#[inline(never)]
+fn flag(detector: &mut Granules, clocks: &mut HappensBefore, at: u64, context: u32, (write, site): (bool, u64), step: &Step) -> Verdict {
+    if annotations::ignores(clocks.context_of(context).thread, write) {
+        return Verdict::Ignored;
+    }
+    crate::detect::suspicions::note(at, site);
+    if detector.flag(clocks, at, context, step.cell as u32, (step.cell >> 32) as u32, step.set, write, site) {
+        record_flag(at);
+        Verdict::Flagged
+    } else if detector.flags().contains(at) {
+        Verdict::Known
+    } else {
+        Verdict::Cut
     }
 }
 
@@ -344,11 +369,11 @@ fn record_flag(granule: u64) {
 
 /// The next value of a uniform block's word, if it needs no set and flags nothing.
 pub fn plain_successor(at: u64, word: u64, write: bool) -> Option<u64> {
-    if reads_from::enabled() && !write {
-        take_read_edge(at, word, None);
+    let clocks = &mut clocks::clocks()?;
+    if !write {
+        take_read_edge(clocks, at, word, None);
     }
     let mut detector = RUN.detector.some_mut()?;
-    let clocks = &mut clocks::clocks()?;
     let (w, r) = (word as u32, (word >> 32) as u32);
     let next = detector.transition(clocks, check::context(), w, r, 0, write, Covered::Move);
     if next.suspicious || next.set != 0 {
@@ -362,7 +387,7 @@ pub fn plain_successor(at: u64, word: u64, write: bool) -> Option<u64> {
             next: to,
             set: 0,
             next_set: 0,
-            version: 0,
+            moment: 0,
         },
     );
     Some(to)
@@ -370,33 +395,56 @@ pub fn plain_successor(at: u64, word: u64, write: bool) -> Option<u64> {
 
 /// The running thread's atomic operation, in its context for atomics.
 #[inline(always)]
-pub fn atomic(context: u32, event: &AtomicEvent, site: u64) {
-    let run = &*RUN;
-    if run.alone.get() {
+pub fn atomic(clocks: &mut HappensBefore, context: u32, event: &AtomicEvent, site: u64) {
+    if RUN.alone.get() {
         return;
     }
-    for (at, _) in event.parts() {
-        if shadow::covered(at, 8).is_empty() {
-            run.outside.update(|old| old + 1);
-            continue;
+    let (at, write) = (event.address & !7, event.writes());
+    if event.only_part().is_some() && let Some((found, set)) = shadow::state(at) {
+        let (w, r) = (found as u32, (found >> 32) as u32);
+        if w == context && r == context || !write && r == context && VIEW.lockset.get() == Lockset::EMPTY {
+            return;
         }
-        // SAFETY: the granule has a shadow.
-        unsafe {
-            if *side(at) & IS_UNIFORM != 0 {
-                shadow::expand(at);
+        if Granules::repeats(clocks, context, w, r, set, write) {
+            if write {
+                clocks.wrote(context);
             }
-            let write = event.writes();
-            let found = *cell(at);
-            if reads_from::enabled() && event.reads() {
-                take_read_edge(at, found, None);
-            }
-            if (if write { found as u32 } else { (found >> 32) as u32 }) != context
-                && let (Some(detector), Some(clocks)) = (&mut *run.detector.borrow_mut(), &mut clocks::clocks())
-            {
-                let (_, verdict) = step(detector, clocks, at, context, write, site, Covered::Move);
-                run.atomic_conflicts
-                    .update(|old| old + u64::from(!matches!(verdict, Verdict::Clean)));
-            }
+            // SAFETY: the granule has a shadow.
+            return unsafe { *cell(at) = u64::from(context) << 32 | u64::from(if write { context } else { w }) };
+        }
+    }
+    atomic_parts(clocks, context, *event, site);
+}
+
+#[inline(never)]
+fn atomic_parts(clocks: &mut HappensBefore, context: u32, event: AtomicEvent, site: u64) {
+    for (at, _) in event.parts() {
+        match shadow::covered(at, 8).is_empty() {
+            true => outside(1),
+            // SAFETY: the granule has a shadow.
+            false => unsafe { atomic_granule(clocks, at, context, &event, site) },
+        }
+    }
+}
+
+/// # Safety
+/// The granule has a shadow.
+#[inline(always)]
+unsafe fn atomic_granule(clocks: &mut HappensBefore, at: u64, context: u32, event: &AtomicEvent, site: u64) {
+    // SAFETY: as our caller.
+    unsafe {
+        if *side(at) & IS_UNIFORM != 0 {
+            shadow::expand(at);
+        }
+        let (found, write) = (*cell(at), event.writes());
+        if event.reads() {
+            take_read_edge(clocks, at, found, None);
+        }
+        if (if write { found as u32 } else { (found >> 32) as u32 }) != context
+            && let Some(detector) = &mut RUN.detector.some_mut()
+        {
+            let (_, verdict) = step(detector, clocks, at, context, write, site, Covered::Move);
+            RUN.atomic_conflicts.update(|old| old + u64::from(!matches!(verdict, Verdict::Clean)));
         }
     }
 }

@@ -21,8 +21,8 @@ pub mod replay;
 use crate::base::frames::Frame;
 use crate::base::held::Shared;
 use crate::detect::journal::buffer::{CAPACITY, Checks, JOURNAL, Journal, NOBODY, signal_came};
-use crate::detect::memo::{self, Table};
-use crate::detect::{check, clocks, lock_order, statements};
+use crate::detect::view::VIEW;
+use crate::detect::{check, clocks, lock_order, memo, statements};
 use crate::direct::{event_trace, meeting, quarantine};
 use crate::os::signals;
 use crate::sched::{running, state};
@@ -30,6 +30,7 @@ use crate::thread::wait::word;
 use crate::thread::{Thread, table, tls};
 use core::cell::Cell;
 use core::sync::atomic::Ordering::{Relaxed, SeqCst};
+use deadheat_detect::Lockset;
 
 /// Slots of the table of known changes of context.
 const CHANGES: usize = 1024;
@@ -104,9 +105,9 @@ pub struct Points<'a> {
 #[derive(Clone, Copy)]
 struct Change {
     address: u64,
-    /// Contexts before and after, with the tables of their known steps.
+    /// Contexts before and after, with their locksets.
     contexts: [u32; 2],
-    tables: [*const Table; 2],
+    locksets: [Lockset; 2],
     /// The thread's hybrid epoch that this is good for.
     epoch: u32,
 }
@@ -116,7 +117,7 @@ static KNOWN: Shared<[Cell<Change>; CHANGES]> = Shared(
         Cell::new(Change {
             address: 0,
             contexts: [0; 2],
-            tables: [core::ptr::null(); 2],
+            locksets: [Lockset::EMPTY; 2],
             epoch: 0,
         })
     }; CHANGES],
@@ -158,7 +159,8 @@ impl Journal {
                     return false;
                 }
                 check::set_context(known.contexts[to]);
-                memo::enter_table(known.tables[to], known.contexts[to], self.version.get());
+                VIEW.lockset.set(known.locksets[to]);
+                memo::enter(known.contexts[to], self.version.get());
                 true
             }
         }
@@ -226,7 +228,7 @@ pub unsafe fn unlock(mutex: u64) -> bool {
 /// What is to be known of the present before a lock is taken the long way.
 pub struct Before {
     context: u32,
-    table: *const Table,
+    lockset: Lockset,
     switched: u64,
 }
 
@@ -235,13 +237,14 @@ impl Before {
     pub fn now() -> Before {
         Before {
             context: check::context(),
-            table: memo::CURRENT.get(),
+            lockset: VIEW.lockset.get(),
             switched: state::scheduler().trail.switched.get(),
         }
     }
 }
 
 /// The thread took the lock at this address the long way; what it did to the context is known from now on.
+#[inline]
 pub fn learn(t: &Thread, address: u64, before: &Before) {
     if !knows_changes() || state::scheduler().trail.switched.get() != before.switched {
         return;
@@ -250,7 +253,7 @@ pub fn learn(t: &Thread, address: u64, before: &Before) {
     slot(address, owner(t)).set(Change {
         address,
         contexts: [before.context, check::context()],
-        tables: [before.table, memo::CURRENT.get()],
+        locksets: [before.lockset, VIEW.lockset.get()],
         epoch: clocks.hybrid_epoch(t.id),
     });
 }
@@ -282,7 +285,15 @@ fn owner(t: &Thread) -> u64 {
 }
 
 /// Opens the journal for the running thread if its next points need no decision.
+#[inline(always)]
 pub fn open(t: &Thread) {
+    // The search needs to see each lock when it is taken.
+    if !state::scheduler().searches.get() {
+        open_if_spare(t);
+    }
+}
+
+fn open_if_spare(t: &Thread) {
     let journal = &*JOURNAL;
     let locks = i64::from(state::scheduler().spare(t) / 2).min(CAPACITY as i64 - 1);
     // Reads-from edges need to see each lock when it is taken.

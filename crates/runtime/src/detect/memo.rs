@@ -1,28 +1,24 @@
-//! What a context's last steps were: granule states with what became of them.
+//! What the last steps were: granule states with what became of them.
 //!
 //! A step of a granule's state is a function of (cell, set) and the running context as long as its thread
-//! learns nothing of others. Each context has a small table of the steps that flagged nothing, one for
-//! reads and one for writes; thunks and ranges look a state up there before they ask the detector.
-//! A step says which version of the thread's clock it is good for, so that a context is entered without a
-//! look at its table: with many locks that would be a cache miss each time.
+//! learns nothing of others. A table has the steps that flagged nothing, for reads and for writes; thunks and
+//! ranges look a state up there before they ask the detector.
 //!
 //! Suspicious steps depend on the statement too. Those that were refused a flag often are known in one
 //! table by statement; they are made and counted without asking the detector.
 
 use crate::base::held::{Held, Shared};
-use alloc::boxed::Box;
-use alloc::vec::Vec;
 use core::cell::Cell;
 use deadheat_detect::Covered;
 
 /// Steps per kind; a power of two.
-const STEPS: usize = 8;
+const STEPS: usize = 512;
 /// log2 of the bytes of a step.
 pub const STEP_SHIFT: u8 = 5;
 /// Bytes of the steps of one kind.
 pub const KIND_SIZE: usize = STEPS << STEP_SHIFT;
-/// What a slot's number is masked with.
-pub const SLOT_MASK: usize = STEPS - 1;
+/// A slot's number is a product with [`MIX`] modulo 2^32, shifted by this.
+pub const SLOT_SHIFT: u32 = 32 - STEPS.trailing_zeros();
 
 /// A step.
 #[repr(C, align(32))]
@@ -36,8 +32,8 @@ pub struct Step {
     pub set: u32,
     /// The history set after.
     pub next_set: u32,
-    /// The version of the thread's clock; [`learn`] fills it in.
-    pub version: u32,
+    /// The [`MOMENT`] that it is good for; [`learn`] fills it in.
+    pub moment: u64,
 }
 
 impl Step {
@@ -48,29 +44,17 @@ impl Step {
     }
 }
 
-/// No cell is ever this.
+/// It is good for no moment.
 const NEVER: Step = Step {
-    cell: u64::MAX,
+    cell: 0,
     next: 0,
     set: 0,
     next_set: 0,
-    version: 0,
+    moment: 0,
 };
 
-/// The steps of a context: reads, then writes.
-#[repr(C, align(64))]
-pub struct Table([Step; 2 * STEPS]);
-
-static NONE: Table = Table([NEVER; 2 * STEPS]);
-
-/// The running context's table.
-pub static CURRENT: Shared<Cell<*const Table>> = Shared::cell(&raw const NONE);
-
-// SAFETY: see `Held`; the pointer is to a table that lives as long as the process.
-unsafe impl Sync for Table {}
-
-/// The version of the running thread's clock.
-pub static VERSION: Shared<Cell<u32>> = Shared::cell(0);
+/// Reads, then writes.
+pub static TABLE: Shared<[Cell<Step>; 2 * STEPS]> = Shared([const { Cell::new(NEVER) }; 2 * STEPS]);
 
 /// Accesses in a row of one context that may leave a state as it is; after that the context goes into the
 /// cells, for it is one that stays long.
@@ -85,62 +69,38 @@ pub fn covered() -> Covered {
     if STAYS.get() < 0 { Covered::Move } else { Covered::Stay }
 }
 
-/// Each table with the context that it belongs to.
-static TABLES: Held<Vec<Option<(u32, Box<Table>)>>> = Held::new(Vec::new());
-/// Tables in a run with reads-from edges. Each critical section has a new context there, so they are reused.
-const REUSED_TABLES: usize = 32;
-
-/// Makes this context's table the running one; its steps are good for this version of the thread's clock.
+/// The running thread has this context and version of its clock from now on.
+#[inline(always)]
 pub fn enter(context: u32, version: u32) {
-    let tables = &mut *TABLES.borrow_mut();
-    let slot = match crate::detect::reads_from::enabled() {
-        true => context as usize % REUSED_TABLES,
-        false => context as usize,
-    };
-    if tables.len() <= slot {
-        tables.resize_with(slot + 64, || None);
-    }
-    let (owner, table) = tables[slot].get_or_insert_with(|| (context, Box::new(Table([NEVER; 2 * STEPS]))));
-    if core::mem::replace(owner, context) != context {
-        table.0.iter_mut().for_each(|step| step.cell = NEVER.cell);
-    }
-    CURRENT.set(&raw const **table);
-    VERSION.set(version);
-    STAYS.set(STAY);
-    MOMENT.set(u64::from(context) << 32 | u64::from(version));
-}
-
-/// Makes a context known to have this table the running one.
-#[inline(always)]
-pub fn enter_table(table: *const Table, context: u32, version: u32) {
-    CURRENT.set(table);
     STAYS.set(STAY);
     MOMENT.set(u64::from(context) << 32 | u64::from(version));
 }
 
 #[inline(always)]
-fn slot(cell: u64, set: u32, write: bool) -> usize {
-    let (w, r) = (cell as u32, (cell >> 32) as u32);
-    let mixed = r.wrapping_mul(5).wrapping_add(w).wrapping_add(set.wrapping_mul(3));
-    mixed as usize & SLOT_MASK | if write { STEPS } else { 0 }
+fn slot(cell: u64, set: u32, write: bool) -> &'static Cell<Step> {
+    let (w, r, context) = (cell as u32, (cell >> 32) as u32, (MOMENT.get() >> 32) as u32);
+    let sum = r.wrapping_mul(5).wrapping_add(w).wrapping_add(set).wrapping_add(context << 3);
+    &TABLE[(sum.wrapping_mul(MIX) >> SLOT_SHIFT) as usize + if write { STEPS } else { 0 }]
 }
 
 /// The known step from a state.
 #[inline(always)]
-pub fn find(cell: u64, set: u32, write: bool) -> Option<&'static Step> {
-    // SAFETY: `CURRENT` points to a table that lives as long as the process.
-    let step = unsafe { &(*CURRENT.get()).0[slot(cell, set, write)] };
-    (step.cell == cell && step.set == set && step.version == VERSION.get()).then_some(step)
+pub fn find(cell: u64, set: u32, write: bool) -> Option<Step> {
+    Some(slot(cell, set, write).get()).filter(|step| (step.moment, step.cell, step.set) == (MOMENT.get(), cell, set))
 }
 
 /// Remembers a step of the running context.
+#[inline(always)]
 pub fn learn(write: bool, step: Step) {
-    let current = CURRENT.get();
-    if current != &raw const NONE {
-        // SAFETY: one of our own boxes; the holder of the turn alone uses it.
-        let table = unsafe { &mut *current.cast_mut() };
-        let version = VERSION.get();
-        table.0[slot(step.cell, step.set, write)] = Step { version, ..step };
+    let moment = MOMENT.get();
+    slot(step.cell, step.set, write).set(Step { moment, ..step });
+}
+
+/// The numbers of history sets may have got other meanings.
+pub fn forget() {
+    TABLE.iter().for_each(|step| step.set(NEVER));
+    if HAS_KNOWN.replace(false) {
+        KNOWN.borrow_mut().iter_mut().for_each(|refused| refused.moment = 0);
     }
 }
 

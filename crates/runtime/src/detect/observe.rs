@@ -90,6 +90,7 @@ pub fn start(plan: &'static Plan) {
             *observer.clocks.borrow_mut() = Some(HappensBefore::new(keep));
             observer.unordered.set(targets.unordered);
             if targets.unordered {
+                scheduler().watch_every_point();
                 unordered::start();
             }
         }
@@ -301,6 +302,13 @@ pub fn acquire_edge(t: ThreadId, kind: ObjectKind, addr: u64) {
     change_clocks(t, |clocks| {
         clocks.acquire_edge(t, key(kind, addr));
     });
+}
+
+/// Nobody will acquire this edge any more.
+pub fn forget_edge(kind: ObjectKind, addr: u64) {
+    if let Some(clocks) = &mut clocks() {
+        clocks.edge_forgotten(key(kind, addr));
+    }
 }
 
 /// Whether edges by their keys are of use in this run: there are clocks, and no pairs are looked for that nothing

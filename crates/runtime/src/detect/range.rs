@@ -12,6 +12,7 @@ use crate::detect::{check, granules, memo};
 use core::arch::asm;
 use core::arch::x86_64::{__cpuid, __cpuid_count};
 use core::cell::Cell;
+use deadheat_detect::Covered;
 
 /// From this length on, one system call for the cells of a range is cheaper than their page faults.
 const POPULATED: u64 = 1 << 20;
@@ -122,9 +123,17 @@ fn plain_step<const WRITE: bool>(cell: u64) -> Option<u64> {
 unsafe fn one<const WRITE: bool>(granule: u64, want: u64, mask: u64, site: u64) {
     // SAFETY: as our caller.
     unsafe {
-        if (*cell(granule) ^ want) & mask != 0 {
-            granules::granule(granule, WRITE, site);
+        let found = *cell(granule);
+        if (found ^ want) & mask == 0 {
+            return;
         }
+        if *side(granule) & shadow::IS_UNIFORM == 0
+            && let Some(step) = memo::find(found, granules::set_of(granule), WRITE)
+            && (!step.stays() || memo::covered() == Covered::Stay)
+        {
+            return granules::put(granule, step.next, step.set, step.next_set);
+        }
+        granules::granule(granule, WRITE, site);
     }
 }
 

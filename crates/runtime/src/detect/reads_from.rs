@@ -39,18 +39,9 @@ pub fn reads(kind: SiteKind) -> bool {
     !matches!(kind, SiteKind::Write | SiteKind::AtomicStore | SiteKind::Free)
 }
 
-/// An access in context `current` finds a value written in context `writer`. `store` is the descriptor of a write check,
-/// which may stand for a read too. Returns whether the running thread's clock has advanced.
-#[inline(always)]
-pub fn accessed(granule: u64, current: u32, writer: u32, store: Option<u64>) -> bool {
-    let Some(clocks) = &mut clocks::clocks() else {
-        return false;
-    };
-    let thread = clocks.context_of(current).thread;
-    clocks.may_read_from(thread, writer) && read_from(clocks, granule, thread, writer, store)
-}
-
-fn read_from(clocks: &mut HappensBefore, granule: u64, thread: ThreadId, writer: u32, store: Option<u64>) -> bool {
+/// An access finds a value that may give an edge, written in context `writer`. `store` is the descriptor of a write check,
+/// which may stand for a read too. Returns whether the thread's clock has advanced.
+pub fn accessed(clocks: &mut HappensBefore, granule: u64, thread: ThreadId, writer: u32, store: Option<u64>) -> bool {
     if store.and_then(site::of_desc).is_some_and(|site| !reads(site.kind)) {
         return false;
     }

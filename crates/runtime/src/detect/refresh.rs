@@ -1,28 +1,42 @@
 //! Tells the run's detector that a thread's clock or lockset has changed.
 
 use crate::detect::clocks::{OBSERVER, Purpose, clocks};
-use crate::detect::{functions, granules, statements};
+use crate::detect::{functions, granules, statements, view};
 use deadheat_detect::HappensBefore;
 use deadheat_model::ThreadId;
 
 /// The running thread's moment changed.
 #[inline]
 pub fn refresh(t: ThreadId) {
+    change_clocks(t, |_| {});
+}
+
+/// Changes the clocks, if the run has any, and then does what [`refresh`] does.
+#[inline(always)]
+pub fn change_clocks(t: ThreadId, change: impl FnOnce(&mut HappensBefore)) {
+    let Some(mut clocks) = clocks() else { return };
+    view::report_writes(&mut clocks);
+    change(&mut clocks);
+    if OBSERVER.purpose.get() == Purpose::Granules {
+        return refresh_granules(&mut clocks, t);
+    }
+    drop(clocks);
+    refresh_others(t);
+}
+
+#[inline(never)]
+fn refresh_granules(clocks: &mut HappensBefore, t: ThreadId) {
+    granules::refresh(clocks, t);
+}
+
+#[inline(never)]
+fn refresh_others(t: ThreadId) {
     match OBSERVER.purpose.get() {
-        Purpose::Granules => granules::refresh(t),
         Purpose::Statements => {
             crate::detect::hand_offs::update(t);
             statements::refresh();
         }
         Purpose::Functions => functions::changed(),
-        Purpose::Schedule | Purpose::Confirm => {}
-    }
-}
-
-/// Changes the clocks, if the run has any, and then calls [`refresh`].
-#[inline(always)]
-pub fn change_clocks(t: ThreadId, change: impl FnOnce(&mut HappensBefore)) {
-    if clocks().map(|mut clocks| change(&mut clocks)).is_some() {
-        refresh(t);
+        Purpose::Granules | Purpose::Schedule | Purpose::Confirm => {}
     }
 }

@@ -30,7 +30,7 @@ use deadheat_wire::plan::Mode;
 use hashbrown::HashMap;
 
 /// Operations of a period before its loads are remembered. Most periods end sooner.
-const SHORT_PERIOD: u32 = 8;
+const SHORT_PERIOD: u32 = 32;
 /// See the module.
 const WARM_UP: u32 = 64;
 /// Loads that are remembered in one period.
@@ -215,6 +215,12 @@ pub fn is_open() -> bool {
 #[inline(always)]
 pub fn is_long() -> bool {
     STATE.operations.get() == SHORT_PERIOD
+}
+
+/// Whether an operation of this kind must take the ordinary path, where it may be remembered or must end a batch.
+#[inline(always)]
+pub fn may_repeat(kind: SiteKind) -> bool {
+    is_long() && (kind != SiteKind::AtomicCompareExchange || STATE.has_known.get())
 }
 
 /// Whether no further load of the period can be remembered.

@@ -94,6 +94,7 @@ pub fn state(address: u64) -> Option<(u64, u32)> {
 }
 
 /// The part of `address..address + len` that has a shadow (accesses do not straddle ranges).
+#[inline(always)]
 pub fn covered(address: u64, len: u64) -> Range<u64> {
     let end = address.saturating_add(len);
     for range in ALL {

@@ -98,14 +98,13 @@ pub fn access(
     (bytes, frame): (ByteRange, Frame),
     granules: impl Iterator<Item = (u64, u8)>,
 ) {
-    let (Some(run), Some(mut clocks)) = (&mut *RUN.borrow_mut(), clocks::clocks()) else {
+    let (Some(run), Some(clocks)) = (&mut *RUN.borrow_mut(), clocks::clocks()) else {
         return;
     };
     if table::all().count() == 1 || annotations::excuse(thread, flags.write, bytes) {
         return;
     }
-    let context = clocks.context(thread, flags.atomic);
-    let (locks, epoch) = (clocks.context_of(context).lockset, clocks.full_epoch(thread));
+    let (locks, epoch) = (clocks.lockset(thread), clocks.full_epoch(thread));
     let (mut number, mut races) = (None, Vec::new());
     let mut origin = || {
         let pc = if site.nop == 0 { site::nop_of(site.id) } else { site.nop };

@@ -125,6 +125,7 @@ static SUCCESSIONS: Shared<Successions> = Shared(Successions {
 pub fn start(places: bool) {
     let all = &*SUCCESSIONS;
     all.on.set(true);
+    crate::sched::state::scheduler().watch_every_point();
     *all.visited.borrow_mut() = places.then(Visited::default);
 }
 

@@ -1,12 +1,15 @@
 //! The thunks that detecting bodies call when a check finds another context in the cell.
 //!
-//! `preserve_all`: every register but `r11` is kept. A thunk first looks the granule's state up in the
-//! running context's known steps ([`memo`]), without a call; in run 2 it looks whether the same check was
+//! `preserve_all`: every register but `r11` is kept. In run 1 a thunk makes the commonest steps by what it sees of
+//! the detector ([`view`]), and looks others up in the known steps ([`memo`]), without a call; in run 2 it looks whether the same check was
 //! made in the same moment; else it saves what a call may change, the SSE registers included, and asks
 //! [`entries::slow`].
 
+use crate::detect::view::{self, View};
 use crate::detect::{entries, memo, shadow, statements};
 use core::arch::global_asm;
+use core::mem::offset_of;
+use deadheat_detect::Block;
 
 /// `label`: calls `target` with `rdi` and `rsi` as they are, `r11d` and the program's frame pointer as third
 /// and fourth argument, and keeps every register but `r11`.
@@ -221,117 +224,162 @@ global_asm!(
     cut = sym memo::CUT,
 );
 
-/// A thunk: `size` bytes at `rdi`, `write` 0 or 1. Accesses within one granule try the running context's
-/// known steps: slot = (5 R + W + 3 set) mod their number, as `memo` computes it.
+/// The text of assembly that puts the address of the block of the context in `ecx` into `rax`, and its thread into `edx`.
+macro_rules! block {
+    () => {
+        "mov eax, ecx; shr eax, {block_shift}; imul eax, eax, {block_size}; add rax, [rip + {view} + {blocks}]
+         mov edx, [rax + {block_thread}];"
+    };
+}
+
+/// Jumps to `fail` unless the context in `ecx` is 0 or ordered before the running thread's.
+macro_rules! is_ordered {
+    ($fail:literal) => {
+        concat!(
+            "test ecx, ecx; jz 22f;",
+            block!(),
+            "cmp edx, [rip + {view} + {thread}]; je 22f; cmp edx, [rip + {view} + {threads}]; jae ", $fail, ";",
+            "shr ecx, 1; add ecx, [rax + {to_epoch}]; mov rax, [rip + {view} + {epochs}]; cmp ecx, [rax + rdx * 4]; ja ", $fail, ";",
+            "22:"
+        )
+    };
+}
+
+/// Jumps to `fail` unless the context in `ecx` is a plain one of the running thread with its present lockset.
+macro_rules! is_alike {
+    ($fail:literal) => {
+        concat!(
+            block!(),
+            "cmp edx, [rip + {view} + {thread}]; jne ", $fail, "; shr ecx, 1; jc ", $fail, ";",
+            "add ecx, [rax + {to_lockset}]; mov rax, [rip + {view} + {locksets}]; mov ecx, [rax + rcx * 4];",
+            "cmp ecx, [rip + {view} + {lockset}]; jne ", $fail, ";"
+        )
+    };
+}
+
+/// Puts the history set of the granule at `rdi` into `edx`, and jumps to `9` if its block is uniform. `rcx` is then the address of
+/// the set, or 0 if its line has none.
+macro_rules! set {
+    () => {
+        "mov rax, rdi; shr rax, 6; movabs rcx, {side}; movzx ecx, byte ptr [rcx + rax]; xor edx, edx; test ecx, ecx; jz 23f
+         test ecx, {uniform}; jnz 9f
+         mov rcx, rdi; shr rcx, 3; movabs rdx, {sets}; lea rcx, [rdx + rcx * 4]; mov edx, [rcx]
+         23:"
+    };
+}
+
+/// The steps that leave the set as it is, and only put the running context into the cell in `r11`. Jumps to `2` for one of those,
+/// and to `3` for any other. An access takes such a step if it repeats one ([`deadheat_detect::Granules::repeats`]), or if it holds
+/// no lock, and the granule has no set and only accesses that are ordered before it.
+macro_rules! simple_step {
+    (0) => {
+        concat!(
+            "test r11, r11; jz 2f; mov rcx, r11; shr rcx, 32;",
+            is_alike!("4f"),
+            "jmp 2f; 4: cmp dword ptr [rsp], 0; jne 3f; cmp dword ptr [rip + {view} + {lockset}], 0; jne 3f;",
+            simple_step!(ordered)
+        )
+    };
+    (1) => {
+        concat!(
+            "test r11, r11; jz 2f; cmp dword ptr [rsp], 0; je 4f; cmp r11d, [rip + {view} + {before_turn}]; jbe 3f; jmp 5f;",
+            "4: cmp dword ptr [rip + {view} + {lockset}], 0; je 6f;",
+            "5: mov ecx, r11d;",
+            is_alike!("3f"),
+            "mov rcx, r11; shr rcx, 32; cmp ecx, r11d; je 2f;",
+            is_alike!("3f"),
+            "jmp 2f; 6:",
+            simple_step!(ordered)
+        )
+    };
+    (ordered) => {
+        concat!("mov ecx, r11d;", is_ordered!("3f"), "mov rcx, r11; shr rcx, 32; cmp ecx, r11d; je 2f;", is_ordered!("3f"))
+    };
+}
+
+/// Makes `rcx` the cell after a simple step.
+macro_rules! simple_cell {
+    (0) => {
+        "mov ecx, [rip + {view} + {context}]; shl rcx, 32; mov eax, r11d; or rcx, rax;"
+    };
+    (1) => {
+        "mov eax, [rip + {view} + {context}]; mov ecx, eax; shl rcx, 32; or rcx, rax; mov byte ptr [rip + {view} + {has_written}], 1;"
+    };
+}
+
+/// A thunk: `size` bytes at `rdi`, `write` 0 or 1. It makes a step by itself if the bytes lie in one granule, or are two whole
+/// granules in the same state without sets. The set is kept at `rsp`, and its address above it.
 macro_rules! thunk {
-    ($name:literal, $size:literal, $write:literal) => {
+    ($name:literal, $size:literal, $write:tt) => {
         global_asm!(
             concat!(".pushsection .text.", $name, ",\"ax\",@progbits"),
             ".balign 32",
             concat!(".globl ", $name),
             concat!(".type ", $name, ",@function"),
             concat!($name, ":"),
-            "push rax",
-            "push rcx",
-            "push rdx",
-            concat!("lea rax, [rdi + ", $size, " - 1]"),
-            "xor rax, rdi",
-            "cmp rax, 7",
-            "ja 9f",
-            "mov rax, rdi",
-            "and rax, -8",
-            "mov r11, gs:[rax]",
-            "shr rax, 6",
-            "movabs rcx, {side}",
-            "movzx ecx, byte ptr [rcx + rax]",
-            "mov rax, r11",
-            "shr rax, 32",
-            "lea eax, [rax + rax * 4]",
-            "add eax, r11d",
-            "test ecx, ecx",
-            "jnz 3f",
-            // No set in these 64 bytes.
-            "and eax, {mask}",
-            "shl eax, {shift}",
-            "add rax, [rip + {current}]",
-            concat!("cmp r11, [rax + ", $write, " * {kind}]"),
-            "jne 9f",
-            // Neither set may be there: both words at once.
-            concat!("cmp qword ptr [rax + ", $write, " * {kind} + 16], 0"),
-            "jne 9f",
-            "mov ecx, [rip + {version}]",
-            concat!("cmp ecx, [rax + ", $write, " * {kind} + 24]"),
-            "jne 9f",
-            concat!("mov rcx, [rax + ", $write, " * {kind} + 8]"),
-            "cmp rcx, r11",
-            "je 4f",
-            "mov rax, rdi",
-            "and rax, -8",
-            "mov gs:[rax], rcx",
-            "5:",
-            "pop rdx",
-            "pop rcx",
-            "pop rax",
-            "ret",
+            "cmp dword ptr [rip + {view} + {context}], 0; je 29f",
+            "push rax; push rcx; push rdx",
+            concat!(".if ", $size, " == 16"),
+            "test edi, 7; jnz 9f",
+            "mov r11, gs:[rdi]; cmp r11, gs:[rdi + 8]; jne 9f",
+            "lea rax, [rdi + 8]; shr rax, 6; movabs rcx, {side}; cmp byte ptr [rcx + rax], 0; jne 9f",
+            set!(),
+            "test rcx, rcx; jnz 9f",
+            ".else",
+            concat!("lea rax, [rdi + ", $size, " - 1]; xor rax, rdi; cmp rax, 7; ja 9f"),
+            "mov rax, rdi; and rax, -8; mov r11, gs:[rax]",
+            set!(),
+            ".endif",
+            "push rcx; push rdx",
+            simple_step!($write),
+            "2:",
+            simple_cell!($write),
+            "7: mov rax, rdi; and rax, -8; mov gs:[rax], rcx",
+            concat!(".if ", $size, " == 16"),
+            "mov gs:[rax + 8], rcx",
+            ".endif",
+            "24: add rsp, 16; pop rdx; pop rcx; pop rax; ret",
+            // A known step, in the slot that `memo` computes.
+            "3: mov rax, r11; shr rax, 32; lea eax, [rax + rax * 4]; add eax, r11d; mov edx, [rsp]; add eax, edx",
+            "mov ecx, [rip + {view} + {context}]; lea eax, [rax + rcx * 8]; imul eax, eax, {mix}; shr eax, {slot_shift}; shl eax, {step_shift}",
+            concat!("lea rcx, [rip + {table} + ", $write, " * {kind}]; add rax, rcx"),
+            "mov rcx, [rip + {moment}]; cmp rcx, [rax + 24]; jne 8f; cmp r11, [rax]; jne 8f; cmp edx, [rax + 16]; jne 8f",
+            "cmp edx, [rax + 20]; jne 25f; mov rcx, [rax + 8]; cmp rcx, r11; jne 7b",
             // The state stays as it is, for some time.
-            "4:",
-            "dec dword ptr [rip + {stays}]",
-            "jns 5b",
-            "jmp 9f",
-            // Sets, if the block is not uniform.
-            "3:",
-            "test ecx, {uniform}",
-            "jnz 9f",
-            "mov rcx, rdi",
-            "shr rcx, 3",
-            "movabs rdx, {sets}",
-            "lea rcx, [rdx + rcx * 4]",
-            "mov edx, [rcx]",
-            "lea edx, [rdx + rdx * 2]",
-            "add eax, edx",
-            "and eax, {mask}",
-            "shl eax, {shift}",
-            "add rax, [rip + {current}]",
-            concat!("cmp r11, [rax + ", $write, " * {kind}]"),
-            "jne 9f",
-            "mov edx, [rcx]",
-            concat!("cmp edx, [rax + ", $write, " * {kind} + 16]"),
-            "jne 9f",
-            "mov edx, [rip + {version}]",
-            concat!("cmp edx, [rax + ", $write, " * {kind} + 24]"),
-            "jne 9f",
-            concat!("cmp r11, [rax + ", $write, " * {kind} + 8]"),
-            "jne 6f",
-            concat!("mov edx, [rax + ", $write, " * {kind} + 20]"),
-            "cmp edx, [rcx]",
-            "je 4b",
-            "6:",
-            concat!("mov edx, [rax + ", $write, " * {kind} + 20]"),
-            "mov [rcx], edx",
-            concat!("mov rcx, [rax + ", $write, " * {kind} + 8]"),
-            "mov rax, rdi",
-            "and rax, -8",
-            "mov gs:[rax], rcx",
-            "pop rdx",
-            "pop rcx",
-            "pop rax",
-            "ret",
-            "9:",
-            "pop rdx",
-            "pop rcx",
-            "pop rax",
-            concat!("mov r11d, 2 * ", $size, " + ", $write),
+            "dec dword ptr [rip + {stays}]; jns 24b; jmp 8f",
+            // The runtime gives a line its first set.
+            "25: mov rcx, [rsp + 8]; test rcx, rcx; jz 8f; mov edx, [rax + 20]; mov [rcx], edx; mov rcx, [rax + 8]; jmp 7b",
+            "8: add rsp, 16",
+            "9: pop rdx; pop rcx; pop rax",
+            concat!("29: mov r11d, 2 * ", $size, " + ", $write),
             "jmp dh_check_slow",
+            "/* {has_written} {before_turn} */",
             ".popsection",
-            current = sym memo::CURRENT,
-            version = sym memo::VERSION,
+            view = sym view::VIEW,
+            context = const offset_of!(View, context),
+            thread = const offset_of!(View, thread),
+            lockset = const offset_of!(View, lockset),
+            before_turn = const offset_of!(View, before_turn),
+            epochs = const offset_of!(View, epochs),
+            threads = const offset_of!(View, threads),
+            has_written = const offset_of!(View, has_written),
+            blocks = const offset_of!(View, blocks),
+            locksets = const offset_of!(View, locksets),
+            block_shift = const deadheat_detect::BLOCK_SHIFT,
+            block_size = const size_of::<Block>(),
+            block_thread = const offset_of!(Block, thread),
+            to_epoch = const offset_of!(Block, to_epoch),
+            to_lockset = const offset_of!(Block, to_lockset),
+            table = sym memo::TABLE,
+            moment = sym memo::MOMENT,
             stays = sym memo::STAYS,
+            mix = const memo::MIX as i32,
+            slot_shift = const memo::SLOT_SHIFT,
+            step_shift = const memo::STEP_SHIFT,
+            kind = const memo::KIND_SIZE,
             side = const shadow::SIDE,
             sets = const shadow::SETS,
             uniform = const shadow::IS_UNIFORM,
-            mask = const memo::SLOT_MASK,
-            shift = const memo::STEP_SHIFT,
-            kind = const memo::KIND_SIZE,
         );
     };
 }
@@ -340,78 +388,9 @@ thunk!("dh_check_r1", 1, 0);
 thunk!("dh_check_r2", 2, 0);
 thunk!("dh_check_r4", 4, 0);
 thunk!("dh_check_r8", 8, 0);
+thunk!("dh_check_r16", 16, 0);
 thunk!("dh_check_w1", 1, 1);
 thunk!("dh_check_w2", 2, 1);
 thunk!("dh_check_w4", 4, 1);
 thunk!("dh_check_w8", 8, 1);
-
-/// A thunk for two whole granules in the same state, without sets.
-macro_rules! wide_thunk {
-    ($name:literal, $write:literal) => {
-        global_asm!(
-            concat!(".pushsection .text.", $name, ",\"ax\",@progbits"),
-            ".balign 32",
-            concat!(".globl ", $name),
-            concat!(".type ", $name, ",@function"),
-            concat!($name, ":"),
-            "test edi, 7",
-            "jne 8f",
-            "push rax",
-            "push rcx",
-            "mov r11, gs:[rdi]",
-            "cmp r11, gs:[rdi + 8]",
-            "jne 9f",
-            "movabs rcx, {side}",
-            "mov rax, rdi",
-            "shr rax, 6",
-            "cmp byte ptr [rcx + rax], 0",
-            "jne 9f",
-            "lea rax, [rdi + 8]",
-            "shr rax, 6",
-            "cmp byte ptr [rcx + rax], 0",
-            "jne 9f",
-            "mov rax, r11",
-            "shr rax, 32",
-            "lea eax, [rax + rax * 4]",
-            "add eax, r11d",
-            "and eax, {mask}",
-            "shl eax, {shift}",
-            "add rax, [rip + {current}]",
-            concat!("cmp r11, [rax + ", $write, " * {kind}]"),
-            "jne 9f",
-            concat!("cmp qword ptr [rax + ", $write, " * {kind} + 16], 0"),
-            "jne 9f",
-            "mov ecx, [rip + {version}]",
-            concat!("cmp ecx, [rax + ", $write, " * {kind} + 24]"),
-            "jne 9f",
-            concat!("mov rcx, [rax + ", $write, " * {kind} + 8]"),
-            "cmp rcx, r11",
-            "jne 5f",
-            "dec dword ptr [rip + {stays}]",
-            "js 9f",
-            "5:",
-            "mov gs:[rdi], rcx",
-            "mov gs:[rdi + 8], rcx",
-            "pop rcx",
-            "pop rax",
-            "ret",
-            "9:",
-            "pop rcx",
-            "pop rax",
-            "8:",
-            concat!("mov r11d, 32 + ", $write),
-            "jmp dh_check_slow",
-            ".popsection",
-            current = sym memo::CURRENT,
-            version = sym memo::VERSION,
-            stays = sym memo::STAYS,
-            side = const shadow::SIDE,
-            mask = const memo::SLOT_MASK,
-            shift = const memo::STEP_SHIFT,
-            kind = const memo::KIND_SIZE,
-        );
-    };
-}
-
-wide_thunk!("dh_check_r16", 0);
-wide_thunk!("dh_check_w16", 1);
+thunk!("dh_check_w16", 16, 1);

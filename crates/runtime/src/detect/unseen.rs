@@ -137,6 +137,12 @@ pub fn at_assembly(thread: ThreadId, site: &Site) {
     }
 }
 
+/// Whether the running thread may be in such code.
+#[inline(always)]
+pub fn is_inside() -> bool {
+    IS_INSIDE.load(Relaxed)
+}
+
 /// The thread is about to make a checked access or an atomic operation.
 #[inline]
 pub fn before_access(thread: ThreadId) {

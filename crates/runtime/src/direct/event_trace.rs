@@ -38,6 +38,7 @@ static TRACE: Shared<Trace> = Shared(Trace {
 /// Events are kept from now on.
 pub fn start() {
     TRACE.on.set(true);
+    crate::sched::state::scheduler().watch_every_point();
     crate::sched::tasks::follow();
 }
 

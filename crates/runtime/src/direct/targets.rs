@@ -13,7 +13,7 @@ use crate::base::held::{Held, Shared};
 use crate::detect::repeated_loads::{self, Continues, Key, Made};
 use crate::detect::repeated_writes::{self, Write};
 use crate::detect::spin::{self, Locals};
-use crate::detect::{atomics, clocks, machine_access, unseen, weak};
+use crate::detect::{atomics, clocks, hot_atomics, machine_access, unseen, weak};
 use crate::direct::thread_states::{Place, place, state, updates, value};
 use crate::direct::{meeting, quarantine, thread_states, unordered};
 use crate::sched::{running, search, state, token};
@@ -356,9 +356,13 @@ unsafe extern "C" fn detecting_atomic(address: u64, desc: u64, registers: u64, s
         statement: desc,
         stack,
     };
-    if !repeated_loads::passes_as_expected(key) {
-        // SAFETY: as our caller.
-        unsafe { write_or_other(address, desc, registers, stack, frame) }
+    // SAFETY: as our caller.
+    unsafe {
+        if !repeated_loads::is_open() {
+            hot_or_other(address, desc, registers, stack, frame)
+        } else if !repeated_loads::passes_as_expected(key) {
+            write_or_other(address, desc, registers, stack, frame)
+        }
     }
 }
 
@@ -371,15 +375,23 @@ unsafe extern "C" fn write_or_other(address: u64, desc: u64, registers: u64, sta
         stack,
     }) {
         // SAFETY: as our caller.
+        unsafe { hot_or_other(address, desc, registers, stack, frame) }
+    }
+}
+
+#[inline(never)]
+unsafe extern "C" fn hot_or_other(address: u64, desc: u64, registers: u64, stack: u64, frame: u64) {
+    let Some(t) = table::me_unsettled() else { return };
+    // SAFETY: the return address of the body's call.
+    let pc = unsafe { *((stack - 8) as *const u64) };
+    if !hot_atomics::passes(t, address, desc, Frame { pc, frame, stack }) {
+        // SAFETY: as our caller.
         unsafe { other_atomic(address, desc, registers, stack, frame) }
     }
 }
 
 #[inline(never)]
 unsafe extern "C" fn other_atomic(address: u64, desc: u64, registers: u64, stack: u64, frame: u64) {
-    if table::me_unsettled().is_none() {
-        return;
-    }
     let mut decoded = DECODED.borrow_mut();
     let slot = &mut decoded[desc as usize / SITE_SIZE % DECODED_SLOTS];
     if slot.0 != desc {
@@ -400,6 +412,7 @@ unsafe extern "C" fn other_atomic(address: u64, desc: u64, registers: u64, stack
     // SAFETY: the return address of the body's call.
     let pc = unsafe { *((stack - 8) as *const u64) };
     t.frame.set(Frame { pc, frame, stack });
+    hot_atomics::consider(t, &site, desc);
     atomic(t, continues, &site, desc, address, u64::from(site.size));
 }
 
@@ -420,6 +433,7 @@ pub fn before_atomic(site: &Site, address: u64, frame: Frame) {
 }
 
 /// The compare-exchange that the running thread was about to make did or did not write.
+#[inline(never)]
 pub fn after_exchange(success: bool) {
     if let Some((t, continues)) = enter() {
         exchanged(t, continues, success);
@@ -453,7 +467,9 @@ pub fn weak_exchange(t: &Thread, flag: u64, frame: Frame) {
 /// A detecting body is about to make a weak compare-exchange.
 #[unsafe(no_mangle)]
 extern "C" fn dh_weak_exchange(flag: u64) {
-    if let Some(t) = table::me_unsettled() {
+    if weak::is_on()
+        && let Some(t) = table::me_unsettled()
+    {
         weak_exchange(t, flag, crate::base::frames::frame!());
     }
 }
@@ -471,7 +487,9 @@ pub extern "C" fn dh_expects(value: u64) {
 /// A detecting body made a compare-exchange.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dh_exchanged(success: i32) {
-    after_exchange(success & 1 != 0);
+    if table::me_unsettled().is_some_and(|t| !hot_atomics::exchanged(t, success & 1 != 0)) {
+        after_exchange(success & 1 != 0);
+    }
 }
 
 struct Targets {

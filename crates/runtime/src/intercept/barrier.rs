@@ -42,6 +42,9 @@ interpose! {
             word(a + LEAVING).fetch_add(arrived - 1, Relaxed);
             word(a + ROUND).store(round.wrapping_add(1), Release);
             observe::acquire_edge(t.id, ObjectKind::Barrier, edge(a, round));
+            if arrived == 1 {
+                observe::forget_edge(ObjectKind::Barrier, edge(a, round));
+            }
             if is_shared {
                 shared::taken(t);
             }
@@ -52,8 +55,10 @@ interpose! {
             t.shared.set(is_shared);
             wait(t, Wait::Barrier(a, round), Operation::Continue, NEVER);
         }
-        word(a + LEAVING).fetch_sub(1, Release);
         observe::acquire_edge(t.id, ObjectKind::Barrier, edge(a, round));
+        if word(a + LEAVING).fetch_sub(1, Release) == 1 {
+            observe::forget_edge(ObjectKind::Barrier, edge(a, round));
+        }
         if is_shared {
             shared::taken(t);
         }

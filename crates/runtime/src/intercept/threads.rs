@@ -216,6 +216,7 @@ pub unsafe fn create(
     let stack = stuck::stack(t);
     // SAFETY: the new record; the caller's attributes and result; nobody else runs.
     unsafe {
+        crate::sched::state::scheduler().end_quiet_points();
         let child = table::all().add(stamp);
         child.start.set(Some(start));
         child.argument.set(argument);

@@ -63,6 +63,7 @@ pub fn frames_by(
 }
 
 /// What may be read of the calling thread's stack from this address up.
+#[inline(always)]
 pub fn bounds(from: u64) -> (u64, u64) {
     let pointer = thread_pointer();
     let main = MAIN_END.get();

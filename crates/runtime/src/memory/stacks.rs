@@ -13,10 +13,13 @@ use hashbrown::HashMap;
 /// Frames kept of an interned stack.
 const DEPTH: usize = 24;
 
-/// Slots of the cache of walks.
+/// Slots of the cache of walks, at first and after as many misses.
 const WALKS: usize = 1024;
+const MORE_WALKS: usize = 16 * WALKS;
+/// The slots that a walk may be in. Walks that begin at the same place and differ further up share those.
+const WAYS: usize = 4;
 
-/// A walk: where it began, the words that it went by, and what it came to. As long as they are the same, so is the
+/// A walk: where it began, the return addresses that it went by, and what it came to. As long as they are the same, so is the
 /// stack.
 #[derive(Default)]
 struct Walk {
@@ -26,6 +29,8 @@ struct Walk {
     bounds: (u64, u64),
     words: Vec<(u64, u64)>,
     number: u32,
+    /// How often it was found.
+    uses: u32,
 }
 
 impl Walk {
@@ -39,16 +44,60 @@ impl Walk {
     }
 }
 
+/// The return addresses of a short stack, each with its distance from the stack pointer.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct Returns {
+    count: u32,
+    offsets: [u32; 7],
+    addresses: [u64; 7],
+}
+
+impl Returns {
+    /// Whether they are on the stack with this stack pointer.
+    ///
+    /// # Safety
+    /// The words can be read.
+    #[inline(always)]
+    pub unsafe fn are_at(&self, stack: u64) -> bool {
+        // SAFETY: as our caller.
+        let is_there = |at: usize| unsafe { ((stack + u64::from(self.offsets[at])) as *const u64).read() } == self.addresses[at];
+        (0..self.offsets.len()).take_while(|at| *at < self.count as usize).all(is_there)
+    }
+}
+
+/// Those of the running thread's innermost `depth` frames, if these were asked for at least so often and lie on its own stack.
+pub fn returns(t: &Thread, depth: usize, min_uses: u32) -> Option<Returns> {
+    let (at, (low, high), mut returns) = (t.frame.get(), t.stack.get(), Returns::default());
+    let (bounds, mut stacks) = (crate::memory::stack::bounds(at.stack), STACKS.borrow_mut());
+    let mut walks = stacks.ways(hash(at, depth)).iter().flatten();
+    let walk = walks.find(|walk| walk.depth == depth && walk.holds(at, false, bounds))?;
+    if walk.uses < min_uses || walk.words.len() > returns.offsets.len() || !(low..high).contains(&at.stack) {
+        return None;
+    }
+    for (index, (address, word)) in walk.words.iter().enumerate() {
+        (returns.offsets[index], returns.addresses[index]) = (address.checked_sub(at.stack)?.try_into().ok()?, *word);
+    }
+    returns.count = walk.words.len() as u32;
+    Some(returns)
+}
+
+#[inline(always)]
+fn hash(at: Frame, depth: usize) -> usize {
+    ((at.pc ^ at.stack.rotate_left(23) ^ depth as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize
+}
+
 struct Stacks {
     list: Vec<Stack>,
     numbers: HashMap<Stack, u32, FixedState>,
     walks: Vec<Option<Box<Walk>>>,
+    misses: usize,
 }
 
 static STACKS: Held<Stacks> = Held::new(Stacks {
     list: Vec::new(),
     numbers: HashMap::with_hasher(FixedState),
     walks: Vec::new(),
+    misses: 0,
 });
 
 /// How stacks are followed changed.
@@ -58,30 +107,31 @@ pub fn rules_changed() {
 
 /// The number of the stack from a frame on; see [`crate::memory::stack::walk`].
 pub fn number(at: Frame, exact: bool, bounds: (u64, u64)) -> u32 {
-    number_of_depth(at, exact, bounds, DEPTH)
+    number_of_depth(at, exact, bounds, DEPTH).0
 }
 
 #[inline(always)]
-fn number_of_depth(at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> u32 {
-    let mixed = (at.pc ^ at.frame.rotate_left(23) ^ at.stack ^ depth as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    let slot = (mixed >> (64 - WALKS.ilog2())) as usize;
-    if let Some(Some(walk)) = STACKS.borrow().walks.get(slot)
-        && walk.depth == depth
-        && walk.holds(at, exact, bounds)
-    {
-        return walk.number;
+fn number_of_depth(at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> (u32, u32) {
+    let hash = hash(at, depth);
+    for walk in STACKS.borrow_mut().ways(hash).iter_mut().flatten() {
+        if walk.depth == depth && walk.holds(at, exact, bounds) {
+            walk.uses = walk.uses.saturating_add(1);
+            return (walk.number, walk.uses);
+        }
     }
-    walk_anew(slot, at, exact, bounds, depth)
+    (walk_anew(hash, at, exact, bounds, depth), 0)
 }
 
 #[inline(never)]
-fn walk_anew(slot: usize, at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> u32 {
+fn walk_anew(hash: usize, at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> u32 {
     if python::is_on() {
         return of_python(at, exact, bounds, depth);
     }
     let stacks = &mut *STACKS.borrow_mut();
-    stacks.walks.resize_with(WALKS, || None);
-    let mut walk = stacks.walks[slot].take().unwrap_or_default();
+    stacks.misses += 1;
+    stacks.walks.resize_with(if stacks.misses > WALKS { MORE_WALKS } else { WALKS }, || None);
+    stacks.ways(hash).rotate_right(1);
+    let mut walk = stacks.ways(hash)[0].take().unwrap_or_default();
     let mut frames = ([0; DEPTH], 0);
     let mut words = core::mem::take(&mut walk.words);
     words.clear();
@@ -90,6 +140,7 @@ fn walk_anew(slot: usize, at: Frame, exact: bool, bounds: (u64, u64), depth: usi
         frames.1 += 1;
     };
     crate::memory::stack::frames_by(at, exact, bounds, depth, visit, |at, word| words.push((at, word)));
+    words.retain(|(_, word)| frames.0[1..frames.1].contains(word));
     let number = stacks.intern(&frames.0[..frames.1]);
     *walk = Walk {
         at,
@@ -98,8 +149,9 @@ fn walk_anew(slot: usize, at: Frame, exact: bool, bounds: (u64, u64), depth: usi
         bounds,
         words,
         number,
+        uses: 0,
     };
-    stacks.walks[slot] = Some(walk);
+    stacks.ways(hash)[0] = Some(walk);
     number
 }
 
@@ -116,11 +168,12 @@ fn of_python(at: Frame, exact: bool, bounds: (u64, u64), depth: usize) -> u32 {
 
 /// The number of the stack with which the running thread last left the program's code.
 pub fn last_of(t: &Thread, exact: bool) -> u32 {
-    innermost_of(t, exact, DEPTH)
+    counted(t, exact, DEPTH).0
 }
 
-/// The same for only the innermost `depth` frames of that stack.
-pub fn innermost_of(t: &Thread, exact: bool, depth: usize) -> u32 {
+/// The same for only the innermost `depth` frames of that stack, and at most how often they were asked for before.
+#[inline(always)]
+pub fn counted(t: &Thread, exact: bool, depth: usize) -> (u32, u32) {
     // A thread that has not called the runtime yet has no frame.
     let bounds = match t.frame.get().stack {
         0 => (0, 0),
@@ -130,6 +183,13 @@ pub fn innermost_of(t: &Thread, exact: bool, depth: usize) -> u32 {
 }
 
 impl Stacks {
+    /// The slots of the walks with this hash.
+    #[inline(always)]
+    fn ways(&mut self, hash: usize) -> &mut [Option<Box<Walk>>] {
+        let first = (hash * WAYS) & self.walks.len().wrapping_sub(1);
+        self.walks.get_mut(first..first + WAYS).unwrap_or_default()
+    }
+
     fn intern(&mut self, frames: &[u64]) -> u32 {
         if let Some(number) = self.numbers.get(frames) {
             return *number;

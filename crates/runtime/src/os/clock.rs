@@ -72,8 +72,12 @@ pub fn now() -> u64 {
 }
 
 /// One operation's worth of time passes.
+#[inline(always)]
 pub fn tick() {
-    ticks(1);
+    match CLOCK.fast.get() | CLOCK.origin.get() {
+        0 => CLOCK.now.update(|now| now + TICK),
+        _ => ticks(1),
+    }
 }
 
 /// As [`tick`], so often.

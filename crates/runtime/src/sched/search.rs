@@ -9,12 +9,18 @@ use crate::thread::{Thread, table};
 use alloc::vec::Vec;
 use core::cell::Cell;
 use deadheat_model::{MemoryOrder, ObjectKind, Operation};
+use deadheat_schedule::Touch;
 use deadheat_wire::record::Record;
 
 /// Stack frames that make a location.
 static FRAMES: Shared<Cell<usize>> = Shared::cell(0);
 /// Locations by the number of their stack; 0 until computed.
 static LOCATIONS: Held<Vec<u64>> = Held::new(Vec::new());
+
+/// A location is hot for a thread after this many operations.
+const HOT: u32 = 1024;
+/// The latest operations at other locations, by a hash of their objects: the object, 15 bits of the thread, and whether it wrote.
+static COLD: Shared<[Cell<u64>; 1024]> = Shared([const { Cell::new(0) }; 1024]);
 
 /// The location that was computed last.
 static LAST: Shared<Cell<Option<u64>>> = Shared::cell(None);
@@ -81,22 +87,69 @@ pub fn location(t: &Thread, next: &Operation) -> Option<u64> {
         return None;
     }
     // A thread that may not be preempted cannot be paused, so the edge could never be tested.
-    if table::live() == 1 || t.keep.get() > 0 || unlocks_word(t, next) && !HAS_TRY_LOCK_EDGES.get() {
-        return None;
-    }
-    // The OpenMP library's own locks only put its threads to sleep.
-    let is_internal = !matches!(next, Operation::Acquire(ObjectKind::Atomic, _));
-    if is_internal && crate::base::system_libraries::is_openmp(t.frame.get().pc) {
+    if table::live() == 1 || t.keep.get() > 0 || is_left_out(t, next) {
         return None;
     }
     let exact = matches!(next, Operation::Access(_));
-    let number = stacks::innermost_of(t, exact, FRAMES.get());
+    let (number, uses) = stacks::counted(t, exact, FRAMES.get());
+    if let Some(touch) = Touch::of(next) {
+        let slot = cold_slot(touch);
+        if uses < HOT && (touch.writes || slot.get() >> 16 != touch.object) {
+            slot.set(touch.object << 16 | cold_key(t, touch));
+        } else if follows_cold(t, touch) {
+            slot.set(0);
+        }
+    }
     let known = LOCATIONS.borrow().get(number as usize).copied();
     let location = known
         .filter(|location| *location != 0)
         .unwrap_or_else(|| new_location(number));
     LAST.set(Some(location));
     Some(location)
+}
+
+/// Whether the run observes edges.
+#[inline(always)]
+pub fn observes() -> bool {
+    FRAMES.get() > 0
+}
+
+/// Whether the edge search can do without this operation of `t`. The thread has made many at its location, and it does not follow
+/// one at a rare location by another thread.
+#[inline(always)]
+pub fn is_hot(t: &Thread, next: &Operation, touch: Touch) -> bool {
+    !follows_cold(t, touch) && stacks::counted(t, false, FRAMES.get()).1 >= HOT || is_left_out(t, next)
+}
+
+/// The return addresses that make the location of `t`, if it is hot.
+pub fn hot_returns(t: &Thread) -> Option<stacks::Returns> {
+    stacks::returns(t, FRAMES.get(), HOT)
+}
+
+/// Whether the operation is no part of an edge, whichever threads there are.
+#[inline(always)]
+fn is_left_out(t: &Thread, next: &Operation) -> bool {
+    // The OpenMP library's own locks only put its threads to sleep.
+    let is_internal = !matches!(next, Operation::Acquire(ObjectKind::Atomic, _));
+    unlocks_word(t, next) && !HAS_TRY_LOCK_EDGES.get()
+        || is_internal && crate::base::system_libraries::is_openmp(t.frame.get().pc)
+}
+
+#[inline(always)]
+fn cold_slot(touch: Touch) -> &'static Cell<u64> {
+    &COLD[(touch.object.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - COLD.len().ilog2())) as usize]
+}
+
+#[inline(always)]
+fn cold_key(t: &Thread, touch: Touch) -> u64 {
+    u64::from((t.id.0 << 1) as u16) | u64::from(touch.writes)
+}
+
+/// Whether the operation conflicts with another thread's at a rare location, which no other has followed yet.
+#[inline(always)]
+pub fn follows_cold(t: &Thread, touch: Touch) -> bool {
+    let (cold, own) = (cold_slot(touch).get(), cold_key(t, touch));
+    cold >> 16 == touch.object && (cold ^ own) as u16 > 1 && (cold | own) & 1 == 1
 }
 
 #[cold]

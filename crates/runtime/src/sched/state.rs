@@ -1,13 +1,13 @@
 //! The scheduler's state. [`crate::sched::token`] has the operations on it.
 
-use crate::base::held::{Held, RefMut, Shared};
+use crate::base::held::{Held, Shared};
 use crate::sched::stall_time::StallTime;
 use crate::sched::trail::Trail;
 use crate::thread::Thread;
 use alloc::vec::Vec;
 use core::cell::Cell;
 use deadheat_model::ThreadId;
-use deadheat_schedule::{AnyPolicy, Enabled, Search};
+use deadheat_schedule::{AnyPolicy, Enabled};
 use deadheat_wire::extension::Ending;
 
 /// Descriptors are polled at every so many picks: a count, never a time.
@@ -40,7 +40,11 @@ pub struct Scheduler {
     pub told: Cell<bool>,
     /// Descriptors were looked at since the policy was asked last: whoever waits for one may time out.
     pub(super) polled: Cell<bool>,
+    /// It is used through [`Scheduler::policy`].
     pub(super) policy: Held<Option<AnyPolicy>>,
+    /// The policy has a search layer.
+    pub searches: Cell<bool>,
+    pub(super) quiet: Quiet,
     /// Every scheduling point is decided by [`crate::events::pick`].
     pub is_scripted: Cell<bool>,
     /// Points at which the running thread goes on count towards the next look at descriptors: under policies
@@ -75,6 +79,20 @@ pub struct Scheduler {
     pub(super) next_look: Cell<u64>,
 }
 
+/// The points that the running thread may pass without a decision.
+pub(super) struct Quiet {
+    /// Their number when the policy was last told of any, and now.
+    pub granted: Cell<u32>,
+    pub left: Cell<u32>,
+    /// See [`deadheat_schedule::Passed`].
+    pub continues: Cell<u32>,
+    pub touches: Cell<u32>,
+    pub last: Cell<u64>,
+    /// No other thread was live when they were granted.
+    pub is_alone: Cell<bool>,
+    pub is_off: Cell<bool>,
+}
+
 static SCHEDULER: Shared<Scheduler> = Shared(Scheduler {
     trail: Trail::new(),
     step: Cell::new(0),
@@ -91,6 +109,16 @@ static SCHEDULER: Shared<Scheduler> = Shared(Scheduler {
     told: Cell::new(false),
     polled: Cell::new(false),
     policy: Held::new(None),
+    searches: Cell::new(false),
+    quiet: Quiet {
+        granted: Cell::new(0),
+        left: Cell::new(0),
+        continues: Cell::new(0),
+        touches: Cell::new(0),
+        last: Cell::new(0),
+        is_alone: Cell::new(false),
+        is_off: Cell::new(false),
+    },
     is_scripted: Cell::new(false),
     restless: Cell::new(false),
     standing: Cell::new(0),
@@ -142,11 +170,3 @@ pub fn wake(t: &Thread) {
 
 /// A run that has this many scheduling points records where its threads are, and again whenever the number has doubled.
 pub const FIRST_SNAPSHOT: u64 = 1 << 14;
-
-impl Scheduler {
-    /// The search layer of the policy, if it has one.
-    #[inline]
-    pub fn search(&self) -> Option<RefMut<'_, Search>> {
-        self.policy.borrow_mut().filter_map(|policy| policy.as_mut()?.search())
-    }
-}

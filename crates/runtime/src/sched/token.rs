@@ -12,6 +12,7 @@ mod idle;
 mod loads;
 mod pick;
 mod preemption;
+mod quiet;
 mod stall_time;
 mod watchdog;
 
@@ -55,7 +56,7 @@ const UNFAIR: u32 = 64;
 pub fn start(hang_yields: u64, ending: Ending) -> &'static Thread {
     bound(hang_yields, ending);
     let s = scheduler();
-    *s.policy.borrow_mut() = Some(AnyPolicy::from_plan(
+    *s.policy() = Some(AnyPolicy::from_plan(
         deadheat_schedule::Kind::Fifo { quantum: 0 },
         Default::default(),
     ));
@@ -72,6 +73,7 @@ pub fn bound(hang_yields: u64, ending: Ending) {
 /// The schedule begins here, with the only thread: nothing that it has done so far is counted or hashed.
 pub fn restart(t: &Thread) {
     let s = scheduler();
+    s.end_quiet_points();
     progress();
     s.step.set(0);
     s.picks.set(0);
@@ -88,27 +90,16 @@ pub fn follow(policy: AnyPolicy, replayed: bool) -> bool {
     let s = scheduler();
     s.restless.set(policy.wants_timeouts() && !replayed);
     let is_random = s.restless.get() && !policy.searches();
-    *s.policy.borrow_mut() = Some(policy);
+    s.searches.set(policy.searches());
+    *s.policy() = Some(policy);
     s.poll_every.set(if replayed { 1 } else { POLL_EVERY });
     is_random
 }
 
 /// Offers a scheduling point before an operation; returns when this thread may perform it.
-#[inline]
+#[inline(always)]
 pub fn point(next: Operation) {
     let Some(t) = me() else { return };
-    match next {
-        Operation::Continue => offer_to_continue(t),
-        _ => offer_any(t, next),
-    }
-}
-
-/// The point after every unlock has code of its own.
-fn offer_to_continue(t: &Thread) {
-    offer(t, Operation::Continue);
-}
-
-fn offer_any(t: &Thread, next: Operation) {
     offer(t, next);
     if let Operation::Acquire(kind, object) | Operation::Release(kind, object) = next {
         events::uses_object(t, kind, object.address);
@@ -119,9 +110,34 @@ fn offer_any(t: &Thread, next: Operation) {
 #[inline(always)]
 pub fn offer(t: &Thread, next: Operation) -> bool {
     // How many calls a Python interpreter makes depends on its caches, and a replay must not.
-    if crate::base::python::is_interpreter(t.frame.get().pc) {
+    if scheduler().passes_quietly(t, &next) || crate::base::python::is_interpreter(t.frame.get().pc) {
         return true;
     }
+    match next {
+        Operation::Continue => offer_to_continue(t),
+        Operation::Atomic(access) => offer_atomic(t, access),
+        _ => offer_any(t, next),
+    }
+}
+
+/// The commonest points have code of their own.
+#[inline(never)]
+fn offer_to_continue(t: &Thread) -> bool {
+    decide(t, Operation::Continue)
+}
+
+#[inline(never)]
+fn offer_atomic(t: &Thread, access: Access) -> bool {
+    decide(t, Operation::Atomic(access))
+}
+
+#[inline(never)]
+fn offer_any(t: &Thread, next: Operation) -> bool {
+    decide(t, next)
+}
+
+#[inline(always)]
+fn decide(t: &Thread, next: Operation) -> bool {
     scheduler().comes(t, &next);
     let hash = scheduler().trail.hash.get();
     if matches!(next, Operation::Atomic(access) if access.kind == SiteKind::AtomicStore) {
@@ -136,6 +152,7 @@ pub fn offer(t: &Thread, next: Operation) -> bool {
         pick::hand_over(t, Cause::Point);
         signals::deliver(t);
     }
+    scheduler().grant_quiet(t);
     scheduler().trail.hash.get() == hash
 }
 
@@ -294,6 +311,7 @@ pub fn released(t: &Thread, kind: ObjectKind, addr: u64) {
     });
     if t.kept_waiting.get() >= UNFAIR {
         t.kept_waiting.set(0);
+        scheduler().end_quiet_points();
         scheduler().starved.set(waits_for(kind, addr).map(|w| w.id));
     }
     events::lock_released(t, kind, addr, mode);
@@ -342,6 +360,7 @@ pub fn end(t: &Thread) {
 /// In a child process: only `t` lives on.
 pub fn forked(t: &Thread) {
     let s = scheduler();
+    s.end_quiet_points();
     let others: Vec<ThreadId> = table::threads().map(|o| o.id).filter(|id| *id != t.id).collect();
     for id in others {
         if let Some(other) = table::thread(id) {
@@ -358,7 +377,8 @@ pub fn forked(t: &Thread) {
     t.points.set(0);
     s.trail.restart();
     if let Some(own) = crate::sched::policy::recorded_of_child(t.id) {
-        *s.policy.borrow_mut() = Some(own);
+        s.searches.set(own.searches());
+        *s.policy() = Some(own);
     }
 }
 

@@ -8,8 +8,8 @@
 //! objects that other locations have added are all seen.
 
 use alloc::vec::Vec;
-use deadheat_model::ThreadId;
 use deadheat_model::search::{Edge, Observed, Occurrence, Source};
+use deadheat_model::{ObjectKind, Operation, ThreadId};
 use hashbrown::{HashMap, HashSet};
 use rustc_hash::FxBuildHasher;
 
@@ -23,13 +23,33 @@ const READERS: usize = 2;
 
 /// What an operation does to which object.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Touch {
+pub struct Touch {
+    /// Its address.
     pub object: u64,
+    /// Whether the operation conflicts with reads too.
     pub writes: bool,
 }
 
 impl Touch {
-    pub fn conflicts(self, other: Touch) -> bool {
+    /// The object that an operation works on. An unlock has none: the order of critical sections is that of their locks.
+    #[inline(always)]
+    pub fn of(operation: &Operation) -> Option<Touch> {
+        let (object, writes) = match operation {
+            Operation::Release(
+                ObjectKind::Mutex | ObjectKind::RwLock | ObjectKind::SpinLock | ObjectKind::PythonLock,
+                _,
+            ) => return None,
+            Operation::Acquire(_, object) | Operation::Release(_, object) => (object.address, true),
+            Operation::Part(part) => (part.object.address, true),
+            Operation::Atomic(access) | Operation::Access(access) => (access.bytes.start, access.kind.writes()),
+            // The kernel's state counts as one object.
+            Operation::External => (u64::MAX, true),
+            _ => return None,
+        };
+        Some(Touch { object, writes })
+    }
+
+    pub(super) fn conflicts(self, other: Touch) -> bool {
         self.object == other.object && (self.writes || other.writes)
     }
 }

@@ -13,6 +13,8 @@ mod small_programs;
 mod subjects;
 mod workload;
 
+pub use build::RUST_TSAN_FLAGS;
+
 use std::path::{Path, PathBuf};
 
 use crate::{Outcome, layout};

@@ -9,6 +9,7 @@ use crate::findings::concurrency;
 use crate::options::{Extent, Hunt, HuntError, Options};
 use crate::predict::detection::Detection;
 use crate::program::footprint::{Footprint, Footprints};
+use crate::program::known_code::try_exchanging_threads;
 use crate::progress::Progress;
 use crate::search::edge_codes::EdgeCodes;
 use crate::search::journal::Journal;
@@ -93,7 +94,8 @@ pub(in crate::session) fn hunt_one(
         host: suite.as_ref().map(|suite| suite.host.clone()),
         ..options.stage(DEFAULT_TIMEOUT)
     };
-    let stage = Stage::new(program, stage_options)?;
+    let mut stage = Stage::new(program, stage_options)?;
+    try_exchanging_threads(&mut stage);
     let subject = Subject {
         options: &options,
         collector,

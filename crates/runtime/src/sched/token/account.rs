@@ -10,20 +10,18 @@ use deadheat_schedule::{AnyPolicy, Policy};
 impl Scheduler {
     /// The first thread that the policy held back and had to let go.
     pub fn let_go(&self) -> Option<ThreadId> {
-        self.policy.borrow().as_ref().and_then(AnyPolicy::let_go)
+        self.policy().as_ref().and_then(AnyPolicy::let_go)
     }
 
     /// How many points the thread may pass without a decision.
     pub fn spare(&self, t: &Thread) -> u32 {
         let unfair = t.kept_waiting.get() >= super::UNFAIR || self.starved.get().is_some();
-        // The search needs to see each lock when it is taken.
-        let observed = self.policy.borrow().as_ref().is_some_and(AnyPolicy::searches);
-        if t.keep.get() > 0 || t.pending.get() & !t.mask.get() != 0 || self.restless.get() || unfair || observed {
+        if t.keep.get() > 0 || t.pending.get() & !t.mask.get() != 0 || self.restless.get() || unfair {
             0
         } else if table::live() == 1 {
             u32::MAX
         } else {
-            self.policy.borrow().as_ref().map_or(0, |policy| policy.spare()[0])
+            self.policy().as_ref().map_or(0, |policy| policy.spare()[0])
         }
     }
 
@@ -47,7 +45,7 @@ impl Scheduler {
         let first = self.step.get();
         self.step.update(|old| old + (entries + given_back));
         clock::ticks(entries + given_back);
-        if is_counted && let Some(policy) = &mut *self.policy.borrow_mut() {
+        if is_counted && let Some(policy) = &mut *self.policy() {
             policy.passed(entries as u32);
         }
         if first >> 10 != self.step.get() >> 10 {

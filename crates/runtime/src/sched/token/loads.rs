@@ -10,6 +10,9 @@ use crate::thread::{Thread, table};
 impl Scheduler {
     /// How many atomic loads the thread may pass now; `None` if this run never lets it.
     pub fn spare_loads(&self, t: &Thread) -> Option<u32> {
+        if self.quiet.granted.get() > self.quiet.left.get() {
+            self.settle_quiet();
+        }
         let policy = self.policy.borrow();
         let policy = policy.as_ref()?;
         // Random policies record the succession of all operations.
@@ -34,6 +37,9 @@ impl Scheduler {
     #[inline]
     pub fn account_loads(&self, t: &Thread, details: impl ExactSizeIterator<Item = u64>) {
         let (count, id, mut hash) = (details.len() as u32, t.id, self.trail.hash.get());
+        if count == 0 {
+            return;
+        }
         details.for_each(|detail| hash = hash.mixed(id, Event::Comes, detail));
         self.trail.hash.set(hash);
         self.step.update(|old| old + u64::from(count));
@@ -42,7 +48,7 @@ impl Scheduler {
         if is_asked && self.restless.get() {
             self.picks.set(self.picks.get().wrapping_add(count));
         }
-        if let Some(policy) = &mut *self.policy.borrow_mut() {
+        if let Some(policy) = &mut *self.policy() {
             policy.passed_loads(count, is_asked);
         }
     }

@@ -87,8 +87,7 @@ impl Scheduler {
             return false;
         }
         let stays = self
-            .policy
-            .borrow_mut()
+            .policy()
             .as_mut()
             .is_some_and(|policy| policy.stays(self.step.get(), next));
         if stays {
@@ -217,12 +216,11 @@ impl Scheduler {
         if due && crowd::WAITING_OUTSIDE.get() > 0 {
             descriptors::retry();
         }
-        let wants = self.is_scripted.get() || self.policy.borrow().as_ref().is_some_and(AnyPolicy::wants_timeouts);
+        let wants = self.is_scripted.get() || self.policy().as_ref().is_some_and(AnyPolicy::wants_timeouts);
         signals::collect();
         let needed = || {
             Some(
-                self.policy
-                    .borrow()
+                self.policy()
                     .as_ref()?
                     .needs()?
                     .into_iter()
@@ -241,7 +239,7 @@ impl Scheduler {
             cause,
             enabled: &*self.enabled.borrow(),
         };
-        let mut answer = match &mut *self.policy.borrow_mut() {
+        let mut answer = match &mut *self.policy() {
             Some(policy) => policy.choose(&question),
             None => Answer::run(self.enabled.borrow()[0].thread),
         };

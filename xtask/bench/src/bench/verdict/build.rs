@@ -31,7 +31,7 @@ const CARGO_BUILD: &str = "cargo rustc --locked --lib --profile test --target x8
                            -- -Csave-temps --print link-args > \"$VERDICT_LINK\"";
 
 /// Stable rustc instruments, and clang's runtime is linked. The standard library stays as shipped.
-const RUST_TSAN_FLAGS: &str = "-Zsanitizer=thread -Zexternal-clangrt -Cunsafe-allow-abi-mismatch=sanitizer \
+pub const RUST_TSAN_FLAGS: &str = "-Zsanitizer=thread -Zexternal-clangrt -Cunsafe-allow-abi-mismatch=sanitizer \
                                -Clinker=clang-22 -Clink-arg=-fsanitize=thread";
 
 /// A subject's place in the cache, locked against other runs of the benchmark.

@@ -1,0 +1,150 @@
+//! Atomic operations of detecting bodies that need no scheduling decision, and that the edge search can do without.
+//!
+//! This is the [quiet path](crate::sched::token) with all that depends only on the statement and its stack worked out beforehand.
+//! The detector sees every operation, and the schedule is the same with and without it.
+
+use crate::base::frames::Frame;
+use crate::base::held::{Held, Shared};
+use crate::detect::{atomics, repeated_loads, weak};
+use crate::direct::thread_states::{self, updates, value};
+use crate::memory::stacks::Returns;
+use crate::sched::search;
+use crate::sched::state::{progress, scheduler};
+use crate::sched::trail::Trail;
+use crate::site::Site;
+use crate::thread::{Thread, table};
+use alloc::vec::Vec;
+use core::cell::Cell;
+use deadheat_model::{Operation, SiteKind, ThreadId};
+use deadheat_schedule::Touch;
+
+/// The entries, in pairs. Operations with the same statement and stack pointer, and different callers, share a pair.
+const PAIRS: usize = 512;
+/// The operations that a run makes before it gets the table, whose pages a short run would pay for.
+const WARM_UP: u32 = 4096;
+
+#[derive(Clone, Copy)]
+struct Entry {
+    /// The descriptor, plus one if the thread was alone; the stack pointer; and the thread.
+    key: (u64, u64, ThreadId),
+    site: Site,
+    /// What it adds to the schedule's hash.
+    detail: u64,
+    /// Empty if the operation is not observed, so that its callers do not matter.
+    returns: Returns,
+}
+
+static TABLE: Held<Vec<[Entry; 2]>> = Held::new(Vec::new());
+static MISSES: Shared<Cell<u32>> = Shared::cell(0);
+/// The compare-exchange whose result comes next: its entry, its address, and the value before it.
+static EXCHANGE: Shared<Cell<Option<(*const Site, u64, u64)>>> = Shared::cell(None);
+
+#[inline(always)]
+fn key(t: &Thread, desc: u64, stack: u64) -> (u64, u64, ThreadId) {
+    (desc + u64::from(scheduler().is_quiet_alone()), stack, t.id)
+}
+
+#[inline(always)]
+fn pair(desc: u64, stack: u64) -> usize {
+    ((desc ^ stack << 17).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - PAIRS.ilog2())) as usize
+}
+
+/// The running thread is about to make an atomic operation. Returns true if it needs nothing else.
+#[inline(always)]
+pub fn passes(t: &Thread, address: u64, desc: u64, frame: Frame) -> bool {
+    let (s, table) = (scheduler(), TABLE.borrow());
+    let Some(entries) = table.get(pair(desc, frame.stack)).filter(|_| s.has_quiet_point(t)) else {
+        return false;
+    };
+    let key = key(t, desc, frame.stack);
+    // SAFETY: the thread's stack had these words when it last had this stack pointer.
+    let Some(entry) = entries
+        .iter()
+        .find(|entry| entry.key == key && unsafe { entry.returns.are_at(frame.stack) })
+    else {
+        return false;
+    };
+    let (kind, len) = (entry.site.kind, u64::from(entry.site.size));
+    let touch = Touch {
+        object: address,
+        writes: kind != SiteKind::AtomicLoad,
+    };
+    let is_observed = search::observes() && !s.is_quiet_alone();
+    if repeated_loads::may_repeat(kind) || weak::is_on() || is_observed && search::follows_cold(t, touch) {
+        return false;
+    }
+    let (found, mut state) = (value(address, len), thread_states::state(t.id));
+    if state.spin.may_spin() {
+        return false;
+    }
+    state.spin.operation(kind, address, found);
+    state.last = address;
+    if updates(kind) {
+        state.updated(address);
+    }
+    drop(state);
+    t.frame.set(frame);
+    s.pass_quiet_point(t, Some(entry.detail), is_observed.then_some(address));
+    if kind == SiteKind::AtomicCompareExchange {
+        EXCHANGE.set(Some((&raw const entry.site, address, found)));
+        return true;
+    }
+    if kind == SiteKind::AtomicStore {
+        progress();
+    }
+    atomics::atomic(t.id, &entry.site, address, len, found, false);
+    repeated_loads::resume(t, repeated_loads::end(), None);
+    true
+}
+
+/// A compare-exchange was made. Returns true if it has passed here, and needs nothing else.
+#[inline(always)]
+pub fn exchanged(t: &Thread, success: bool) -> bool {
+    let Some((site, address, before)) = EXCHANGE.take() else {
+        return false;
+    };
+    // SAFETY: the table has not changed since, because only the program's own instruction has run.
+    let site = unsafe { &*site };
+    atomics::atomic(t.id, site, address, site.size.into(), before, success);
+    if success {
+        thread_states::state(t.id).spin.progress();
+    }
+    repeated_loads::resume(t, repeated_loads::end(), None);
+    true
+}
+
+/// The thread, whose frame is that of the site, is about to take the ordinary path. Lets its next such operations pass, if they may.
+#[inline(always)]
+pub fn consider(t: &Thread, site: &Site, desc: u64) {
+    if scheduler().has_quiet_point(t) && !repeated_loads::may_repeat(site.kind) {
+        MISSES.update(|misses| misses.saturating_add(1));
+        if MISSES.get() > WARM_UP {
+            add(t, site, desc);
+        }
+    }
+}
+
+#[inline(never)]
+fn add(t: &Thread, site: &Site, desc: u64) {
+    let returns = match search::observes() && table::live() > 1 {
+        true => search::hot_returns(t),
+        false => Some(Returns::default()),
+    };
+    let (Some(returns), stack, table) = (returns, t.frame.get().stack, &mut *TABLE.borrow_mut()) else {
+        return;
+    };
+    let entry = Entry {
+        key: key(t, desc, stack),
+        site: *site,
+        detail: Trail::detail(&Operation::Atomic(site.access(t.id, 0, site.size.into()))),
+        returns,
+    };
+    table.resize(PAIRS, [entry; 2]);
+    let entries = &mut table[pair(desc, stack)];
+    if !entries
+        .iter()
+        .any(|known| known.key == entry.key && known.returns == returns)
+    {
+        *entries = [entry, entries[0]];
+    }
+}

@@ -1,0 +1,137 @@
+//! Scheduling points of a search's run that need no decision.
+//!
+//! The policy says how many points the running thread may pass. Those are counted and hashed at once, and the policy learns of them
+//! before it is next used. So the schedule and its hash are the same with and without this path. The edge search does not see them,
+//! so where it observes, they are only those at [hot locations](crate::sched::search::is_hot).
+
+use crate::base::held::RefMut;
+use crate::os::{clock, signals};
+use crate::sched::search;
+use crate::sched::state::{Scheduler, progress};
+use crate::sched::trail::{Event, Trail};
+use crate::thread::{Thread, table};
+use deadheat_model::{Operation, SiteKind};
+use deadheat_schedule::{AnyPolicy, Passed, Search, Touch};
+
+/// The edge search sees every one of a run's first scheduling points.
+const OBSERVED_STEPS: u64 = 1 << 16;
+
+impl Scheduler {
+    /// The policy, with all quiet points accounted for. The thread's next point is an ordinary one.
+    #[inline(always)]
+    pub fn policy(&self) -> RefMut<'_, Option<AnyPolicy>> {
+        if self.quiet.granted.get() > 0 {
+            self.settle_quiet();
+            self.quiet.granted.set(0);
+            self.quiet.left.set(0);
+        }
+        self.policy.borrow_mut()
+    }
+
+    /// The search layer of the policy, if it has one.
+    #[inline]
+    pub fn search(&self) -> Option<RefMut<'_, Search>> {
+        self.policy().filter_map(|policy| policy.as_mut()?.search())
+    }
+
+    /// Tells the policy of the points that were passed. The thread may pass the rest.
+    #[inline(never)]
+    pub(super) fn settle_quiet(&self) {
+        let quiet = &self.quiet;
+        let passed = Passed {
+            points: quiet.granted.replace(quiet.left.get()) - quiet.left.get(),
+            continues: quiet.continues.take(),
+            touches: quiet.touches.take(),
+            last: quiet.last.get(),
+            is_asked: !quiet.is_alone.get(),
+        };
+        if passed.is_asked && self.restless.get() {
+            self.picks.update(|picks| picks.wrapping_add(passed.points));
+        }
+        if let Some(policy) = &mut *self.policy.borrow_mut() {
+            policy.passed_quietly(passed);
+        }
+    }
+
+    /// The running thread's next point is an ordinary one.
+    pub fn end_quiet_points(&self) {
+        drop(self.policy());
+    }
+
+    /// An observer needs every point from now on.
+    pub fn watch_every_point(&self) {
+        self.end_quiet_points();
+        self.quiet.is_off.set(true);
+    }
+
+    /// The thread has passed an ordinary point. Lets it pass further ones quietly, if it may.
+    #[inline(always)]
+    pub(super) fn grant_quiet(&self, t: &Thread) {
+        if self.searches.get() && !self.quiet.is_off.get() && (self.step.get() >= OBSERVED_STEPS || !search::observes())
+        {
+            self.grant(t);
+        }
+    }
+
+    #[inline(never)]
+    fn grant(&self, t: &Thread) {
+        let may_pass = self.policy().as_ref().is_some_and(AnyPolicy::may_pass_quietly);
+        let may_pass = may_pass && !self.alone.get() && !crate::base::python::is_on();
+        let points = may_pass.then(|| self.spare_loads(t)).flatten().unwrap_or(0);
+        self.quiet.granted.set(points);
+        self.quiet.left.set(points);
+        self.quiet.is_alone.set(table::live() == 1);
+    }
+
+    /// Whether the thread may pass its next point quietly, if the edge search can do without it.
+    #[inline(always)]
+    pub fn has_quiet_point(&self, t: &Thread) -> bool {
+        self.quiet.left.get() > 0 && t.keep.get() == 0 && !signals::arrived()
+    }
+
+    /// Whether the thread that has quiet points is the only one.
+    #[inline(always)]
+    pub fn is_quiet_alone(&self) -> bool {
+        self.quiet.is_alone.get()
+    }
+
+    /// Passes such a point. `detail` is what it adds to the hash, unless it is an [`Operation::Continue`]. `object` is that of an
+    /// operation that the edge search would have observed.
+    #[inline(always)]
+    pub fn pass_quiet_point(&self, t: &Thread, detail: Option<u64>, object: Option<u64>) {
+        let quiet = &self.quiet;
+        if let Some(object) = object {
+            quiet.touches.update(|count| count + 1);
+            quiet.last.set(object);
+        }
+        quiet.left.update(|left| left - 1);
+        self.step.update(|step| step + 1);
+        match detail {
+            Some(detail) => self.trail.mix(t.id, Event::Comes, detail),
+            None => quiet.continues.update(|count| count + 1),
+        }
+        clock::tick();
+    }
+
+    /// Passes the point before this operation, if it is a quiet one.
+    #[inline(always)]
+    pub(super) fn passes_quietly(&self, t: &Thread, next: &Operation) -> bool {
+        let may_be_quiet = matches!(
+            next,
+            Operation::Atomic(_) | Operation::Acquire(..) | Operation::Release(..) | Operation::Continue
+        );
+        if !may_be_quiet || !self.has_quiet_point(t) {
+            return false;
+        }
+        let touch = Touch::of(next).filter(|_| search::observes() && !self.is_quiet_alone());
+        if touch.is_some_and(|touch| !search::is_hot(t, next, touch)) {
+            return false;
+        }
+        let detail = (!matches!(next, Operation::Continue)).then(|| Trail::detail(next));
+        self.pass_quiet_point(t, detail, touch.map(|touch| touch.object));
+        if matches!(next, Operation::Atomic(access) if access.kind == SiteKind::AtomicStore) {
+            progress();
+        }
+        true
+    }
+}
