@@ -91,6 +91,11 @@ impl ScOrder {
         }
     }
 
+    /// Whether the current window has any operation.
+    pub fn has_operations(&self) -> bool {
+        !self.nodes.is_empty()
+    }
+
     pub fn get(&self, kept: Kept) -> Nodes {
         if kept.window == self.closed { kept.nodes } else { 0 }
     }

@@ -177,7 +177,9 @@ impl Histories {
         self.location(thread, event);
         let (order, stores) = (&mut self.order, &self.locations[&event.address].stores);
         let source = stores.len().saturating_sub(age + 1);
-        let all = stores.range(..=source).flat_map(|store| store.precede);
+        let all = stores
+            .range(..(source + 1) * usize::from(order.has_operations()))
+            .flat_map(|store| store.precede);
         // Reads of the same store are not ordered.
         let earlier = all
             .take(2 * source + 1 + usize::from(is_write))

@@ -19,9 +19,10 @@ use deadheat_model::{Operation, SiteKind, ThreadId};
 use deadheat_schedule::Touch;
 
 /// The entries, in pairs. Operations with the same statement and stack pointer, and different callers, share a pair.
-const PAIRS: usize = 512;
-/// The operations that a run makes before it gets the table, whose pages a short run would pay for.
-const WARM_UP: u32 = 4096;
+/// A run pays for the pages of the table, so it gets one pair for so many misses, up to the most.
+const MISSES_PER_PAIR: usize = 32;
+const MIN_PAIRS: usize = 128;
+const MAX_PAIRS: usize = 4096;
 
 #[derive(Clone, Copy)]
 struct Entry {
@@ -35,7 +36,7 @@ struct Entry {
 }
 
 static TABLE: Held<Vec<[Entry; 2]>> = Held::new(Vec::new());
-static MISSES: Shared<Cell<u32>> = Shared::cell(0);
+static MISSES: Shared<Cell<usize>> = Shared::cell(0);
 /// The compare-exchange whose result comes next: its entry, its address, and the value before it.
 static EXCHANGE: Shared<Cell<Option<(*const Site, u64, u64)>>> = Shared::cell(None);
 
@@ -45,15 +46,19 @@ fn key(t: &Thread, desc: u64, stack: u64) -> (u64, u64, ThreadId) {
 }
 
 #[inline(always)]
-fn pair(desc: u64, stack: u64) -> usize {
-    ((desc ^ stack << 17).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - PAIRS.ilog2())) as usize
+fn pair(desc: u64, stack: u64, pairs: usize) -> usize {
+    ((desc ^ stack << 17).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - MAX_PAIRS.ilog2())) as usize
+        & pairs.wrapping_sub(1)
 }
 
 /// The running thread is about to make an atomic operation. Returns true if it needs nothing else.
 #[inline(always)]
 pub fn passes(t: &Thread, address: u64, desc: u64, frame: Frame) -> bool {
     let (s, table) = (scheduler(), TABLE.borrow());
-    let Some(entries) = table.get(pair(desc, frame.stack)).filter(|_| s.has_quiet_point(t)) else {
+    let Some(entries) = table
+        .get(pair(desc, frame.stack, table.len()))
+        .filter(|_| s.has_quiet_point(t))
+    else {
         return false;
     };
     let key = key(t, desc, frame.stack);
@@ -117,11 +122,17 @@ pub fn exchanged(t: &Thread, success: bool) -> bool {
 #[inline(always)]
 pub fn consider(t: &Thread, site: &Site, desc: u64) {
     if scheduler().has_quiet_point(t) && !repeated_loads::may_repeat(site.kind) {
-        MISSES.update(|misses| misses.saturating_add(1));
-        if MISSES.get() > WARM_UP {
+        MISSES.update(|misses| misses + 1);
+        if MISSES.get() >= MIN_PAIRS * MISSES_PER_PAIR && is_sampled(MISSES.get()) {
             add(t, site, desc);
         }
     }
+}
+
+/// One miss in eight tries to add an entry. They have no period, so that each operation of a loop has its turn.
+#[inline(always)]
+fn is_sampled(miss: usize) -> bool {
+    (miss as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 61 == 0
 }
 
 #[inline(never)]
@@ -139,8 +150,9 @@ fn add(t: &Thread, site: &Site, desc: u64) {
         detail: Trail::detail(&Operation::Atomic(site.access(t.id, 0, site.size.into()))),
         returns,
     };
-    table.resize(PAIRS, [entry; 2]);
-    let entries = &mut table[pair(desc, stack)];
+    let pairs = MAX_PAIRS.min(1 << (MISSES.get() / MISSES_PER_PAIR).ilog2());
+    table.resize(pairs, [entry; 2]);
+    let entries = &mut table[pair(desc, stack, pairs)];
     if !entries
         .iter()
         .any(|known| known.key == entry.key && known.returns == returns)

@@ -65,13 +65,13 @@ impl Returns {
     }
 }
 
-/// Those of the running thread's innermost `depth` frames, if these were asked for at least so often and lie on its own stack.
-pub fn returns(t: &Thread, depth: usize, min_uses: u32) -> Option<Returns> {
+/// Those of the running thread's innermost `depth` frames, if they lie on its own stack and what [`counted`] returns passes the test.
+pub fn returns(t: &Thread, depth: usize, test: impl Fn((u32, u32)) -> bool) -> Option<Returns> {
     let (at, (low, high), mut returns) = (t.frame.get(), t.stack.get(), Returns::default());
     let (bounds, mut stacks) = (crate::memory::stack::bounds(at.stack), STACKS.borrow_mut());
     let mut walks = stacks.ways(hash(at, depth)).iter().flatten();
     let walk = walks.find(|walk| walk.depth == depth && walk.holds(at, false, bounds))?;
-    if walk.uses < min_uses || walk.words.len() > returns.offsets.len() || !(low..high).contains(&at.stack) {
+    if !test((walk.number, walk.uses)) || walk.words.len() > returns.offsets.len() || !(low..high).contains(&at.stack) {
         return None;
     }
     for (index, (address, word)) in walk.words.iter().enumerate() {

@@ -17,8 +17,11 @@ static FRAMES: Shared<Cell<usize>> = Shared::cell(0);
 /// Locations by the number of their stack; 0 until computed.
 static LOCATIONS: Held<Vec<u64>> = Held::new(Vec::new());
 
-/// A location is hot for a thread after this many operations.
+/// A location is hot for a thread after this many operations, of which so many are its own.
 const HOT: u32 = 1024;
+const OWN: u32 = 16;
+/// The operations that the search has seen at each location, by the number of its stack.
+static SEEN: Held<Vec<u32>> = Held::new(Vec::new());
 /// The latest operations at other locations, by a hash of their objects: the object, 15 bits of the thread, and whether it wrote.
 static COLD: Shared<[Cell<u64>; 1024]> = Shared([const { Cell::new(0) }; 1024]);
 
@@ -92,9 +95,11 @@ pub fn location(t: &Thread, next: &Operation) -> Option<u64> {
     }
     let exact = matches!(next, Operation::Access(_));
     let (number, uses) = stacks::counted(t, exact, FRAMES.get());
+    let was_hot = is_hot_location((number, uses));
+    count(number);
     if let Some(touch) = Touch::of(next) {
         let slot = cold_slot(touch);
-        if uses < HOT && (touch.writes || slot.get() >> 16 != touch.object) {
+        if !was_hot && (touch.writes || slot.get() >> 16 != touch.object) {
             slot.set(touch.object << 16 | cold_key(t, touch));
         } else if follows_cold(t, touch) {
             slot.set(0);
@@ -114,16 +119,31 @@ pub fn observes() -> bool {
     FRAMES.get() > 0
 }
 
-/// Whether the edge search can do without this operation of `t`. The thread has made many at its location, and it does not follow
+/// Whether the edge search can do without this operation of `t`. Many were made at its location, and it does not follow
 /// one at a rare location by another thread.
 #[inline(always)]
 pub fn is_hot(t: &Thread, next: &Operation, touch: Touch) -> bool {
-    !follows_cold(t, touch) && stacks::counted(t, false, FRAMES.get()).1 >= HOT || is_left_out(t, next)
+    !follows_cold(t, touch) && is_hot_location(stacks::counted(t, false, FRAMES.get())) || is_left_out(t, next)
 }
 
 /// The return addresses that make the location of `t`, if it is hot.
 pub fn hot_returns(t: &Thread) -> Option<stacks::Returns> {
-    stacks::returns(t, FRAMES.get(), HOT)
+    // Operations that are left out are not counted.
+    stacks::returns(t, FRAMES.get(), |counted| counted.1 >= HOT || is_hot_location(counted))
+}
+
+#[inline(always)]
+fn is_hot_location((number, uses): (u32, u32)) -> bool {
+    uses >= OWN && SEEN.borrow().get(number as usize).is_some_and(|seen| *seen >= HOT)
+}
+
+#[inline(always)]
+fn count(number: u32) {
+    let seen = &mut *SEEN.borrow_mut();
+    if seen.len() <= number as usize {
+        seen.resize(number as usize + 1, 0);
+    }
+    seen[number as usize] = seen[number as usize].saturating_add(1);
 }
 
 /// Whether the operation is no part of an edge, whichever threads there are.
