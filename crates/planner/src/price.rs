@@ -91,9 +91,9 @@ pub struct FirstRun {
 }
 
 impl FirstRun {
-    /// What it has cost. A skipped step takes about a third of the time of others, and too high a cost would buy too long a search.
+    /// What it has cost. A skipped step takes about an eighth of the time of others, and too high a cost would buy too long a search.
     pub fn cost(&self) -> Cost {
-        let steps = self.counts.steps - self.skipped.min(self.counts.steps) / 3 * 2;
+        let steps = self.counts.steps - self.skipped.min(self.counts.steps) / 8 * 7;
         Counts { steps, ..self.counts }.detection_cost()
     }
 
@@ -175,13 +175,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn three_skipped_steps_buy_as_much_as_one_other() {
+    fn eight_skipped_steps_buy_as_much_as_one_other() {
         let share = |steps, skipped| {
             let mut test = FirstRun::default();
             (test.counts.steps, test.skipped) = (steps, skipped);
             test.own_share()
         };
-        assert_eq!(share(3_000_000, 3_000_000), share(1_000_000, 0));
+        assert_eq!(share(8_000_000, 8_000_000), share(1_000_000, 0));
         assert_eq!(share(0, 3_000_000), share(0, 0));
     }
 

@@ -125,6 +125,8 @@ pub enum Record {
     Label(u64, crate::python::Label),
     /// A thread has called a try-lock of the C library while others were alive. A process writes this once.
     TriesLocks,
+    /// The number of a process's scheduling points that were repeated atomic operations, which it has passed in batches.
+    RepeatedSteps(u64),
 }
 
 /// A program that a run starts.

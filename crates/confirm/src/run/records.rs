@@ -156,6 +156,8 @@ pub struct Records {
     pub lock_words: Vec<u64>,
     /// See [`Record::TriesLocks`].
     pub tries_locks: bool,
+    /// The sum of [`Record::RepeatedSteps`].
+    pub repeated_steps: u64,
     /// What the user should know.
     pub notices: Vec<Notice>,
     /// How the program's own process ended, if that was seen.
@@ -329,6 +331,7 @@ impl Records {
             Record::Launch(record) => seen.launches.add(id, Of { process, record }),
             Record::ExecFailed => seen.launches.exec_failed(id),
             Record::Uncontrolled(program) => self.uncontrolled.push(program),
+            Record::RepeatedSteps(count) => self.repeated_steps += count,
             Record::TriesLocks => self.tries_locks = true,
             Record::Work(work) => self.work.push(work),
             Record::Used(record) => self.used.push(Of { process, record }),

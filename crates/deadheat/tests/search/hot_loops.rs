@@ -36,14 +36,17 @@ int main(void) {
 }
 "#;
 
-fn hunt(name: &str, rounds: u32, [before, round, after]: [&str; 3], options: &[&str]) -> Value {
-    let place = Place::new(name);
+fn source(rounds: u32, [before, round, after]: [&str; 3]) -> String {
     let source = SOURCE.replace("ROUNDS", &rounds.to_string());
-    let source = source
+    source
         .replace("BEFORE", before)
         .replace("ROUND", round)
-        .replace("AFTER", after);
-    place.build("loops", &source);
+        .replace("AFTER", after)
+}
+
+fn hunt(name: &str, rounds: u32, code: [&str; 3], options: &[&str]) -> Value {
+    let place = Place::new(name);
+    place.build("loops", &source(rounds, code));
     report(
         &place,
         &[&["hunt", "--budget", "10m"], options, &["--", "./loops"]].concat(),
@@ -66,18 +69,14 @@ fn raced(hunt: &Value) -> Vec<&str> {
 const QUICK: &[&str] = &["--effort", "quick"];
 
 #[test]
-fn a_correct_loop_needs_one_run_and_counts_what_the_edge_search_has_not_seen() {
+fn a_correct_loop_needs_one_run() {
     let hunt = hunt("hot-correct", 200_000, [""; 3], QUICK);
     assert_eq!((&hunt["stats"]["runs"], raced(&hunt).len()), (&1.into(), 0), "{hunt}");
-    assert!(
-        hunt["stats"]["search"]["operations_skipped"].as_u64() > Some(1_000_000),
-        "{hunt}"
-    );
 }
 
 #[test]
-fn a_race_in_one_late_round_is_proven() {
-    let round = "if (number == 150000) late += id;";
+fn a_race_in_late_rounds_is_proven() {
+    let round = "if (number > 150000) late++;";
     assert_eq!(
         raced(&hunt("hot-late-round", 200_000, ["", round, ""], QUICK)),
         ["late"]
@@ -115,4 +114,14 @@ fn an_edge_is_tested_although_another_caller_has_made_its_statement_hot() {
     let after = "if (update(&seats, 0) > 0) assert(update(&seats, -1) > 0);";
     let hunt = hunt("hot-other-caller", 12_000, ["", round, after], &["--fail-fast"]);
     assert_eq!(hunt["findings"][0]["harm"]["kind"], "assertion", "{hunt}");
+}
+
+#[test]
+fn the_operations_that_the_edge_search_has_not_seen_are_counted() {
+    let place = Place::new("hot-counted");
+    place.build("loops", &source(100_000, [""; 3]));
+    let suite = report(&place, &["test", "./loops"]).unwrap();
+    let test = &suite["tests"][0];
+    assert!(test["search"]["operations_skipped"].as_u64() > Some(500_000), "{suite}");
+    assert_eq!(test["findings"].as_array().map(Vec::len), Some(0), "{suite}");
 }

@@ -14,6 +14,19 @@ static WORK: Shared<Cell<Work>> = Shared::cell(Work {
     read_bytes: 0,
 });
 
+static REPEATED_STEPS: Shared<Cell<u64>> = Shared::cell(0);
+
+/// The scheduling points so far that were passed in batches.
+pub fn repeated_steps() -> u64 {
+    REPEATED_STEPS.get()
+}
+
+/// A batch of this many was passed.
+#[inline(always)]
+pub fn batch(steps: u32) {
+    REPEATED_STEPS.update(|count| count + u64::from(steps));
+}
+
 /// The counts so far.
 pub fn total() -> Work {
     WORK.get()
@@ -22,6 +35,7 @@ pub fn total() -> Work {
 /// A child process begins with no work of its own.
 pub fn reset() {
     WORK.take();
+    REPEATED_STEPS.take();
 }
 
 /// A block of this size was allocated.

@@ -37,8 +37,10 @@ struct Entry {
 
 static TABLE: Held<Vec<[Entry; 2]>> = Held::new(Vec::new());
 static MISSES: Shared<Cell<usize>> = Shared::cell(0);
-/// The compare-exchange whose result comes next: its entry, its address, and the value before it.
-static EXCHANGE: Shared<Cell<Option<(*const Site, u64, u64)>>> = Shared::cell(None);
+/// A compare-exchange: the site in its entry, its address, and the value before it.
+type Exchange = (*const Site, u64, u64);
+/// The one whose result comes next.
+static EXCHANGE: Shared<Cell<Option<Exchange>>> = Shared::cell(None);
 
 #[inline(always)]
 fn key(t: &Thread, desc: u64, stack: u64) -> (u64, u64, ThreadId) {

@@ -317,7 +317,8 @@ macro_rules! thunk {
             concat!(".globl ", $name),
             concat!(".type ", $name, ",@function"),
             concat!($name, ":"),
-            "cmp dword ptr [rip + {view} + {context}], 0; je 29f",
+            // Neither run 2 nor an observed run has a view.
+            "mov r11d, [rip + {view} + {context}]; inc r11d; cmp r11d, 1; jbe 29f",
             "push rax; push rcx; push rdx",
             concat!(".if ", $size, " == 16"),
             "test edi, 7; jnz 9f",

@@ -5,10 +5,10 @@ use core::cell::Cell;
 use deadheat_detect::{Block, Epoch, HappensBefore, Lockset};
 use deadheat_model::ThreadId;
 
-/// Most of it is of the running thread. It is valid while the context is not 0.
+/// Most of it is of the running thread. It is valid in run 1, while the context is not 0.
 #[repr(C)]
 pub struct View {
-    /// The context that cells are compared with. It is 0 in run 2.
+    /// The context that cells are compared with. It is 0 in run 2, and `u32::MAX` in an observed run.
     pub context: Cell<u32>,
     pub thread: Cell<u32>,
     pub lockset: Cell<Lockset>,

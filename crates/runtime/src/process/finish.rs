@@ -45,6 +45,7 @@ pub fn record(how: EndKind, place: Option<Place>) {
         None => (None, None),
     };
     crate::os::usage::finish();
+    report::write(&Record::RepeatedSteps(crate::base::work::repeated_steps()));
     report::write(&Record::Work(crate::base::work::total()));
     report::write(&Record::Ended(Ended {
         how,

@@ -44,7 +44,7 @@ fn measure_program(name: &str, source: &Path, directory: &Path, runs: usize) -> 
     let [tsan, deadheat, store, output] =
         ["tsan", "deadheat", "store", "output"].map(|end| directory.join(format!("{name}.{end}")));
     build(source, &tsan, &deadheat)?;
-    let [mut under_tsan, mut hunt] = [tsan, layout::dist().join(part::TOOL)].map(|program| {
+    let [under_tsan, mut hunt] = [tsan, layout::dist().join(part::TOOL)].map(|program| {
         let mut command = Command::new("taskset");
         command.args(["-c", CORE]).arg(program);
         command

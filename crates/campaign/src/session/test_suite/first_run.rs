@@ -152,7 +152,7 @@ impl FirstRun {
             elapsed: run.elapsed,
             runs: 0,
             counts: run.records.counts(),
-            skipped: run.records.searches.iter().map(|of| of.record.dropped).sum(),
+            skipped: run.records.repeated_steps,
             edges: run.records.edge_stacks.iter().map(|of| of.record.len()).sum(),
             modules: run.records.modules.clone(),
             loaded: (run.records.modules.iter().map(|module| PathBuf::from(&module.path)))

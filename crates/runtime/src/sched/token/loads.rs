@@ -44,6 +44,7 @@ impl Scheduler {
         self.trail.hash.set(hash);
         self.step.update(|old| old + u64::from(count));
         clock::ticks(count.into());
+        crate::base::work::batch(count);
         let is_asked = table::live() > 1;
         if is_asked && self.restless.get() {
             self.picks.set(self.picks.get().wrapping_add(count));
