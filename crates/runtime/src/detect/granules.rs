@@ -65,8 +65,6 @@ struct Run {
     cut: Cell<u64>,
     /// Version of the running thread's clock.
     version: Cell<u32>,
-    /// Counts the collections of history sets.
-    collections: Cell<u64>,
     is_collection_due: Cell<bool>,
     /// Whether all other threads that ever ran have been joined.
     alone: Cell<bool>,
@@ -88,7 +86,6 @@ static RUN: Shared<Run> = Shared(Run {
     asked: Held::new([(0, 0); ASKED]),
     cut: Cell::new(0),
     version: Cell::new(0),
-    collections: Cell::new(0),
     is_collection_due: Cell::new(false),
     alone: Cell::new(true),
     outside: Cell::new(0),
@@ -124,6 +121,15 @@ pub fn outside(accesses: u64) {
 /// The running thread's moment changed: its context goes into the modules' words.
 #[inline(always)]
 pub fn refresh(clocks: &mut HappensBefore, thread: ThreadId) {
+    enter_context(clocks, thread);
+    // Only a synchronisation ends a period of repeated writes, which remembers sets.
+    if RUN.is_collection_due.get() {
+        collect_sets();
+    }
+}
+
+#[inline(always)]
+fn enter_context(clocks: &mut HappensBefore, thread: ThreadId) {
     let run = &*RUN;
     if run.alone.get() {
         return;
@@ -139,9 +145,6 @@ pub fn refresh(clocks: &mut HappensBefore, thread: ThreadId) {
     VIEW.lockset.set(clocks.lockset(thread));
     memo::enter(context, version);
     check::set_context(context);
-    if run.is_collection_due.get() {
-        collect_sets();
-    }
 }
 
 #[cold]
@@ -153,14 +156,7 @@ fn collect_sets() {
     memo::forget();
     run.has_refused.set(false);
     run.refused.borrow_mut().iter_mut().for_each(|refused| refused.count = 0);
-    run.collections.update(|count| count + 1);
     run.is_collection_due.set(false);
-}
-
-/// A number that grows whenever that of a history set may get another meaning.
-#[inline(always)]
-pub fn collections() -> u64 {
-    RUN.collections.get()
 }
 
 /// The running thread accesses bytes whose cell does not hold its context.
@@ -279,7 +275,7 @@ fn take_read_edge(clocks: &mut HappensBefore, at: u64, cell: u64, store: Option<
 
 #[inline(never)]
 fn refresh_after_edge(clocks: &mut HappensBefore, thread: ThreadId) {
-    refresh(clocks, thread);
+    enter_context(clocks, thread);
 }
 
 fn refused_slot(cell: u64, site: u64) -> usize {

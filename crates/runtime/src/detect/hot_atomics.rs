@@ -123,6 +123,8 @@ pub fn exchanged(t: &Thread, success: bool) -> bool {
 /// The thread, whose frame is that of the site, is about to take the ordinary path. Lets its next such operations pass, if they may.
 #[inline(always)]
 pub fn consider(t: &Thread, site: &Site, desc: u64) {
+    // A compare-exchange that has faulted has no result.
+    EXCHANGE.set(None);
     if scheduler().has_quiet_point(t) && !repeated_loads::may_repeat(site.kind) {
         MISSES.update(|misses| misses + 1);
         if MISSES.get() >= MIN_PAIRS * MISSES_PER_PAIR && is_sampled(MISSES.get()) {

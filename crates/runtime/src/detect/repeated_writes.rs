@@ -55,7 +55,7 @@ struct Table {
     generation: u64,
     /// A bit for each statement with a transition, by hash.
     statements: u64,
-    /// [`deadheat_detect::HappensBefore::state_reuses`] and the collections of history sets, in this generation.
+    /// [`deadheat_detect::HappensBefore::state_reuses`] in this generation.
     reuses: u64,
 }
 
@@ -182,7 +182,7 @@ pub fn forget() {
 /// Forgets the transitions if an operation on the ordinary path may have given one of their states another meaning.
 #[inline]
 pub fn check_states() {
-    let reuses = clocks::clocks().map_or(0, |clocks| clocks.state_reuses()) + granules::collections();
+    let reuses = clocks::clocks().map_or(0, |clocks| clocks.state_reuses());
     if core::mem::replace(&mut TABLE.borrow_mut().reuses, reuses) != reuses {
         forget();
     }
