@@ -44,7 +44,7 @@ fn measure_program(name: &str, source: &Path, directory: &Path, runs: usize) -> 
     let [tsan, deadheat, store, output] =
         ["tsan", "deadheat", "store", "output"].map(|end| directory.join(format!("{name}.{end}")));
     build(source, &tsan, &deadheat)?;
-    let [under_tsan, mut hunt] = [tsan, layout::dist().join(part::TOOL)].map(|program| {
+    let [mut under_tsan, mut hunt] = [tsan, layout::dist().join(part::TOOL)].map(|program| {
         let mut command = Command::new("taskset");
         command.args(["-c", CORE]).arg(program);
         command
@@ -53,6 +53,8 @@ fn measure_program(name: &str, source: &Path, directory: &Path, runs: usize) -> 
         .arg(&store)
         .arg("--")
         .arg(&deadheat);
+    // ThreadSanitizer does not see Rust's standard library, and the time of its false reports is not to count.
+    under_tsan.env("TSAN_OPTIONS", "report_bugs=0");
     let mut rounds: Vec<[Sample; 2]> = Vec::new();
     for round in 0..=runs {
         eprintln!("{name}: round {round} of {runs}");
