@@ -148,6 +148,20 @@ fn tests_that_have_had_their_share_are_checked_and_are_not_searched_again_until_
 }
 
 #[test]
+fn a_test_without_a_footprint_is_searched_again_with_the_same_share() {
+    let source = SOURCE.replace("#include <stdlib.h>", "#include <stdlib.h>\n#include <unistd.h>").replace(
+        "pthread_t a, b;",
+        r#"pthread_t a, b; void *volatile block = malloc(96 << 20); if (atol(words[1]) == 3) access("\xff", F_OK);"#,
+    );
+    let place = project_of("search-no-footprint", &source, false);
+    let (first, second) = (test(&place, &[]), test(&place, &[]));
+    assert_eq!(
+        column(&second, "runs")[2..5],
+        [&1.into(), column(&first, "runs")[3], &1.into()]
+    );
+}
+
+#[test]
 fn a_small_share_finds_the_bug_of_one_test_in_code_that_others_pass() {
     let place = costly_project("search-price-bugs", true);
     let first = test(&place, &[]);
