@@ -233,7 +233,7 @@ impl HappensBefore {
     #[inline]
     pub(crate) fn drop_hold(&mut self, thread: ThreadId, lock: LockId, mode: LockMode) -> Option<LockMode> {
         let t = &mut self.threads[thread.index()];
-        // Mostly the lock taken last is given back first.
+        // The lock that was acquired last is usually released first.
         let is_it = |h: &Held| (h.lock, h.mode, h.count, h.locksets[1]) == (lock, mode, 1, t.lockset);
         let Some(held) = t.held.pop_if(is_it) else {
             return self.drop_any_hold(thread, lock, mode);
