@@ -61,6 +61,7 @@ mod access_records;
 mod atomic_edges;
 mod atomic_table;
 mod atomics;
+mod channels;
 mod clock_tree;
 mod context;
 mod exact;
@@ -89,6 +90,7 @@ mod vector_clock;
 mod widening;
 
 pub use atomics::{AtomicEvent, AtomicKind, parts};
+pub use channels::{Channel, Channels, End};
 pub use context::{BLOCK_SHIFT, Block, Context, Contexts};
 pub use exact::{Exact, TargetAccess};
 pub use fenced_writes::AtomicState;

@@ -4,7 +4,6 @@
 //! later store to its location or of its thread must be in memory.
 
 use alloc::collections::VecDeque;
-use alloc::vec;
 use alloc::vec::Vec;
 use deadheat_model::ThreadId;
 
@@ -48,14 +47,15 @@ impl StoreBuffers {
         if !self.holds(store) {
             return;
         }
-        let mut due = vec![store];
-        while let Some((thread, number)) = due.pop() {
+        let (mut first, mut due) = (Some(store), Vec::new());
+        while let Some((thread, number)) = first.take().or_else(|| due.pop()) {
             let buffer = &mut self.0[thread.index()];
             while buffer.drained < number
                 && let Some(overwritten) = buffer.overwritten.pop_front()
             {
                 buffer.drained += 1;
-                due.extend(overwritten);
+                // The thread's own earlier stores are in memory by now.
+                due.extend(overwritten.filter(|(writer, _)| *writer != thread));
             }
         }
     }

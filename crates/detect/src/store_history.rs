@@ -15,9 +15,11 @@ use crate::happens_before::HappensBefore;
 use crate::sc_order::{Kept, Nodes, ScOrder};
 use crate::store_buffers::{StoreBuffers, StoreId};
 use crate::vector_clock::{Clocks, Epoch, VectorClock};
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use deadheat_model::{MemoryOrder, ThreadId};
+use hashbrown::HashMap;
+use rustc_hash::FxBuildHasher;
 
 /// Stores that are kept of a location.
 const STORES: usize = 16;
@@ -77,7 +79,9 @@ struct Fence {
 
 #[derive(Default)]
 pub(crate) struct Histories {
-    locations: BTreeMap<u64, Location>,
+    locations: HashMap<u64, Location, FxBuildHasher>,
+    /// The keys of `locations`, for ranges.
+    addresses: BTreeSet<u64>,
     fences: VecDeque<Fence>,
     /// Each thread's last write with release order, by address: its size and its clocks. The thread's later writes there give them too.
     heads: BTreeMap<(u64, ThreadId), (u32, Clocks)>,
@@ -121,6 +125,7 @@ impl Histories {
             if self.locations.len() < known {
                 self.order.close();
             }
+            self.addresses.insert(event.address);
         }
         self.locations.entry(event.address).or_insert_with(|| Location {
             size: event.size,
@@ -137,8 +142,9 @@ impl Histories {
 
     fn drop_histories(&mut self, address: u64, len: u64) {
         let near = address.saturating_sub(16)..address.saturating_add(len);
-        let overlaps = |start: &u64, location: &mut Location| start + u64::from(location.size) > address;
-        for (_, location) in self.locations.extract_if(near, overlaps) {
+        let overlaps = |start: &u64| start + u64::from(self.locations[start].size) > address;
+        let dropped: Vec<u64> = self.addresses.extract_if(near, overlaps).collect();
+        for location in dropped.iter().filter_map(|start| self.locations.remove(start)) {
             // All threads read its newest value from now on.
             if let Some(id) = location.stores.back().and_then(|store| store.id) {
                 self.buffers.drain(id);
@@ -394,6 +400,7 @@ impl HappensBefore {
     pub fn publish_all(&mut self) {
         if let Some(histories) = &mut self.histories {
             histories.locations.clear();
+            histories.addresses.clear();
             histories.order.close();
         }
     }

@@ -241,6 +241,17 @@ impl Graph {
         last.into_iter().flatten().collect()
     }
 
+    /// Whether the write after the source of this read belongs to a read-modify-write. The read can then have no write part.
+    pub fn has_rival(&self, id: Id) -> bool {
+        let Some(read) = self[id].read() else { return false };
+        let rank = self.rank(read.source);
+        let writes = self.nodes.iter().filter_map(Node::write);
+        let later = writes.filter(|write| write.location == read.location && write.rank > rank);
+        later
+            .min_by_key(|write| write.rank)
+            .is_some_and(|write| write.is_update)
+    }
+
     /// The graph of the nodes up to and including this one.
     pub fn until(&self, last: Id) -> Graph {
         Graph {

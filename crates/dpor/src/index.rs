@@ -40,11 +40,13 @@ impl<'a> Index<'a> {
             partners: graph.ids().collect(),
         };
         let (mut last, mut leaders) = (vec![None; threads], vec![None; threads]);
+        let mut places = Vec::with_capacity(len);
         for (id, node) in (0..).zip(&graph.nodes) {
             let thread = node.thread as usize;
             index.positions.push(index.threads[thread].len() as u32);
             index.threads[thread].push(id);
             index.previous.push(last[thread].replace(id));
+            places.push(graph.place(id).map_or(0, |(_, place)| place));
             match &node.kind {
                 Kind::Read(read) if read.outcome != Outcome::Blocked => index.reads[read.location as usize].push(id),
                 Kind::Write(write) => index.writes[write.location as usize].push(id),
@@ -61,8 +63,9 @@ impl<'a> Index<'a> {
                 _ => {}
             }
         }
+        // Most accesses are in order already, and a comparison is cheaper here than in the graph.
         for accesses in index.writes.iter_mut().chain(&mut index.reads) {
-            accesses.sort_by_key(|id| graph.place(*id));
+            accesses.sort_by_key(|id| places[*id as usize]);
         }
         index.counts.sort_unstable();
         index

@@ -110,7 +110,9 @@ impl Branches<'_> {
         if let [read, ..] = open[..] {
             let mut completed = graph.clone();
             let write = completed.complete(read);
-            if !self.is_consistent(&completed) {
+            let has_rival = graph.has_rival(read);
+            self.work += u64::from(has_rival) * PASSES_PER_BRANCH * completed.nodes.len() as u64;
+            if has_rival || !self.is_consistent(&completed) {
                 if self.is_consistent(&graph) {
                     self.of_conflict(&completed, write);
                 }

@@ -13,7 +13,8 @@ pub use crate::source::Sources;
 pub use crate::finding::{Origin, Site};
 pub use origin::command;
 
-use crate::finding::{Access, Finding, Frame, Object};
+use crate::finding::{Access, Channel, Finding, Frame, Object};
+use crate::frame::user_frames;
 use deadheat_model::{FindingKind, Verdict};
 use statement::hash;
 use std::cmp::Reverse;
@@ -68,7 +69,7 @@ fn grouped_by<'a>(entries: impl IntoIterator<Item = &'a Finding>, key: impl Fn(&
     for group in &mut groups {
         group
             .entries
-            .sort_by_key(|entry| (Reverse(entry.verdict), entry.accesses.is_empty()));
+            .sort_by_key(|entry| (Reverse(entry.verdict), entry.accesses.is_empty(), entry.channel.is_some()));
     }
     groups
 }
@@ -91,6 +92,7 @@ pub fn assign<'a>(entries: impl IntoIterator<Item = &'a mut Finding>) {
         let rank = (
             Reverse(entry.verdict.min(Verdict::Real)),
             entry.accesses.is_empty(),
+            entry.channel.is_some(),
             origin::unlocked_and_locked(entry).is_none(),
             origin.sites.is_empty(),
         );
@@ -187,11 +189,25 @@ pub fn same_family(a: &str, b: &str) -> bool {
     a == b || a.get(..FAMILY_DIGITS).is_some_and(|family| b.starts_with(family))
 }
 
+impl Channel {
+    /// Equal for the races that pass through one channel. The innermost frame of an atomic operation is often a wrapper, so its caller counts too.
+    fn key(&self) -> String {
+        match self {
+            Channel::Race(fingerprint) => fingerprint.clone(),
+            Channel::Atomic(stack) => {
+                let places: Vec<String> = user_frames(stack).into_iter().take(2).map(Frame::place).collect();
+                hash(&places)
+            }
+        }
+    }
+}
+
 impl Finding {
     /// What another test's hunt recognises it by. The end of a failure's fingerprint is only known when that hunt is over.
-    pub fn known_as(&self) -> &str {
+    pub fn known_as(&self) -> impl Iterator<Item = String> + use<> {
         let family = self.fingerprint.get(..FAMILY_DIGITS).filter(|_| self.accesses.is_empty());
-        family.unwrap_or(&self.fingerprint)
+        let own = family.unwrap_or(&self.fingerprint).to_string();
+        [own].into_iter().chain(self.channel.as_ref().map(Channel::key))
     }
 
     /// Gives the entry its own fingerprint if `known`, a proven entry with the same fingerprint, is another bug. A timing

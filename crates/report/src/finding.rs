@@ -118,6 +118,9 @@ pub struct Finding {
     /// The unlock and the lock that ordered the accesses of a suspected pair.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hand_off: Option<HandOff>,
+    /// For a race whose second access waits for the first: what has told the second thread to go on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub channel: Option<Channel>,
     /// Hash of kind and sites: the finding's name across builds and stores.
     pub fingerprint: String,
     /// The same in all entries of one bug, and different between bugs. It survives added lines, another checkout path and a
@@ -169,6 +172,17 @@ pub struct HandOff {
     pub acquire: Vec<Frame>,
     /// Whether the other order was tried and the accesses stayed ordered.
     pub tested: bool,
+}
+
+/// A write and a read that pass data from one thread to another without ordering them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum Channel {
+    /// They are a data race, which has this fingerprint.
+    Race(String),
+    /// They are atomic. This is the stack of the write, or of the read if the write releases.
+    Atomic(Vec<Frame>),
 }
 
 /// An input that an exploration chose.
@@ -345,6 +359,7 @@ impl Finding {
             supplementary: false,
             scenario: None,
             hand_off: None,
+            channel: None,
             cause: String::new(),
             origin: None,
             fingerprint,

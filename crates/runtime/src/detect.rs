@@ -3,6 +3,7 @@
 pub mod annotated_locks;
 pub mod annotations;
 pub mod atomics;
+pub mod channels;
 pub mod check;
 pub mod clocks;
 pub mod contention;

@@ -127,6 +127,19 @@ pub enum Record {
     TriesLocks,
     /// The number of a process's scheduling points that were repeated atomic operations, which it has passed in batches.
     RepeatedSteps(u64),
+    /// How the second thread of a precise pair has learned of the first access.
+    Channel(Channel),
+}
+
+/// A write after the first access of a [`Pair`], and a read of it before the second, which nothing orders.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Channel {
+    /// The sites of the pair.
+    pub pair: (SiteId, SiteId),
+    /// The sites of the write and the read.
+    pub ends: (SiteId, SiteId),
+    /// If both are atomic: the stack of the write, or of the read if the write releases.
+    pub stack: Option<Stack>,
 }
 
 /// A program that a run starts.

@@ -51,6 +51,7 @@ fn merged(first: Finding, second: Finding) -> Finding {
     };
     better.inputs.extend(other.input.map(|input| input.id));
     better.inputs.extend(other.inputs);
+    better.channel = better.channel.or(other.channel);
     if let (Some(origin), Some(other)) = (&mut better.origin, other.origin) {
         origin.commands.extend(other.commands);
     }

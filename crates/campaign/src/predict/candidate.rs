@@ -12,7 +12,7 @@ use deadheat_confirm::records::Of;
 use deadheat_model::{FindingKind, ObjectKind, SiteId};
 use deadheat_wire::object::{FLAG_ASSEMBLY, FLAG_STREAM, FLAG_VOLATILE};
 use deadheat_wire::plan::{Scheduling, Side, Targets};
-use deadheat_wire::record::{Pair, Stack, Witness};
+use deadheat_wire::record::{Channel, Pair, Stack, Witness};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -30,6 +30,8 @@ pub struct Candidate {
     pub is_ordered: bool,
     /// The stacks of the release and the acquire that order `pair`, if they are known.
     pub hand_off: Option<(Stack, Stack)>,
+    /// How the second thread of a precise `pair` has learned of the first access.
+    pub channel: Option<Channel>,
     /// One such pair of accesses, and its run.
     pub pair: Pair,
     /// That run's modules and threads.
@@ -69,6 +71,12 @@ impl Candidates {
             let stacks = |(a, b, n): &(SiteId, SiteId, u32)| ((of.process, *a, *b), of.stacks.get(*n as usize));
             hand_offs.extend(of.pairs.iter().map(stacks));
         }
+        let channels = records.channels.iter().map(|of| ((of.process, of.pair), &of.record));
+        let channels: HashMap<_, &Channel> = channels.collect();
+        let channel = |pair: &Of<Pair>| {
+            let sites = (pair.first.access.site, pair.second.access.site);
+            channels.get(&(pair.process, sites)).copied().cloned()
+        };
         let mut new = 0;
         // Inlining makes thousands of copies of a pair: each is named once, and once more if it is precise.
         let mut named = HashMap::new();
@@ -97,7 +105,7 @@ impl Candidates {
                 if pair.precise && !candidate.precise {
                     (candidate.precise, candidate.pair, candidate.context) =
                         (true, pair.record.clone(), context(pair.process, true));
-                    candidate.hand_off = None;
+                    (candidate.hand_off, candidate.channel) = (None, channel(pair));
                 }
                 new += usize::from(moves_up && !earlier.has(candidate));
                 continue;
@@ -107,6 +115,7 @@ impl Candidates {
             let candidate = Candidate {
                 is_ordered,
                 hand_off: hand_off.copied().flatten().cloned(),
+                channel: channel(pair),
                 ..Candidate::new(first, second, pair.record.clone(), context, sites)
             };
             new += usize::from(!earlier.has(&candidate));
@@ -226,6 +235,7 @@ impl Candidate {
             precise: pair.precise,
             is_ordered: false,
             hand_off: None,
+            channel: None,
             pair,
             context,
             targets,
@@ -282,10 +292,15 @@ impl Candidate {
 
     /// The candidate's name across builds and stores: a hash of its kind and statements.
     pub fn fingerprint(&self) -> String {
-        let mut hash = Fnv::default();
-        hash.text(&deadheat_report::schema::name(&FindingKind::DataRace));
-        self.first.mix(&mut hash);
-        self.second.mix(&mut hash);
-        hash.hex()
+        fingerprint(&self.first, &self.second)
     }
+}
+
+/// The fingerprint of a race between two statements.
+pub fn fingerprint(a: &Statement, b: &Statement) -> String {
+    let mut hash = Fnv::default();
+    hash.text(&deadheat_report::schema::name(&FindingKind::DataRace));
+    a.min(b).mix(&mut hash);
+    a.max(b).mix(&mut hash);
+    hash.hex()
 }

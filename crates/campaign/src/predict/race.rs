@@ -3,12 +3,12 @@
 use crate::findings::bad_end;
 use crate::findings::describe::{Described, Names, ending, verdict};
 use crate::findings::stuck::Stuck;
-use crate::predict::candidate::Candidate;
+use crate::predict::candidate::{Candidate, fingerprint};
 use crate::program::context::Context;
 use deadheat_confirm::candidate::{Settled, Shown};
 use deadheat_confirm::{Case, Outcome, Run};
 use deadheat_model::FindingKind;
-use deadheat_report::finding::{Access, Finding, HandOff, Order, value};
+use deadheat_report::finding::{Access, Channel, Finding, HandOff, Order, value};
 use deadheat_wire::record::{Meeting, Witness};
 
 impl Names<'_> {
@@ -35,6 +35,9 @@ impl Names<'_> {
                 self.shown_race(candidate, case, shown, &mut finding);
                 finding.weak_memory = self.weak_memory(&shown.run.records);
                 finding.story = crate::findings::story::of(self, shown);
+                if case.is_sequential && case.met == 0 {
+                    finding.channel = self.channel(candidate);
+                }
             }
             None => {
                 let pair = &candidate.pair;
@@ -50,6 +53,20 @@ impl Names<'_> {
             }
         }
         finding
+    }
+
+    /// What the data of a candidate has passed through.
+    pub fn channel(&mut self, candidate: &Candidate) -> Option<Channel> {
+        let channel = candidate.channel.as_ref()?;
+        let mut described = self.of(&candidate.context);
+        match &channel.stack {
+            Some(stack) => Some(Channel::Atomic(described.stack(stack, true))),
+            None => {
+                let statement = |site| described.sites.statement(site);
+                let (write, read) = (statement(channel.ends.0)?, statement(channel.ends.1)?);
+                Some(Channel::Race(fingerprint(write, read)))
+            }
+        }
     }
 
     fn shown_race(&mut self, candidate: &Candidate, case: &Case, shown: &Shown, finding: &mut Finding) {

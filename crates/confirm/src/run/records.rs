@@ -142,6 +142,8 @@ pub struct Records {
     pub edge_stacks: Vec<Of<Vec<(u64, Vec<u64>)>>>,
     /// What orders the pairs that are not precise, for each process.
     pub hand_offs: Vec<Of<HandOffs>>,
+    /// See [`Record::Channel`].
+    pub channels: Vec<Of<deadheat_wire::record::Channel>>,
     /// See [`Record::Suspicions`]; one list for each process that wrote one.
     pub suspicions: Vec<Vec<u64>>,
     /// Whether `pairs` are those of the beginning of the run only.
@@ -371,6 +373,7 @@ impl Records {
             Record::Places(places) => self.places.extend(places),
             Record::Search(record) => self.searches.push(Of { process, record }),
             Record::EdgeStacks(record) => self.edge_stacks.push(Of { process, record }),
+            Record::Channel(record) => self.channels.push(Of { process, record }),
             Record::HandOffs(record) => self.hand_offs.push(Of { process, record }),
             Record::Suspicions(record) => self.suspicions.push(record),
             Record::FreedTwice => self.freed_twice = true,

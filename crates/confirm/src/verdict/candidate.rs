@@ -194,6 +194,8 @@ pub struct Case {
     pub tries: u32,
     /// Tries in which the pair met.
     pub met: u32,
+    /// A run has held a thread back at its statement, and the other thread came to its own only after the first had gone on.
+    pub is_sequential: bool,
     /// Tries that showed the pair (met or unordered).
     pub hits: u32,
     /// Tries that held threads back at these statements alone, as against those that repeat the schedule in which the pair

@@ -58,6 +58,17 @@ impl Judge<'_> {
         Ok(())
     }
 
+    /// Finds out whether one access of a proven pair waits for the other, with a directed run that ends when it has seen both.
+    pub fn test_sequence(&self, case: &mut Case) -> Result<(), RunError> {
+        let mut plan = self.rules.directed(&case.targets, 0);
+        plan.extension.second.ends_after = 1;
+        case.is_sequential = self
+            .executor
+            .try_run(&plan)?
+            .is_some_and(|run| meetings(&case.targets, &run).next().is_none() && case.unordered(&run).is_some());
+        Ok(())
+    }
+
     /// Proves those of the cases that a run with this schedule leaves unordered. The others are unchanged.
     pub fn prove_recorded(&self, cases: &mut [&mut Case], schedule: &Scheduling) -> Result<(), RunError> {
         let plan = self.scheduled(schedule, joined(cases));

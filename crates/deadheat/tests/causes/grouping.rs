@@ -38,6 +38,22 @@ fn each_bug_is_one_finding() {
 }
 
 #[test]
+fn data_that_passes_through_a_race_or_a_relaxed_store_belongs_to_that_bug() {
+    let place = Place::new("causes-channels");
+    place.build("channels", include_str!("subjects/channels.c"));
+    for (mode, entries, bugs) in [("unlocked", 3, 1), ("relaxed", 2, 1), ("independent", 3, 3)] {
+        for effort in ["quick", "normal"] {
+            let words =
+                format!("hunt -q --effort {effort} --store {mode}-{effort} --format json -o out -- ./channels {mode}");
+            place.run(&words.split(' ').collect::<Vec<_>>());
+            let report = serde_json::from_slice(&std::fs::read(place.join("out")).unwrap()).unwrap();
+            assert_eq!(proven(&report).len(), entries, "{mode} {effort}: {report}");
+            assert_findings(&report, bugs);
+        }
+    }
+}
+
+#[test]
 fn the_callers_of_a_helper_are_separate_findings() {
     let place = Place::new("causes-helpers");
     place.build("bugs", BUGS);

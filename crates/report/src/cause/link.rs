@@ -1,13 +1,14 @@
 //! Decides which entries have one cause. Entries are joined only on evidence; in doubt they stay apart.
 //!
 //! Races are joined if they blame the same statement, if one function lacks the lock that their other sides hold, if one
-//! function publishes an object to another, or if one function makes a multi-step update of an object. Two groups that
+//! function publishes an object to another, or if one function makes a multi-step update of an object. A race
+//! joins the [channel](Channel) that its data passes through, and then does not count as lacking a lock. Two groups that
 //! each lack a lock are never joined through a race between them. A failure joins the race at whose statement its schedule
 //! is decided. Suspected entries join a group but never connect two. Cost: quadratic in proven entries, linear in others.
 
 use super::origin::{blamed, lock_name, unlocked_and_locked, variable_path};
 use super::same_family;
-use crate::finding::{Access, Finding, Frame, Misuse, Origin, Site};
+use crate::finding::{Access, Channel, Finding, Frame, Misuse, Origin, Site};
 use crate::frame::{is_same_line, is_same_place, user_frame};
 use deadheat_model::{AccessKind, MisuseKind, Verdict};
 use std::collections::{BTreeSet, HashMap};
@@ -290,10 +291,11 @@ pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
     let (proven, suspected): (Vec<usize>, Vec<usize>) = order
         .iter()
         .partition(|&&index| entries[index].0.verdict > Verdict::Suspected);
-    let races: Vec<Race<'_>> = proven
+    let mut races: Vec<Race<'_>> = proven
         .iter()
         .filter_map(|&index| Race::of(index, entries[index].0, entries[index].1))
         .collect();
+    link_channels(&mut races, &mut sets);
     link_races(&races, &mut sets);
     let failures: Vec<usize> = proven
         .iter()
@@ -340,6 +342,22 @@ pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
         }
     }
     (0..entries.len()).map(|index| sets.root(index)).collect()
+}
+
+fn link_channels(races: &mut [Race<'_>], sets: &mut Sets) {
+    let by_fingerprint = races.iter().map(|race| (race.finding.fingerprint.clone(), race.index));
+    let mut channels: HashMap<String, usize> = by_fingerprint.collect();
+    for race in races {
+        let other = match &race.finding.channel {
+            Some(Channel::Race(fingerprint)) => channels.get(fingerprint).copied(),
+            Some(atomic) => Some(*channels.entry(atomic.key()).or_insert(race.index)),
+            None => None,
+        };
+        if let Some(other) = other {
+            sets.join(race.index, other);
+            race.missing = None;
+        }
+    }
 }
 
 fn link_races(races: &[Race<'_>], sets: &mut Sets) {

@@ -89,6 +89,7 @@ fn finding(id: &str, kind: FindingKind, verdict: Verdict) -> Finding {
         supplementary: false,
         scenario: None,
         hand_off: None,
+        channel: None,
         cause: String::new(),
         origin: None,
         fingerprint: "0123456789abcdef".into(),

@@ -9,7 +9,7 @@ use crate::base::frames::Frame;
 use crate::base::held::{Held, Shared};
 use crate::detect::clocks::locks;
 use crate::detect::shadow::{self, HAS_SETS, cell, side};
-use crate::detect::{annotations, clocks, range, single_run};
+use crate::detect::{annotations, channels, clocks, range, single_run};
 use crate::direct::freed_accesses;
 use crate::memory;
 use crate::memory::{heap, stack, stacks};
@@ -19,7 +19,7 @@ use crate::site::{self, Site};
 use crate::thread::table;
 use alloc::vec::Vec;
 use core::cell::Cell;
-use deadheat_detect::{AccessFlags, AtomicEvent, News, Side, Statements};
+use deadheat_detect::{AccessFlags, AtomicEvent, End, News, Side, Statements};
 use deadheat_model::{Access, ByteRange, SiteId, SiteKind, ThreadId};
 use deadheat_wire::object::FLAG_INEXACT;
 use deadheat_wire::record::{Memory, Notice, Pair, Record, Witness};
@@ -33,6 +33,8 @@ struct Moment {
     before: [u8; 16],
     /// How many of those are known.
     known: u8,
+    /// See [`channels::time`].
+    time: u64,
 }
 
 /// A statement as the detector numbers it.
@@ -80,6 +82,7 @@ pub fn start(granules: &[u64]) {
     run.detector = Some(Statements::new(granules));
     run.cache.resize(CACHE, (0, None));
     MOMENT.set(1);
+    channels::start();
     for &granule in granules {
         if !shadow::covered(granule, 8).is_empty() {
             // SAFETY: the granule has a shadow.
@@ -207,6 +210,14 @@ fn record(run: &mut Run, site: &Site, extra: u8, granule: u64, mask: u8, bytes: 
         flags,
     };
     note(run, statement, thread, context, granule, mask, bytes, frame);
+    let end = End {
+        thread,
+        site: number_of(site.id),
+        granule,
+        mask,
+        is_atomic: false,
+    };
+    channels::access(end, crate::detect::reads_from::reads(site.kind), flags.write, false);
 }
 
 /// The running thread's atomic operation.
@@ -239,6 +250,16 @@ pub fn atomic(thread: ThreadId, context: u32, site: &Site, event: &AtomicEvent) 
         // SAFETY: read only where there is a shadow.
         if !shadow::covered(granule, 8).is_empty() && unsafe { *cell(granule) } != 0 {
             note(run, statement, thread, context, granule, mask, bytes, frame);
+        }
+        if run.left > 0 {
+            let end = End {
+                thread,
+                site: number_of(site.id),
+                granule,
+                mask,
+                is_atomic: true,
+            };
+            channels::access(end, event.reads(), flags.write, flags.write && !event.order.releases());
         }
     }
 }
@@ -278,7 +299,7 @@ fn note(
     let (Some(detector), Some(mut clocks)) = (&mut run.detector, clocks::clocks()) else {
         return;
     };
-    let number = u64::from(statement.id.module) << 32 | u64::from(statement.id.index);
+    let number = number_of(statement.id);
     let moment = || {
         let known = bytes.len.min(16) as u8;
         let pc = match statement.nop {
@@ -294,6 +315,7 @@ fn note(
             stack: stacks::number(at, true, stack::bounds(frame.frame)),
             before,
             known,
+            time: channels::time(),
         }
     };
     if crate::detect::reads_from::reads(statement.kind) {
@@ -329,6 +351,7 @@ fn note(
                 memory: run.memories[pair].clone(),
                 count: found.count,
             }));
+            channels::record(found, found.first.witness.time, site_of);
             crate::os::observations::note_time();
         }
     }
@@ -429,6 +452,11 @@ pub fn finish() {
     }
 }
 
+/// The number by which the detector knows a site.
+fn number_of(site: SiteId) -> u64 {
+    u64::from(site.module) << 32 | u64::from(site.index)
+}
+
 /// The site that the detector knows by this number.
 fn site_of(number: u64) -> SiteId {
     SiteId {
@@ -444,6 +472,7 @@ fn witness(side: &Side<Moment>) -> Witness {
         stack,
         before,
         known,
+        ..
     } = side.witness;
     let site = site_of(side.site);
     Witness {

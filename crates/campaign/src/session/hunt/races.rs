@@ -11,6 +11,7 @@ use deadheat_confirm::candidate::Rules;
 use deadheat_confirm::deadlock::CycleCase;
 use deadheat_confirm::judge::Judge;
 use deadheat_confirm::{Case, RunError};
+use deadheat_model::Verdict;
 use deadheat_planner::Scope;
 use std::collections::{HashMap, HashSet};
 
@@ -123,6 +124,14 @@ impl Races {
             allocation::prove_unordered(judge, &mut cases, true, &stop)?;
         }
         allocation::prove_unordered(judge, &mut cases, false, &stop)?;
+        let has_channel = |(candidate, case): &(&Candidate, &mut Case)| {
+            candidate.channel.is_some() && case.shown.is_some() && !subject.is_known(candidate)
+        };
+        for (_, case) in new.iter().zip(&mut cases).filter(has_channel) {
+            if !stop() && !subject.options.is_enough(Verdict::Real) {
+                judge.test_sequence(case)?;
+            }
+        }
         subject.report_proofs(&new, &cases, phase);
         let open = |(_, case): &(&Candidate, &mut Case)| case.shown.is_none() && case.settled.is_none();
         // Beside code that the runtime cannot follow, only a directed run can prove a race.

@@ -168,7 +168,7 @@ impl<'a> Subject<'a> {
     pub fn found<F: Borrow<Finding>>(&self, findings: impl IntoIterator<Item = F>) {
         let is_reported =
             |f: &Finding| !self.suppressed.borrow().may_explain(f) && self.options.suppressions.suppresses(f).is_none();
-        let is_known = |f: &Finding| f.verdict >= Verdict::Real && self.known.contains(f.known_as());
+        let is_known = |f: &Finding| f.verdict >= Verdict::Real && f.known_as().any(|key| self.known.contains(&key));
         let mut findings = (findings.into_iter())
             .filter(|finding| is_reported(finding.borrow()))
             .inspect(|finding| self.shows_known.update(|shows| shows || is_known(finding.borrow())));

@@ -79,7 +79,7 @@ impl Examination {
     pub fn fingerprints(&self, verdict: Verdict) -> impl Iterator<Item = String> {
         let findings = self.hunt.iter().flat_map(|hunt| &hunt.report.findings);
         let proven = findings.filter(move |finding| finding.verdict >= verdict);
-        proven.map(|finding| finding.known_as().into())
+        proven.flat_map(|finding| finding.known_as())
     }
 
     /// Records why the test is not hunted.

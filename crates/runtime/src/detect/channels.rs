@@ -1,0 +1,50 @@
+//! Run 2: the unsynchronised write and read through which the second thread of a pair has learned of the first access.
+
+use crate::base::held::Held;
+use crate::base::report;
+use crate::detect::clocks;
+use crate::memory::stacks;
+use crate::thread::table;
+use deadheat_detect::{Channels, End, StatementPair};
+use deadheat_model::SiteId;
+use deadheat_wire::record::{Channel, Record};
+
+static CHANNELS: Held<Option<Channels>> = Held::new(None);
+
+/// Switches this on.
+pub fn start() {
+    *CHANNELS.borrow_mut() = Some(Channels::default());
+}
+
+/// A number that grows with each write.
+pub fn time() -> u64 {
+    CHANNELS.borrow().as_ref().map_or(0, Channels::time)
+}
+
+/// The running thread makes an access. `is_relaxed_write` says that it is an atomic write that does not release.
+pub fn access(end: End, reads: bool, writes: bool, is_relaxed_write: bool) {
+    let (Some(channels), Some(clocks)) = (&mut *CHANNELS.borrow_mut(), clocks::clocks()) else {
+        return;
+    };
+    let stack = || table::thread(end.thread).map_or(0, |thread| stacks::last_of(thread, true));
+    if reads {
+        channels.read(&clocks, end, stack);
+    }
+    if writes {
+        channels.write(&clocks, end, is_relaxed_write.then(stack));
+    }
+}
+
+/// Records the channel of a pair whose first access was made at `time`, if it has one. `site` decodes the detector's numbers.
+pub fn record<W>(pair: &StatementPair<W>, time: u64, site: impl Fn(u64) -> SiteId) {
+    let Some(channels) = &*CHANNELS.borrow() else { return };
+    let (first, second) = (pair.first.site, pair.second.site);
+    let mut found = channels.after((pair.first.thread, pair.epoch, time), pair.second.thread);
+    if let Some(channel) = found.find(|channel| (channel.write, channel.read) != (first, second)) {
+        report::write(&Record::Channel(Channel {
+            pair: (site(first), site(second)),
+            ends: (site(channel.write), site(channel.read)),
+            stack: channel.stack.map(stacks::get),
+        }));
+    }
+}
