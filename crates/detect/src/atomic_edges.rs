@@ -360,6 +360,8 @@ impl HappensBefore {
     /// Keeps the thread's newest tentative words and gives up an older one.
     fn note_tentative(&mut self, thread: ThreadId, address: u64) {
         let list = &mut self.threads[thread.index()].tentative.newest;
+        // An earlier word at this address is gone. Its entry must not make the thread give up the new one.
+        list.retain(|earlier| *earlier != address);
         list.push(address);
         if list.len() <= TENTATIVE {
             return;

@@ -79,6 +79,11 @@ impl Atomics {
         }
     }
 
+    /// The most states that were in use at once.
+    pub fn most_states(&self) -> usize {
+        self.states.len() - 1 - OVERFLOW as usize
+    }
+
     #[inline(always)]
     fn line(&mut self, number: u64) -> usize {
         let slot = number as usize % RECENT_LINES;

@@ -18,12 +18,13 @@
 //! sees many of them in a row asks to *move*, which puts the context into the cell.
 //!
 //! A transition is a pure function of cell, set and context while the thread's clock version stands, so the caller may remember it.
-//! It is linear in the history set, unless the access [repeats](Granules::repeats) an earlier one.
+//! It is linear in the history set, unless the access [repeats](Granules::repeats) an earlier one. [Peers](peers) do not count.
 
 use crate::context::Context;
 use crate::happens_before::HappensBefore;
 use crate::history_set::{Entry, HistorySets};
 use crate::lockset::Lockset;
+use crate::peers::{self, Class, Peers};
 use crate::signature::Flags;
 use crate::widening;
 use alloc::vec::Vec;
@@ -162,7 +163,16 @@ impl Granules {
         let old_r = old_r.filter(|old| found.keeps(hb, me, *old));
         // The set's tail below the deepest entry that is dropped stays as it is.
         let (mut kept, mut tail, mut at) = (0, next.set, next.set);
+        let mut has_met_peers = false;
         while let Some((old, rest)) = self.sets.split(at) {
+            // Only the first mark counts; those behind it are from the time when there were fewer peers.
+            if let Some(peers) = self.sets.peers(at)
+                && !core::mem::replace(&mut has_met_peers, true)
+                && peers.room > 0
+                && peers.class.admits(&me, &mut hb.locksets)
+            {
+                break;
+            }
             match found.keeps(hb, me, old) {
                 true => self.seen.push(old),
                 false => (kept, tail) = (self.seen.len(), rest),
@@ -175,8 +185,9 @@ impl Granules {
             (next.w, next.r) = (w, r);
             return self.seen.clear();
         }
-        if self.seen.len() > widening::MAX_OWN && widening::widen(hb, &mut self.seen, me.context) {
-            (kept, tail) = (self.seen.len(), 0);
+        if self.seen.len() > peers::MAX_SINGLE {
+            tail = self.gather_peers(hb, me, at);
+            kept = self.seen.len();
         }
         for old in self.seen[..kept].iter().rev() {
             tail = self.sets.push(*old, tail);
@@ -189,6 +200,30 @@ impl Granules {
         }
         self.seen.clear();
         next.set = tail;
+    }
+
+    /// Moves the peers of the access from `seen` to `tail`, which is empty or has its peers. Returns the new tail.
+    fn gather_peers(&mut self, hb: &mut HappensBefore, me: Entry, mut tail: u32) -> u32 {
+        if tail == 0 {
+            peers::drop_repeated(&mut self.seen, &mut hb.locksets);
+        }
+        if self.seen.len() > widening::MAX_OWN {
+            widening::widen(hb, &mut self.seen, me.context);
+        }
+        let known = self.sets.peers(tail);
+        let class = known.map(|peers| peers.class);
+        let Some(class) = class.or_else(|| Class::largest(&me, &self.seen, &mut hb.locksets)) else {
+            return tail;
+        };
+        let mut added = 0_u16;
+        for entry in self.seen.extract_if(.., |entry| class.admits(entry, &mut hb.locksets)) {
+            (tail, added) = (self.sets.push(entry, tail), added.saturating_add(1));
+        }
+        if added > 0 {
+            let room = known.map_or(added, |peers| peers.room.saturating_sub(added));
+            self.sets.mark(tail, Peers { class, room });
+        }
+        tail
     }
 }
 

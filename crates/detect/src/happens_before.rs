@@ -301,6 +301,11 @@ impl HappensBefore {
         self.atomics.overflowed
     }
 
+    /// The most 8-byte granules that had release sequences or lock words of their own at once.
+    pub fn atomic_variables(&self) -> u64 {
+        self.atomics.most_states() as u64
+    }
+
     /// Bounds the number of 8-byte granules whose release sequences are told apart.
     pub fn limit_atomics(&mut self, granules: usize) {
         self.atomics.limit = granules;

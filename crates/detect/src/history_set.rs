@@ -5,6 +5,7 @@
 //! have, and lets the others be [collected](HistorySets::collect).
 
 use crate::context::Context;
+use crate::peers::Peers;
 use alloc::{vec, vec::Vec};
 use deadheat_model::ThreadId;
 
@@ -36,6 +37,8 @@ const VACANT: Entry = Entry {
 /// All history sets of a run.
 pub struct HistorySets {
     lists: Vec<(Entry, u32)>,
+    /// By list, as far as any is marked.
+    marks: Vec<Option<Peers>>,
     vacant: Vec<u32>,
     recent: Vec<u32>,
     /// The lists that may still be made before a collection is due.
@@ -53,6 +56,7 @@ impl HistorySets {
     pub fn new() -> HistorySets {
         HistorySets {
             lists: vec![(VACANT, 0)],
+            marks: Vec::new(),
             vacant: Vec::new(),
             recent: vec![0; RECENT],
             allowance: MIN_COLLECTED,
@@ -64,7 +68,7 @@ impl HistorySets {
         self.lists.len()
     }
 
-    /// The set with one entry more (which must not be in it).
+    /// The set with one entry more.
     #[inline(always)]
     pub fn push(&mut self, entry: Entry, rest: u32) -> u32 {
         let Context { thread, epoch, lockset, .. } = entry.context;
@@ -86,6 +90,18 @@ impl HistorySets {
     #[inline(always)]
     pub fn split(&self, set: u32) -> Option<(Entry, u32)> {
         (set != 0).then(|| self.lists[set as usize])
+    }
+
+    /// The mark of a set that has only peers.
+    #[inline(always)]
+    pub(crate) fn peers(&self, set: u32) -> Option<Peers> {
+        *self.marks.get(set as usize)?
+    }
+
+    /// Marks a set that is not empty.
+    pub(crate) fn mark(&mut self, set: u32, peers: Peers) {
+        self.marks.resize(self.lists.len(), None);
+        self.marks[set as usize] = Some(peers);
     }
 
     /// The entries, newest first.
@@ -117,6 +133,7 @@ impl HistorySets {
         self.vacant.clear();
         for set in (0..self.lists.len()).rev().filter(|set| !is_used[*set]) {
             self.lists[set].0 = VACANT;
+            self.marks.get_mut(set).into_iter().for_each(|mark| *mark = None);
             self.vacant.push(set as u32);
         }
         self.allowance = MIN_COLLECTED.max(self.lists.len() / 2 + roots / 4);

@@ -78,6 +78,7 @@ mod lock_trie;
 mod lock_word;
 mod locks;
 mod lockset;
+mod peers;
 mod reads_from;
 mod recent_accesses;
 mod sc_order;

@@ -138,6 +138,25 @@ fn one_shot_marks_make_no_new_locksets() {
 }
 
 #[test]
+fn short_lived_lock_words_at_one_address_leave_no_lock_held() {
+    let mut hb = HappensBefore::new(Keep::Hybrid);
+    let swap = |order, before| AtomicEvent {
+        address: 64,
+        size: 4,
+        kind: AtomicKind::Update,
+        order,
+        before: Some(before),
+    };
+    for _ in 0..20 {
+        hb.atomic(MAIN, swap(MemoryOrder::Acquire, 0));
+        assert_eq!(hb.held(MAIN).len(), 1);
+        hb.atomic(MAIN, swap(MemoryOrder::Release, 1));
+        hb.forgotten(64, 4);
+        assert_eq!(hb.lockset(MAIN), Lockset::EMPTY);
+    }
+}
+
+#[test]
 fn the_history_of_a_granule_is_bounded() {
     for threads in [1, 1000] {
         let mut hb = HappensBefore::new(Keep::Hybrid);
@@ -157,9 +176,62 @@ fn the_history_of_a_granule_is_bounded() {
             hb.released(thread, lock, LockMode::Write);
             cell = (next.w, next.r, next.set);
             assert!(!next.suspicious);
-            assert!(granules.sets().entries(next.set).count() < 300);
+            assert!(granules.sets().entries(next.set).count() < 600);
         }
     }
+}
+
+/// Forty threads make accesses of one class, with a few others between. The first suspicious one is the same as by comparing all pairs.
+#[test]
+fn accesses_of_many_threads_hide_no_other_access() {
+    let mut suspicious = 0;
+    for seed in 0..600_u64 {
+        let mut state = seed;
+        let mut below = |n: u64| {
+            state = state
+                .wrapping_mul(6_364_136_223_846_793_005)
+                .wrapping_add(1_442_695_040_888_963_407);
+            (state >> 33) % n
+        };
+        let (mut hb, mut granules) = (HappensBefore::new(Keep::Hybrid), Granules::new(0));
+        let lock = hb.lock(
+            ObjectKind::Mutex,
+            ObjectId {
+                address: 0,
+                generation: 0,
+            },
+        );
+        let (mut cell, mut earlier) = ((0, 0, 0), Vec::new());
+        for _ in 0..400 {
+            let thread = ThreadId(below(40) as u32);
+            let (mut write, mut atomic, mut locked) = (below(2) == 0, below(2) == 0, below(2) == 0);
+            match (below(100), seed % 3) {
+                (0, _) => {}
+                (_, 0) => write = false,
+                (_, 1) => atomic = true,
+                _ => locked = true,
+            }
+            if locked {
+                hb.acquired(thread, lock, LockMode::Write);
+            }
+            let context = hb.context(thread, atomic);
+            let next = granules.transition(&mut hb, context, cell.0, cell.1, cell.2, write, Covered::Move);
+            let expected = earlier.iter().any(|&(other, wrote, was_atomic, was_locked)| {
+                other != thread && (write || wrote) && !(atomic && was_atomic) && !(locked && was_locked)
+            });
+            assert_eq!(next.suspicious, expected, "seed {seed}, access {}", earlier.len());
+            if expected {
+                suspicious += usize::from(earlier.len() > 100);
+                break;
+            }
+            cell = (next.w, next.r, next.set);
+            earlier.push((thread, write, atomic, locked));
+            if locked {
+                hb.released(thread, lock, LockMode::Write);
+            }
+        }
+    }
+    assert!(suspicious > 100, "{suspicious}");
 }
 
 /// Only the write under one of a thousand locks is unprotected against the read, which holds all the others.
