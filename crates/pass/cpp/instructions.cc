@@ -20,6 +20,13 @@ extern "C" int dh_may_synchronise(LLVMValueRef instruction) {
   return isa<FenceInst>(I) || I->isAtomic();
 }
 
+// Whether the instruction marks an error path. The optimiser also marks the calls that print to stderr.
+extern "C" int dh_is_cold(LLVMValueRef instruction) {
+  Instruction *I = unwrap<Instruction>(instruction);
+  auto *C = dyn_cast<CallBase>(I);
+  return C ? C->hasFnAttr(Attribute::Cold) : isa<UnreachableInst>(I);
+}
+
 // Splits the block before `before`: a branch on `condition`, expected false, to a new cold block
 // that joins again; returns the cold block's terminator.
 extern "C" LLVMValueRef dh_split_cold(LLVMValueRef condition, LLVMValueRef before) {

@@ -9,6 +9,7 @@
 //! Invariant: the body is entered only after the runtime set the GS base, so nothing is tested for null.
 //! Cost: 0.7 to 3.3 times native CPU for whole programs with hoisted ranges (facts of the prototype).
 
+use crate::cold_blocks;
 use crate::covered_checks::{self, Check, Step};
 use crate::ir::{C_CONVENTION, Ir, PRESERVE_ALL, Value, c_string, llvm};
 use crate::plain_body::{string_length, string_size, success};
@@ -54,23 +55,30 @@ impl<'a> Detector<'a> {
         } else {
             Vec::new()
         };
+        let cold = cold_blocks::find(function);
+        let is_cold = |check: &Check| cold.contains(&llvm!(LLVMGetInstructionParent(check.before)));
+        let are_cold: Vec<bool> = checks.iter().map(is_cold).collect();
         for check in &hoisted {
             self.hoisted(check, &checks[check.like]);
         }
         // From the end, so that splitting a block moves each instruction but once.
         for step in steps.iter().rev() {
             match step {
-                Step::Check(n) if !checks[*n].hoisted => self.check(&checks[*n]),
+                Step::Check(n) if !checks[*n].hoisted => self.check(&checks[*n], are_cold[*n]),
                 Step::Check(_) => {}
                 Step::Other(statement) => self.other(statement),
             }
         }
     }
 
-    fn check(&mut self, check: &Check) {
+    fn check(&mut self, check: &Check, is_cold: bool) {
         let entries: Vec<_> = check.members.iter().map(|(desc, size)| (*desc, 0, *size, 0)).collect();
         let inexact = check.inexact && entries.len() > 1;
         let desc = self.tables.group(&entries, inexact);
+        if is_cold {
+            self.ir.position(check.before, check.owner);
+            return self.range_call(check.pointer, self.ir.int(check.size.into()), check.write, desc);
+        }
         self.inline_check(check.before, check.owner, check.pointer, check, desc);
     }
 

@@ -19,6 +19,7 @@ mod assembly_effects;
 mod assembly_operands;
 mod assembly_syntax;
 mod concolic;
+mod cold_blocks;
 mod covered_checks;
 mod cxx_locks;
 mod debug_location;

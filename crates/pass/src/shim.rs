@@ -74,6 +74,7 @@ unsafe extern "C" {
         context: *mut c_void,
     );
     pub fn dh_may_synchronise(instruction: LLVMValueRef) -> c_int;
+    pub fn dh_is_cold(instruction: LLVMValueRef) -> c_int;
     pub fn dh_split_cold(condition: LLVMValueRef, before: LLVMValueRef) -> LLVMValueRef;
     pub fn dh_is_vtable_access(instruction: LLVMValueRef) -> c_int;
     pub fn dh_was_masked(load: LLVMValueRef) -> c_int;
