@@ -22,6 +22,8 @@ pub struct Counts {
     pub back_edges: u64,
     /// Instrumented statements in the program. A larger program takes longer to start.
     pub sites: u64,
+    /// The most atomic variables that had a state of their own at once. Each one costs memory and cache misses.
+    pub atomics: u64,
     /// The rest.
     pub work: Work,
 }
@@ -41,13 +43,14 @@ impl Counts {
     pub fn cost(&self, detects: bool) -> Cost {
         let (work, column) = (&self.work, usize::from(detects));
         // Each count with its weight in a plain run and in a detection run.
-        let terms: [(u64, [u64; 2]); 13] = [
+        let terms: [(u64, [u64; 2]); 14] = [
             (1, [1_000_000, 1_100_000]),
             (self.threads, [70_000, 80_000]),
             (self.steps, [60, 200]),
             (self.switches, [500, 1_500]),
             (self.back_edges, [8, 16]),
             (self.sites, [5, 6]),
+            (self.atomics, [1_500, 1_500]),
             (work.allocations, [80, 200]),
             (work.allocated_bytes / 16, [3, 10]),
             (work.slow_checks, [3, 30]),

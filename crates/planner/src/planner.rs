@@ -265,6 +265,10 @@ impl Planner {
             Kind::Directed => edges.hand_off_allowance(settings),
             // After every execution, random schedules add only what that search leaves out, such as blocks that another thread reuses.
             Kind::Random if self.exhaustive.has_made_all() => watching.scaled(MINOR_SHARE),
+            // These runs detect. The beginning of a long run has had many of them.
+            Kind::StaleReads if self.scope == Scope::Whole && self.first.is_long() => {
+                edges.allowance(settings, edges.price.0)
+            }
             Kind::Random | Kind::Accesses | Kind::StaleReads => watching,
             _ => edges.allowance(settings, edges.price.0),
         }

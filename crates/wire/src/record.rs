@@ -129,6 +129,8 @@ pub enum Record {
     RepeatedSteps(u64),
     /// How the second thread of a precise pair has learned of the first access.
     Channel(Channel),
+    /// The most atomic variables of a process that had a state of their own at once.
+    AtomicVariables(u64),
 }
 
 /// A write after the first access of a [`Pair`], and a read of it before the second, which nothing orders.

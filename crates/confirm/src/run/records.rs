@@ -158,6 +158,8 @@ pub struct Records {
     pub lock_words: Vec<u64>,
     /// See [`Record::TriesLocks`].
     pub tries_locks: bool,
+    /// The sum of [`Record::AtomicVariables`].
+    pub atomic_variables: u64,
     /// The sum of [`Record::RepeatedSteps`].
     pub repeated_steps: u64,
     /// What the user should know.
@@ -333,6 +335,7 @@ impl Records {
             Record::Launch(record) => seen.launches.add(id, Of { process, record }),
             Record::ExecFailed => seen.launches.exec_failed(id),
             Record::Uncontrolled(program) => self.uncontrolled.push(program),
+            Record::AtomicVariables(count) => self.atomic_variables += count,
             Record::RepeatedSteps(count) => self.repeated_steps += count,
             Record::TriesLocks => self.tries_locks = true,
             Record::Work(work) => self.work.push(work),

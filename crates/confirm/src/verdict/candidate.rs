@@ -194,7 +194,7 @@ pub struct Case {
     pub tries: u32,
     /// Tries in which the pair met.
     pub met: u32,
-    /// A run has held a thread back at its statement, and the other thread came to its own only after the first had gone on.
+    /// A run has held threads back at these statements, and no two of them were there at once.
     pub is_sequential: bool,
     /// Tries that showed the pair (met or unordered).
     pub hits: u32,

@@ -58,14 +58,21 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// Finds out whether one access of a proven pair waits for the other, with a directed run that ends when it has seen both.
-    pub fn test_sequence(&self, case: &mut Case) -> Result<(), RunError> {
-        let mut plan = self.rules.directed(&case.targets, 0);
+    /// Finds out whether one access of a proven pair waits for the other. A directed run with the rest of this plan ends as
+    /// soon as it shows the pair.
+    pub fn test_sequence(&self, case: &mut Case, rest: &Plan) -> Result<(), RunError> {
+        let directed = self.rules.directed(&case.targets, 0);
+        let mut plan = Plan {
+            mode: directed.mode,
+            policy: directed.policy,
+            ..rest.clone()
+        };
         plan.extension.second.ends_after = 1;
-        case.is_sequential = self
-            .executor
-            .try_run(&plan)?
-            .is_some_and(|run| meetings(&case.targets, &run).next().is_none() && case.unordered(&run).is_some());
+        let is_sequential = |run: Run| {
+            let has_both = run.records.ended.as_ref().is_some_and(|ended| ended.target_hits > 1);
+            has_both && meetings(&case.targets, &run).next().is_none()
+        };
+        case.is_sequential = self.executor.try_run(&plan)?.is_some_and(is_sequential);
         Ok(())
     }
 

@@ -46,6 +46,9 @@ pub fn record(how: EndKind, place: Option<Place>) {
     };
     crate::os::usage::finish();
     report::write(&Record::RepeatedSteps(crate::base::work::repeated_steps()));
+    if let Some(count) = crate::detect::clocks::clocks().map(|clocks| clocks.atomic_variables()) {
+        report::write(&Record::AtomicVariables(count));
+    }
     report::write(&Record::Work(crate::base::work::total()));
     report::write(&Record::Ended(Ended {
         how,

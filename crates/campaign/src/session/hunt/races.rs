@@ -124,12 +124,16 @@ impl Races {
             allocation::prove_unordered(judge, &mut cases, true, &stop)?;
         }
         allocation::prove_unordered(judge, &mut cases, false, &stop)?;
+        let rest = match ends_early {
+            true => Scope::Beginning.apply(judge.rules.plan.clone()),
+            false => judge.rules.plan.clone(),
+        };
         let has_channel = |(candidate, case): &(&Candidate, &mut Case)| {
             candidate.channel.is_some() && case.shown.is_some() && !subject.is_known(candidate)
         };
         for (_, case) in new.iter().zip(&mut cases).filter(has_channel) {
             if !stop() && !subject.options.is_enough(Verdict::Real) {
-                judge.test_sequence(case)?;
+                judge.test_sequence(case, &rest)?;
             }
         }
         subject.report_proofs(&new, &cases, phase);

@@ -117,7 +117,8 @@ pub(in crate::session) fn hunt_one(
         known: suite
             .as_mut()
             .map(|suite| std::mem::take(&mut suite.known))
-            .unwrap_or_default(),
+            .unwrap_or_default()
+            .into(),
         shows_known: Default::default(),
         log: Log::default(),
     };

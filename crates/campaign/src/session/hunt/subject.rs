@@ -39,7 +39,7 @@ pub(super) struct Subject<'a> {
     pub deadlines: Deadlines,
     pub suppressed: RefCell<Suppressed>,
     /// The fingerprints of the findings that other tests have explained.
-    pub known: HashSet<String>,
+    pub known: RefCell<HashSet<String>>,
     /// One of those is proven here too.
     pub shows_known: Cell<bool>,
     pub log: Log,
@@ -168,17 +168,26 @@ impl<'a> Subject<'a> {
     pub fn found<F: Borrow<Finding>>(&self, findings: impl IntoIterator<Item = F>) {
         let is_reported =
             |f: &Finding| !self.suppressed.borrow().may_explain(f) && self.options.suppressions.suppresses(f).is_none();
-        let is_known = |f: &Finding| f.verdict >= Verdict::Real && f.known_as().any(|key| self.known.contains(&key));
+        let note_if_known = |f: &Finding| {
+            let mut known = self.known.borrow_mut();
+            if f.verdict >= Verdict::Real && f.known_as().any(|key| known.contains(&key)) {
+                known.insert(f.fingerprint.clone());
+                self.shows_known.set(true);
+            }
+        };
         let mut findings = (findings.into_iter())
             .filter(|finding| is_reported(finding.borrow()))
-            .inspect(|finding| self.shows_known.update(|shows| shows || is_known(finding.borrow())));
+            .inspect(|finding| note_if_known(finding.borrow()));
         self.collector.proven(&mut findings, &self.progress);
-        while !self.known.is_empty() && !self.shows_known.get() && findings.next().is_some() {}
+        if !RefCell::borrow(&self.known).is_empty() {
+            findings.for_each(drop);
+        }
     }
 
-    /// Whether another test has explained this race.
+    /// Whether another test has explained this race, or the channel that its data passes through.
     pub fn is_known(&self, candidate: &Candidate) -> bool {
-        !self.known.is_empty() && self.known.contains(&candidate.fingerprint())
+        let known = RefCell::borrow(&self.known);
+        !known.is_empty() && known.contains(&candidate.fingerprint())
     }
 
     /// The same for failures.

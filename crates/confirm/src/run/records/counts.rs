@@ -8,6 +8,7 @@ impl Records {
     pub fn counts(&self) -> Counts {
         let mut counts = Counts {
             sites: self.modules.iter().map(|module| u64::from(module.sites)).sum(),
+            atomics: self.atomic_variables,
             ..Counts::default()
         };
         for ended in self.ended.iter().chain(&self.children) {

@@ -107,6 +107,7 @@ impl Scheduler {
             switches: self.trail.switched.get(),
             back_edges: self.iterations.get(),
             sites: 0,
+            atomics: 0,
             work: crate::base::work::total(),
         };
         counts.cost(crate::base::settings::plan().is_some_and(|plan| plan.mode.detects()))
