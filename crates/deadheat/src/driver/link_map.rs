@@ -1,6 +1,6 @@
 //! Finds input sections in a linker's map, as bfd, gold, lld and mold write it.
 
-use std::collections::HashMap;
+use memchr::{memchr, memmem, memrchr};
 
 /// An input section as a map names it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -11,18 +11,21 @@ pub struct InputSection {
     pub size: u64,
 }
 
-/// The addresses of the input sections that were not discarded.
-pub fn parse(map: &str) -> HashMap<InputSection, Vec<u64>> {
-    let mut addresses: HashMap<InputSection, Vec<u64>> = HashMap::new();
-    let mut previous = "";
-    for line in map.lines() {
-        let found = of_lld(line).or_else(|| of_bfd(previous, line));
-        if let Some((section, address @ 1..)) = found {
-            addresses.entry(section).or_default().push(address);
-        }
-        previous = line;
-    }
-    addresses
+/// The input sections that were not discarded and whose lines contain this text, with their addresses. The map of a large program
+/// has a million lines, so the others are not parsed.
+pub fn find<'a>(map: &'a [u8], text: &'a str) -> impl Iterator<Item = (InputSection, u64)> {
+    let line_at = |at: usize| {
+        let start = memrchr(b'\n', &map[..at]).map_or(0, |end| end + 1);
+        let end = memchr(b'\n', &map[at..]).map_or(map.len(), |length| at + length);
+        (start, String::from_utf8_lossy(&map[start..end]))
+    };
+    let section_at = move |at: usize| {
+        let (start, line) = line_at(at);
+        of_lld(&line).or_else(|| of_bfd(&line_at(start.saturating_sub(1)).1, &line))
+    };
+    memmem::find_iter(map, text)
+        .filter_map(section_at)
+        .filter(|(_, address)| *address > 0)
 }
 
 /// Splits off the first word.
@@ -78,7 +81,8 @@ mod tests {
             "            1140             1140       1a    16         my lib.a(flag.o):(.text.publish)",
             "            0x1140         26    16         my lib.a(flag.o):(.text.publish)",
         ] {
-            assert_eq!(parse(map), HashMap::from([(section.clone(), vec![0x1140])]), "{map}");
+            let found: Vec<_> = find(map.as_bytes(), "lib.a").collect();
+            assert_eq!(found, [(section.clone(), 0x1140)], "{map}");
         }
     }
 }

@@ -5,16 +5,16 @@
 //! much JSON ([`LinkRecord`]); linkers concatenate. It is not loaded with the program.
 
 use std::ffi::{OsStr, OsString};
-use std::fs::File;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use deadheat_campaign::linked_files;
 use deadheat_campaign::program::embedded_suppressions::SANITIZE_THREAD;
 use deadheat_campaign::program::footprint::link_digest;
+use deadheat_campaign::confirm::run::mapped;
 use object::read::archive::ArchiveFile;
 use object::{
-    FileFlags, Object, ObjectSection, ObjectSymbol, ReadCache, ReadRef, SectionFlags, SectionKind, SymbolKind,
+    FileFlags, Object, ObjectSection, ObjectSymbol, ReadRef, SectionFlags, SectionKind, SymbolKind,
 };
 use serde::{Deserialize, Serialize};
 
@@ -278,9 +278,9 @@ fn counted(path: &Path, kind: InputKind, census: Census) -> LinkInput {
 
 fn inspect(path: &Path) -> LinkInput {
     let mut census = Census::default();
-    let kind = File::open(path)
+    let kind = mapped::map(path)
         .ok()
-        .and_then(|file| inspect_file(&ReadCache::new(file), path, &mut census));
+        .and_then(|data| inspect_file(&data, path, &mut census));
     let is_shim = census.watched + census.unwatched == 0 && path.as_os_str().as_bytes().ends_with(b".rcgu.o");
     LinkInput {
         contents: is_shim.then(|| std::fs::read(path).ok()).flatten().unwrap_or_default(),
@@ -288,7 +288,7 @@ fn inspect(path: &Path) -> LinkInput {
     }
 }
 
-fn inspect_file(data: &ReadCache<File>, path: &Path, census: &mut Census) -> Option<InputKind> {
+fn inspect_file(data: &[u8], path: &Path, census: &mut Census) -> Option<InputKind> {
     let name = path.to_string_lossy().into_owned();
     if let Ok(archive) = ArchiveFile::parse(data) {
         for member in archive.members().flatten() {
@@ -304,7 +304,7 @@ fn inspect_file(data: &ReadCache<File>, path: &Path, census: &mut Census) -> Opt
                     .unwatched_names
                     .into_iter()
                     .for_each(|name| census.unwatched(name));
-            } else if let Ok(file) = object::File::parse(data.range(member.file_range().0, member.file_range().1)) {
+            } else if let Ok(file) = member.data(data).and_then(object::File::parse) {
                 census.object(&file, member_name);
             }
         }

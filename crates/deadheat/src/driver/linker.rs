@@ -3,8 +3,10 @@
 //! Only the linker knows what goes into a program. It writes the files that it read as a dependency file, as bfd, gold,
 //! lld and mold do; each is looked at ([`unseen_code`]), and what has code without sites is noted in the block that the
 //! driver had linked in ([`linked_files`]). If anything fails there the block stays as it was, which says so.
-//! Where that code lies is taken from the map of a second link, so that links without such code pay nothing for it.
+//! Where that code lies is taken from a map. It is asked for if a file on the command line has such code, and otherwise made by a
+//! second link where it is needed, so that links without such code pay nothing for it.
 
+use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::{File, OpenOptions};
 use std::io::{Seek, SeekFrom, Write};
@@ -13,6 +15,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, ExitStatus, Stdio};
 
+use deadheat_campaign::confirm::run::mapped;
 use deadheat_campaign::linked_files;
 use deadheat_campaign::program::footprint::link_digest;
 use object::{Object, ObjectSection, ReadCache};
@@ -69,6 +72,16 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
         word.push(path_of(file));
         command.arg(word);
     }
+    let mut examined = Examined::default();
+    let output = option(&words, "--output").unwrap_or("a.out".into());
+    let inputs = words.iter().filter(|word| **word != output && Path::new(word).is_file());
+    inputs.for_each(|input| examined.add(Path::new(input)));
+    let writes_map = |word: &OsString| ["-M", "--M", "--print-map", "-print-map", "--cref"].iter().any(|start| word.as_bytes().starts_with(start.as_bytes()));
+    let wants_map = examined.has_unseen() && !words.iter().any(writes_map);
+    let map = wants_map.then(|| tempfile::NamedTempFile::new().ok()).flatten();
+    if let Some(map) = &map {
+        command.arg("-Map").arg(map.path());
+    }
     let status = match command.status() {
         Ok(status) => status,
         Err(error) => {
@@ -77,15 +90,13 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
         }
     };
     if let Some(list) = read.filter(|_| status.success()) {
-        let output = option(&words, "--output").unwrap_or("a.out".into());
-        let link = || {
-            let mut again = Command::new(&real);
-            again.args(arguments).env_remove(REAL);
-            again
+        let locate = |unseen: &[Unseen]| match &map {
+            Some(map) => locate_by(unseen, Path::new(&output), map.path()),
+            None => link_again(unseen, Path::new(&output), Command::new(&real).args(arguments).env_remove(REAL)),
         };
         // A block that could not be written says that nothing is known.
         if let Ok(files) = std::fs::read(list).map(|list| files(&list)) {
-            let _ = note(Path::new(&output), &files, &link);
+            let _ = note(Path::new(&output), &examined.unseen_in(&files), &locate);
             let _ = write_digest(Path::new(&output), &words, &files);
         }
     }
@@ -137,22 +148,39 @@ fn unescaped(name: &[u8]) -> Vec<u8> {
     plain
 }
 
+/// The objects with unseen code of the files that were looked at.
+#[derive(Default)]
+struct Examined(HashMap<PathBuf, Vec<Unseen>>);
+
+impl Examined {
+    fn add(&mut self, path: &Path) {
+        let parts = Parts::under(&installation::directory());
+        let is_own = || [&parts.runtime, &parts.module].map(|part| part.canonicalize().ok()).contains(&path.canonicalize().ok());
+        let unseen = || if is_own() { Vec::new() } else { unseen_code::in_file(path) };
+        self.0.entry(path.into()).or_insert_with(unseen);
+    }
+
+    fn has_unseen(&self) -> bool {
+        self.0.values().any(|unseen| !unseen.is_empty())
+    }
+
+    /// Those of these files, each once.
+    fn unseen_in(mut self, files: &[PathBuf]) -> Vec<Unseen> {
+        files.iter().for_each(|path| self.add(path));
+        files.iter().filter_map(|path| self.0.remove(path)).flatten().collect()
+    }
+}
+
+/// Finds the regions of unseen code in the output.
+type Locate<'a> = &'a dyn Fn(&[Unseen]) -> Option<Vec<linked_files::Region>>;
+
 /// Notes in the linked file which of the files that were read have code without sites.
-fn note(output: &Path, files: &[PathBuf], link: &dyn Fn() -> Command) -> std::io::Result<()> {
-    let parts = Parts::under(&installation::directory());
-    let own = [&parts.runtime, &parts.module].map(|part| part.canonicalize().ok());
+fn note(output: &Path, unseen: &[Unseen], locate: Locate<'_>) -> std::io::Result<()> {
     let mut file = OpenOptions::new().read(true).write(true).open(output)?;
     let Some((start, section)) = section(&file, linked_files::SECTION) else {
         return Ok(());
     };
-    let mut unseen = Vec::new();
-    let mut known = std::collections::HashSet::new();
-    for path in files {
-        if known.insert(path) && !own.contains(&path.canonicalize().ok()) {
-            unseen.extend(unseen_code::in_file(path));
-        }
-    }
-    let mut regions = locate(&unseen, output, link);
+    let mut regions = if unseen.is_empty() { Some(Vec::new()) } else { locate(unseen) };
     let record = self::section(&file, link_record::SECTION).map(|(_, bytes)| link_record::parse(&bytes));
     let record = record.and_then(|records| records.into_iter().next_back());
     let recorded = |name: String| match &record {
@@ -193,21 +221,23 @@ fn write_digest(output: &Path, words: &[OsString], files: &[PathBuf]) -> std::io
     file.write_all(&block.repeat(section.len() / block.len()))
 }
 
-/// Where the unseen code lies in the output, if that can be found out.
-fn locate(unseen: &[Unseen], output: &Path, link: &dyn Fn() -> Command) -> Option<Vec<linked_files::Region>> {
-    if unseen.is_empty() {
-        return Some(Vec::new());
-    }
+/// Where the unseen code lies in the output by its map, if that can be found out.
+fn locate_by(unseen: &[Unseen], output: &Path, map: &Path) -> Option<Vec<linked_files::Region>> {
+    let (output, map) = (mapped::map(output).ok()?, mapped::map(map).ok()?);
+    unseen_regions::locate(unseen, &map, &Code::of(&output)?)
+}
+
+/// The same by the map of a second link with this command.
+fn link_again(unseen: &[Unseen], output: &Path, command: &mut Command) -> Option<Vec<linked_files::Region>> {
     let scratch = tempfile::tempdir().ok()?;
     let [copy, map, read] = ["copy", "map", "read"].map(|name| scratch.path().join(name));
-    let mut command = link();
-    command.arg("-o").arg(&copy).arg("-Map").arg(&map);
+    // Debug information is most of the work, and moves no code.
+    command.arg("-o").arg(&copy).arg("-Map").arg(&map).arg("--strip-debug");
     command.arg("--dependency-file").arg(read);
     command.output().ok().filter(|output| output.status.success())?;
-    let [output, copy, map] = [output, &copy, &map].map(|path| std::fs::read(path).ok());
-    let (output, copy) = (output?, copy?);
-    let code = Code::of(&output).filter(|code| Code::of(&copy).is_some_and(|copy| code.has_layout_of(&copy)))?;
-    unseen_regions::locate(unseen, &String::from_utf8_lossy(&map?), &code)
+    let (first, second) = (mapped::map(output).ok()?, mapped::map(&copy).ok()?);
+    let is_same = Code::of(&first)?.has_layout_of(&Code::of(&second)?);
+    is_same.then(|| locate_by(unseen, output, &map))?
 }
 
 /// Where a section lies in a file, and its bytes.

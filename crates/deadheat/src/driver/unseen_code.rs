@@ -4,16 +4,15 @@
 //! what the assembler or another compiler made. An object may be several compilers' (`ld -r`), so it is not enough that
 //! there are sites in it: each byte of its code must belong to a function that the pass has seen, or be padding.
 
-use std::collections::HashMap;
 use std::ffi::OsStr;
-use std::fs::File;
-use std::io::Read;
 use std::ops::Range;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
+use deadheat_campaign::confirm::run::mapped;
 use object::read::archive::ArchiveFile;
-use object::{Object, ObjectKind, ObjectSection, ObjectSymbol, ReadCache, ReadRef, SectionKind, SymbolKind};
+use object::{Object, ObjectKind, ObjectSection, ObjectSymbol, ReadRef, SectionKind, SymbolKind};
+use rustc_hash::FxHashMap as HashMap;
 
 use super::link_map::InputSection;
 use super::link_record::{CALLS, is_rusts_own};
@@ -100,23 +99,20 @@ pub fn in_file(path: &Path) -> Vec<Unseen> {
         return Vec::new();
     }
     let name = path.to_string_lossy();
-    let found = File::open(path).ok().and_then(|file| look(file, path, &name));
+    let found = mapped::map(path).ok().and_then(|data| look(&data, path, &name));
     found.unwrap_or_else(|| vec![Unseen::unreadable(&name)])
 }
 
-fn look(mut file: File, path: &Path, name: &str) -> Option<Vec<Unseen>> {
-    let mut head = Vec::new();
-    file.by_ref().take(8).read_to_end(&mut head).ok()?;
-    let data = ReadCache::new(file);
-    if head.starts_with(b"!<arch>") || head.starts_with(b"!<thin>") {
-        in_archive(&data, path, name)
+fn look(data: &[u8], path: &Path, name: &str) -> Option<Vec<Unseen>> {
+    if data.starts_with(b"!<arch>") || data.starts_with(b"!<thin>") {
+        in_archive(data, path, name)
     } else {
-        in_object(&data, &head, Unseen::unreadable(name), None).map(Vec::from_iter)
+        in_object(data, Unseen::unreadable(name), None).map(Vec::from_iter)
     }
 }
 
 /// None if the archive cannot be read to its end.
-fn in_archive(data: &ReadCache<File>, path: &Path, name: &str) -> Option<Vec<Unseen>> {
+fn in_archive(data: &[u8], path: &Path, name: &str) -> Option<Vec<Unseen>> {
     let mut found = Vec::new();
     for member in ArchiveFile::parse(data).ok()?.members() {
         let member = member.ok()?;
@@ -125,28 +121,25 @@ fn in_archive(data: &ReadCache<File>, path: &Path, name: &str) -> Option<Vec<Uns
             found.extend(in_file(&beside));
             continue;
         }
-        let (start, size) = member.file_range();
-        let bytes = data.range(start, size);
+        let bytes = member.data(data).ok()?;
         let unseen = Unseen {
             member: Some(String::from_utf8_lossy(member.name()).into()),
             ..Unseen::unreadable(name)
         };
-        let head = bytes.read_bytes_at(0, size.min(4)).ok()?;
-        found.extend(in_object(bytes, head, unseen, Framework::of_archive(path))?);
+        found.extend(in_object(bytes, unseen, Framework::of_archive(path))?);
     }
     Some(found)
 }
 
 /// Fills in the sections of `unseen`, and returns it if there are any. The outer `None` is for an unreadable object.
 fn in_object<'data>(
-    bytes: impl ReadRef<'data>,
-    head: &[u8],
+    bytes: &'data [u8],
     unseen: Unseen,
     framework: Option<Framework>,
 ) -> Option<Option<Unseen>> {
-    if !head.starts_with(b"\x7fELF") {
+    if !bytes.starts_with(b"\x7fELF") {
         // The linker makes code of bitcode, long after the pass. All else is text: linker scripts, lists of symbols.
-        let is_bitcode = head.starts_with(b"BC\xc0\xde") || head.starts_with(b"\xde\xc0\x17\x0b");
+        let is_bitcode = bytes.starts_with(b"BC\xc0\xde") || bytes.starts_with(b"\xde\xc0\x17\x0b");
         return Some(is_bitcode.then_some(unseen));
     }
     let object = object::File::parse(bytes).ok()?;
@@ -186,11 +179,11 @@ fn covered<'data, R: ReadRef<'data>>(
     object: &object::File<'data, R>,
     seen: &'data [u8],
 ) -> HashMap<usize, Vec<Range<usize>>> {
-    let mut names: HashMap<&[u8], usize> = HashMap::new();
+    let mut names: HashMap<&[u8], usize> = HashMap::default();
     for name in seen.split(|b| *b == 0) {
         *names.entry(name).or_default() += 1;
     }
-    let mut covered: HashMap<usize, Vec<Range<usize>>> = HashMap::new();
+    let mut covered: HashMap<usize, Vec<Range<usize>>> = HashMap::default();
     // Constants among the code are never executed, and the program may read them.
     for symbol in object.symbols().filter(|s| s.kind() == SymbolKind::Data) {
         let range = symbol.address() as usize..symbol.address().saturating_add(symbol.size()) as usize;

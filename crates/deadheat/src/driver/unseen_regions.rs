@@ -4,7 +4,7 @@ use super::link_map::{self, InputSection};
 use super::unseen_code::{self, Unseen};
 use deadheat_campaign::linked_files::Region;
 use object::{Object, ObjectSection, SectionKind};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 
 /// The executable sections of a linked file, with their addresses.
@@ -34,8 +34,14 @@ impl<'a> Code<'a> {
 }
 
 /// One region for each input file that has unseen code in the output, or `None` if the map does not say where that is.
-pub fn locate(unseen: &[Unseen], map: &str, code: &Code<'_>) -> Option<Vec<Region>> {
-    let sections = link_map::parse(map);
+pub fn locate(unseen: &[Unseen], map: &[u8], code: &Code<'_>) -> Option<Vec<Region>> {
+    // A map in an unknown format must not be taken for one in which all the code was discarded.
+    link_map::find(map, ".text").find(|(section, _)| section.name.starts_with(".text"))?;
+    let names = unseen.iter().filter_map(|object| object.file.rsplit('/').next());
+    let mut sections: HashMap<InputSection, Vec<u64>> = HashMap::new();
+    for name in names.collect::<BTreeSet<_>>() {
+        link_map::find(map, name).for_each(|(section, address)| sections.entry(section).or_default().push(address));
+    }
     // Linkers differ in how they write a directory, and a thin archive's member.
     let key = |section: &InputSection| {
         let object = section.file.rsplit(['/', '(']).next().unwrap_or_default();
@@ -52,8 +58,6 @@ pub fn locate(unseen: &[Unseen], map: &str, code: &Code<'_>) -> Option<Vec<Regio
             .or_default()
             .push((&section.file, addresses));
     }
-    // A map in an unknown format must not be taken for one in which all the code was discarded.
-    sections.keys().find(|section| section.name.starts_with(".text"))?;
     let mut by_file: BTreeMap<&str, Vec<Range<u64>>> = BTreeMap::new();
     for object in unseen {
         for (section, ranges) in object.sections.as_ref()? {
