@@ -36,8 +36,10 @@ pub struct Channel {
     pub write: u64,
     /// The site of the read.
     pub read: u64,
-    /// If both are atomic: the caller's number of the write's stack, or of the read's if the write releases.
-    pub stack: Option<u32>,
+    /// Whether both are atomic.
+    pub is_atomic: bool,
+    /// The caller's number of the read's stack, or of the write's if that is atomic and does not release.
+    pub stack: u32,
 }
 
 #[derive(Clone, Copy)]
@@ -95,15 +97,15 @@ impl Channels {
         }
         let reads = &mut self.reads[end.thread.index()];
         let is_same = |(channel, old): &(Channel, Write)| {
-            (channel.write, channel.read, old.end.thread, old.stack)
-                == (write.end.site, end.site, write.end.thread, write.stack)
+            channel.read == end.site && (old.end, old.stack) == (write.end, write.stack)
         };
         let channel = match reads.iter().rposition(is_same) {
             Some(at) => reads.remove(at).0,
             None => Channel {
                 write: write.end.site,
                 read: end.site,
-                stack: (write.end.is_atomic && end.is_atomic).then(|| write.stack.unwrap_or_else(stack)),
+                is_atomic: write.end.is_atomic && end.is_atomic,
+                stack: write.stack.unwrap_or_else(stack),
             },
         };
         if reads.len() == READS {

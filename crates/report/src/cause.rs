@@ -192,13 +192,8 @@ pub fn same_family(a: &str, b: &str) -> bool {
 impl Channel {
     /// Equal for the races that pass through one channel. The innermost frame of an atomic operation is often a wrapper, so its caller counts too.
     fn key(&self) -> String {
-        match self {
-            Channel::Race(fingerprint) => fingerprint.clone(),
-            Channel::Atomic(stack) => {
-                let places: Vec<String> = user_frames(stack).into_iter().take(2).map(Frame::place).collect();
-                hash(&places)
-            }
-        }
+        let places = user_frames(&self.stack).into_iter().take(2).map(Frame::place);
+        hash(places.chain(self.race.clone()))
     }
 }
 

@@ -177,12 +177,11 @@ pub struct HandOff {
 /// A write and a read that pass data from one thread to another without ordering them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(rename_all = "kebab-case")]
-pub enum Channel {
-    /// They are a data race, which has this fingerprint.
-    Race(String),
-    /// They are atomic. This is the stack of the write, or of the read if the write releases.
-    Atomic(Vec<Frame>),
+pub struct Channel {
+    /// The fingerprint of their data race; null if both are atomic.
+    pub race: Option<String>,
+    /// The stack of the read, or of the write if that is atomic and does not release.
+    pub stack: Vec<Frame>,
 }
 
 /// An input that an exploration chose.

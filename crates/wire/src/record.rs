@@ -140,8 +140,10 @@ pub struct Channel {
     pub pair: (SiteId, SiteId),
     /// The sites of the write and the read.
     pub ends: (SiteId, SiteId),
-    /// If both are atomic: the stack of the write, or of the read if the write releases.
-    pub stack: Option<Stack>,
+    /// Whether both are atomic.
+    pub is_atomic: bool,
+    /// The stack of the read, or of the write if that is atomic and does not release.
+    pub stack: Stack,
 }
 
 /// A program that a run starts.

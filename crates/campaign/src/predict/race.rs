@@ -56,17 +56,15 @@ impl Names<'_> {
     }
 
     /// What the data of a candidate has passed through.
-    pub fn channel(&mut self, candidate: &Candidate) -> Option<Channel> {
+    fn channel(&mut self, candidate: &Candidate) -> Option<Channel> {
         let channel = candidate.channel.as_ref()?;
         let mut described = self.of(&candidate.context);
-        match &channel.stack {
-            Some(stack) => Some(Channel::Atomic(described.stack(stack, true))),
-            None => {
-                let statement = |site| described.sites.statement(site);
-                let (write, read) = (statement(channel.ends.0)?, statement(channel.ends.1)?);
-                Some(Channel::Race(fingerprint(write, read)))
-            }
-        }
+        let statement = |site| described.sites.statement(site);
+        let (write, read) = (statement(channel.ends.0)?, statement(channel.ends.1)?);
+        Some(Channel {
+            race: (!channel.is_atomic).then(|| fingerprint(write, read)),
+            stack: described.stack(&channel.stack, true),
+        })
     }
 
     fn shown_race(&mut self, candidate: &Candidate, case: &Case, shown: &Shown, finding: &mut Finding) {

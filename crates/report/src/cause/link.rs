@@ -92,6 +92,16 @@ impl<'a> Race<'a> {
         })
     }
 
+    /// Whether it is the race of a channel. Races in a library share their fingerprint with those of other callers.
+    fn is(&self, channel: &Channel) -> bool {
+        let is_there = |place| self.sides.iter().any(|side| is_same_line(&side.frames[0], place));
+        channel
+            .race
+            .as_ref()
+            .is_some_and(|race| same_family(race, &self.finding.fingerprint))
+            && user_frame(&channel.stack).is_some_and(is_there)
+    }
+
     fn has_other_root(&self, other: &Race<'_>) -> bool {
         matches!((self.path.first(), other.path.first()), (Some(a), Some(b)) if a != b)
     }
@@ -345,17 +355,18 @@ pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
 }
 
 fn link_channels(races: &mut [Race<'_>], sets: &mut Sets) {
-    let by_fingerprint = races.iter().map(|race| (race.finding.fingerprint.clone(), race.index));
-    let mut channels: HashMap<String, usize> = by_fingerprint.collect();
-    for race in races {
-        let other = match &race.finding.channel {
-            Some(Channel::Race(fingerprint)) => channels.get(fingerprint).copied(),
-            Some(atomic) => Some(*channels.entry(atomic.key()).or_insert(race.index)),
-            None => None,
+    let mut atomic: HashMap<String, usize> = HashMap::new();
+    for at in 0..races.len() {
+        let Some(channel) = &races[at].finding.channel else {
+            continue;
+        };
+        let other = match channel.race {
+            Some(_) => races.iter().find(|race| race.is(channel)).map(|race| race.index),
+            None => Some(*atomic.entry(channel.key()).or_insert(races[at].index)),
         };
         if let Some(other) = other {
-            sets.join(race.index, other);
-            race.missing = None;
+            sets.join(races[at].index, other);
+            races[at].missing = None;
         }
     }
 }

@@ -4,7 +4,6 @@ use crate::base::held::Held;
 use crate::base::report;
 use crate::detect::clocks;
 use crate::memory::stacks;
-use crate::thread::table;
 use deadheat_detect::{Channels, End, StatementPair};
 use deadheat_model::SiteId;
 use deadheat_wire::record::{Channel, Record};
@@ -22,11 +21,10 @@ pub fn time() -> u64 {
 }
 
 /// The running thread makes an access. `is_relaxed_write` says that it is an atomic write that does not release.
-pub fn access(end: End, reads: bool, writes: bool, is_relaxed_write: bool) {
+pub fn access(end: End, reads: bool, writes: bool, is_relaxed_write: bool, stack: impl Fn() -> u32 + Copy) {
     let (Some(channels), Some(clocks)) = (&mut *CHANNELS.borrow_mut(), clocks::clocks()) else {
         return;
     };
-    let stack = || table::thread(end.thread).map_or(0, |thread| stacks::last_of(thread, true));
     if reads {
         channels.read(&clocks, end, stack);
     }
@@ -44,7 +42,8 @@ pub fn record<W>(pair: &StatementPair<W>, time: u64, site: impl Fn(u64) -> SiteI
         report::write(&Record::Channel(Channel {
             pair: (site(first), site(second)),
             ends: (site(channel.write), site(channel.read)),
-            stack: channel.stack.map(stacks::get),
+            is_atomic: channel.is_atomic,
+            stack: stacks::get(channel.stack),
         }));
     }
 }

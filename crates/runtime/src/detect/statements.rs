@@ -217,7 +217,7 @@ fn record(run: &mut Run, site: &Site, extra: u8, granule: u64, mask: u8, bytes: 
         mask,
         is_atomic: false,
     };
-    channels::access(end, crate::detect::reads_from::reads(site.kind), flags.write, false);
+    channels::access(end, crate::detect::reads_from::reads(site.kind), flags.write, false, || stack_of(statement, frame));
 }
 
 /// The running thread's atomic operation.
@@ -259,7 +259,7 @@ pub fn atomic(thread: ThreadId, context: u32, site: &Site, event: &AtomicEvent) 
                 mask,
                 is_atomic: true,
             };
-            channels::access(end, event.reads(), flags.write, flags.write && !event.order.releases());
+            channels::access(end, event.reads(), flags.write, flags.write && !event.order.releases(), || stack_of(statement, frame));
         }
     }
 }
@@ -302,17 +302,12 @@ fn note(
     let number = number_of(statement.id);
     let moment = || {
         let known = bytes.len.min(16) as u8;
-        let pc = match statement.nop {
-            0 => site::nop_of(statement.id),
-            nop => nop,
-        };
-        let at = Frame { pc, ..frame };
         // SAFETY: the bytes have a shadow and the program's own instruction accesses them next.
         let before = unsafe { first_bytes(bytes.start, known) };
         Moment {
             kind: statement.kind,
             bytes,
-            stack: stacks::number(at, true, stack::bounds(frame.frame)),
+            stack: stack_of(statement, frame),
             before,
             known,
             time: channels::time(),
@@ -355,6 +350,15 @@ fn note(
             crate::os::observations::note_time();
         }
     }
+}
+
+/// The number of the stack with which a statement is executed in this frame.
+fn stack_of(statement: Statement, frame: Frame) -> u32 {
+    let pc = match statement.nop {
+        0 => site::nop_of(statement.id),
+        nop => nop,
+    };
+    stacks::number(Frame { pc, ..frame }, true, stack::bounds(frame.frame))
 }
 
 /// So many bytes, at most 16, and zeros.
