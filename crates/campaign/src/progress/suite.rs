@@ -36,7 +36,19 @@ impl State {
     }
 
     fn line(&self) -> String {
-        let price = self.price().map(|price| format!("{}, ", price.words()));
+        self.line_with(self.price().map(|price| format!("{}, ", price.words())))
+    }
+
+    /// The line that fits beside the bar on a terminal of 80 columns.
+    fn short_line(&self) -> String {
+        let percent = |price: Price| 100.0 * price.spent_seconds / price.seconds;
+        self.line_with(
+            self.price()
+                .map(|price| format!("{:.0} % of the price, ", percent(price))),
+        )
+    }
+
+    fn line_with(&self, price: Option<String>) -> String {
         let (tests, findings) = (
             count(self.tests as u64, "test"),
             count(self.findings.len() as u64, "finding"),
@@ -71,7 +83,7 @@ impl SuiteProgress {
             false => ProgressDrawTarget::hidden(),
         };
         let bar = ProgressBar::with_draw_target(Some(tests as u64), target);
-        if let Ok(style) = ProgressStyle::with_template("[{elapsed_precise}] [{bar:20}] {wide_msg}") {
+        if let Ok(style) = ProgressStyle::with_template("[{bar:12}] {wide_msg}") {
             bar.set_style(style.progress_chars("=> "));
         }
         bar.enable_steady_tick(Duration::from_millis(200));
@@ -123,7 +135,7 @@ impl SuiteProgress {
         change(state);
         self.bar.set_position(state.done as u64);
         let running = deadheat_report::reading::printable(&state.running.join(", ")).to_string();
-        self.bar.set_message(format!("{}: {running}", state.line()));
+        self.bar.set_message(format!("{}: {running}", state.short_line()));
     }
 
     /// The price so far, if any test has one.
@@ -157,6 +169,10 @@ mod tests {
         assert_eq!(
             lock(&progress.state).line(),
             "2 of 3 tests checked, 25 % of the price of 10.0 s spent, 1 finding"
+        );
+        assert_eq!(
+            lock(&progress.state).short_line(),
+            "2 of 3 tests checked, 25 % of the price, 1 finding"
         );
     }
 }

@@ -48,6 +48,9 @@ pub struct Entry {
 pub struct Clean {
     /// Its figures.
     pub search: Search,
+    /// Its candidates, and how many of them it has settled.
+    #[serde(default)]
+    pub candidates: (u32, u32),
     /// What its exhaustive search has covered.
     pub executions: Option<deadheat_report::executions::Executions>,
     /// The kinds of search that had to stay off.

@@ -89,9 +89,10 @@ fn of_programs(store: &Store, arguments: &Arguments) -> Result<Vec<(String, Repo
         });
     }
     if matches!(arguments.output.format, Format::Human | Format::Html) {
-        let mut programs = HashSet::new();
+        let (mut programs, checked) = (HashSet::new(), stored::checked_inputs(store)?);
         let section = |input: &Input| {
             let mut report = of(store, input)?;
+            report.stats.checked |= checked.contains(&(input.program, input.hash()));
             if programs.insert(input.program) {
                 stored::add_notices(&mut report, store.notes(Subject::Program(input.program))?.notices);
             }

@@ -54,6 +54,18 @@ fn data_that_passes_through_a_race_or_a_relaxed_store_belongs_to_that_bug() {
 }
 
 #[test]
+fn a_wake_up_that_is_lost_in_a_function_without_its_lock_belongs_to_the_race() {
+    let place = Place::new("causes-signal");
+    place.build("signal", include_str!("subjects/unlocked_signal.c"));
+    let (_, report) = hunt(&place, "-- ./signal");
+    assert!(
+        proven(&report).iter().any(|entry| entry["threads"][0].is_object()),
+        "{report}"
+    );
+    assert_findings(&report, 1);
+}
+
+#[test]
 fn the_callers_of_a_helper_are_separate_findings() {
     let place = Place::new("causes-helpers");
     place.build("bugs", BUGS);

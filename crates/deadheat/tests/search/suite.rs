@@ -134,8 +134,12 @@ fn tests_that_have_had_their_share_are_checked_and_are_not_searched_again_until_
     let [seconds, spent] = ["seconds", "spent_seconds"].map(|key| price[key].as_f64().unwrap());
     assert!(spent <= seconds && spent > seconds / 2.0, "{price}");
 
+    let (_, stored) = place.run(&["report"]);
+    assert_eq!(stored.matches("\nchecked: ").count(), TESTS, "{stored}");
+
     let unchanged = test(&place, &[]);
     assert_eq!(column(&unchanged, "status"), ["checked"; TESTS]);
+    assert_eq!(unchanged["stats"]["candidates"], stats["candidates"]);
     assert_eq!(column(&unchanged, "runs"), [1; TESTS]);
     assert_eq!(
         column(&test(&place, &["-j", "3", "--no-reuse"]), "runs"),

@@ -213,11 +213,14 @@ impl<'a> Race<'a> {
         let is_racing = |frame: &Frame, same: fn(&Frame, &Frame) -> bool| {
             self.sides.iter().any(|side| same(&side.frames[0], frame))
         };
+        // A function that lacks a mutex also signals without it, so a wake-up can be lost.
+        let lockless = self.missing.as_ref().and_then(|missing| missing.functions.first());
+        let is_lockless = |frame: &Frame| !failure.threads.is_empty() && lockless == Some(&function(frame));
         let swapped = failure.swapped_stacks();
         if swapped
             .iter()
             .filter_map(|stack| user_frame(stack))
-            .any(|frame| is_racing(frame, is_same_place))
+            .any(|frame| is_racing(frame, is_same_place) || is_lockless(frame))
         {
             return true;
         }

@@ -100,7 +100,7 @@ impl Subject<'_> {
         if let Some(t) = known
             .ok()
             .flatten()
-            .filter(|t| t.tries > 0 && self.options.oracle.is_empty())
+            .filter(|t| t.tries > 0 && self.options.reuse && self.options.oracle.is_empty())
         {
             let done = t.is_done(self.rules.tries);
             // Without its run, a cycle that was proven would be listed as suspected beside the stored finding.
@@ -131,7 +131,7 @@ impl Subject<'_> {
             .ok()
             .flatten();
         // What was settled may be so without the oracle.
-        if let Some(t) = known.filter(|t| t.tries > 0 && self.options.oracle.is_empty()) {
+        if let Some(t) = known.filter(|t| t.tries > 0 && self.options.reuse && self.options.oracle.is_empty()) {
             let done = t.is_done(self.rules.tries);
             // The store does not say why the tries of an unordered race failed.
             if (t.hits > 0 || candidate.precise) && !((t.settled || done) && self.stored_as_real(&print)) {

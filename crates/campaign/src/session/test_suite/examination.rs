@@ -325,6 +325,7 @@ impl Examination {
             Some(_) if has_findings => continuation.forget(),
             Some(clean) => {
                 (stats.search, stats.disabled) = (clean.search.clone(), clean.disabled.clone());
+                (stats.candidates, stats.settled) = clean.candidates.max((stats.candidates, stats.settled));
                 if let Some(record) = stats.record.filter(|_| is_clean && !clean.remaining.is_empty()) {
                     let record = RunRecord {
                         has_had_share: true,
@@ -347,6 +348,7 @@ impl Examination {
                 // What a suppression has matched must be counted again in each run.
                 let clean = (is_clean && stats.suppressed == 0).then(|| Clean {
                     search: stats.search.clone(),
+                    candidates: (stats.candidates, stats.settled),
                     executions: self.result.executions,
                     disabled: stats.disabled.clone(),
                     effort: options.effort,

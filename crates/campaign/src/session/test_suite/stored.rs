@@ -78,6 +78,13 @@ pub fn note_suite(store: &Store, report: &mut Report) -> Result<(), StoreError> 
     Ok(())
 }
 
+/// The programs and inputs of the tests that have had their share of a price. Their hunts alone would be called incomplete.
+pub fn checked_inputs(store: &Store) -> Result<HashSet<(u64, u64)>, StoreError> {
+    let tests = store.tests()?.into_iter();
+    let checked = tests.filter(|test| !test.unfinished && matches!(test.result.status, TestStatus::Checked { .. }));
+    Ok(checked.filter_map(|test| Some((test.program, test.input?))).collect())
+}
+
 /// Adds the notices that a report does not have yet.
 pub fn add_notices(report: &mut Report, notices: impl IntoIterator<Item = Notice>) {
     let mut known: HashSet<String> = report.notices.iter().map(Notice::to_string).collect();
