@@ -128,8 +128,9 @@ impl Races {
             true => Scope::Beginning.apply(judge.rules.plan.clone()),
             false => judge.rules.plan.clone(),
         };
+        // A long test may know a race from its own beginning, whose finding this one replaces.
         let has_channel = |(candidate, case): &(&Candidate, &mut Case)| {
-            candidate.channel.is_some() && case.shown.is_some() && !subject.is_known(candidate)
+            candidate.channel.is_some() && case.shown.is_some() && (ends_early || !subject.is_known(candidate))
         };
         for (_, case) in new.iter().zip(&mut cases).filter(has_channel) {
             if !stop() && !subject.options.is_enough(Verdict::Real) {
