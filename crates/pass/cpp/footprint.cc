@@ -3,6 +3,7 @@
 #include "llvm-c/Core.h"
 #include "llvm/ADT/StringExtras.h"
 #include "llvm/IR/IRBuilder.h"
+#include "llvm/IR/InstIterator.h"
 #include "llvm/Transforms/Utils/ModuleUtils.h"
 
 using namespace llvm;
@@ -15,8 +16,16 @@ class Footprint {
   static constexpr StringRef MarkAttribute = "deadheat-mark";
 
   Module &M;
-  // For each function with a mark, its row after the mark's address.
-  DenseMap<const Function *, std::string> Rows;
+  // What follows the mark's address in a function's row. The flags are complete only after instrumentation.
+  struct Row {
+    std::string BeforeFlags, AfterFlags;
+    uint32_t Flags = NoFlag;
+
+    std::string text(bool MakesSystemCalls) const {
+      return BeforeFlags + utostr(Flags | (MakesSystemCalls ? SystemCalls : NoFlag)) + AfterFlags;
+    }
+  };
+  DenseMap<const Function *, Row> Rows;
   // The unit's row. Without one, the driver hashes the whole object.
   std::string UnitRow;
 
@@ -30,12 +39,21 @@ class Footprint {
   }
   static StringRef symbol(const GlobalValue &Global) { return GlobalValue::dropLLVMManglingEscape(Global.getName()); }
 
-  static std::string description(const Hashed &H, uint32_t Flags) {
-    Flags |= H.MakesSystemCalls ? SystemCalls : NoFlag;
-    std::string Text = octa(number(H.Hash)) + ".long " + utostr(Flags) + "," + utostr(H.Symbols.size()) + "\n";
+  static Row row(const std::string &Start, const Hashed &H, uint32_t Flags) {
+    Row Result = {Start + octa(number(H.Hash)) + ".long ", "," + utostr(H.Symbols.size()) + "\n", Flags};
     for (const GlobalValue *Symbol : H.Symbols)
-      Text += key(symbol(*Symbol));
-    return Text;
+      Result.AfterFlags += key(symbol(*Symbol));
+    return Result;
+  }
+
+  static bool makesSystemCalls(StringRef Assembly) { return Assembly.contains_insensitive("syscall"); }
+
+  // Instrumentation sends most system calls through the runtime, which records their paths. This finds those that are left.
+  static bool makesSystemCalls(const Function &F) {
+    return any_of(instructions(F), [](const Instruction &I) {
+      auto *Call = dyn_cast<CallBase>(&I);
+      return Call && Call->isInlineAsm() && makesSystemCalls(cast<InlineAsm>(Call->getCalledOperand())->getAsmString());
+    });
   }
 
   static bool canBeMarked(const Function &F) { return !F.hasFnAttribute(Attribute::Naked) && !F.isPresplitCoroutine(); }
@@ -62,9 +80,9 @@ class Footprint {
       bool IsRust = isRustName(F.getName()), IsStatic = F.hasLocalLinkage() && !IsRust;
       std::string Name = (IsStatic ? M.getSourceFileName() + ":" : "") + symbol(F).str();
       uint32_t Flags = (IsRust ? Copy : NoFlag) | (takesEnvironment(F) ? Environment : NoFlag);
-      std::string Row = key(Name) + description(Hasher.hash(F), Flags);
+      Hashed Code = Hasher.hash(F);
       F.addFnAttr(MarkAttribute, utostr(Rows.size()));
-      Rows[&F] = std::move(Row);
+      Rows[&F] = row(key(Name), Code, Flags);
     }
   }
 
@@ -82,7 +100,7 @@ class Footprint {
     APInt Sum(128, 0);
     HashInput Ordered;
     Hashed Unit = {};
-    Unit.MakesSystemCalls = IRHasher::makesSystemCalls(Assembly);
+    bool MakesSystemCalls = makesSystemCalls(Assembly);
     if (!Assembly.empty())
       Ordered.text(Assembly);
     for (const GlobalValue &Global : M.global_values()) {
@@ -93,7 +111,7 @@ class Footprint {
         continue;
       Hashed H = Hasher.hash(Global);
       Unit.Symbols.insert(H.Symbols.begin(), H.Symbols.end());
-      Unit.MakesSystemCalls |= H.MakesSystemCalls;
+      MakesSystemCalls |= F && makesSystemCalls(*F);
       if (!Section.empty() || Global.hasAppendingLinkage() || Global.hasWeakAnyLinkage())
         Ordered.digest(H.Hash);
       else
@@ -102,16 +120,16 @@ class Footprint {
     if (!Ordered.Bytes.empty())
       Unit.Hash = Ordered.finish();
     if (!Hasher.IncludesFiles && !IRHasher::includesFiles(Assembly))
-      UnitRow = octa(Sum) + description(Unit, 0);
+      UnitRow = row(octa(Sum), Unit, NoFlag).text(MakesSystemCalls);
   }
 
   // The mark is tested first, so that the threads of a native run do not keep writing to one cache line.
   void mark(Function &F, const std::string &Mark) {
     std::string Text = "cmpb $$0," + Mark + "(%rip)\njne 772f\nmovb $$1," + Mark + "(%rip)\n772:\n";
     // The row is tied to the function's section, so that the linker drops both or neither.
-    if (auto Row = Rows.find(&F); Row != Rows.end())
+    if (auto Own = Rows.find(&F); Own != Rows.end())
       Text += ".Ldh_marked${:uid}:\n.pushsection .dh.functions,\"o?\",@progbits,.Ldh_marked${:uid}\n.quad " + Mark +
-              "\n" + Row->second + ".popsection";
+              "\n" + Own->second.text(makesSystemCalls(F)) + ".popsection";
     BasicBlock &Entry = F.getEntryBlock();
     IRBuilder<> Builder(&Entry, Entry.getFirstNonPHIOrDbgOrAlloca());
     // Without a location, debuggers count it as a part of the prologue.

@@ -65,7 +65,6 @@ struct Hashed {
   Digest Hash;
   // The symbols that they refer to, and that another unit or a library may define.
   SmallSetVector<const GlobalValue *, 8> Symbols;
-  bool MakesSystemCalls = false;
 };
 
 class IRHasher {
@@ -73,7 +72,6 @@ class IRHasher {
   struct Node {
     Digest Hash;
     SmallVector<const GlobalValue *, 4> Globals;
-    bool MakesSystemCalls = false;
   };
 
   RustPositions Positions;
@@ -174,7 +172,6 @@ class IRHasher {
 
   void assembly(StringRef Text) {
     In.text(Text);
-    Current->MakesSystemCalls |= makesSystemCalls(Text);
     IncludesFiles |= includesFiles(Text);
   }
 
@@ -310,7 +307,6 @@ public:
   // Whether some hashed assembly includes a file, whose contents are then in no hash.
   bool IncludesFiles = false;
 
-  static bool makesSystemCalls(StringRef Assembly) { return Assembly.contains_insensitive("syscall"); }
   static bool includesFiles(StringRef Assembly) {
     return Assembly.contains_insensitive(".incbin") || Assembly.contains_insensitive(".include");
   }
@@ -325,7 +321,6 @@ public:
     for (size_t Next = 0; Next < Reached.size(); ++Next) {
       const Node &N = node(*Reached[Next]);
       All.digest(N.Hash);
-      Result.MakesSystemCalls |= N.MakesSystemCalls;
       for (const GlobalValue *Global : N.Globals)
         if (isPrivateData(*Global)) {
           auto [Entry, IsNew] = Indexes.try_emplace(Global, Reached.size());

@@ -188,10 +188,20 @@ impl AnyPolicy {
         self.search.is_some()
     }
 
+    /// How many locks and unlocks in a row [`Policy::stays`] would let the running thread pass after `step`. An unlock takes two steps.
+    #[inline]
+    pub fn spare_locks(&self, step: u64) -> u32 {
+        match &self.one {
+            One::Deviations(policy) => policy.spare_after(step, 2),
+            _ => self.spare()[0],
+        }
+    }
+
     /// How many atomic operations in a row [`Policy::stays`] would let the running thread pass, if nobody needs to see them.
     #[inline]
-    pub fn spare_loads(&self) -> Option<u32> {
+    pub fn spare_loads(&self, step: u64) -> Option<u32> {
         let base = || match &self.one {
+            One::Deviations(policy) => Some(policy.spare_after(step, 1)),
             One::Fifo(turns) | One::Newest(Newest { turns }) | One::Abreast(Abreast { turns, .. }) => Some(turns.spare()[0]),
             _ => None,
         };
@@ -205,7 +215,10 @@ impl AnyPolicy {
     #[inline]
     pub fn passed_loads(&mut self, count: u32, is_asked: bool) {
         let base_decides = self.search.as_mut().is_none_or(|search| search.passed_loads(count));
-        if let One::Fifo(turns) | One::Newest(Newest { turns }) | One::Abreast(Abreast { turns, .. }) = &mut self.one
+        if let One::Fifo(turns)
+        | One::Newest(Newest { turns })
+        | One::Abreast(Abreast { turns, .. })
+        | One::Deviations(Deviations { fifo: turns, .. }) = &mut self.one
             && is_asked
             && base_decides
         {
@@ -333,7 +346,7 @@ impl Policy for AnyPolicy {
 
     #[inline]
     fn passed(&mut self, points: u32) {
-        if let One::Fifo(policy) = &mut self.one {
+        if let One::Fifo(policy) | One::Deviations(Deviations { fifo: policy, .. }) = &mut self.one {
             policy.passed(points);
         }
     }

@@ -59,7 +59,7 @@ type Named = BTreeMap<(ThreadId, u64), Vec<(ThreadId, bool)>>;
 /// See the module.
 #[derive(Clone, Debug)]
 pub struct Deviations {
-    fifo: Fifo,
+    pub(crate) fifo: Fifo,
     /// Switches where threads come to something, and where they wait, by the thread that loses the turn and its point;
     /// several at one point are taken in turn.
     named: [Named; 2],
@@ -87,6 +87,12 @@ impl Deviations {
         };
         policy.look_ahead();
         policy
+    }
+
+    /// How many points after `step` the running thread may pass without a question, if each takes up to `steps_each` steps.
+    pub(crate) fn spare_after(&self, step: u64, steps_each: u64) -> u32 {
+        let before_next = self.next.saturating_sub(step + 1) / steps_each;
+        before_next.min(self.fifo.spare()[0].into()) as u32
     }
 
     fn look_ahead(&mut self) {

@@ -3,7 +3,7 @@
 use deadheat_model::search::{Edge, Occurrence, Prefix, Reversals, Slice, SliceEnd};
 use deadheat_model::{Access, ByteRange, Operation, SiteId, SiteKind, ThreadId};
 use deadheat_schedule::{AnyPolicy, Cause, Enabled, Kind, Policy, Question, RacingPair, SPIN_ROUNDS};
-use deadheat_schedule::{Search, SpinDetector};
+use deadheat_schedule::{Deviation, Search, SpinDetector};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -60,7 +60,7 @@ fn schedule(mut policy: AnyPolicy, steps: usize, in_batches: bool) -> (Vec<Threa
             }
         }
         executed.push(running);
-        if let Some(spare) = policy.spare_loads().filter(|_| in_batches) {
+        if let Some(spare) = policy.spare_loads(step).filter(|_| in_batches) {
             let count = (spare as usize).min(steps - executed.len());
             policy.passed_loads(count as u32, true);
             executed.extend(std::iter::repeat_n(running, count));
@@ -130,6 +130,20 @@ proptest! {
             let reversals = Reversals { frames: 1, sources, ..Reversals::default() };
             policy = policy.searching(Search::new(ThreadId::MAIN, prefix(&lengths, source), &reversals));
         }
+        prop_assert_eq!(schedule(policy.clone(), 200, true), schedule(policy, 200, false));
+    }
+
+    #[test]
+    fn a_batch_ends_before_a_named_switch(quantum in 0..20u32, named in vec((0..2u32, 0..100u64), 0..8)) {
+        let switches = named.into_iter().map(|(thread, point)| Deviation {
+            of: ThreadId(thread),
+            point,
+            waits: false,
+            to: ThreadId(1 - thread),
+            timeout: false,
+        });
+        let kind = Kind::Deviations { quantum, first: ThreadId::MAIN, switches: switches.collect() };
+        let policy = AnyPolicy::from_plan(kind, RacingPair::default());
         prop_assert_eq!(schedule(policy.clone(), 200, true), schedule(policy, 200, false));
     }
 }

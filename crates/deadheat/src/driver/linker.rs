@@ -154,8 +154,11 @@ struct Examined(HashMap<PathBuf, Vec<Unseen>>);
 
 impl Examined {
     fn add(&mut self, path: &Path) {
-        let parts = Parts::under(&installation::directory());
-        let is_own = || [&parts.runtime, &parts.module].map(|part| part.canonicalize().ok()).contains(&path.canonicalize().ok());
+        static OWN: std::sync::LazyLock<[Option<PathBuf>; 2]> = std::sync::LazyLock::new(|| {
+            let parts = Parts::under(&installation::directory());
+            [parts.runtime, parts.module].map(|part| part.canonicalize().ok())
+        });
+        let is_own = || OWN.contains(&path.canonicalize().ok());
         let unseen = || if is_own() { Vec::new() } else { unseen_code::in_file(path) };
         self.0.entry(path.into()).or_insert_with(unseen);
     }

@@ -14,7 +14,9 @@ fn project(name: &str) -> Project {
 fn files_that_are_read_listed_or_probed_are_covered() {
     let project = project("files");
     let readers = ["fopen data/file", "open data/file", "openat file", "chdir file"];
-    let readers = readers.into_iter().chain(["syscall data/file", "rename data/file"]);
+    let readers = readers
+        .into_iter()
+        .chain(["syscall data/file", "assembly data/file", "rename data/file"]);
     for (number, reader) in readers.enumerate() {
         let others = ["inputs open other", "inputs access data/file"];
         project.affects(&format!("inputs {reader}"), &others, || {
@@ -65,7 +67,7 @@ fn the_input_and_the_variables_that_are_read_are_covered_and_not_stored() {
         assert!(!project.footprints.is_unchanged(&test.footprint, &program), "{command}");
     }
 
-    for command in ["inputs glob data/*", "inputs assembly other", "inputs system true"] {
+    for command in ["inputs glob data/*", "inputs sequence other", "inputs system true"] {
         assert_eq!(project.first_run(&project.program(command)), None, "{command}");
     }
     let options = StageOptions {

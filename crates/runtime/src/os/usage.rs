@@ -225,7 +225,13 @@ pub fn system_call(number: c_long, [a, b, c, ..]: [usize; 6]) {
         libc::SYS_mkdirat | libc::SYS_unlinkat => (FileUse::Existence, second),
         libc::SYS_link | libc::SYS_rename => (FileUse::Tree, first),
         libc::SYS_linkat | libc::SYS_renameat | libc::SYS_renameat2 => (FileUse::Tree, second),
-        libc::SYS_symlink | libc::SYS_symlinkat | libc::SYS_io_uring_setup | libc::SYS_mount | libc::SYS_chroot => {
+        libc::SYS_execve
+        | libc::SYS_execveat
+        | libc::SYS_symlink
+        | libc::SYS_symlinkat
+        | libc::SYS_io_uring_setup
+        | libc::SYS_mount
+        | libc::SYS_chroot => {
             return table::me_unsettled().map_or((), |_| record(Use::Unknown));
         }
         _ => return,

@@ -4,16 +4,11 @@ use super::findings::Findings;
 use super::subject::Subject;
 use crate::predict::phase_one::PhaseOne;
 use crate::prove::minimisation::{self, Task, TaskKey};
+use deadheat_confirm::Case;
 use deadheat_confirm::minimise::Minimiser;
-use deadheat_confirm::{Case, Outcome, Run};
 use deadheat_planner::Allowance;
 use deadheat_report::Notice;
 use std::collections::HashSet;
-
-/// Whether a run hangs after so much work that its minimisation would take the time of the search. That is done last.
-fn is_costly_hang(run: &Run) -> bool {
-    Outcome::of(run) == Outcome::Hang && Allowance::usual(run.records.counts().plain_cost()).runs() == 1
-}
 
 impl Findings {
     /// The findings that are due. Until the hunt `is_ending`, a case may still get a better execution. With a price, one race on each object stands for the others.
@@ -34,9 +29,7 @@ impl Findings {
                 .filter(|case| is_ending || case.settled.is_some()),
             self.failures.proven.iter_mut().chain(&mut weak.bad),
         );
-        tasks.retain(|task| {
-            !self.not_minimised.contains(&task.key()) && (is_ending || !is_costly_hang(&task.shown.run))
-        });
+        tasks.retain(|task| !self.not_minimised.contains(&task.key()));
         (tasks, &mut self.not_minimised, &self.phase)
     }
 

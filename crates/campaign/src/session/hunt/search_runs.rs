@@ -10,6 +10,7 @@ use crate::program::hash::Fnv;
 use crate::search::edge_codes::EdgeCodes;
 use crate::search::journal::{Journal, Uneventful};
 use crate::search::{scripted, summary};
+use deadheat_confirm::weak::choices;
 use deadheat_confirm::{Account, Executor, Outcome, Records, Run, RunError};
 use deadheat_dpor::Expansion;
 use deadheat_model::execution::Role;
@@ -50,11 +51,14 @@ fn has_sightings(records: &Records) -> bool {
 }
 
 fn run(executor: Executor<'_>, item: &Item, plan: &Plan, examined: &Examined) -> Result<Done, RunError> {
-    let detect =
-        |passes| Detection::run(executor, plan.clone(), passes, examined).map(|made| Done::Detection(made.into()));
+    let done = |made: Detection| Done::Detection(made.into());
     match item {
-        Item::Detect { passes, .. } => detect(*passes),
-        Item::StaleReads { .. } => detect(Passes::ReadsFrom),
+        Item::Detect { passes, .. } => Detection::run(executor, plan.clone(), *passes, examined).map(done),
+        // This search is for the races that need a stale read, so a run without one gets no second run.
+        Item::StaleReads { .. } => match Detection::first_run(executor, plan.clone(), true)? {
+            made if choices(&made.first).is_empty() => Ok(done(made)),
+            made => made.finish(executor, Passes::ReadsFrom, examined).map(done),
+        },
         Item::Execute(job) => scripted::run(executor, plan, job).map(|made| Done::Execution(made.into())),
         Item::FreedUses(..) => executor.list_freed_accesses(plan).map(|run| Done::Run(run.into())),
         Item::Random(_) | Item::Try { .. } => Ok(executor

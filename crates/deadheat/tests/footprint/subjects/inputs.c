@@ -27,6 +27,13 @@ __attribute__((noinline)) static void open_directly(const char *path)
     __asm__ volatile("syscall" : "+a"(number) : "D"(path), "S"(0) : "rcx", "r11", "memory");
 }
 
+// The pass cannot send this instruction through the runtime, because it is not alone in its statement.
+__attribute__((noinline)) static void open_in_sequence(const char *path)
+{
+    long number = SYS_open;
+    __asm__ volatile("xor %%esi, %%esi; syscall" : "+a"(number) : "D"(path) : "rsi", "rcx", "r11", "memory");
+}
+
 int main(int count, char **words)
 {
     const char *name = words[count - 1];
@@ -47,5 +54,6 @@ int main(int count, char **words)
     ON(scan) scan();
     ON(glob) match(name);
     ON(assembly) open_directly(name);
+    ON(sequence) open_in_sequence(name);
     ON(system) system(name);
 }

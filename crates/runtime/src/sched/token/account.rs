@@ -21,7 +21,7 @@ impl Scheduler {
         } else if table::live() == 1 {
             u32::MAX
         } else {
-            self.policy().as_ref().map_or(0, |policy| policy.spare()[0])
+            self.policy().as_ref().map_or(0, |policy| policy.spare_locks(self.step.get()))
         }
     }
 

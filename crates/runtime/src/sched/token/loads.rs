@@ -29,7 +29,7 @@ impl Scheduler {
             true => self.poll_every.get() - 1 - self.picks.get() % self.poll_every.get(),
             false => u32::MAX,
         };
-        let spare = spare.min(before_poll).min(policy.spare_loads()?);
+        let spare = spare.min(before_poll).min(policy.spare_loads(self.step.get())?);
         Some(if self.starved.get().is_some() { 0 } else { spare })
     }
 
