@@ -1,10 +1,10 @@
 //! `mmap` and kin: the detector is told what memory comes and goes.
 //!
 //! Memory may lie where detection cannot tell its cells from something else. If the program leaves the place to
-//! the kernel, it gets another; if it insists, the run is refused.
+//! the kernel, it gets another, or `ENOMEM` if none is left; if it insists, the run is refused.
 
 use super::interpose;
-use crate::base::fixed_addresses;
+use crate::base::{fixed_addresses, report};
 use crate::base::held::Held;
 use crate::base::sys::{c_result, sys};
 use crate::concolic::files;
@@ -13,6 +13,7 @@ use crate::direct::unordered;
 use crate::os::ending;
 use alloc::vec::Vec;
 use core::ffi::c_void;
+use deadheat_wire::record::{Notice, Record};
 use libc::c_int;
 
 /// Allocators such as mimalloc suggest unusual addresses for their arenas. An anonymous mapping of this size is put where
@@ -65,16 +66,23 @@ unsafe fn map(hint: *mut c_void, len: usize, prot: c_int, flags: c_int, fd: c_in
         unsafe { sys!(libc::SYS_munmap, address, len) };
         address = call(lower);
     }
-    if address != libc::MAP_FAILED && outside::clashes(address as u64, len as u64) {
-        // SAFETY: what was mapped just now.
-        unsafe { sys!(libc::SYS_munmap, address, len) };
-        address = if insists || hint.is_null() {
-            libc::MAP_FAILED
-        } else {
-            call(core::ptr::null_mut())
-        };
-        if address == libc::MAP_FAILED || outside::clashes(address as u64, len as u64) {
+    let is_given_back = |address: *mut c_void| {
+        let clashes = address != libc::MAP_FAILED && outside::clashes(address as u64, len as u64);
+        if clashes {
+            // SAFETY: what was mapped just now.
+            unsafe { sys!(libc::SYS_munmap, address, len) };
+        }
+        clashes
+    };
+    if is_given_back(address) {
+        if insists {
             ending::refuse("the program maps memory where detection needs the addresses for itself");
+        }
+        address = call(core::ptr::null_mut());
+        if is_given_back(address) {
+            let what = "calls of mmap that failed because detection needs the remaining addresses".into();
+            report::write(&Record::Notice(Notice::Cut { what, count: 1 }));
+            address = c_result(-(libc::ENOMEM as isize)) as *mut c_void;
         }
     }
     if address != libc::MAP_FAILED && flags & libc::MAP_SHARED != 0 && fd >= 0 && clocks::looks_for_unordered() {
