@@ -16,6 +16,8 @@ use rustc_hash::FxBuildHasher;
 const EMPTY: u32 = 0;
 /// A leaf covers `1 << LEAF_BITS` locks.
 const LEAF_BITS: u8 = 5;
+/// Slots of the cache of intersections.
+const INTERSECTIONS: usize = 4096;
 
 /// The locks whose numbers lie in `first..first + (1 << bits)`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -57,6 +59,8 @@ fn position(lock: u32, mode: LockMode) -> (usize, u32) {
 pub(crate) struct LockTries {
     nodes: Vec<Node>,
     index: HashTable<u32>,
+    /// Recent intersections of branches. Successive locksets of a thread differ in one path, so most of these recur.
+    intersections: Vec<((u32, u32), u32)>,
 }
 
 impl LockTries {
@@ -70,6 +74,7 @@ impl LockTries {
         LockTries {
             nodes: vec![empty],
             index: HashTable::new(),
+            intersections: Vec::new(),
         }
     }
 
@@ -163,8 +168,13 @@ impl LockTries {
             let written = x.parts[0] & y.parts[0];
             self.leaf(x.first, [written, x.any_mode() & y.any_mode() & !written])
         } else if x.bits == y.bits {
-            let halves = [0, 1].map(|half| self.intersection(x.parts[half], y.parts[half]));
-            self.branch(x.first, x.bits, halves)
+            self.intersections.resize(INTERSECTIONS, ((EMPTY, EMPTY), EMPTY));
+            let slot = FxBuildHasher.hash_one((a, b)) as usize % INTERSECTIONS;
+            if self.intersections[slot].0 != (a, b) {
+                let halves = [0, 1].map(|half| self.intersection(x.parts[half], y.parts[half]));
+                self.intersections[slot] = ((a, b), self.branch(x.first, x.bits, halves));
+            }
+            self.intersections[slot].1
         } else {
             self.intersection(x.parts[x.half(y.first)], b)
         }
