@@ -135,6 +135,42 @@ fn one_late_access_among_many_hand_offs_is_proven() {
 }
 
 #[test]
+fn a_race_after_a_million_accesses_of_its_statements_is_proven() {
+    let source = r"
+#include <pthread.h>
+enum { ROUNDS = 70000, CELLS = 4 };
+static pthread_barrier_t barrier;
+static volatile long cell[2][CELLS];
+static void *work(void *argument) {
+    long own = (long)argument;
+    for (int round = 0; round < ROUNDS; round++) {
+        long sum = 0;
+#pragma nounroll
+        for (int i = 0; i < CELLS; i++) sum += cell[1 - own][i] & 1;
+        if (round != ROUNDS - 5) pthread_barrier_wait(&barrier);
+#pragma nounroll
+        for (int i = 0; i < CELLS; i++) cell[own][i] = sum;
+        pthread_barrier_wait(&barrier);
+    }
+    return 0;
+}
+int main(void) {
+    pthread_t thread;
+    pthread_barrier_init(&barrier, 0, 2);
+    pthread_create(&thread, 0, work, (void *)1);
+    work(0);
+    pthread_join(thread, 0);
+}";
+    let (status, report) = hunt("very-late", source, &["--effort", "quick", "--fail-fast"]);
+    assert_eq!(
+        (status, with_verdict(&report, "real").len()),
+        (1, 1),
+        "{}",
+        report["stats"]
+    );
+}
+
+#[test]
 fn a_race_in_one_narrow_interleaving_is_proven() {
     for seed in ["1", "2", "3"] {
         let (status, report) = hunt("narrow", NARROW, &["--seed", seed]);

@@ -49,6 +49,10 @@ pub(crate) struct Chain {
     pub head: u32,
     /// The latest hybrid epoch among them: who is ordered after it is ordered after all.
     pub latest: Epoch,
+    /// When the thread last accessed the granule.
+    pub time: u64,
+    /// All chains with an earlier time than this were ordered before that access.
+    pub ordered_until: u64,
     kinds: [u64; 4],
     /// Whether it may have [`MAX_LOCKSETS`] records with locks: how many were added.
     locked: usize,
@@ -61,6 +65,8 @@ impl Chain {
             thread,
             head: NONE,
             latest: 0,
+            time: 0,
+            ordered_until: 0,
             kinds: [0; 4],
             locked: 0,
         }

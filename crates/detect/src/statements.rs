@@ -11,7 +11,8 @@
 //! cannot have learned of an epoch that is not over.
 //!
 //! A granule's records are chained by thread. A chain whose latest epoch is ordered before the access is passed
-//! over: an access to new memory costs the records of unordered threads, not those of its own. Else the cost is
+//! over: an access to new memory costs the records of unordered threads, not those of its own. The older chains that were
+//! ordered before such a chain are not even visited, so threads that have been joined cost nothing. Else the cost is
 //! linear in the records of the granule.
 //!
 //! Bounds: records beyond `limit` are compared with what is kept but not kept themselves, and so are pairs
@@ -97,7 +98,10 @@ const RECENT: usize = 64;
 /// The state of run 2.
 pub struct Statements<W> {
     granules: HashMap<u64, u32, FxBuildHasher>,
+    /// Those of each granule, by their times.
     chains: Vec<Vec<Chain>>,
+    /// The number of accesses that were compared.
+    time: u64,
     /// The context of each granule's last write; 0 if there was none.
     writers: Vec<u32>,
     statements: Vec<(u64, AccessFlags)>,
@@ -136,6 +140,7 @@ impl<W: Clone> Statements<W> {
         Statements {
             granules: HashMap::default(),
             chains: Vec::new(),
+            time: 0,
             writers: Vec::new(),
             statements: Vec::new(),
             statement_index: HashMap::default(),
@@ -218,7 +223,7 @@ impl<W: Clone> Statements<W> {
         };
         // Taken out so that the records can be changed meanwhile.
         let mut chains = core::mem::take(&mut self.chains[at]);
-        let own = chains.iter().position(|chain| chain.thread == thread);
+        let own = chains.iter().rposition(|chain| chain.thread == thread);
         let known = own.map_or(NONE, |own| self.records.find(&chains[own], &new));
         let repeats = self
             .records
@@ -227,22 +232,36 @@ impl<W: Clone> Statements<W> {
         if !repeats {
             let mut witness = Some(witness);
             let mut fresh = None;
-            for chain in &chains {
-                if chain.thread != thread && !hb.ordered(thread, chain.thread, chain.latest) {
-                    let now = Now {
-                        thread,
-                        granule,
-                        known,
-                        new,
-                    };
-                    self.compare(hb, chain, now, &mut fresh, &mut witness);
+            self.time += 1;
+            let (mut ordered_until, mut first_unordered) = (0, self.time);
+            for chain in chains.iter().rev() {
+                if chain.time < ordered_until {
+                    break;
                 }
+                if chain.thread == thread || hb.ordered(thread, chain.thread, chain.latest) {
+                    ordered_until = ordered_until.max(chain.ordered_until);
+                    continue;
+                }
+                let now = Now {
+                    thread,
+                    granule,
+                    known,
+                    new,
+                };
+                self.compare(hb, chain, now, &mut fresh, &mut witness);
+                first_unordered = chain.time;
             }
             let widen = |own: usize| self.records.widen(&mut chains[own], &new, &mut hb.locksets);
             if known != NONE || !own.is_some_and(widen) {
                 self.keep(&mut chains, own, known, thread, new, || {
                     fresh.or_else(|| witness.map(|w| w()))
                 });
+            }
+            if let Some(own) = own.or(chains.len().checked_sub(1)).filter(|at| chains[*at].thread == thread) {
+                let chain = &mut chains[own];
+                (chain.time, chain.ordered_until) = (self.time, first_unordered);
+                chain.latest = chain.latest.max(new.hybrid_epoch);
+                chains[own..].rotate_left(1);
             }
         }
         self.chains[at] = chains;
@@ -404,10 +423,6 @@ impl<W: Clone> Statements<W> {
             chains.len() - 1
         });
         self.records.add(&mut chains[own], &new, witness);
-        if own > 0 {
-            // Others meet the newest first.
-            chains.swap(0, own);
-        }
     }
 }
 

@@ -62,6 +62,28 @@ fn five_hundred_threads() {
 }
 
 #[test]
+fn joined_threads_hide_no_thread_that_was_never_joined() {
+    for stray_round in [0, 20, 39] {
+        let mut trace = Vec::new();
+        for round in 0..40 {
+            let threads = 3 * round + 1..3 * round + 4;
+            trace.extend(threads.clone().map(|n| (MAIN, Event::Create(ThreadId(n)))));
+            for n in threads.clone() {
+                let is_stray = n == 3 * stray_round + 1;
+                trace.push(access(n, if is_stray { 1 } else { 2 }, DATA, false));
+                if !is_stray {
+                    trace.extend([(ThreadId(n), Event::End), (MAIN, Event::Join(ThreadId(n)))]);
+                }
+            }
+        }
+        trace.push(access(0, 3, DATA, true));
+        let pairs = analyse(&trace).pairs;
+        let sites: Vec<_> = pairs.iter().map(|pair| (pair.first.site, pair.second.site, pair.count)).collect();
+        assert_eq!(sites, [(1, 3, 1)]);
+    }
+}
+
+#[test]
 fn a_hundred_and_thirty_locks_at_once() {
     let mut trace: Vec<_> = (1..=3).map(|n| (MAIN, Event::Create(ThreadId(n)))).collect();
     let hold = |trace: &mut Vec<_>, thread: u32, locks: &[u32]| {

@@ -230,7 +230,9 @@ fn next_step(reason: Remaining, stats: &Stats) -> &'static str {
         Remaining::TestsNotExecuted { .. } => "correct the commands that select no test case",
         Remaining::UnfinishedTests { .. } => "run those tests again",
         Remaining::UnrepeatableTests { .. } => "hunt in those programs by themselves, or skip them in deadheat.toml",
-        Remaining::UnprovenRaces { .. } => "build the code that the suspected races name with deadheat, or annotate it",
+        Remaining::UnprovenRaces { .. } => {
+            "see why each is not proven; if that is unseen code, build it with deadheat or annotate it"
+        }
         Remaining::UncontrolledExec => "build the executed program with deadheat, and pass the environment on to it",
         Remaining::TooFewThreads { .. } => "make those tests safe to run in threads, or skip them in deadheat.toml",
         Remaining::ChangedLibraries { .. } => "test each configuration with a command of its own",

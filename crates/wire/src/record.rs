@@ -6,6 +6,9 @@ use deadheat_model::search::Observed;
 use deadheat_model::{Access, FunctionSpans, LockMode, MisuseKind, ObjectId, ObjectKind, SiteId, ThreadId, WaitReason};
 use serde::{Deserialize, Serialize};
 
+/// What a [`Notice::Cut`] names if a run could not compare all accesses of its targets.
+pub const TARGETS_NOT_KEPT: &str = "target accesses not kept";
+
 /// One record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Record {

@@ -220,6 +220,8 @@ pub struct Case {
     pub reached: bool,
     /// The unseen code that threads entered in its tries, and that may have ordered the pair.
     pub unseen: Vec<UnseenPlace>,
+    /// Whether a try had more accesses of these statements than it could compare.
+    pub is_cut: bool,
     /// The execution that shows the pair.
     pub shown: Option<Shown>,
     /// The harm that is laid to the pair; `shown` is then an execution that ends in it.
@@ -257,9 +259,10 @@ impl Case {
         }
     }
 
-    /// Keeps the unseen code that a run entered.
+    /// Keeps what a run could not see: the unseen code that it entered, and accesses beyond a limit.
     pub fn note_unseen(&mut self, run: &Run) {
         for notice in &run.records.notices {
+            self.is_cut |= matches!(notice, Notice::Cut { what, .. } if what == deadheat_wire::record::TARGETS_NOT_KEPT);
             let place = match notice {
                 Notice::EnteredUnseen(place) => place.clone(),
                 Notice::OrderUnknown { place } => UnseenPlace::File(place.clone()),

@@ -163,7 +163,7 @@ pub fn finish() {
     let cuts = [
         ("heap blocks not kept", heap::dropped()),
         (
-            "target accesses not kept",
+            deadheat_wire::record::TARGETS_NOT_KEPT,
             unordered::dropped() + site::hot::not_recorded(),
         ),
         ("uses of freed blocks not recorded", quarantine::cut()),

@@ -11,7 +11,7 @@
 //! other executions pass a [`Gate`] in the stub without entering the runtime. A gate only saves time: opening it at any
 //! moment changes no schedule. Gates hold the state of the running thread and are opened at each switch.
 //!
-//! A run that looks for unordered pairs also records the accesses that are not scheduling points, up to [`RECORDED`].
+//! A run that looks for unordered pairs also records the accesses that are not scheduling points, up to a [limit](has_room).
 //! It leaves out repetitions of one address between two synchronisations, and statements that were reported already.
 
 use crate::base::frames::Frame;
@@ -38,8 +38,10 @@ const SAMPLE_DIVISOR: u64 = 64;
 const ADDRESSES: usize = 128;
 /// The same happens when the address has changed this often, since each change is a trap.
 const ADDRESS_CHANGES: u32 = 1 << 13;
-/// Accesses of hot statements, other than scheduling points, that one run records for unordered pairs.
+/// Accesses of hot statements, other than scheduling points, that one run records for unordered pairs, and how many
+/// more each scheduling point allows. So a late race of a long run is still seen, at a cost in proportion to the run.
 const RECORDED: u64 = 1 << 19;
+const RECORDED_PER_STEP: u64 = 4;
 
 /// What one thread did at one statement.
 #[derive(Default)]
@@ -68,8 +70,9 @@ struct State {
     heats: Held<Vec<Heat>>,
     closed: Held<Vec<*mut Gate>>,
     paused: Held<Vec<Paused>>,
-    /// Accesses that were offered for recording although they are not scheduling points.
+    /// Accesses that were recorded although they are not scheduling points, and those for which there was no room.
     recorded: Cell<u64>,
+    not_recorded: Cell<u64>,
 }
 
 impl State {
@@ -80,6 +83,7 @@ impl State {
             closed: Held::new(Vec::new()),
             paused: Held::new(Vec::new()),
             recorded: Cell::new(0),
+            not_recorded: Cell::new(0),
         }
     }
 }
@@ -130,7 +134,7 @@ pub fn left(thread: ThreadId) {
 /// The running thread comes to a synchronisation: its next accesses are no repetitions.
 #[inline]
 pub fn synchronises() {
-    if !STATE.closed.borrow().is_empty() && clocks::looks_for_unordered() && STATE.recorded.get() < RECORDED {
+    if !STATE.closed.borrow().is_empty() && clocks::looks_for_unordered() && has_room() {
         open_gates();
     }
 }
@@ -154,11 +158,16 @@ pub fn reset() {
     STATE.heats.borrow_mut().clear();
     STATE.paused.borrow_mut().clear();
     STATE.recorded.set(0);
+    STATE.not_recorded.set(0);
+}
+
+fn has_room() -> bool {
+    STATE.recorded.get() < RECORDED + RECORDED_PER_STEP * crate::sched::state::step()
 }
 
 /// A lower bound of the accesses that a run for unordered pairs did not record.
 pub fn not_recorded() -> u64 {
-    STATE.recorded.get().saturating_sub(RECORDED)
+    STATE.not_recorded.get()
 }
 
 impl Gate {
@@ -210,10 +219,12 @@ impl State {
             .clone()
             .unwrap_or(address..address + 1);
         if !settings::in_start_up() && unordered::wants(site.id) {
-            self.recorded.update(|old| old + 1);
-            if self.recorded.get() <= RECORDED {
+            if has_room() {
+                self.recorded.update(|old| old + 1);
                 unordered::executed(&Place { access, frame, bounds }, site.kind);
                 range = address..address + 1;
+            } else {
+                self.not_recorded.update(|old| old + 1);
             }
         }
         // SAFETY: as in `open_gates`.

@@ -35,7 +35,7 @@ impl Subject<'_> {
         Some(match () {
             () if case.unrepeated > 0 => Unproven::NotRepeated,
             () if !places.is_empty() => Unproven::UnseenCode { places },
-            () if case.settled.is_none() || case.inconclusive == case.tries => Unproven::NoTime,
+            () if case.settled.is_none() || case.is_cut || case.inconclusive == case.tries => Unproven::NoTime,
             () => Unproven::NotShown,
         })
     }
