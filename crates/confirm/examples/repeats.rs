@@ -21,7 +21,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     for _ in 0..runs {
         let records = stage.executor().run(&plan)?.records;
         let hash = records.schedule_hash().ok_or("a run did not end")?;
-        schedules.entry(hash).or_insert((0, records.switches)).0 += 1;
+        schedules.entry(hash).or_insert((0, records.switches.to_vec())).0 += 1;
     }
     match &Vec::from_iter(schedules.into_values())[..] {
         [] => {}

@@ -145,7 +145,7 @@ impl Minimiser<'_> {
     pub fn minimise(&self, plan: &Plan, run: &Run, showing: &Showing) -> Result<Option<Minimal>, RunError> {
         let mut attempts = Attempts::new(self.executor, plan, showing, self.runs);
         attempts.avoids_stalls = matches!(showing, Showing::Ends(_)) && !is_stalled_failure(run);
-        let mut switches = run.records.switches.clone();
+        let mut switches = run.records.switches.to_vec();
         if attempts.run(&deviations(&switches))?.is_none() {
             return Ok(None);
         }

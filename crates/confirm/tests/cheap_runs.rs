@@ -265,7 +265,7 @@ fn a_run_forked_after_the_start_up_is_the_run_from_scratch() {
     for (seed, targets) in (0..).zip(pairs) {
         let run = same(&stages, Mode::Confirm(targets.clone()), directed(seed, None));
         meetings += run.records.meetings.len();
-        let switches = run.records.switches.clone();
+        let switches = run.records.switches.to_vec();
         let replayed = same(&stages, Mode::Confirm(targets.clone()), Policy::Replay { switches });
         assert_eq!(replayed.records.schedule_hash(), run.records.schedule_hash());
         // The attribution of a failure logs the accesses at further sites.

@@ -21,7 +21,7 @@ use deadheat_model::ThreadId;
 pub const BLOCK_SHIFT: u32 = 8;
 /// The epochs of a block.
 pub(crate) const EPOCHS: usize = 1 << (BLOCK_SHIFT - 1);
-/// Blocks that keep their pages, beside the last two of each thread.
+/// Blocks that keep their pages, beside the last two of each thread that has not ended.
 const KEPT_BLOCKS: usize = 2048;
 /// The most pages. A block that finds none has no locksets from the start.
 const MAX_PAGES: usize = 1 << 17;
@@ -229,6 +229,16 @@ impl Contexts {
             self.retired.push_back(before);
         }
         Some(number << BLOCK_SHIFT)
+    }
+
+    /// The thread's last blocks may lose their pages too.
+    pub(crate) fn ended(&mut self, thread: ThreadId) {
+        let Some(cursor) = self.cursors.get_mut(thread.index()) else { return };
+        for block in [core::mem::take(&mut cursor.previous), cursor.newest >> BLOCK_SHIFT] {
+            if self.page_of(block) != 0 {
+                self.retired.push_back(block);
+            }
+        }
     }
 
     fn take_page(&mut self) -> usize {

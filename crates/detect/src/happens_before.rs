@@ -137,6 +137,7 @@ impl HappensBefore {
         let t = &mut self.threads[thread.index()];
         (t.release_fence, t.fence_number) = (None, 0);
         t.unfenced = Clocks::default();
+        self.contexts.ended(thread);
         self.advance(thread, true);
     }
 

@@ -62,6 +62,21 @@ fn five_hundred_threads() {
 }
 
 #[test]
+fn the_pages_of_contexts_do_not_grow_with_the_threads_that_have_ended() {
+    let pages = |threads: u32| {
+        let mut hb = HappensBefore::new(Keep::Both);
+        for thread in (1..=threads).map(ThreadId) {
+            hb.created(MAIN, thread);
+            hb.context(thread, false);
+            hb.ended(thread);
+            hb.joined(MAIN, thread);
+        }
+        hb.contexts().pages()
+    };
+    assert_eq!(pages(3000), pages(6000));
+}
+
+#[test]
 fn joined_threads_hide_no_thread_that_was_never_joined() {
     for stray_round in [0, 20, 39] {
         let mut trace = Vec::new();

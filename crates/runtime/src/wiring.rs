@@ -108,6 +108,10 @@ impl Observer for Runtime {
         lock_order::refreshed(t, part)
     }
 
+    fn atomic_variables() -> u64 {
+        crate::detect::clocks::clocks().map_or(0, |clocks| clocks.atomic_variables())
+    }
+
     fn innermost_lock_word(t: &Thread) -> Option<u64> {
         let clocks = clocks::clocks()?;
         let (kind, object) = clocks.lock_object(clocks.held(t.id).last()?.lock)?;

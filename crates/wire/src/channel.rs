@@ -108,34 +108,40 @@ pub enum Damage {
 /// The records of a file, each with the id of its process, and what stopped the reading short, if anything did.
 pub fn read(file: &[u8]) -> (Vec<(u32, Record)>, Option<Damage>) {
     let mut records = Vec::new();
+    let damage = read_each(file, |process, record| records.push((process, record)));
+    (records, damage)
+}
+
+/// The same, but it passes each record on as soon as it is decoded.
+pub fn read_each(file: &[u8], mut take: impl FnMut(u32, Record)) -> Option<Damage> {
     let header = |at: usize| -> Option<u64> { Some(u64::from_le_bytes(file.get(at..at + 8)?.try_into().ok()?)) };
     let (Some(magic), Some(committed)) = (file.get(..8), header(COMMITTED_AT)) else {
-        return (records, Some(Damage::Header));
+        return Some(Damage::Header);
     };
     if magic != MAGIC {
-        return (records, Some(Damage::Header));
+        return Some(Damage::Header);
     }
     let Some(mut rest) = usize::try_from(committed)
         .ok()
         .and_then(|n| HEADER_SIZE.checked_add(n))
         .and_then(|end| file.get(HEADER_SIZE..end))
     else {
-        return (records, Some(Damage::Header));
+        return Some(Damage::Header);
     };
     while !rest.is_empty() {
         let word = |at: usize| Some(u32::from_le_bytes(rest.get(at..at + 4)?.try_into().ok()?));
         let (Some(length), Some(process)) = (word(0), word(4)) else {
-            return (records, Some(Damage::Frame));
+            return Some(Damage::Frame);
         };
         let end = HEAD + length as usize;
         let Some(body) = rest.get(HEAD..end) else {
-            return (records, Some(Damage::Frame));
+            return Some(Damage::Frame);
         };
         match postcard::from_bytes(body) {
-            Ok(record) => records.push((process, record)),
-            Err(_) => return (records, Some(Damage::Record)),
+            Ok(record) => take(process, record),
+            Err(_) => return Some(Damage::Record),
         }
         rest = &rest[end..];
     }
-    (records, None)
+    None
 }

@@ -27,6 +27,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs::File;
 use std::ops::Deref;
 use std::os::unix::fs::FileExt;
+use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 /// A record, and which of the run's processes wrote it.
@@ -151,7 +152,7 @@ pub struct Records {
     /// See [`Record::FreedTwice`].
     pub freed_twice: bool,
     /// The recorded schedules of all processes, each in order.
-    pub switches: Vec<Switch>,
+    pub switches: Arc<Vec<Switch>>,
     /// Where a replay could not be followed.
     pub diverged: Option<(u64, ThreadId)>,
     /// Words that turned out to be hand-made locks.
@@ -235,9 +236,7 @@ impl Records {
         let head = bytes.len();
         bytes.resize(head + committed as usize, 0);
         file.read_exact_at(&mut bytes[head..], head as u64)?;
-        let (records, damage) = channel::read(&bytes);
         let mut sorted = Records {
-            damage,
             lost: number(&bytes, LOST_AT),
             steps: number(&bytes, STEPS_AT),
             observations: number(&bytes, OBSERVATIONS_AT) as u32,
@@ -247,9 +246,7 @@ impl Records {
             ..Records::default()
         };
         let mut seen = Seen::default();
-        for (process, record) in records {
-            sorted.add(process, record, &mut seen);
-        }
+        sorted.damage = channel::read_each(&bytes, |process, record| sorted.add(process, record, &mut seen));
         sorted.number_modules(known, seen.modules);
         for (process, (mut addresses, pairs)) in seen.unfinished {
             sorted
@@ -271,7 +268,10 @@ impl Records {
         // Each is written when both its accesses are made, which is not the order of the meetings.
         sorted.meetings.sort_by_key(|m| m.number);
         // Processes write theirs in whatever order they come to it.
-        sorted.switches.sort_by_key(|s| s.process);
+        // Sorting allocates half as much again.
+        if !sorted.switches.is_sorted_by_key(|s| s.process) {
+            Arc::make_mut(&mut sorted.switches).sort_by_key(|s| s.process);
+        }
         sorted.forget_false_locks();
         Ok(sorted)
     }
@@ -372,7 +372,7 @@ impl Records {
             Record::Log(log) => self.log = self.log.take().or(Some(log)),
             Record::SharedFile(file) => self.shared_file = self.shared_file.take().or(Some(file)),
             Record::EndedEarly => self.ended_early = true,
-            Record::Switches(s) => self.switches.extend(s),
+            Record::Switches(s) => Arc::make_mut(&mut self.switches).extend(s),
             Record::Places(places) => self.places.extend(places),
             Record::Search(record) => self.searches.push(Of { process, record }),
             Record::EdgeStacks(record) => self.edge_stacks.push(Of { process, record }),

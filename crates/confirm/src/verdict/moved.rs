@@ -114,7 +114,7 @@ mod tests {
                 (point + before, ThreadId::MAIN, other, *point),
                 (point + before + 1, other, ThreadId::MAIN, before + 1),
             ] {
-                records.switches.push(Switch {
+                std::sync::Arc::make_mut(&mut records.switches).push(Switch {
                     process: ProcessName::FIRST,
                     step,
                     of,

@@ -74,7 +74,7 @@ impl Explorer<'_> {
                 program: input.program,
                 input: input.hash(),
                 plan: ending.plan.clone(),
-                switches: ending.run.records.switches.clone(),
+                switches: ending.run.records.switches.to_vec(),
                 schedule_hash: hash,
                 meeting: None,
             };

@@ -265,7 +265,7 @@ impl Subject<'_> {
             program: self.input.program,
             input: self.input.hash(),
             plan,
-            switches: shown.run.records.switches.clone(),
+            switches: shown.run.records.switches.to_vec(),
             schedule_hash: shown.hash,
             meeting: shown.meeting,
         }
