@@ -21,7 +21,7 @@ use deadheat_model::ThreadId;
 pub const BLOCK_SHIFT: u32 = 8;
 /// The epochs of a block.
 pub(crate) const EPOCHS: usize = 1 << (BLOCK_SHIFT - 1);
-/// Blocks that keep their pages, beside the last two of each thread that has not ended.
+/// Blocks that keep their pages, beside the last two of each thread that may still be unordered.
 const KEPT_BLOCKS: usize = 2048;
 /// The most pages. A block that finds none has no locksets from the start.
 const MAX_PAGES: usize = 1 << 17;
@@ -80,6 +80,8 @@ pub struct Contexts {
     unlocks: Vec<Unlocks>,
     /// The blocks whose pages may be taken, oldest first.
     retired: VecDeque<u32>,
+    /// The threads that have ended, and whose last blocks are not among those.
+    ended: Vec<ThreadId>,
     cursors: Vec<Cursor>,
     recent: Vec<u32>,
     /// The thread that has asked for a context last, and its newest one before it began to.
@@ -104,6 +106,7 @@ impl Contexts {
             locksets: vec![Lockset::UNKNOWN; EPOCHS],
             unlocks: vec![Unlocks::default()],
             retired: VecDeque::new(),
+            ended: Vec::new(),
             cursors: vec![Cursor::default()],
             recent: vec![0; RECENT],
             running: (ThreadId::MAIN, 0),
@@ -231,12 +234,19 @@ impl Contexts {
         Some(number << BLOCK_SHIFT)
     }
 
-    /// The thread's last blocks may lose their pages too.
+    /// The thread has ended. It keeps its last pages, since a thread that reads its values needs one of its unlocks.
     pub(crate) fn ended(&mut self, thread: ThreadId) {
-        let Some(cursor) = self.cursors.get_mut(thread.index()) else { return };
-        for block in [core::mem::take(&mut cursor.previous), cursor.newest >> BLOCK_SHIFT] {
-            if self.page_of(block) != 0 {
-                self.retired.push_back(block);
+        self.ended.push(thread);
+    }
+
+    /// All threads that have ended are ordered before whatever follows, so their last blocks may lose their pages too.
+    pub(crate) fn all_joined(&mut self) {
+        while let Some(thread) = self.ended.pop() {
+            let cursor = self.cursors.get(thread.index()).copied().unwrap_or_default();
+            for block in [cursor.previous, cursor.newest >> BLOCK_SHIFT] {
+                if self.page_of(block) != 0 {
+                    self.retired.push_back(block);
+                }
             }
         }
     }

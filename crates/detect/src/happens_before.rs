@@ -152,6 +152,11 @@ impl HappensBefore {
         self.threads[child.index()].clocks = clocks;
     }
 
+    /// Every thread that was created has been joined.
+    pub fn all_joined(&mut self) {
+        self.contexts.all_joined();
+    }
+
     /// What a thread did so far happens before what follows [`acquire_edge`](Self::acquire_edge) with
     /// this key. Call it only where someone may receive it: a signal that finds no waiter is no edge.
     pub fn release_edge(&mut self, thread: ThreadId, key: u64) {

@@ -62,18 +62,23 @@ fn five_hundred_threads() {
 }
 
 #[test]
-fn the_pages_of_contexts_do_not_grow_with_the_threads_that_have_ended() {
-    let pages = |threads: u32| {
+fn the_pages_of_contexts_do_not_grow_with_the_threads_that_were_joined() {
+    let pages = |threads: u32, is_alone: bool| {
         let mut hb = HappensBefore::new(Keep::Both);
         for thread in (1..=threads).map(ThreadId) {
             hb.created(MAIN, thread);
             hb.context(thread, false);
             hb.ended(thread);
             hb.joined(MAIN, thread);
+            if is_alone {
+                hb.all_joined();
+            }
         }
         hb.contexts().pages()
     };
-    assert_eq!(pages(3000), pages(6000));
+    assert_eq!(pages(3000, true), pages(6000, true));
+    // Another thread may still read what they wrote under a lock.
+    assert!(pages(6000, false) > 6000);
 }
 
 #[test]

@@ -248,6 +248,9 @@ pub fn thread_joined(t: ThreadId, child: ThreadId) {
     observer.unjoined.set(observer.unjoined.get().saturating_sub(1));
     change_clocks(t, |clocks| {
         clocks.joined(t, child);
+        if observer.unjoined.get() == 0 {
+            clocks.all_joined();
+        }
         match observer.purpose.get() {
             Purpose::Granules if observer.unjoined.get() == 0 => granules::alone_again(),
             Purpose::Functions if observer.unjoined.get() == 0 => site::reached::alone_again(),
