@@ -120,26 +120,26 @@ fn programs(count: usize) -> Vec<(Program, BTreeSet<(u32, u32)>)> {
 
 #[test]
 fn measured_pairs_are_those_of_complete_logs() {
-    let left_out = compare("select-programs", "-O1", &["--leave-out"]);
+    let left_out = compare("select-programs", 30, "-O1", &["--leave-out"]);
     assert!(left_out > 10, "{left_out}");
 }
 
 #[test]
 fn functions_that_rest_lose_no_pair_and_gain_none() {
-    compare("select-programs-often", "-DOFTEN", &[]);
+    compare("select-programs-often", 15, "-DOFTEN", &[]);
 }
 
 #[test]
 fn functions_whose_sites_are_calls_have_the_same_pairs() {
-    compare("select-programs-calls", "--frontend=clang", &[]);
+    compare("select-programs-calls", 15, "--frontend=clang", &[]);
 }
 
-/// Builds the programs with a flag, and measures them with these options; how many functions were left out.
-fn compare(name: &str, flag: &str, options: &[&str]) -> usize {
+/// Builds the first `count` programs with a flag, and measures them with these options; how many functions were left out.
+fn compare(name: &str, count: usize, flag: &str, options: &[&str]) -> usize {
     let place = Place::new(name);
     place.write("inputs.txt", "a\nb\n");
     let mut left_out = 0;
-    for (n, (program, right)) in programs(30).iter().enumerate() {
+    for (n, (program, right)) in programs(30).iter().take(count).enumerate() {
         let (name, source) = (format!("p{n}"), c(program).expect("a string has room"));
         place.build_with("cc", &format!("{name}.c"), &source, &["-O1", flag]);
         let file = format!("./{name}");

@@ -115,8 +115,6 @@ interface! {
     fn cycle_part(t: &Thread, part: CyclePart) -> Operation = Operation::Part(part);
     /// The address of the lock that the thread has acquired last, if that is an atomic variable.
     fn innermost_lock_word(t: &Thread) -> Option<u64> = None;
-    /// The most atomic variables that have had a state of their own at once.
-    fn atomic_variables() -> u64 = 0;
 
     /// A signal has arrived. This is called in its handler, on any thread.
     fn signal_arrived();

@@ -53,6 +53,11 @@ impl Observer for Runtime {
         successions::comes(t, next);
         contention::arrives(t, next);
         systematic::arrives(t, next);
+        if step.is_multiple_of(crate::sched::token::HEARTBEAT_STEPS)
+            && let Some(clocks) = clocks::clocks()
+        {
+            crate::base::work::set_atomic_variables(clocks.atomic_variables());
+        }
         if !matches!(next, Operation::Access(_) | Operation::End) {
             hot::synchronises();
         }
@@ -106,10 +111,6 @@ impl Observer for Runtime {
 
     fn cycle_part(t: &Thread, part: CyclePart) -> Operation {
         lock_order::refreshed(t, part)
-    }
-
-    fn atomic_variables() -> u64 {
-        crate::detect::clocks::clocks().map_or(0, |clocks| clocks.atomic_variables())
     }
 
     fn innermost_lock_word(t: &Thread) -> Option<u64> {

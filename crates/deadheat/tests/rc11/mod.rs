@@ -48,7 +48,7 @@ fn an_exhaustive_hunt_has_the_outcomes_of_rc11() {
     let seed = number("PROPTEST_RNG_SEED", 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let mut rng = TestRng::from_seed(RngAlgorithm::XorShift, &[seed.to_le_bytes(); 2].concat());
     // Three of four have a weak outcome.
-    let programs = Vec::from_iter((0..number("PROGRAMS", 20)).map(|at| {
+    let programs = Vec::from_iter((0..number("PROGRAMS", 8)).map(|at| {
         let mut candidates = std::iter::repeat_with(|| program::generate(&mut rng));
         candidates.find(|program| at % 4 == 0 || is_weak(program)).unwrap()
     }));

@@ -16,6 +16,18 @@ static WORK: Shared<Cell<Work>> = Shared::cell(Work {
 
 static REPEATED_STEPS: Shared<Cell<u64>> = Shared::cell(0);
 
+static ATOMIC_VARIABLES: Shared<Cell<u64>> = Shared::cell(0);
+
+/// The most atomic variables that had a state of their own at once, as of the last heartbeat.
+pub fn atomic_variables() -> u64 {
+    ATOMIC_VARIABLES.get()
+}
+
+/// The detector has this many now.
+pub fn set_atomic_variables(count: u64) {
+    ATOMIC_VARIABLES.set(count);
+}
+
 /// The scheduling points so far that were passed in batches.
 pub fn repeated_steps() -> u64 {
     REPEATED_STEPS.get()

@@ -35,7 +35,7 @@ use deadheat_schedule::{AnyPolicy, Cause};
 use deadheat_wire::extension::Ending;
 
 /// Scheduling points between two heartbeats.
-const HEARTBEAT_STEPS: u64 = 1024;
+pub const HEARTBEAT_STEPS: u64 = 1024;
 /// Idle rounds per live thread before virtual time jumps although somebody could spin on.
 const SPIN_ROUNDS: u64 = 64;
 /// Nanoseconds of virtual time for each time that somebody idles: more than it takes, so that what is far comes, and not

@@ -205,7 +205,8 @@ fn is_sampled(case: &Case) -> bool {
 /// The cross-section runs at least this many cases in a container.
 const IN_CONTAINER: usize = 100;
 
-/// One case of each folder, one of each further expectation and set of stages, and further ones up to [`IN_CONTAINER`]. The
+/// One case of each folder, one of each further expectation and set of stages, and further ones up to [`IN_CONTAINER`]. A Rust case
+/// takes three times as long as others, so Rust has only one of each expectation and set of stages. The
 /// hash of the name decides, so adding a case rarely moves another.
 fn cross_section<'a>(cases: &[&'a Case]) -> Vec<&'a Case> {
     let mut by_hash = cases.to_vec();
@@ -213,15 +214,17 @@ fn cross_section<'a>(cases: &[&'a Case]) -> Vec<&'a Case> {
     by_hash.retain(|case| !TOO_LARGE_FOR_CONTAINERS.contains(&case.name.as_str()));
     by_hash.sort_by_key(|case| (SLOW.contains(&case.name.as_str()), !is_sampled(case), name_hash(case)));
     let folder = |case: &'a Case| Path::new(&case.name).parent();
+    let is_rust = |case: &Case| case.name.starts_with("rust/");
     let mut chosen: Vec<&Case> = Vec::new();
     for case in by_hash.iter().copied() {
-        let is_new_kind = !SLOW.contains(&case.name.as_str()) && chosen.iter().all(|c| (&c.expect, &c.stages) != (&case.expect, &case.stages));
-        if is_new_kind || chosen.iter().all(|other| folder(other) != folder(case)) {
+        let is_alike = |c: &&Case| (&c.expect, &c.stages, is_rust(c)) == (&case.expect, &case.stages, is_rust(case));
+        let is_new_kind = !SLOW.contains(&case.name.as_str()) && !chosen.iter().any(is_alike);
+        if is_new_kind || !is_rust(case) && chosen.iter().all(|other| folder(other) != folder(case)) {
             chosen.push(case);
         }
     }
     let missing = IN_CONTAINER.saturating_sub(chosen.iter().filter(|case| is_sampled(case)).count());
-    by_hash.retain(|case| is_sampled(case) && !SLOW.contains(&case.name.as_str()) && chosen.iter().all(|c| c.name != case.name));
+    by_hash.retain(|case| is_sampled(case) && !is_rust(case) && !SLOW.contains(&case.name.as_str()) && chosen.iter().all(|c| c.name != case.name));
     chosen.extend(by_hash.into_iter().take(missing));
     chosen.sort_by_key(|case| &case.name);
     chosen
@@ -278,6 +281,10 @@ mod tests {
         assert!(cases.iter().all(|case| chosen.iter().any(|job| folder(job.case) == folder(case))));
         assert!(chosen.iter().any(|job| job.case.name == "c/0/explored.c"));
         assert!(chosen.len() <= 202, "{}", chosen.len());
+
+        cases.extend((0..30).map(|i| silent(format!("rust/{i}/a.rs"))));
+        let chosen = jobs(&cases, &options(&["--cross-section"]).unwrap());
+        assert_eq!(chosen.iter().filter(|job| job.case.name.starts_with("rust/")).count(), 1);
     }
 
     #[test]

@@ -107,7 +107,7 @@ impl Scheduler {
             switches: self.trail.switched.get(),
             back_edges: self.iterations.get(),
             sites: 0,
-            atomics: crate::events::atomic_variables(),
+            atomics: crate::base::work::atomic_variables(),
             work: crate::base::work::total(),
         };
         counts.cost(crate::base::settings::plan().is_some_and(|plan| plan.mode.detects()))
