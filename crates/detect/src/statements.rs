@@ -12,7 +12,7 @@
 //!
 //! A granule's records are chained by thread. A chain whose latest epoch is ordered before the access is passed
 //! over: an access to new memory costs the records of unordered threads, not those of its own. The older chains that were
-//! ordered before such a chain are not even visited, so threads that have been joined cost nothing. Else the cost is
+//! ordered before such a chain are not compared, so joined threads cost only the search for its own chain. Else the cost is
 //! linear in the records of the granule.
 //!
 //! Bounds: records beyond `limit` are compared with what is kept but not kept themselves, and so are pairs
