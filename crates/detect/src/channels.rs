@@ -6,7 +6,7 @@
 
 use crate::happens_before::HappensBefore;
 use crate::vector_clock::Epoch;
-use alloc::{collections::VecDeque, vec, vec::Vec};
+use alloc::{vec, vec::Vec};
 use deadheat_model::ThreadId;
 
 /// The granules whose last write is kept.
@@ -56,9 +56,7 @@ pub struct Channels {
     time: u64,
     writes: Vec<Option<Write>>,
     /// By reading thread, in the order of the last reads.
-    reads: Vec<VecDeque<(Channel, Write)>>,
-    /// How many of those belong to each slot of `writes`. Most reads of a long walk then need no search.
-    listed: Vec<u32>,
+    reads: Vec<Vec<(Channel, Write)>>,
 }
 
 fn slot(granule: u64) -> usize {
@@ -74,7 +72,7 @@ impl Channels {
     /// Notes a write. An atomic one that does not release comes with its stack.
     pub fn write(&mut self, hb: &HappensBefore, end: End, stack: Option<u32>) {
         if self.writes.is_empty() {
-            (self.writes, self.listed) = (vec![None; WRITES], vec![0; WRITES]);
+            self.writes = vec![None; WRITES];
         }
         self.time += 1;
         self.writes[slot(end.granule)] = Some(Write {
@@ -95,17 +93,14 @@ impl Channels {
             return;
         }
         if self.reads.len() <= end.thread.index() {
-            self.reads.resize(end.thread.index() + 1, VecDeque::new());
+            self.reads.resize(end.thread.index() + 1, Vec::new());
         }
         let reads = &mut self.reads[end.thread.index()];
         let is_same = |(channel, old): &(Channel, Write)| {
             channel.read == end.site && (old.end, old.stack) == (write.end, write.stack)
         };
-        let listed = &mut self.listed[slot(end.granule)];
-        let known = (*listed > 0).then(|| reads.iter().rposition(is_same)).flatten();
-        *listed += u32::from(known.is_none());
-        let channel = match known.and_then(|at| reads.remove(at)) {
-            Some((channel, _)) => channel,
+        let channel = match reads.iter().rposition(is_same) {
+            Some(at) => reads.remove(at).0,
             None => Channel {
                 write: write.end.site,
                 read: end.site,
@@ -113,12 +108,10 @@ impl Channels {
                 stack: write.stack.unwrap_or_else(stack),
             },
         };
-        if reads.len() == READS
-            && let Some((_, oldest)) = reads.pop_front()
-        {
-            self.listed[slot(oldest.end.granule)] -= 1;
+        if reads.len() == READS {
+            reads.remove(0);
         }
-        reads.push_back((channel, write));
+        reads.push((channel, write));
     }
 
     /// The channels through which `reader` has read what `writer` wrote after this epoch and [time](Self::time), earliest read first.

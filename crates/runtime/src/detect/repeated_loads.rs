@@ -153,17 +153,16 @@ static STATE: Shared<State> = Shared(State {
 /// The calling thread is about to make a load. Returns true if it is a repetition, which needs nothing else.
 #[inline(always)]
 pub fn passes(key: Key) -> bool {
-    // SAFETY: the batch is open.
-    is_open() && (unsafe { passes_as_expected(key) } || passes_out_of_turn(key))
+    tls::thread() == STATE.thread.get() && (passes_as_expected(key) || passes_out_of_turn(key))
 }
 
 /// The same for any atomic operation, if it also follows the same load as the last time.
-///
-/// # Safety
-/// The calling thread's batch [is open](is_open).
 #[inline(always)]
-pub unsafe fn passes_as_expected(key: Key) -> bool {
+pub fn passes_as_expected(key: Key) -> bool {
     let state = &*STATE;
+    if tls::thread() != state.thread.get() {
+        return false;
+    }
     // SAFETY: a batch is open only while there are entries, and `limit` is at most its length. The program reads the
     // granule next. No borrow is live when the program calls, and nothing is called here. Counting the two borrows
     // would add a fifth to the cost of a load.
@@ -193,8 +192,7 @@ fn passes_out_of_turn(key: Key) -> bool {
     if state.passed.get() == state.limit.get() {
         next_batch();
     }
-    // SAFETY: the batch is open.
-    is_open() && unsafe { passes_as_expected(key) }
+    passes_as_expected(key)
 }
 
 /// Most batches end only because a spin must be looked for.
