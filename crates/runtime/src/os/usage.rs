@@ -221,8 +221,14 @@ pub fn system_call(number: c_long, [a, b, c, ..]: [usize; 6]) {
         libc::SYS_newfstatat | libc::SYS_statx => (FileUse::Status, second),
         libc::SYS_access | libc::SYS_readlink | libc::SYS_chdir => (FileUse::Existence, first),
         libc::SYS_faccessat | libc::SYS_faccessat2 | libc::SYS_readlinkat => (FileUse::Existence, second),
-        libc::SYS_mkdir | libc::SYS_unlink => (FileUse::Existence, first),
-        libc::SYS_mkdirat | libc::SYS_unlinkat => (FileUse::Existence, second),
+        libc::SYS_mkdir | libc::SYS_unlink | libc::SYS_creat | libc::SYS_mknod => (FileUse::Existence, first),
+        libc::SYS_mkdirat | libc::SYS_unlinkat | libc::SYS_mknodat => (FileUse::Existence, second),
+        libc::SYS_chmod | libc::SYS_chown | libc::SYS_lchown | libc::SYS_statfs => (FileUse::Existence, first),
+        libc::SYS_utime | libc::SYS_utimes => (FileUse::Existence, first),
+        libc::SYS_fchmodat | libc::SYS_fchmodat2 | libc::SYS_fchownat => (FileUse::Existence, second),
+        libc::SYS_utimensat | libc::SYS_futimesat => (FileUse::Existence, second),
+        libc::SYS_inotify_add_watch => (FileUse::Existence, (AT_FDCWD, b)),
+        libc::SYS_truncate | libc::SYS_rmdir => (FileUse::Contents, first),
         libc::SYS_link | libc::SYS_rename => (FileUse::Tree, first),
         libc::SYS_linkat | libc::SYS_renameat | libc::SYS_renameat2 => (FileUse::Tree, second),
         libc::SYS_execve
@@ -230,6 +236,10 @@ pub fn system_call(number: c_long, [a, b, c, ..]: [usize; 6]) {
         | libc::SYS_symlink
         | libc::SYS_symlinkat
         | libc::SYS_io_uring_setup
+        | libc::SYS_setxattr..=libc::SYS_fremovexattr
+        | libc::SYS_name_to_handle_at
+        | libc::SYS_open_by_handle_at
+        | libc::SYS_open_tree
         | libc::SYS_mount
         | libc::SYS_chroot => {
             return table::me_unsettled().map_or((), |_| record(Use::Unknown));

@@ -13,7 +13,7 @@ pub const SIZE: usize = 33;
 const ENVIRONMENT: [&str; 3] = ["environ", "__environ", "_environ"];
 /// Functions of the C library that use paths which the runtime does not record. It cannot intercept the first of them,
 /// because programs have variables and functions of their own with such names.
-const UNRECORDED: [&str; 25] = [
+const UNRECORDED: [&str; 29] = [
     "glob",
     "glob64",
     "ftw",
@@ -28,6 +28,10 @@ const UNRECORDED: [&str; 25] = [
     "canonicalize_file_name",
     "eaccess",
     "euidaccess",
+    "getxattr",
+    "lgetxattr",
+    "listxattr",
+    "llistxattr",
     "openat2",
     "dlmopen",
     "chroot",
