@@ -54,6 +54,17 @@ fn data_that_passes_through_a_race_or_a_relaxed_store_belongs_to_that_bug() {
 }
 
 #[test]
+fn locks_that_are_held_by_accident_neither_join_nor_split_bugs() {
+    let place = Place::new("causes-evidence");
+    place.build("mixed", include_str!("subjects/mixed_evidence.c"));
+    for (mode, bugs) in [("helper", 2), ("lifetime", 1), ("ordering", 1)] {
+        let (_, report) = hunt(&place, &format!("--store {mode} -- ./mixed {mode}"));
+        assert!(proven(&report).len() >= 2, "{mode}: {report}");
+        assert_findings(&report, bugs);
+    }
+}
+
+#[test]
 fn a_wake_up_that_is_lost_in_a_function_without_its_lock_belongs_to_the_race() {
     let place = Place::new("causes-signal");
     place.build("signal", include_str!("subjects/unlocked_signal.c"));

@@ -6,7 +6,7 @@
 //! each lack a lock are never joined through a race between them. A failure joins the race at whose statement its schedule
 //! is decided. Suspected entries join a group but never connect two. Cost: quadratic in proven entries, linear in others.
 
-use super::origin::{blamed, lock_name, unlocked_and_locked, variable_path};
+use super::origin::{LockName, blamed, unlocked_and_locked, variable_path};
 use super::same_family;
 use crate::finding::{Access, Channel, Finding, Frame, Misuse, Origin, Site};
 use crate::frame::{is_same_line, is_same_place, user_frame};
@@ -41,12 +41,17 @@ impl Side {
 
 /// The evidence of a race in which only one side holds a lock.
 struct MissingLock {
-    /// The names of the locks; empty where a run did not name one.
-    locks: Vec<String>,
+    locks: Vec<LockName>,
     /// The blamed function and its callers.
     functions: Vec<Function>,
     /// The function of the side that holds the lock.
     holder: Function,
+}
+
+impl MissingLock {
+    fn may_be_same_lock(&self, other: &MissingLock) -> bool {
+        self.locks.iter().any(|a| other.locks.iter().any(|b| a.may_be(b)))
+    }
 }
 
 /// A proven race.
@@ -71,7 +76,7 @@ impl<'a> Race<'a> {
         let missing = unlocked_and_locked(finding).and_then(|(unlocked, locked)| {
             let (frames, (start, _)) = (unlocked.user_frames(), blamed.first()?);
             Some(MissingLock {
-                locks: locked.locks.iter().map(lock_name).collect(),
+                locks: locked.locks.iter().map(LockName::of).collect(),
                 functions: frames
                     .iter()
                     .skip_while(|frame| *frame != start)
@@ -141,11 +146,44 @@ impl<'a> Race<'a> {
         let is_lockless = |blamed: &Function| !holders.contains(blamed) && others.functions.contains(blamed);
         let is_same_function = own.functions.first() == others.functions.first();
         own.functions.first().is_some_and(is_lockless)
-            && own
-                .locks
-                .iter()
-                .any(|a| others.locks.iter().any(|b| a == b || a.is_empty() || b.is_empty()))
+            && own.may_be_same_lock(others)
             && (!self.has_other_root(other) || is_same_function && own.holder == others.holder)
+    }
+
+    /// Whether both blame one statement for a missing lock. A helper that is called from different places and lacks
+    /// different locks there is no evidence.
+    fn lacks_lock_at_same_statement(&self, other: &Race<'_>, helpers: &BTreeSet<&str>) -> bool {
+        let fits = |(own, others): (&MissingLock, &MissingLock)| {
+            own.may_be_same_lock(others) || own.functions.iter().take(2).eq(others.functions.iter().take(2))
+        };
+        self.missing.as_ref().zip(other.missing.as_ref()).is_some_and(fits)
+            && self.blames_same_statement(other, helpers)
+    }
+
+    /// Whether both race with one statement that ends the lifetime of the same object.
+    fn ends_same_lifetime(&self, other: &Race<'_>) -> bool {
+        matches!((self.end_of_lifetime(), other.end_of_lifetime()), (Some(a), Some(b)) if is_same_place(a, b))
+            && self.has_same_object(other)
+    }
+
+    fn end_of_lifetime(&self) -> Option<&Frame> {
+        let side = self
+            .finding
+            .accesses
+            .iter()
+            .position(|access| access.kind == AccessKind::Free)?;
+        Some(&self.sides[side].frames[0])
+    }
+
+    /// Whether this race only seems to lack a lock: the other race has seen the data of the blamed statement pass through a
+    /// channel, and the locked side is in the function that reads that channel.
+    fn blames_data_of_channel(&self, other: &Race<'_>) -> bool {
+        let (Some(missing), Some(channel)) = (&self.missing, &other.finding.channel) else {
+            return false;
+        };
+        let is_published = |place: &Frame| other.sides.iter().any(|side| is_same_place(&side.frames[0], place));
+        user_frame(&channel.stack).is_some_and(|reader| function(reader) == missing.holder)
+            && self.blamed.iter().any(|(place, _)| is_published(place))
     }
 
     /// Whether neither side holds a lock, and one runs the statement that the other race blames for a missing lock.
@@ -209,7 +247,26 @@ impl<'a> Race<'a> {
             })
     }
 
+    /// Whether the failure would be prevented by a stronger ordering of the atomic operation that is this race's channel.
+    fn shares_weak_ordering(&self, failure: &Finding) -> bool {
+        let Some(channel) = self.finding.channel.as_ref().filter(|channel| channel.race.is_none()) else {
+            return false;
+        };
+        let mut changes = failure.weak_memory.iter().flat_map(|weak| &weak.strengthening);
+        changes.any(|change| {
+            Channel {
+                race: None,
+                stack: change.operation.stack.clone(),
+            }
+            .key()
+                == channel.key()
+        })
+    }
+
     fn explains(&self, failure: &Finding) -> bool {
+        if self.shares_weak_ordering(failure) {
+            return true;
+        }
         let is_racing = |frame: &Frame, same: fn(&Frame, &Frame) -> bool| {
             self.sides.iter().any(|side| same(&side.frames[0], frame))
         };
@@ -359,6 +416,7 @@ pub(super) fn groups(entries: &[(&Finding, &Origin)]) -> Vec<usize> {
 
 fn link_channels(races: &mut [Race<'_>], sets: &mut Sets) {
     let mut atomic: HashMap<String, usize> = HashMap::new();
+    let mut published = Vec::new();
     for at in 0..races.len() {
         let Some(channel) = &races[at].finding.channel else {
             continue;
@@ -369,6 +427,21 @@ fn link_channels(races: &mut [Race<'_>], sets: &mut Sets) {
         };
         if let Some(other) = other {
             sets.join(races[at].index, other);
+            races[at].missing = None;
+            published.push(at);
+        }
+    }
+    // A race has no channel of its own if a lock happened to order the channel in the run that showed it.
+    for at in 0..races.len() {
+        let is_channel = published.iter().any(|&other| {
+            let channel = races[other].finding.channel.as_ref();
+            channel.is_some_and(|channel| races[at].is(channel))
+        });
+        let source = published
+            .iter()
+            .find(|&&other| races[at].blames_data_of_channel(&races[other]));
+        if let Some(&other) = source.filter(|_| !is_channel) {
+            sets.join(races[at].index, races[other].index);
             races[at].missing = None;
         }
     }
@@ -391,20 +464,19 @@ fn link_races(races: &[Race<'_>], sets: &mut Sets) {
         .map(|two| two[0].key.as_str())
         .collect();
     sets.join_races(races, |a, b| {
-        a.missing.is_some()
-            && b.missing.is_some()
-            && (a.blames_same_statement(b, &helpers) || a.lacks_same_lock(b, &holders))
+        a.lacks_lock_at_same_statement(b, &helpers) || a.lacks_same_lock(b, &holders)
     });
     races
         .iter()
         .filter(|race| race.missing.is_some())
         .for_each(|race| sets.anchor(race.index));
-    sets.join_races(races, |a, b| a.involves(b));
+    sets.join_races(races, |a, b| a.involves(b) && b.end_of_lifetime().is_none());
     sets.join_races(races, |a, b| {
         a.blames_same_statement(b, &helpers)
             || a.is_inside(b, &holders)
             || a.publishes_same_object(b)
             || a.is_step_of_update(b)
+            || a.ends_same_lifetime(b)
     });
     races.iter().for_each(|race| sets.anchor(race.index));
 }

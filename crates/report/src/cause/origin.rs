@@ -217,12 +217,29 @@ fn members(name: &str) -> Vec<&str> {
     parts.filter(|part| !part.is_empty()).collect()
 }
 
-/// A name for a lock that is the same in every run: its last member, or its place in a heap block without addresses.
-pub(super) fn lock_name(lock: &Lock) -> String {
-    match &lock.name {
-        Name::Variable(path) => members(path).last().copied().unwrap_or_default().into(),
-        Name::Address(_, Some(block)) => format!("{} {}", block.offset, block.size),
-        _ => String::new(),
+/// A name for a lock that is the same in every run.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum LockName {
+    /// The last member of a variable.
+    Member(String),
+    /// The offset in a heap block, and the size of that block.
+    InBlock(u64, u64),
+    /// An address that is in no variable, and whose block the run did not record.
+    Unknown,
+}
+
+impl LockName {
+    pub(super) fn of(lock: &Lock) -> LockName {
+        match &lock.name {
+            Name::Variable(path) => LockName::Member(members(path).last().copied().unwrap_or_default().into()),
+            Name::Address(_, Some(block)) => LockName::InBlock(block.offset, block.size),
+            _ => LockName::Unknown,
+        }
+    }
+
+    pub(super) fn may_be(&self, other: &LockName) -> bool {
+        use LockName::{InBlock, Unknown};
+        self == other || matches!((self, other), (InBlock(..), Unknown) | (Unknown, InBlock(..)))
     }
 }
 
