@@ -120,7 +120,7 @@ impl Policies {
 }
 
 /// Scheduling points of each thread in a recorded run of so many.
-pub fn thread_steps<'a>(switches: impl Iterator<Item = &'a Switch>, steps: u64) -> Vec<u64> {
+pub fn thread_steps(switches: impl Iterator<Item = Switch>, steps: u64) -> Vec<u64> {
     let mut counts = vec![0];
     let (mut running, mut since) = (0, 0);
     for (step, to) in switches.map(|s| (s.step, s.to.index())).chain([(steps, 0)]) {
@@ -151,7 +151,7 @@ mod tests {
             point: 0,
             waits: false,
         };
-        assert_eq!(thread_steps([to(4, 2), to(9, 0), to(10, 1)].iter(), 16), [5, 6, 5]);
-        assert_eq!(thread_steps([].iter(), 7), [7]);
+        assert_eq!(thread_steps([to(4, 2), to(9, 0), to(10, 1)].into_iter(), 16), [5, 6, 5]);
+        assert_eq!(thread_steps([].into_iter(), 7), [7]);
     }
 }

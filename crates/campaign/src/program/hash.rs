@@ -35,6 +35,14 @@ impl Fnv {
     }
 }
 
+impl Extend<u8> for Fnv {
+    fn extend<I: IntoIterator<Item = u8>>(&mut self, bytes: I) {
+        for byte in bytes {
+            self.bytes(&[byte]);
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::Fnv;

@@ -8,15 +8,21 @@ use deadheat_wire::plan::ProcessName;
 
 /// A hash of the steps at which a run's threads took turns. Its schedule hash has the numbers of sites too, which change with any function.
 pub fn shape(run: &Run) -> u64 {
-    let bytes = postcard::to_stdvec(&(&run.records.switches, run.records.counts().steps)).unwrap_or_default();
-    Fnv::default().bytes(&bytes).number()
+    let switches = &run.records.switches;
+    let start = postcard::to_extend(&switches.count(), Fnv::default()).unwrap_or_default();
+    let hash = switches
+        .decoded()
+        .try_fold(start, |hash, switch| postcard::to_extend(&switch, hash));
+    let hash = hash.and_then(|hash| postcard::to_extend(&run.records.counts().steps, hash));
+    hash.unwrap_or_default().number()
 }
 
 /// The summary of a run, without the classes of its edges. The caller decides whether it failed.
 pub fn of(run: &Run) -> RunSummary {
     let records = &run.records;
     let ended = records.ended.as_ref();
-    let steps = |steps| thread_steps(records.switches_of(ProcessName::FIRST), steps);
+    let switches = records.switches.decoded();
+    let steps = |steps| thread_steps(switches.filter(|switch| switch.process == ProcessName::FIRST), steps);
     RunSummary {
         end: match () {
             () if Outcome::of(run).inconclusive() => RunEnd::Stopped,

@@ -83,7 +83,7 @@ impl Sightings {
         }
         let execution = Execution {
             detects: !matches!(plan.mode, Mode::Confirm(_)),
-            switches: run.records.switches.len(),
+            switches: run.records.switches.count(),
             plan_bytes: plan.encode(),
             hash,
         };

@@ -4,9 +4,11 @@ mod counts;
 mod details;
 mod helpers;
 mod launches;
+mod switches;
 
 pub use details::{StepDetails, StepFacts};
 pub use helpers::Helpers;
+pub use switches::Switches;
 
 use deadheat_model::search::Observed;
 use deadheat_model::{MemoryOrder, MisuseKind, ObjectId, ObjectKind, ThreadId};
@@ -152,7 +154,7 @@ pub struct Records {
     /// See [`Record::FreedTwice`].
     pub freed_twice: bool,
     /// The recorded schedules of all processes, each in order.
-    pub switches: Arc<Vec<Switch>>,
+    pub switches: Arc<Switches>,
     /// Where a replay could not be followed.
     pub diverged: Option<(u64, ThreadId)>,
     /// Words that turned out to be hand-made locks.
@@ -267,11 +269,6 @@ impl Records {
         seen.launches.conclude(seen.ids.first().copied(), &mut sorted);
         // Each is written when both its accesses are made, which is not the order of the meetings.
         sorted.meetings.sort_by_key(|m| m.number);
-        // Processes write theirs in whatever order they come to it.
-        // Sorting allocates half as much again.
-        if !sorted.switches.is_sorted_by_key(|s| s.process) {
-            Arc::make_mut(&mut sorted.switches).sort_by_key(|s| s.process);
-        }
         sorted.forget_false_locks();
         Ok(sorted)
     }
@@ -372,7 +369,7 @@ impl Records {
             Record::Log(log) => self.log = self.log.take().or(Some(log)),
             Record::SharedFile(file) => self.shared_file = self.shared_file.take().or(Some(file)),
             Record::EndedEarly => self.ended_early = true,
-            Record::Switches(s) => Arc::make_mut(&mut self.switches).extend(s),
+            Record::Switches(s) => Arc::make_mut(&mut self.switches).append(&s),
             Record::Places(places) => self.places.extend(places),
             Record::Search(record) => self.searches.push(Of { process, record }),
             Record::EdgeStacks(record) => self.edge_stacks.push(Of { process, record }),

@@ -114,7 +114,7 @@ mod tests {
                 (point + before, ThreadId::MAIN, other, *point),
                 (point + before + 1, other, ThreadId::MAIN, before + 1),
             ] {
-                std::sync::Arc::make_mut(&mut records.switches).push(Switch {
+                std::sync::Arc::make_mut(&mut records.switches).append(&[Switch {
                     process: ProcessName::FIRST,
                     step,
                     of,
@@ -123,7 +123,7 @@ mod tests {
                     preempts: true,
                     point,
                     waits: false,
-                });
+                }]);
             }
         }
         records.processes.push(own);

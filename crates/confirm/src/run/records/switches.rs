@@ -1,0 +1,55 @@
+//! The switches of a run. A long run has millions, and only a run that shows a finding needs them as a list.
+
+use deadheat_wire::plan::{ProcessName, Switch};
+use std::ops::Deref;
+use std::sync::OnceLock;
+
+/// The switches of all processes, each process in turn. They stay encoded, in a quarter of the room, until they are used
+/// as a slice.
+#[derive(Clone, Debug, Default)]
+pub struct Switches {
+    /// Sorted by process, and within a process by time.
+    chunks: Vec<(ProcessName, Box<[u8]>)>,
+    count: usize,
+    list: OnceLock<Vec<Switch>>,
+}
+
+impl Switches {
+    /// Appends the next switches of one process.
+    pub(crate) fn append(&mut self, switches: &[Switch]) {
+        let size = postcard::experimental::serialized_size(switches).unwrap_or_default();
+        let (Some(first), Ok(bytes)) = (
+            switches.first(),
+            postcard::to_extend(switches, Vec::with_capacity(size)),
+        ) else {
+            return;
+        };
+        let at = self.chunks.partition_point(|(process, _)| *process <= first.process);
+        self.chunks.insert(at, (first.process, bytes.into()));
+        self.count += switches.len();
+        self.list = OnceLock::new();
+    }
+
+    /// The number of switches.
+    pub fn count(&self) -> usize {
+        self.count
+    }
+
+    /// The switches one by one, without keeping them.
+    pub fn decoded(&self) -> impl Iterator<Item = Switch> {
+        let decode = |(_, bytes): &(_, Box<[u8]>)| postcard::from_bytes::<Vec<Switch>>(bytes).unwrap_or_default();
+        self.chunks.iter().flat_map(decode)
+    }
+}
+
+impl Deref for Switches {
+    type Target = [Switch];
+
+    fn deref(&self) -> &[Switch] {
+        self.list.get_or_init(|| {
+            let mut list = Vec::with_capacity(self.count);
+            list.extend(self.decoded());
+            list
+        })
+    }
+}
