@@ -8,14 +8,14 @@ use deadheat_wire::plan::{Base, Mode, Plan, Policy, ProcessName, Search, Targets
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Walks beside a writer, a spin loop, and a timer. The sums depend on the exact load at which a thread is interrupted.
+/// Walks over more addresses than are remembered, walks beside a writer, a spin loop, and a timer. The sums depend on the exact load at which a thread is interrupted.
 const WALKS: &str = r#"
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/time.h>
-atomic_int cells[40], ticks, done;
+atomic_int cells[40], wide[40000], ticks, done;
 int early;
 void tick(int signal) { atomic_fetch_add_explicit(&ticks, 1, memory_order_relaxed); }
 unsigned long walk(unsigned long sum) {
@@ -37,6 +37,10 @@ int main(void) {
     pthread_t writer;
     void *written;
     unsigned long sum = walk(walk(0));
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < 40000; i++) sum += atomic_load_explicit(&wide[i], memory_order_relaxed);
+        atomic_fetch_add_explicit(&wide[round], 1, memory_order_release);
+    }
     signal(SIGALRM, tick);
     setitimer(ITIMER_REAL, &(struct itimerval){{0, 2777}, {0, 2777}}, 0);
     pthread_create(&writer, 0, write_cells, 0);

@@ -35,6 +35,8 @@ const SHORT_PERIOD: u32 = 32;
 const WARM_UP: u32 = 64;
 /// Loads that are remembered in one period.
 const MAX_ENTRIES: usize = 1 << 15;
+/// The same after a period that came back to none of its loads. A walk over a large array would fill the index in vain.
+const FEW_ENTRIES: usize = WRITES + 256;
 /// The first entries hold the writes of a batch, each at its position in the batch.
 const WRITES: usize = SPIN_ROUNDS as usize;
 /// No thread's record.
@@ -127,6 +129,10 @@ struct State {
     is_on: Cell<bool>,
     /// An operation of the period can be repeated.
     has_known: Cell<bool>,
+    /// The number of entries that the period may have.
+    room: Cell<usize>,
+    /// The period has come back to a load that has an entry.
+    has_returned: Cell<bool>,
     /// Of the current period.
     operations: Cell<u32>,
     changes: Cell<u64>,
@@ -145,6 +151,8 @@ static STATE: Shared<State> = Shared(State {
     passed_writes: Cell::new(0),
     is_on: Cell::new(false),
     has_known: Cell::new(false),
+    room: Cell::new(MAX_ENTRIES),
+    has_returned: Cell::new(false),
     operations: Cell::new(0),
     changes: Cell::new(0),
     locations: Held::new(HashMap::with_hasher(FixedState)),
@@ -189,6 +197,8 @@ fn passes_out_of_turn(key: Key) -> bool {
         return false;
     };
     state.entries.borrow_mut()[state.last.get() as usize].next = found;
+    state.has_returned.set(true);
+    state.room.set(MAX_ENTRIES);
     if state.passed.get() == state.limit.get() {
         next_batch();
     }
@@ -226,7 +236,7 @@ pub fn may_repeat(kind: SiteKind) -> bool {
 /// Whether no further load of the period can be remembered.
 #[inline(always)]
 pub fn is_full() -> bool {
-    STATE.entries.borrow().len() == MAX_ENTRIES
+    STATE.entries.borrow().len() >= STATE.room.get()
 }
 
 /// Adds a write to the calling thread's batch, unless the scheduler must see it.
@@ -316,6 +326,10 @@ fn needs_every_load() -> bool {
 impl State {
     #[inline(never)]
     fn forget(&self) {
+        if is_full() && !self.has_returned.get() {
+            self.room.set(FEW_ENTRIES);
+        }
+        self.has_returned.set(false);
         // Clearing takes time for the capacity.
         let len = self.index.borrow().len();
         self.index.borrow_mut().shrink_to(4 * len);
@@ -372,7 +386,7 @@ impl State {
     }
 
     fn enter(&self, load: &Made<'_>, detail: u64) {
-        if self.entries.borrow().len() == MAX_ENTRIES && !self.index.borrow().contains_key(&load.key) {
+        if is_full() && !self.index.borrow().contains_key(&load.key) {
             return;
         }
         // SAFETY: the program reads the granule next.
