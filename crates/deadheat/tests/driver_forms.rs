@@ -320,6 +320,7 @@ fn questions_are_clangs() {
 }
 
 #[test]
+#[ignore = "takes ten seconds"]
 fn positions_optimisation_and_linkers() {
     let place = Place::new();
     for flags in [

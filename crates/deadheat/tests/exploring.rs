@@ -185,6 +185,7 @@ mod random {
 
 /// Ten programs, or as many as `DEADHEAT_PROGRAMS` says.
 #[test]
+#[ignore = "the crate explore has a faster test of the same"]
 fn findings_of_random_programs_are_the_same_with_pruning() {
     let programs = std::env::var("DEADHEAT_PROGRAMS").map_or(10, |n| n.parse::<u64>().expect("a number"));
     let mut text = String::from(

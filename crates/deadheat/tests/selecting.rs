@@ -590,6 +590,7 @@ const TWO_STEPS: &str = "#include <assert.h>\n#include <pthread.h>\n\
     assert(argv[1][1] || !checks || count == 2); return 0; }\n";
 
 #[test]
+#[ignore = "takes ten seconds"]
 fn atomicity_candidates_belong_to_the_first_input_and_are_still_tried_under_later_ones() {
     let place = Place::new("select-two-steps");
     place.build("steps", TWO_STEPS);

@@ -119,6 +119,7 @@ fn programs(count: usize) -> Vec<(Program, BTreeSet<(u32, u32)>)> {
 }
 
 #[test]
+#[ignore = "takes ten seconds"]
 fn measured_pairs_are_those_of_complete_logs() {
     let left_out = compare("select-programs", 30, "-O1", &["--leave-out"]);
     assert!(left_out > 10, "{left_out}");

@@ -35,6 +35,18 @@ const CARGO_TESTS: [&str; 2] = [
     "::a_released_copy_of_the_crate_works",
 ];
 
+/// Crates whose tests need no installation, so they can run while its last parts are compiled.
+const SELF_CONTAINED: [&str; 8] = [
+    "detect",
+    "dpor",
+    "explore",
+    "pairs",
+    "planner",
+    "points-to",
+    "report",
+    "schedule",
+];
+
 #[derive(Default)]
 struct Options {
     is_quick: bool,
@@ -79,22 +91,28 @@ pub fn run(arguments: &[String]) -> Outcome {
             true => build::parts(&dist, &[]),
             false => build::installation(&dist).and_then(|()| add_cases()),
         };
-        let (installed, built) = thread::scope(|scope| {
+        let (installed, tests) = thread::scope(|scope| {
             let installing = scope.spawn(|| install().map_err(|error| error.to_string()));
             let built = lint.build_tests(queue);
             queue.add(options.chosen(lint.tasks()));
-            (installing.join().expect("the build does not panic"), built)
+            let mut tests = built.and_then(|cargo_output| Ok(programs::tasks(&cargo_output, &dist)?));
+            if let (Ok(tests), false) = (&mut tests, options.is_quick) {
+                let is_early = |test: &mut Task<'_>| {
+                    SELF_CONTAINED
+                        .iter()
+                        .any(|name| test.name.split(' ').next() == Some(name))
+                };
+                queue.add(options.chosen(tests.extract_if(.., is_early).chain([doc_tests()]).collect()));
+            }
+            (installing.join().expect("the build does not panic"), tests)
         });
-        let cargo_output = built?;
+        let mut tests = tests?;
         installed?;
-        let mut tests = programs::tasks(&cargo_output, &dist)?;
         if options.is_quick {
             build::place(&layout::target().join("debug/deadheat"), &tool)?;
             add_cases()?;
             let is_among = |test: &Task<'_>, parts: &[&str]| parts.iter().any(|part| test.name.contains(part));
             tests.retain(|test| is_among(test, &QUICK_TESTS) && !is_among(test, &CARGO_TESTS));
-        } else {
-            tests.push(doc_tests());
         }
         queue.add(options.chosen(tests));
         Ok(())

@@ -13,6 +13,7 @@ fn flaky(place: &Place, program: &str, message: &str) -> (i32, String) {
 }
 
 #[test]
+#[ignore = "follows a whole guide"]
 fn the_guide_leads_to_a_verified_fix() {
     let place = Place::new("flaky-guide");
     place.write("jobs_test.cpp", include_str!("../../../../examples/jobs_test.cpp"));

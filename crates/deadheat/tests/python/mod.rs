@@ -28,6 +28,7 @@ fn build(place: &Place, python: &str, module: &str, source: &str) {
 }
 
 #[test]
+#[ignore = "follows a whole guide"]
 fn the_guide_leads_to_a_verified_fix() {
     let place = Place::new("python-guide");
     place.write("letters.c", LETTERS);

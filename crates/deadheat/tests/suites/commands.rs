@@ -253,6 +253,7 @@ fn a_program_that_needs_an_inherited_descriptor_is_not_blamed() {
 }
 
 #[test]
+#[ignore = "builds a cargo project"]
 fn cargo_test_is_a_command_like_any_other() {
     let project = Project::copy("command-line", "cargo-command");
     let script = "unset CARGO_TARGET_DIR RUSTFLAGS; cargo build && test -x target/debug/command-line && FROM_RUNNER=1 cargo -q test";

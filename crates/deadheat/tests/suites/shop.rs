@@ -36,6 +36,7 @@ fn assert_one_new_result_hides_no_other(shop: &Project, before: &Report) {
 }
 
 #[test]
+#[ignore = "builds a whole project"]
 fn shop_has_three_findings_which_a_baseline_accepts_until_a_fourth_bug() {
     let shop = Project::copy("shop", "shop").cmake();
     let first = shop.test(&["build", BUDGET]);

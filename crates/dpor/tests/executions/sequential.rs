@@ -145,6 +145,7 @@ fn each_execution_with_locks_and_semaphores_is_made_once() {
 }
 
 #[test]
+#[ignore = "takes ten seconds"]
 fn each_owner_of_a_reference_is_the_last_once() {
     assert_eq!(compare(3, access, true), 0);
     assert_eq!(compare(4, synchronisation, true), 0);

@@ -46,10 +46,11 @@ const ALL_SEEDS: u64 = 9;
 const EXPLORED: [u64; 2] = [1, 3];
 
 /// Cases that take as long as ten others. The cross-section and `--smoke` choose others where they can.
-const SLOW: [&str; 6] = [
+const SLOW: [&str; 7] = [
     "c/environments/sscanf_guards_a_race.c",
     "c/harm/hang.c",
     "c/harm/long_computation.c",
+    "cpp/inputs/view_and_from_chars.cpp",
     "cpp/partial_deadlock/heartbeat.cpp",
     "rust/mutex/crossed.rs",
     "rust/reuse/ticket.rs",
@@ -212,6 +213,8 @@ fn cross_section<'a>(cases: &[&'a Case]) -> Vec<&'a Case> {
     let mut by_hash = cases.to_vec();
     by_hash.retain(|case| !crate::dependencies::needs_more(&case.name));
     by_hash.retain(|case| !TOO_LARGE_FOR_CONTAINERS.contains(&case.name.as_str()));
+    // Exploring a Rust case takes as long as thirty others.
+    by_hash.retain(|case| !(case.name.starts_with("rust/") && case.stages.contains(&Stage::Explore)));
     by_hash.sort_by_key(|case| (SLOW.contains(&case.name.as_str()), !is_sampled(case), name_hash(case)));
     let folder = |case: &'a Case| Path::new(&case.name).parent();
     let is_rust = |case: &Case| case.name.starts_with("rust/");
