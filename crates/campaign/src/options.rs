@@ -82,7 +82,7 @@ pub struct Options {
     pub oracle: Oracle,
     /// Follow child processes.
     pub follow: bool,
-    /// Time limit of a run.
+    /// Wall-clock limit of a run.
     pub limit: Option<Duration>,
     /// One more run measures concurrency coverage.
     pub measures_concurrency: bool,

@@ -257,7 +257,7 @@ impl Stage {
         }
     }
 
-    /// Changes the time limit of the runs to come.
+    /// Changes the wall-clock limit of the runs to come.
     pub fn set_limit(&self, limit: Duration) {
         self.limit_ms.store(limit.as_millis() as u64, Ordering::Relaxed);
     }
@@ -289,7 +289,7 @@ impl Stage {
         self.limit_after_stop_ms.store(limit.as_millis() as u64, Ordering::Relaxed);
     }
 
-    /// The time limit of a run. Its waits for a processor do not count.
+    /// The wall-clock limit of a run.
     pub fn limit(&self) -> Duration {
         Duration::from_millis(self.limit_ms.load(Ordering::Relaxed))
     }

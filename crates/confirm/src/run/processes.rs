@@ -5,7 +5,6 @@
 #![allow(unsafe_code)]
 
 use std::io;
-use std::time::Duration;
 
 /// Processes of a run that are looked at.
 const MOST: usize = 4096;
@@ -134,23 +133,6 @@ pub(crate) fn descendants(pid: u32) -> Vec<u32> {
     found
 }
 
-/// How much of `elapsed` counts against the time limit of the run below this supervisor.
-///
-/// Time in which its threads waited for a processor does not count, so that the load of the machine does not decide whether a
-/// run is stopped. Threads that keep each other waiting are bounded by the processor time that they use.
-pub(crate) fn own_time(supervisor: u32, elapsed: Duration) -> Duration {
-    let (mut used, mut waited) = (Duration::ZERO, Duration::ZERO);
-    for pid in descendants(supervisor) {
-        for task in std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten() {
-            let counts = std::fs::read_to_string(task.path().join("schedstat")).unwrap_or_default();
-            let mut times = counts.split(' ').map(|count| Duration::from_nanos(count.parse().unwrap_or(0)));
-            used += times.next().unwrap_or_default();
-            waited += times.next().unwrap_or_default();
-        }
-    }
-    elapsed.saturating_sub(waited).max(used)
-}
-
 /// Inodes of the sockets that a process's descendants hold.
 pub(crate) fn sockets(pid: u32) -> impl Iterator<Item = u64> {
     let entries = |pid: u32| {
@@ -182,46 +164,5 @@ pub(crate) fn end(supervisor: u32, number: i32) {
         if number != libc::SIGKILL || all.is_empty() {
             return;
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::process::{Child, Command};
-    use std::time::Instant;
-
-    /// A supervisor with this many busy processes, all on one processor.
-    struct Busy(Child);
-
-    impl Busy {
-        fn start(processor: i32, count: usize) -> Busy {
-            let script = format!("{} wait", "while :; do :; done & ".repeat(count));
-            let mut command = Command::new("taskset");
-            command.args(["-c", &processor.to_string(), "sh", "-c", &script]);
-            Busy(command.spawn().unwrap())
-        }
-    }
-
-    impl Drop for Busy {
-        fn drop(&mut self) {
-            end(self.0.id(), libc::SIGKILL);
-            let _ = self.0.kill();
-            let _ = self.0.wait();
-        }
-    }
-
-    #[test]
-    fn waits_for_a_processor_do_not_count_but_its_use_does() {
-        // SAFETY: a call without arguments.
-        let processor = unsafe { libc::sched_getcpu() };
-        let begun = Instant::now();
-        let (run, others) = (Busy::start(processor, 1), Busy::start(processor, 3));
-        let is_shown = || {
-            std::thread::sleep(Duration::from_millis(100));
-            let [run, others] = [&run, &others].map(|busy| own_time(busy.0.id(), begun.elapsed()));
-            run < begun.elapsed() / 2 && others > Duration::from_millis(100)
-        };
-        assert!(std::iter::repeat_with(is_shown).take(600).any(|is_shown| is_shown));
     }
 }

@@ -170,14 +170,14 @@ impl Server {
         self.overlays.cover(path)
     }
 
-    /// Has a run made in this directory, with the strings of this command. `stop` gets the run's supervisor and says why
-    /// the run should be stopped, if it should; `tick` is called while the run goes on.
+    /// Has a run made in this directory, with the strings of this command. `stop` says why it should be stopped, if it
+    /// should; `tick` is called while the run goes on.
     pub(crate) fn run(
         &mut self,
         directory: &RunDirectory,
         input: &Path,
         command: &[u8],
-        stop: impl Fn(u32) -> Option<StopReason>,
+        stop: impl Fn() -> Option<StopReason>,
         mut tick: impl FnMut(),
     ) -> Served {
         if self.link().ask(directory, input, command).is_err() {
@@ -195,7 +195,7 @@ impl Server {
                 };
             }
             if stopped.is_none()
-                && let Some(reason) = stop(supervisor)
+                && let Some(reason) = stop()
             {
                 stopped = Some((reason, Instant::now()));
             }
@@ -231,14 +231,14 @@ impl Server {
         &mut self,
         (directory, input, command): (&RunDirectory, &Path, &[u8]),
         (listener, note): (UnixListener, File),
-        must_stop: impl Fn(u32) -> bool,
+        must_stop: impl Fn() -> bool,
     ) -> io::Result<bool> {
         self.own.ask(directory, input, command)?;
         loop {
             match are_readable([listener.as_fd(), self.own.socket.as_fd()], LONGEST_WAIT) {
                 [_, true] => return self.own.status().map(|_| false),
                 [true, false] => break,
-                _ if must_stop(self.own.pid) => return Err(io::ErrorKind::TimedOut.into()),
+                _ if must_stop() => return Err(io::ErrorKind::TimedOut.into()),
                 _ => {}
             }
         }

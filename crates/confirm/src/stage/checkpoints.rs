@@ -220,8 +220,7 @@ impl Stage {
         let listener = UnixListener::bind(place.directory.join(SOCKET_FILE))?;
         let begun = Instant::now();
         let run = (&place.directory, self.stdin.path(), &command[..]);
-        let must_stop = |supervisor| self.reason_to_stop(supervisor, begun).is_some();
-        let serves = server.enter_checkpoint(run, (listener, note), must_stop)?;
+        let serves = server.enter_checkpoint(run, (listener, note), || self.reason_to_stop(begun).is_some())?;
         let start_up = server.processor_time().unwrap_or_else(|| begun.elapsed());
         let mut header = vec![0; HEADER_SIZE];
         record(place)?.read_exact_at(&mut header, 0)?;
@@ -252,7 +251,7 @@ impl Stage {
             &place.directory,
             self.stdin.path(),
             &[],
-            |supervisor| self.reason_to_stop(supervisor, begun),
+            || self.reason_to_stop(begun),
             trim,
         ) {
             Served::Ended(status, stopped) => {

@@ -1,6 +1,6 @@
 //! Runs that a server forks ([`crate::run::server`]).
 
-use super::{End, Prepared, Run, RunError, Stage};
+use super::{End, Prepared, Run, RunError, Stage, StopReason};
 use crate::run::command::{self, Shape};
 use crate::run::isolation::Isolation;
 use crate::run::output::Growing;
@@ -90,6 +90,17 @@ impl Stage {
         self.serving.served.load(Relaxed) + self.forked_after_start_up()
     }
 
+    /// Why a forked run that began at this moment is to be stopped now, if it is.
+    pub(super) fn reason_to_stop(&self, begun: Instant) -> Option<StopReason> {
+        if self.interrupted() {
+            Some(StopReason::Interrupted)
+        } else if begun.elapsed() > self.limit() || self.past_deadline() {
+            Some(StopReason::TimeLimit)
+        } else {
+            None
+        }
+    }
+
     /// The kind of server that can make this run.
     fn kind(&self, plan: &Plan, place: &Prepared) -> Kind {
         let executable = place.modules.first();
@@ -160,7 +171,7 @@ impl Stage {
             Growing::new(duplicate(&place.stderr)?),
         );
         let begun = Instant::now();
-        let stop = |supervisor| self.reason_to_stop(supervisor, begun);
+        let stop = || self.reason_to_stop(begun);
         let served = server.run(&place.directory, self.stdin.path(), &command, stop, || {
             stdout.trim();
             stderr.trim();

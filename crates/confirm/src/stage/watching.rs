@@ -39,13 +39,15 @@ impl Stage {
                 Ok(None) => {}
                 Err(_) => break ExitStatus::from_raw(libc::SIGKILL),
             }
-            if stopped.is_none() {
-                let mut is_asleep = || sleep.as_mut().is_some_and(|sleep| sleep.is_deep(supervisor));
-                let reason = self.reason_to_stop(supervisor, begun);
-                stopped = reason.or_else(move || is_asleep().then_some(StopReason::Asleep));
-                if stopped.is_some() {
-                    kill();
-                }
+            if stopped.is_none() && self.interrupted() {
+                stopped = Some(StopReason::Interrupted);
+                kill();
+            } else if stopped.is_none() && (begun.elapsed() > self.limit() || self.past_deadline()) {
+                stopped = Some(StopReason::TimeLimit);
+                kill();
+            } else if stopped.is_none() && sleep.as_mut().is_some_and(|sleep| sleep.is_deep(supervisor)) {
+                stopped = Some(StopReason::Asleep);
+                kill();
             }
             let main = first.filter(|first| left_behind.is_none() && processes::children(supervisor).contains(first));
             if main.is_none() {
@@ -70,16 +72,6 @@ impl Stage {
         };
         let _ = rustix::process::kill_process_group(pid, rustix::process::Signal::KILL);
         trouble.map_or(Ok((status, stopped)), Err)
-    }
-
-    /// Why the run below this supervisor, which began at this moment, is to be stopped now, if it is.
-    pub(super) fn reason_to_stop(&self, supervisor: u32, begun: Instant) -> Option<StopReason> {
-        if self.interrupted() {
-            return Some(StopReason::Interrupted);
-        }
-        let (elapsed, limit) = (begun.elapsed(), self.limit());
-        let is_late = self.past_deadline() || elapsed > limit && processes::own_time(supervisor, elapsed) > limit;
-        is_late.then_some(StopReason::TimeLimit)
     }
 }
 

@@ -121,7 +121,7 @@ pub struct Select {
     /// Run on the real file system
     #[arg(long)]
     pub no_isolation: bool,
-    /// Time limit of a run
+    /// Wall-clock limit of a run
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
     pub timeout: Option<Duration>,
     /// Directory that keeps findings and schedules; .deadheat beside the program by default
@@ -184,7 +184,7 @@ pub struct Replay {
     /// Run on the real file system
     #[arg(long)]
     pub no_isolation: bool,
-    /// Time limit of a run
+    /// Wall-clock limit of a run
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
     pub timeout: Option<Duration>,
     /// With a token: the file for the program's standard input

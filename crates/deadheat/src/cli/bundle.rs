@@ -45,7 +45,7 @@ pub struct Bundle {
     /// Run on the real file system while finding out which files are needed
     #[arg(long)]
     no_isolation: bool,
-    /// Time limit of a run
+    /// Wall-clock limit of a run
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
     timeout: Option<Duration>,
     /// The program, if it was moved since the hunt

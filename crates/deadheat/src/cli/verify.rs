@@ -48,7 +48,7 @@ pub struct Verify {
     /// Seed of the first random schedule
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
-    /// Time limit of a run
+    /// Wall-clock limit of a run
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
     timeout: Option<Duration>,
     /// A suppression file in ThreadSanitizer's format, for the program's other findings

@@ -173,7 +173,7 @@ pub struct Runs {
     /// Run on the real file system. Exit statuses are then not attributed to schedules
     #[arg(long, help_heading = "Running the program")]
     pub no_isolation: bool,
-    /// Time limit of a run, not counting waits for a processor; by default 60s for the first run (5m for a test), and derived from its time for later ones
+    /// Wall-clock limit of a run; by default 60s for the first run (5m for a test), and derived from its time for later ones
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, help_heading = "Running the program")]
     pub timeout: Option<Duration>,
     /// File for the program's standard input; deadheat's own standard input by default

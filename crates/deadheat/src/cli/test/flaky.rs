@@ -52,7 +52,7 @@ pub struct Flaky {
     /// Maximum time, without building
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse, default_value = "60s")]
     budget: Duration,
-    /// Time limit of a run
+    /// Wall-clock limit of a run
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
     timeout: Option<Duration>,
     /// Number of parallel runs; one per core by default
